@@ -17,9 +17,12 @@ const sourcemap = process.argv.includes('--sourcemap') ? 'inline' : false;
 
 /** Packages with native parts stay outside and are found in node_modules at run time. */
 const external = ['level', 'classic-level', 'msgpackr'];
-/** CommonJS packages inside an ESM bundle still call require() for Node's own modules. */
-const require_banner =
-  "import{createRequire as __skeinRequire}from'node:module';const require=__skeinRequire(import.meta.url);";
+/**
+ * Lets CommonJS code run in a file that Node takes for an ES module. `import` would evaluate every export of Node's own
+ * modules, and so load parts of Node that are never used, such as its HTTP client.
+ */
+const module_banner =
+  "const __skeinUrl=import.meta.url,require=process.getBuiltinModule('node:module').createRequire(__skeinUrl);";
 
 /** CommonJS has no import.meta: sources find their own place through this. */
 const cjs = {
@@ -72,10 +75,9 @@ const bundles = [
   {
     entry: 'src/node/main.ts',
     out: 'agent.mjs',
-    format: 'esm',
+    ...cjs,
     minify: false,
-    external,
-    banner: { js: require_banner },
+    banner: { js: module_banner },
   },
   {
     entry: 'src/node/leader/placement-thread.ts',
@@ -129,6 +131,17 @@ async function loadEsbuild() {
   }
 }
 
+/**
+ * Node keeps a bundle's source in memory, and a single wide character doubles its size. esbuild leaves such characters
+ * in comments and regular expressions.
+ */
+function asciiOnly(source) {
+  return source.replace(
+    /[\u0080-\uffff]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}
+
 async function build(esbuild, bundle) {
   const { entry, out, ...options } = bundle;
   const result = await esbuild.build({
@@ -144,7 +157,8 @@ async function build(esbuild, bundle) {
     legalComments: 'none',
     logLevel: 'warning',
   });
-  for (const { path, contents } of result.outputFiles) {
+  for (const { path, text } of result.outputFiles) {
+    const contents = Buffer.from(asciiOnly(text));
     // By this, cli/start.ts knows whose compiled code it has.
     const id = createHash('sha256').update(contents).digest('hex').slice(0, 16);
     putWhole(path, Buffer.concat([Buffer.from(`//${id}\n`), contents]));

@@ -67,9 +67,41 @@ function isPlainObject(value: object): boolean {
   return prototype === Object.prototype || prototype === null;
 }
 
-/** Freezes deeply. What is frozen already is taken to be frozen below too, so a small change in a large object is cheap. */
+/** Longer texts are rarely equal. */
+const max_interned_length = 200;
+const empty_array = Object.freeze([]);
+const empty_object = Object.freeze({});
+
+/**
+ * The same text, in the one copy that V8 keeps of each property name. The state repeats many texts, and a decoded
+ * string may be a slice that keeps a whole message in memory.
+ */
+export function interned(text: string): string {
+  if (text.length > max_interned_length) return text;
+  const names: Record<string, null> = Object.create(null);
+  names[text] = null;
+  return Object.keys(names)[0]!;
+}
+
+/**
+ * Freezes deeply. What is frozen already is taken to be frozen below too, so a small change in a large object is cheap.
+ * To save memory, the texts and the empty objects inside it are replaced by equal ones that are shared.
+ */
 export function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
-  for (const item of Array.isArray(value) ? value : Object.values(value)) deepFreeze(item);
+  if (Array.isArray(value)) for (let at = 0; at < value.length; at++) value[at] = shared(value[at]);
+  else {
+    const object = value as Record<string, unknown>;
+    for (const key of Object.keys(object)) object[key] = shared(object[key]);
+  }
   return Object.freeze(value);
+}
+
+function shared(item: unknown): unknown {
+  if (typeof item === 'string') return interned(item);
+  if (typeof item !== 'object' || item === null) return item;
+  deepFreeze(item);
+  if (Array.isArray(item)) return item.length === 0 ? empty_array : item;
+  for (const _ in item) return item;
+  return Object.getPrototypeOf(item) === Object.prototype ? empty_object : item;
 }

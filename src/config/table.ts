@@ -9,12 +9,17 @@
 
 import { hash } from 'node:crypto';
 import { canonical } from './canonical.ts';
-import { deepFreeze } from './plain-data.ts';
+import { deepFreeze, interned } from './plain-data.ts';
 import { type Ranked, Ranking } from './ranking.ts';
 
 const modulus = 1n << 256n;
 const digest_hex_digits = 64;
 const none: readonly never[] = Object.freeze([]);
+
+/** Most terms have one key, and an array for it would take more memory than the term. */
+type Keys = string | string[];
+
+const listOf = (keys: Keys = []): string[] => (typeof keys === 'string' ? [keys] : keys);
 
 /** The summand of one object. Lengths are written first, so that no two (table, key, value) share a text. */
 export function objectDigest(table: string, key: string, value: unknown): bigint {
@@ -23,15 +28,17 @@ export function objectDigest(table: string, key: string, value: unknown): bigint
 }
 
 /** Of objects that were hashed before: they are frozen, so a hash is theirs for good, whichever table of whichever state they are put in. */
-const remembered = new WeakMap<object, { readonly of: string; readonly digest: bigint }>();
+const remembered = new WeakMap<
+  object,
+  { readonly table: string; readonly key: string; readonly digest: bigint }
+>();
 
 function rememberedDigest(table: string, key: string, value: unknown): bigint {
   if (typeof value !== 'object' || value === null) return objectDigest(table, key, value);
-  const of = `${table}/${key}`;
   const known = remembered.get(value);
-  if (known?.of === of) return known.digest;
+  if (known?.table === table && known.key === key) return known.digest;
   const digest = objectDigest(table, key, value);
-  remembered.set(value, { of, digest });
+  remembered.set(value, { table, key, digest });
   return digest;
 }
 
@@ -53,7 +60,7 @@ export class Table<T> {
   #hash: string | null = null;
   readonly #termsOf: (object: T) => readonly string[];
   /** The keys of each term, sorted: an answer must not depend on the order in which a replica got its objects. */
-  readonly #by_term = new Map<string, string[]>();
+  readonly #by_term = new Map<string, Keys>();
   /** What {@link Table.find} gave out, of terms whose objects have not changed since. */
   readonly #found = new Map<string, readonly T[]>();
   /** null: it has no place among {@link Table.oldest}. */
@@ -98,7 +105,7 @@ export class Table<T> {
   find(term: string): readonly T[] {
     const keys = this.#by_term.get(term);
     if (keys === undefined) return none;
-    const found = this.#found.get(term) ?? Object.freeze(keys.map((key) => this.#objects.get(key)!));
+    const found = this.#found.get(term) ?? Object.freeze(listOf(keys).map((key) => this.#objects.get(key)!));
     this.#found.set(term, found);
     return found;
   }
@@ -110,7 +117,7 @@ export class Table<T> {
   }
 
   keysOf(term: string): readonly string[] {
-    return this.#by_term.get(term) ?? [];
+    return listOf(this.#by_term.get(term));
   }
 
   /** So many of the lowest ranks, in order. */
@@ -118,7 +125,8 @@ export class Table<T> {
     return this.#ranking.first(count);
   }
 
-  put(key: string, value: T): void {
+  put(given_key: string, value: T): void {
+    const key = interned(given_key);
     const frozen = deepFreeze(value);
     const at = position(this.#keys, key);
     if (this.#objects.has(key)) this.#in_order[at] = frozen;
@@ -157,13 +165,13 @@ export class Table<T> {
     for (const term of [...had, ...terms]) {
       this.#found.delete(term);
       if (had.includes(term) && terms.includes(term)) continue;
-      const keys = this.#by_term.get(term) ?? [];
+      const keys = listOf(this.#by_term.get(term));
       const at = position(keys, key);
       // An object may have a term twice.
       if (keys[at] === key) keys.splice(at, 1);
       if (terms.includes(term)) keys.splice(at, 0, key);
       if (keys.length === 0) this.#by_term.delete(term);
-      else this.#by_term.set(term, keys);
+      else this.#by_term.set(interned(term), keys.length === 1 ? keys[0]! : keys);
     }
   }
 

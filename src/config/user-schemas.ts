@@ -1,5 +1,5 @@
 /** Users and their sessions as the state holds them, and the commands that change them (docs/guide/users.md). */
-import { z } from 'zod';
+import * as z from 'zod';
 import * as is from './object-schemas.ts';
 import type { Infer } from './table-schema.ts';
 

@@ -3,6 +3,7 @@
  * to the agent; it ends when its keeper is gone, on a signal after handing the lead on, and on anything unforeseen.
  */
 
+import './host/heap-limits.ts';
 import { fileURLToPath } from 'node:url';
 import { LogCorruptError } from '../consensus/index.ts';
 import { createLogWriter } from '../drivers/host/log-file.ts';

@@ -1,7 +1,9 @@
 /** Finds out whether a storage directory works by using it: the mount table does not show a server or a disk that gave up. */
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isOnRootFileSystem } from '../storage/root-file-system.ts';
 import { filesIn, isHanging, type OpenFile } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
 import { probe_file_prefix, type StorageProbe } from './types.ts';
@@ -11,11 +13,14 @@ const write_timeout_ms = 30_000;
 const unnamed_file = 0o20000000 | constants.O_DIRECTORY | constants.O_WRONLY;
 /** The write that is under way in each directory, so that a hanging one is not joined by more. */
 const writes = new Map<string, Promise<void>>();
+/** Writes in this process take turns, so that they occupy at most one of its threads. */
+let last_own_write: Promise<unknown> = Promise.resolve();
+const content = Buffer.from('Skein tests this directory. The file may be removed.\n');
 
 const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException).code ?? '';
 
 async function fill(file: OpenFile): Promise<void> {
-  await file.write(Buffer.from('Skein tests this directory. The file may be removed.\n'), 0);
+  await file.write(content, 0);
   await file.sync();
 }
 
@@ -31,10 +36,21 @@ async function withMarker<T>(directory: string, use: (name: string) => Promise<T
   }
 }
 
+/** The root file system is tested without the storage helper, which an idle node then does not need. */
+async function writeUnnamed(directory: string): Promise<void> {
+  if (!(await isOnRootFileSystem(directory)))
+    return await filesIn(directory).withFile(directory, unnamed_file, fill);
+  const written = last_own_write.then(() =>
+    writeFile(directory, content, { flag: unnamed_file, mode: 0o600, flush: true }),
+  );
+  last_own_write = written.catch(() => undefined);
+  await written;
+}
+
 async function write(directory: string): Promise<void> {
   await filesIn(directory).statfs(directory);
   try {
-    await filesIn(directory).withFile(directory, unnamed_file, fill);
+    await writeUnnamed(directory);
   } catch (error) {
     // NFS and most FUSE file systems have no unnamed files.
     if (!['ENOTSUP', 'EOPNOTSUPP', 'EISDIR'].includes(codeOf(error))) throw error;

@@ -3,7 +3,7 @@
  * file of the host into a guest. QEMU is always told the format, so a raw image is never taken for something else.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Image } from '../../config/model.ts';
 import { fileFormatOf } from '../../text/file-format.ts';
 import { outputTail, runCommand } from '../process/run-command.ts';

@@ -4,10 +4,14 @@
  * A call on a hard NFS mount neither fails nor can be canceled, so each directory may occupy only a few of the helper's
  * threads. A call that has timed out may still take effect later. Until it has returned, every other call on its directory
  * fails at once, so that nothing overtakes it.
+ *
+ * The helper costs 10 MiB, so it runs only while it is used. Lookups on the root file system are made without it.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { DriverError } from '../types.ts';
+import { isOnRootFileSystem } from './root-file-system.ts';
 import type { Answer, Calls, Request } from './storage-helper.ts';
+import { lookups } from './storage-lookups.ts';
 
 /** Beside this file: its source as source, its bundle as bundle (scripts/build.mjs). */
 const entry = new URL(
@@ -20,6 +24,8 @@ const most_running = 8;
 const most_waiting = 4096;
 /** After this process or its host was frozen, the timer fires before the answer has been read. */
 const grace_ms = 1_000;
+/** Longer than the interval at which shares are tested, so that a node with a share keeps its helper. */
+const helper_idle_ms = 20_000;
 
 interface Call extends Request {
   readonly lane: Lane;
@@ -39,7 +45,12 @@ interface Lane {
 
 const lanes = new Map<string, Lane>();
 const sent = new Map<number, Call>();
+/** The handles of the files that are open in the helper. */
+const open_files = new Set<unknown>();
 let helper: ChildProcess | null = null;
+let idle_timer: NodeJS.Timeout | undefined;
+/** Lookups in this process take turns, so that they occupy at most one of its threads. */
+let last_lookup: Promise<void> = Promise.resolve();
 let last_id = 0;
 
 function startHelper(): ChildProcess {
@@ -53,6 +64,7 @@ function startHelper(): ChildProcess {
   const ended = (why: string): void => {
     if (helper !== child) return;
     helper = null;
+    open_files.clear();
     for (const id of [...sent.keys()])
       answered({ id, error: { message: `the storage helper exited (${why})`, code: undefined } });
   };
@@ -65,29 +77,61 @@ function startHelper(): ChildProcess {
   return child;
 }
 
+function endIdleHelper(): void {
+  if (sent.size > 0 || open_files.size > 0) return;
+  const idle = helper;
+  helper = null;
+  if (idle?.connected) idle.disconnect();
+}
+
 function answered({ id, value, error }: Answer): void {
   const call = sent.get(id);
   if (call === undefined) return;
   sent.delete(id);
+  if (call.name === 'open' && !error) open_files.add(call.args[0]);
+  if (call.name === 'close') open_files.delete(call.args[0]);
+  idle_timer ??= setTimeout(endIdleHelper, helper_idle_ms).unref();
+  idle_timer.refresh();
+  finish(call, error ? Object.assign(new Error(error.message), { code: error.code }) : null, value);
+}
+
+function finish(call: Call, error: Error | null, value?: unknown): void {
   call.lane.running.delete(call);
   call.lane.overdue.delete(call);
-  call.settle(error ? Object.assign(new Error(error.message), { code: error.code }) : null, value);
+  call.settle(error, value);
   advance(call.lane);
+}
+
+function sendToHelper(call: Call): void {
+  try {
+    helper ??= startHelper();
+    // If it cannot be sent, the helper has ended, and its exit fails the call.
+    helper.send({ id: call.id, name: call.name, args: call.args } satisfies Request, () => undefined);
+    sent.set(call.id, call);
+  } catch (error) {
+    const failure = new DriverError('failed', `cannot start the storage helper: ${(error as Error).message}`);
+    queueMicrotask(() => finish(call, failure));
+  }
+}
+
+async function lookUp(call: Call): Promise<void> {
+  if (!(await isOnRootFileSystem(call.args[0] as string))) return sendToHelper(call);
+  const lookup = lookups[call.name as keyof typeof lookups] as (
+    ...args: readonly unknown[]
+  ) => Promise<unknown>;
+  await lookup(...call.args).then(
+    (value) => finish(call, null, value),
+    (error: Error) => finish(call, error),
+  );
 }
 
 function advance(lane: Lane): void {
   for (const call of lane.waiting) {
     if (lane.running.size >= most_running || lane.overdue.size > 0) break;
     lane.waiting.delete(call);
-    try {
-      helper ??= startHelper();
-      // If it cannot be sent, the helper has ended, and its exit fails the call.
-      helper.send({ id: call.id, name: call.name, args: call.args } satisfies Request, () => undefined);
-      lane.running.add(call);
-      sent.set(call.id, call);
-    } catch (error) {
-      call.settle(new DriverError('failed', `cannot start the storage helper: ${(error as Error).message}`));
-    }
+    lane.running.add(call);
+    if (call.name in lookups) last_lookup = last_lookup.then(() => lookUp(call));
+    else sendToHelper(call);
   }
   if (lane.running.size === 0) lanes.delete(lane.directory);
 }

@@ -3,8 +3,8 @@
  * that an operation which the agent has given up does not go on here. No call is synchronous: the event loop must stay free
  * to notice that the agent has ended.
  */
-import type { Stats } from 'node:fs';
 import * as fs from 'node:fs/promises';
+import { lookups } from './storage-lookups.ts';
 
 export interface Request {
   readonly id: number;
@@ -31,32 +31,8 @@ function handleOf(id: number): fs.FileHandle {
   return handle;
 }
 
-const plain = (stats: Stats) => ({
-  size: stats.size,
-  blocks: stats.blocks,
-  mtime_ms: stats.mtimeMs,
-  mode: stats.mode,
-  gid: stats.gid,
-  ino: stats.ino,
-  rdev: stats.rdev,
-  is_file: stats.isFile(),
-  is_directory: stats.isDirectory(),
-  is_block_device: stats.isBlockDevice(),
-});
-
 const calls = {
-  access: (path: string, mode?: number) => fs.access(path, mode),
-  stat: (path: string) => fs.stat(path).then(plain),
-  lstat: (path: string) => fs.lstat(path).then(plain),
-  statfs: (path: string) => fs.statfs(path).then(({ bsize, blocks, bavail }) => ({ bsize, blocks, bavail })),
-  realpath: (path: string) => fs.realpath(path),
-  readdir: async (path: string) =>
-    (await fs.readdir(path, { withFileTypes: true })).map((entry) => ({
-      name: entry.name,
-      is_file: entry.isFile(),
-      is_directory: entry.isDirectory(),
-    })),
-  readFile: (path: string): Promise<Buffer> => fs.readFile(path),
+  ...lookups,
   mkdir: (path: string, options: { mode: number; recursive?: boolean }) => fs.mkdir(path, options),
   chmod: (path: string, mode: number) => fs.chmod(path, mode),
   rmdir: (path: string) => fs.rmdir(path),

@@ -14,7 +14,7 @@
  * the instance came here.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
 import { usesDiskGate } from '../../config/disk-templates.ts';
 import { cluster_key, jobKey, meta_key } from '../../config/keys.ts';

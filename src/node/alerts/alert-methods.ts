@@ -1,5 +1,5 @@
 /** The methods of the local API behind `skein alert`. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { type AlertTarget, severity } from '../../config/alert-schemas.ts';
 import { most_secret_bytes } from '../../config/limits.ts';
 import type { Message } from '../../drivers/notify/types.ts';

@@ -1,5 +1,5 @@
 /** Checks the settings of a new alert target. No message repeats a value, because any of them may be a secret. Pure. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { NotifySettings } from '../../drivers/notify/types.ts';
 import { ApiFailure } from '../api/api-server.ts';
 

@@ -1,5 +1,5 @@
 /** The consoles of an instance for the web interface, on whichever node the instance runs. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Instance, Node } from '../../config/model.ts';
 import { openLocalConsole, openLocalScreen } from '../guests/console.ts';
 import { not_running, surveyLocalConsoles } from '../guests/console-survey.ts';

@@ -1,5 +1,5 @@
 /** API methods that only an agent started for tests has. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Command } from '../../config/commands.ts';
 import type { Member } from '../member-types.ts';
 import type { ApiHandler } from './api-server.ts';

@@ -1,6 +1,6 @@
 /** API methods for high availability: its status, disarming it, and manual fence confirmation. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { horizonMs } from '../../config/ha/failover-timeout.ts';
 import { disarmedLeft_s, loggedLease, timeOnlyReason } from '../../config/ha/fencing.ts';
 import { tooFewHosts, tooSmallPool } from '../../config/ha/protected.ts';

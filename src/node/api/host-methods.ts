@@ -1,6 +1,6 @@
 /** `host.check`: whether this host is ready, with the cluster's settings where it is a member. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { isPoolEnabled } from '../../config/disk-templates.ts';
 import { hypervisorHas } from '../../config/hypervisors/index.ts';
 import type { Cluster } from '../../config/model.ts';

@@ -1,5 +1,5 @@
 /** API methods about one instance that need no job: its console, a trial start, and why it is where it is. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Instance, Node } from '../../config/model.ts';
 import { findNamedInstance } from '../../ops/engine/full-names.ts';
 import { diskProblems } from '../../ops/opcodes/disk/disk-problems.ts';

@@ -1,5 +1,5 @@
 /** API methods that submit, watch and control single jobs. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { jobKey } from '../../config/keys.ts';
 import { checkId } from '../../config/validate.ts';
 import { withLookedUpNames } from '../../ops/engine/looked-up-names.ts';

@@ -1,5 +1,5 @@
 /** `node.log`: the log of this agent, or that of another member. Needs no leader, since it helps most without one. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { LogPage } from '../../drivers/host/log-file.ts';
 import { findNamed } from '../../ops/engine/full-names.ts';
 import type { Host } from '../host/host.ts';

@@ -1,5 +1,5 @@
 /** Registers methods of the local API, so that each validates its parameters and returns its declared result. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { type ApiContext, ApiFailure, type ApiHandler } from './api-server.ts';
 import type { ApiMethods } from './api-types.ts';
 

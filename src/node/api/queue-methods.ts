@@ -1,5 +1,5 @@
 /** API methods on the job queue as a whole: its rules, whether it takes jobs, and what is old in it. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Command } from '../../config/commands.ts';
 import { meta_key } from '../../config/keys.ts';
 import { endedBefore } from '../../ops/engine/archiver.ts';

@@ -1,5 +1,5 @@
 /** API methods on the Raft group and on the events that its log produces. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Node } from '../../config/model.ts';
 import type { Member } from '../member-types.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';

@@ -1,5 +1,5 @@
 /** API methods that have something done on the host of another member. The API's socket is root's alone. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Member } from '../member-types.ts';
 import type { ApiHandler } from './api-server.ts';
 import { awaitLink } from './await-link.ts';

@@ -3,7 +3,7 @@
  * confirmed, worked out on a thread of this agent.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { template_without_disks } from '../../config/disk-templates.ts';
 import { findNamed } from '../../ops/engine/full-names.ts';
 import { copyBehind, troubleOf } from '../../ops/maintenance/trouble.ts';

@@ -1,5 +1,5 @@
 /** API methods for join tokens and for tokens of the remote API. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Member } from '../member-types.ts';
 import { joinSettings } from '../membership/first-settings.ts';
 import { createJoinToken, join_secret_bytes, peersToJoin } from '../membership/join-token.ts';

@@ -1,5 +1,5 @@
 /** API methods for the users of the web interface. Only root on a node can call them. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { expandPresets } from '../../config/api-token.ts';
 import type { Command } from '../../config/commands.ts';
 import { user as user_schema } from '../../config/user-schemas.ts';

@@ -1,6 +1,6 @@
 /** The API method that lists backups. It reads the targets, because they alone know which backups exist. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import type { BackupTarget } from '../../config/backups.ts';
 import { checkInstanceName } from '../../config/validate.ts';
 import type { BackupEntry } from '../../drivers/backup-store/types.ts';

@@ -1,5 +1,5 @@
 /** The `health` method of the local API. It answers with or without a leader. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ApiHandler } from '../api/api-server.ts';
 import { methodTable } from '../api/method-table.ts';
 import type { Member } from '../member-types.ts';

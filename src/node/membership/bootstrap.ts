@@ -3,7 +3,7 @@
  * that a crash on the way leaves a host that is in no cluster.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import type { IPolicy } from '../../config/model.ts';
 import { switchOf } from '../../config/node-switch.ts';
 import { createState } from '../../config/state.ts';

@@ -5,7 +5,7 @@
  * (src/config/apply/apply-join.ts).
  */
 import { isIP } from 'node:net';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
 import type { Command, NodeJoined } from '../../config/commands.ts';
 import { cluster_key } from '../../config/keys.ts';

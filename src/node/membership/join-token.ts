@@ -4,7 +4,7 @@
  * log. Pure: time and randomness come in.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Node } from '../../config/model.ts';
 
 export const join_token_prefix = 'skein-join-1:';

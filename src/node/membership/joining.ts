@@ -3,7 +3,7 @@
  * this host a member that waits for the log. `member.json` comes last.
  */
 import { isIP } from 'node:net';
-import { z } from 'zod';
+import * as z from 'zod';
 import { known_levels } from '../../config/levels.ts';
 import { normalizeName } from '../../config/validate.ts';
 import { bootstrapLog } from '../../consensus/index.ts';

@@ -1,7 +1,7 @@
 /**
  * Whether this host may forget its cluster: only when the cluster has forgotten it, or by force.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { ApiFailure } from '../api/api-server.ts';
 import type { Member } from '../member-types.ts';
 

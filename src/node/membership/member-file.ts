@@ -2,7 +2,7 @@
  * `member.json`: what this host must know of its membership before its replica can tell it: its number, its name, and
  * where its peers are. Written, synced, before the member serves anything; its absence means "in no cluster".
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Command } from '../../config/commands.ts';
 import type { Records } from '../host/host.ts';
 

@@ -10,7 +10,7 @@
  * What it must never do: act on a list in which this host is not. Links are all that an answer changes; who votes and what
  * is committed is told by the log alone.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
 import type { Node } from '../../config/model.ts';
 import type { ReplicaStatus } from '../../consensus/api.ts';

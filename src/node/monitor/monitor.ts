@@ -1,6 +1,6 @@
 /** Starts the monitoring of a member: the sampler, its history, Ganeti's monitoring agent, and the methods that serve them. */
 import { join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { readHostCounters } from '../../drivers/host/host-counters.ts';
 import { findNamed, findNamedInstance } from '../../ops/engine/full-names.ts';
 import { ApiFailure, type ApiHandler } from '../api/api-server.ts';

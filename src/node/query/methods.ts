@@ -1,6 +1,6 @@
 /** API methods that answer queries, for commands and for the remote API. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { cluster_key } from '../../config/keys.ts';
 import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
 import type { ApiMethods } from '../api/api-types.ts';

@@ -1,5 +1,5 @@
 /** JSON Schemas of answers, from the definitions of the fields that they are made of. Pure. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Cluster } from '../../config/model.ts';
 import { cluster } from '../../config/object-schemas.ts';
 import { ipolicySchema } from '../../ops/opcodes/common/ipolicy-change.ts';

@@ -1,7 +1,7 @@
 /** The description, read by another's validator, against what opcodes take. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { z } from 'zod';
+import * as z from 'zod';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { paramsOf } from '../../ops/params.ts';
 import { describeApi } from './openapi.ts';

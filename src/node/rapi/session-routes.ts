@@ -1,5 +1,5 @@
 /** `/skein/v1/session`: logging in and out, and what users may change in their own account. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { cluster_key } from '../../config/keys.ts';
 import type { User } from '../../config/user-schemas.ts';
 import { verify } from '../users/credentials.ts';

@@ -4,7 +4,7 @@
  * was recovered without it: it lays down its replica and the lead, and starts nothing, until an operator has it follow
  * or leave.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
 import { unseenNodes } from '../../config/apply/apply-recover.ts';
 import { meta_key } from '../../config/keys.ts';

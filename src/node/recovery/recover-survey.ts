@@ -2,7 +2,7 @@
  * Asks every other node, directly, what its replica knows: the leader has no part in it, as there should be none. It
  * changes nothing; what it finds is judged by recover-look.ts.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
 import { unseenNodes } from '../../config/apply/apply-recover.ts';
 import { meta_key } from '../../config/keys.ts';

@@ -1,0 +1,76 @@
+/**
+ * Tells whether a path is on the host's local root file system, without touching any other file system. A call on such a
+ * path cannot hang on a file server, and if the root file system hangs, the host is lost anyway.
+ */
+import { readFileSync } from 'node:fs';
+import { lstat, readlink } from 'node:fs/promises';
+import { basename, dirname, isAbsolute, join } from 'node:path';
+
+const local_types = new Set(['btrfs', 'ext2', 'ext3', 'ext4', 'f2fs', 'overlay', 'tmpfs', 'xfs', 'zfs']);
+/** What was found out serves a burst of calls. A share that was mounted within this time has only just answered. */
+const max_age_ms = 100;
+const max_links = 8;
+
+interface Survey {
+  readonly made_ms: number;
+  /** The mount points of all other file systems. They include "/" if the root file system is not local. */
+  readonly foreign: ReadonlySet<string>;
+  /** The answers of {@link resolve}. */
+  readonly resolved: Map<string, string | null>;
+}
+
+let last: Survey | null = null;
+
+/** @param mountinfo the text of `/proc/self/mountinfo` */
+export function foreignMounts(mountinfo: string): ReadonlySet<string> {
+  const mounts = Array.from(mountinfo.matchAll(/^\S+ \S+ (\S+) \S+ (\S+) .*? - (\S+)/gm), (match) => ({
+    device: match[1]!,
+    point: match[2]!.replace(/\\([0-7]{3})/g, (_, octal: string) =>
+      String.fromCharCode(Number.parseInt(octal, 8)),
+    ),
+    type: match[3]!,
+  }));
+  const root = mounts.findLast(({ point }) => point === '/');
+  if (root === undefined || !local_types.has(root.type)) return new Set(['/']);
+  return new Set(
+    mounts.filter(({ device, point }) => device !== root.device && point !== '/').map(({ point }) => point),
+  );
+}
+
+/** Follows the path one name at a time. null: it leaves the root file system, or it ends at a device or a pipe. */
+async function resolve(survey: Survey, path: string, links: number): Promise<string | null> {
+  if (dirname(path) === path) return survey.foreign.has('/') ? null : '/';
+  const known = survey.resolved.get(path);
+  if (known !== undefined) return known;
+  const parent = await resolve(survey, dirname(path), links);
+  const found = parent === null ? null : await enter(survey, parent, basename(path), links);
+  survey.resolved.set(path, found);
+  return found;
+}
+
+async function enter(survey: Survey, parent: string, name: string, links: number): Promise<string | null> {
+  const path = join(parent, name);
+  if (survey.foreign.has(path)) return null;
+  const stats = await lstat(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ENOENT') throw error;
+  });
+  // A call on a missing path fails without leaving the root file system.
+  if (stats === undefined || stats.isFile() || stats.isDirectory()) return path;
+  if (!stats.isSymbolicLink() || links >= max_links) return null;
+  const target = await readlink(path);
+  return await resolve(survey, isAbsolute(target) ? target : `${parent}/${target}`, links + 1);
+}
+
+/** Never rejects. It answers false when in doubt. */
+export async function isOnRootFileSystem(path: string): Promise<boolean> {
+  try {
+    const now_ms = performance.now();
+    if (last === null || now_ms - last.made_ms > max_age_ms) {
+      const foreign = foreignMounts(readFileSync('/proc/self/mountinfo', 'utf8'));
+      last = { made_ms: now_ms, foreign, resolved: new Map() };
+    }
+    return isAbsolute(path) && (await resolve(last, path, 0)) !== null;
+  } catch {
+    return false;
+  }
+}

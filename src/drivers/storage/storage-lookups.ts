@@ -1,0 +1,31 @@
+/** The calls on storage that change nothing and need no open file. The first argument of each is a path. */
+import type { Stats } from 'node:fs';
+import * as fs from 'node:fs/promises';
+
+const plain = (stats: Stats) => ({
+  size: stats.size,
+  blocks: stats.blocks,
+  mtime_ms: stats.mtimeMs,
+  mode: stats.mode,
+  gid: stats.gid,
+  ino: stats.ino,
+  rdev: stats.rdev,
+  is_file: stats.isFile(),
+  is_directory: stats.isDirectory(),
+  is_block_device: stats.isBlockDevice(),
+});
+
+export const lookups = {
+  access: (path: string, mode?: number) => fs.access(path, mode),
+  stat: (path: string) => fs.stat(path).then(plain),
+  lstat: (path: string) => fs.lstat(path).then(plain),
+  statfs: (path: string) => fs.statfs(path).then(({ bsize, blocks, bavail }) => ({ bsize, blocks, bavail })),
+  realpath: (path: string) => fs.realpath(path),
+  readdir: async (path: string) =>
+    (await fs.readdir(path, { withFileTypes: true })).map((entry) => ({
+      name: entry.name,
+      is_file: entry.isFile(),
+      is_directory: entry.isDirectory(),
+    })),
+  readFile: (path: string): Promise<Buffer> => fs.readFile(path),
+};
