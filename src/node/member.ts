@@ -101,6 +101,10 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     },
     { log, machine, transport: mesh.raft, env, spool: opened.spool },
   );
+  // The latest configuration counts, so that replaying the log does not dial every former voter.
+  const followVoters = (): void => directory.setConfiguration(replica.status().configuration);
+  followVoters();
+  replica.on('configuration', followVoters);
   const surveyRecovery = serveSurvey({ env, mesh, replica, state, file, last });
   const leftovers = createLeftovers({
     ...{ env, journal, state, drivers, node_uuid: file.node_uuid },
@@ -167,6 +171,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       events.add(index, now_s, change);
       if (change.table === 'nodes') nodes_changed = true;
       if (change.table !== 'cluster') continue;
+      directory.clusterChanged();
       master.wake();
       node.warmUp();
     }

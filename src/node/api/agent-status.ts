@@ -2,6 +2,7 @@
 import { disarmedLeft_s, timeOnlyReason } from '../../config/ha/fencing.ts';
 import { tooFewHosts } from '../../config/ha/protected.ts';
 import { meta_key } from '../../config/keys.ts';
+import type { Node } from '../../config/model.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import type { Env } from '../host/env.ts';
 import type { Host } from '../host/host.ts';
@@ -32,6 +33,12 @@ export interface StatusDeps {
   member(): Member | null;
   /** The membership of a host whose cluster was recovered without it. */
   stood(): MemberFile | null;
+}
+
+/** Without a standing link, only the replicated state knows whether a node is up. It is current while the leader is connected. */
+function isPeerUp(mesh: Member['mesh'], { member, health }: Node, leader: number): boolean {
+  if (mesh.isUp(member)) return true;
+  return !mesh.isStanding(member) && mesh.isUp(leader) && (health === 'member' || health === 'returning');
 }
 
 export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
@@ -83,8 +90,9 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
       .map((node) => ({
         name: node.name,
         member: node.member,
-        up: member?.mesh.isUp(node.member) ?? false,
+        up: member !== null && isPeerUp(member.mesh, node, raft?.leader ?? 0),
       })),
+    connections: member?.mesh.connectionCount() ?? 0,
     guests: guests.map((guest) => ({ name: guest.name, state: guest.state, epoch: guest.epoch })),
     warnings,
     pid: runtime.pid,

@@ -441,7 +441,10 @@ export interface AgentStatus {
   readonly lease_valid: boolean;
   readonly master_ip_held: boolean;
   readonly keeper: boolean;
+  /** `up`: a connection is open. For a node that this host connects to only on demand, the leader's view counts too. */
   readonly peers: readonly { name: string; member: number; up: boolean }[];
+  /** The number of nodes to which a connection is open. Older agents do not report it. */
+  readonly connections?: number;
   readonly guests: readonly { name: string; state: string; epoch: number }[];
   readonly warnings: readonly string[];
   readonly pid: number;

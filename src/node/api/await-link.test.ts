@@ -5,10 +5,12 @@ import { awaitLink } from './await-link.ts';
 test('a link that comes is waited for, one that does not only for a while, that to this host never', async () => {
   let timer = (): void => undefined;
   const listeners = new Set<(member: number, up: boolean) => void>();
+  const dialled: number[] = [];
   const here = {
     file: { member: 1 },
     mesh: {
       isUp: (member: number) => member === 2,
+      connect: (member: number) => void dialled.push(member),
       onPeer: (listener: (member: number, up: boolean) => void) => {
         listeners.add(listener);
         return () => listeners.delete(listener);
@@ -43,4 +45,5 @@ test('a link that comes is waited for, one that does not only for a while, that 
   timer();
   await second;
   assert.deepEqual([settled, listeners.size], [2, 0]);
+  assert.deepEqual(dialled, [3, 3]);
 });

@@ -4,6 +4,7 @@ import type { StateView } from '../../config/api.ts';
 import { accept, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
 import type { RpcHandler } from '../mesh/mesh-types.ts';
 import type { MeshPeer } from '../mesh/methods.ts';
+import type { Topology } from '../mesh/standing-links.ts';
 import { createTestEnv } from '../testing/env.ts';
 import { createPeerDirectory, type PeerDirectoryDeps } from './peer-directory.ts';
 
@@ -23,6 +24,8 @@ function fakes(state: StateView = stateWith(...three_nodes)) {
   const numbers: number[] = [];
   const seen = { id: 3, leader: 0, faulty: [] as { readonly id: number; readonly reason: string }[] };
   const set: (readonly MeshPeer[])[] = [];
+  const up = new Set([1, 2]);
+  const topologies: Topology[] = [];
   let answer: unknown = { index: 0, peers: null };
   const deps = {
     env,
@@ -33,6 +36,8 @@ function fakes(state: StateView = stateWith(...three_nodes)) {
         asked.push({ member, params });
         return Promise.resolve(answer);
       },
+      isUp: (member) => up.has(member),
+      setTopology: (topology) => void topologies.push(topology),
       setPeers: (peers) => void set.push(peers),
     },
     state,
@@ -43,7 +48,7 @@ function fakes(state: StateView = stateWith(...three_nodes)) {
   const answers = (next: unknown) => {
     answer = next;
   };
-  return { env, handlers, asked, numbers, seen, set, deps, answers, state };
+  return { env, handlers, asked, numbers, seen, set, deps, answers, state, up, topologies };
 }
 
 test('whoever hears a leader asks nobody; whoever hears none asks its peers in turn, with what it has', async () => {
@@ -64,6 +69,30 @@ test('whoever hears a leader asks nobody; whoever hears none asks its peers in t
   await env.advance(5_000);
   assert.equal(asked.length, 3);
   assert.equal(env.timers, 0);
+});
+
+test('a host without a leader rarely dials for its question, unless nobody is connected', async () => {
+  const { env, deps, asked, up } = fakes();
+  up.delete(2);
+  createPeerDirectory(deps);
+  await env.advance(61_000);
+  assert.equal(asked.filter(({ member }) => member === 2).length, 2);
+  up.clear();
+  asked.length = 0;
+  await env.advance(2_000);
+  assert.deepEqual(asked.map(({ member }) => member).sort(), [1, 2]);
+});
+
+test('the mesh is full below feature level 3, and both halves of a joint configuration count as voters', () => {
+  const { deps, state, topologies } = fakes();
+  let feature_level = 2;
+  const get = (() => ({ feature_level })) as unknown as StateView['get'];
+  const directory = createPeerDirectory({ ...deps, state: { index: 1, list: (table) => state.list(table), get } });
+  directory.setConfiguration({ voters: [1], voters_outgoing: [2], learners: [3], learners_next: [], auto_leave: true });
+  assert.deepEqual(topologies.at(-1), { kind: 'full' });
+  feature_level = 3;
+  directory.clusterChanged();
+  assert.deepEqual(topologies.at(-1), { kind: 'sparse', voters: [1, 2] });
 });
 
 test('a faulty member asks, whoever leads', async () => {

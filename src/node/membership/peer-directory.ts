@@ -12,16 +12,18 @@
  */
 import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
+import { cluster_key } from '../../config/keys.ts';
 import type { Node } from '../../config/model.ts';
 import type { ReplicaStatus } from '../../consensus/api.ts';
+import type { Configuration } from '../../consensus/types.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import type { MeshPeer } from '../mesh/methods.ts';
 
 export interface PeerDirectoryDeps {
   readonly env: Pick<Env, 'after' | 'log'>;
-  readonly mesh: Pick<Mesh, 'call' | 'handle' | 'setPeers' | 'peer_id'>;
-  readonly state: Pick<StateView, 'index' | 'list'>;
+  readonly mesh: Pick<Mesh, 'call' | 'handle' | 'setPeers' | 'setTopology' | 'isUp' | 'peer_id'>;
+  readonly state: Pick<StateView, 'index' | 'list' | 'get'>;
   /** Of `member.json`: while the state knows no nodes. */
   readonly remembered: readonly MeshPeer[];
   status(): Pick<ReplicaStatus, 'id' | 'faulty' | 'leader'>;
@@ -33,6 +35,9 @@ export interface PeerDirectory {
   peers(): readonly MeshPeer[];
   /** The nodes changed. */
   wake(): void;
+  /** The feature level may have changed. */
+  clusterChanged(): void;
+  setConfiguration(configuration: Configuration): void;
   stop(): void;
 }
 
@@ -40,6 +45,11 @@ export interface PeerDirectory {
 const ask_every_ms = 1_000;
 /** Looks in a row at which nobody led: most elections are over before that. */
 const polls_without_leader = 2;
+
+/** While some peer is connected, only one question in so many may cost a new connection. */
+const questions_per_dial = 30;
+/** Released agents expect a full mesh. */
+const sparse_mesh_level = 3;
 
 const asked = z.object({ index: z.number().int().nonnegative() });
 const answered = z.object({
@@ -61,7 +71,9 @@ type Answer = z.infer<typeof answered>;
 export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   const { env, mesh, state } = deps;
   let told: { readonly index: number; readonly peers: readonly MeshPeer[] } = { index: 0, peers: [] };
-  let turn = 0;
+  let voters: readonly number[] = [];
+  let questions = 0;
+  let dials = 0;
   let without_leader = 0;
   let stopped = false;
 
@@ -101,10 +113,26 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
     deps.ownNumber(self.member);
   }
 
+  /** A host without any state has just joined. It learns the level from the leader, and must not dial every node first. */
+  function setTopology(): void {
+    const level = state.get('cluster', cluster_key)?.feature_level ?? sparse_mesh_level;
+    mesh.setTopology(level >= sparse_mesh_level ? { kind: 'sparse', voters } : { kind: 'full' });
+  }
+
+  function nextToAsk(): MeshPeer | undefined {
+    const all = peers();
+    // Each host begins behind itself, so that they do not all dial the same one.
+    const at = all.findIndex((peer) => peer.peer_id === mesh.peer_id);
+    const others = [...all.slice(at + 1), ...all.slice(0, Math.max(0, at))];
+    const connected = others.filter(({ member }) => mesh.isUp(member));
+    const rest = others.filter(({ member }) => !mesh.isUp(member));
+    const turn = questions++;
+    const may_dial = connected.length === 0 || questions % questions_per_dial === 0;
+    return may_dial && rest.length > 0 ? rest[dials++ % rest.length] : connected[turn % connected.length];
+  }
+
   async function ask(): Promise<void> {
-    const others = peers().filter((peer) => peer.peer_id !== mesh.peer_id);
-    const peer = others[turn % Math.max(1, others.length)];
-    turn += 1;
+    const peer = nextToAsk();
     if (peer === undefined) return;
     const params = { index: Math.max(told.index, state.index) };
     take(answered.parse(await mesh.call(peer.member, 'member.peers', params, { timeout_ms: ask_every_ms })));
@@ -119,11 +147,17 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
     ask().catch((error: Error) => env.log('debug', 'cannot fetch the peer list', { error: error.message }));
   }
   let cancel = env.after(ask_every_ms, tick);
+  setTopology();
   mesh.setPeers(peers());
 
   return {
     peers,
     wake: () => mesh.setPeers(peers()),
+    clusterChanged: setTopology,
+    setConfiguration(configuration) {
+      voters = [...configuration.voters, ...configuration.voters_outgoing];
+      setTopology();
+    },
     stop() {
       stopped = true;
       cancel();

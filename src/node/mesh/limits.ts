@@ -22,16 +22,38 @@ export const mesh_limits = {
   young_dial_ms: 500,
   redial_min_ms: 50,
   redial_max_ms: 2000,
+  /** A standing link that nobody needs is redialled after this share of the time that it has been down, up to a limit. */
+  slow_redial_share: 1 / 8,
+  slow_redial_max_ms: 60_000,
+  /** For each member, the dials of standing links are spread over this much more time. */
+  dial_spread_ms: 10,
+  /** For this long after its start, a non-voter dials its standing links without that spread. */
+  starting_ms: 5000,
+  /** Dials at a time, apart from those to voters and those of a full mesh. */
+  max_dials: 16,
+  /** Standing links to each side in the ring of member numbers. */
+  ring_neighbours: 2,
+  /** Raft frames that wait for a link to open. */
+  backlog_frames: 8,
+  /** A link on demand is closed after this long without use. It must exceed `linger_ms` and the heartbeat of relays. */
+  idle_close_ms: 15_000,
   /** A link that was up this long starts again with the shortest redial delay. */
   stable_ms: 1000,
   /** The side that does not dial asks for a dial after about this long without a link. */
   knock_delay_ms: 200,
   knock_hold_ms: 1000,
+  /** In a full mesh, it asks again this often while it has something to send. */
+  knock_again_ms: 10_000,
   /** An inbound connection of a member that has not opened its streams and said hello by then is closed. */
   hello_timeout_ms: 5000,
+  /** How often a link is checked while a ping is unanswered or its Raft stream is blocked. */
   tick_ms: 1000,
   /** Nothing heard this long: ask. */
   ping_after_ms: 2000,
+  /** The same for a link that is not watched, counted from the first frame that got no reply. */
+  reply_ping_after_ms: 3000,
+  /** The same for a link that carries nothing. */
+  idle_ping_after_ms: 60_000,
   /** Nothing heard this long, or nothing of raft's taken: the connection is torn down and dialled again. */
   silence_ms: 6000,
   /** Connections of peers that are no members (joiners), at a time and how long each. */
@@ -53,7 +75,7 @@ export const mesh_limits = {
   byte_stream_frame_bytes: 64 * 1024,
   /** How long a closing stream may take to send what is queued. */
   linger_ms: 5000,
-  max_peers: 1000,
+  max_peers: 2000,
   max_addresses: 16,
 } as const;
 

@@ -47,7 +47,9 @@ class ScriptedStream implements CarrierStream {
 }
 
 async function opened() {
-  const env = createTestEnv();
+  const clock = createTestEnv();
+  let paused_ms = 0;
+  const env = { ...clock, now_ms: () => clock.now_ms() + paused_ms };
   const raft = new ScriptedStream();
   const rpc = new ScriptedStream();
   const ends: string[] = [];
@@ -66,6 +68,8 @@ async function opened() {
     generation: 1,
     cluster: { own: () => first_generation, other: () => undefined },
     handlers: new Map(),
+    kind: () => 'full',
+    onKept: () => undefined,
     onOpen: () => undefined,
     onRaft: () => undefined,
     onEnd: (_session, reason) => void ends.push(reason),
@@ -79,9 +83,9 @@ async function opened() {
   /** Seconds pass; the peer answers every ping. */
   const seconds = async (count: number, own_pause = false) => {
     for (let second = 0; second < count; second += 1) {
+      if (own_pause) paused_ms += 3 * mesh_limits.tick_ms;
       await env.advance(mesh_limits.tick_ms);
       rpc.hear(joinFrames([encodeRpcFrame({ kind: 'ping', nonce: second })]));
-      session.tick(env.now_ms(), own_pause);
       await settled();
     }
   };
@@ -96,10 +100,8 @@ test('a raft stream that takes nothing ends the connection, though the peer answ
   await seconds(silence_s - 1);
   assert.deepEqual(ends, []);
   session.sendRaft(new Uint8Array(9));
-  await seconds(1);
-  assert.deepEqual(ends, [
-    `the Raft stream to the peer was blocked for ${(mesh_limits.silence_ms / 1000).toFixed(1)} s`,
-  ]);
+  await seconds(2);
+  assert.match(ends.join(), /^the Raft stream to the peer was blocked for 6\.\d s$/);
 });
 
 test('a queue that overflows is not one that moves', async () => {

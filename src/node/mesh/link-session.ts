@@ -4,13 +4,18 @@
  * breaks the protocol, when nothing was heard from it for too long, or when its raft stream took nothing for as long
  * although something waits for it: the rpc stream may go on answering meanwhile. A peer of another generation of the cluster is
  * *refused*: both hear each other's greeting, and nothing else.
+ *
+ * It has one timer, which is set to its next deadline, so an idle session costs nearly nothing. An idle session on demand is
+ * *released*: this side stops using it and asks the peer, which closes it unless it still needs it. No call is lost that way.
  */
 
 import type { CarrierConnection, CarrierStream, MeshEnv } from './carrier.ts';
 import { FrameChannel } from './frame-channel.ts';
 import { mesh_limits, mesh_version } from './limits.ts';
 import type { ClusterGeneration, MeshCluster, RpcHandler } from './mesh-types.ts';
+import { encodeRpcFrame } from './rpc-frame.ts';
 import { RpcSession } from './rpc-session.ts';
+import type { LinkKind } from './standing-links.ts';
 
 export interface LinkSessionParts {
   readonly env: MeshEnv;
@@ -19,6 +24,9 @@ export interface LinkSessionParts {
   readonly generation: number;
   readonly cluster: MeshCluster;
   readonly handlers: ReadonlyMap<string, RpcHandler>;
+  readonly kind: () => LinkKind;
+  /** The peer has refused a release, so the session can be used again. */
+  readonly onKept: (session: LinkSession) => void;
   readonly onOpen: (session: LinkSession) => void;
   readonly onRaft: (frame: Uint8Array) => void;
   readonly onEnd: (session: LinkSession, reason: string) => void;
@@ -32,6 +40,17 @@ export class LinkSession {
   readonly #rpc_channel: FrameChannel;
   #state: 'greeting' | 'open' | 'refused' | 'ended' = 'greeting';
   #heard_ms: number;
+  /** When the first frame since `heard_ms` was sent. */
+  #unanswered_ms: number | null = null;
+  /** When the session ends unless the peer answers the ping that was sent. */
+  #give_up_ms: number | null = null;
+  #used_ms = 0;
+  #byte_streams = 0;
+  #released = false;
+  /** It differs between the two ends, so that only one of them pings. */
+  #idle_ping_ms: number = mesh_limits.idle_ping_after_ms;
+  #check_ms = Infinity;
+  #cancelCheck: () => void = () => undefined;
   #opened_ms = 0;
   /** When the raft stream last took something or had nothing to take, and what it had taken by then. */
   #raft_moved = { at_ms: 0, writes: 0 };
@@ -53,8 +72,14 @@ export class LinkSession {
       member: () => parts.member,
       peer: `member ${parts.member}`,
       handlers: parts.handlers,
-      send: (frame) => this.#rpc_channel.send(frame),
+      send: (frame) => {
+        this.#sending();
+        return this.#rpc_channel.send(frame);
+      },
+      control: (frame) => this.#rpc_channel.send(frame),
+      onSignal: (kind) => this.#signaled(kind),
       answer: (frame) => {
+        this.#sending();
         const sent = this.#rpc_channel.send(frame, mesh_limits.rpc_hard_queue_bytes);
         if (!sent && this.#state !== 'ended') this.end('the peer does not read its answers');
       },
@@ -66,7 +91,8 @@ export class LinkSession {
       queue_bytes: mesh_limits.raft_queue_bytes,
       onBad,
       onFrame: (frame) => {
-        this.#heard_ms = parts.env.now_ms();
+        this.#heard();
+        this.#used_ms = this.#heard_ms;
         // Before its hello we do not know what the peer speaks; Raft may lose messages.
         if (this.#state === 'open') parts.onRaft(frame);
       },
@@ -76,7 +102,7 @@ export class LinkSession {
       queue_bytes: mesh_limits.rpc_queue_bytes,
       onBad,
       onFrame: (frame) => {
-        this.#heard_ms = parts.env.now_ms();
+        this.#heard();
         if (this.#state !== 'refused') this.rpc.onFrame(frame);
       },
     });
@@ -100,12 +126,37 @@ export class LinkSession {
     return this.#peer_generation;
   }
 
+  get heard_ms(): number {
+    return this.#heard_ms;
+  }
+
   get opened_ms(): number {
     return this.#opened_ms;
   }
 
+  /** It is being closed because it is idle. Nothing new may be started on it, and its end is no failure. */
+  get released(): boolean {
+    return this.#released;
+  }
+
+  /** Keeps the session open for a byte stream, until the returned function is first called. */
+  hold(): () => void {
+    let held = true;
+    this.#byte_streams += 1;
+    this.#sending();
+    return () => {
+      if (!held) return;
+      held = false;
+      this.#byte_streams -= 1;
+      this.#used_ms = this.#parts.env.now_ms();
+    };
+  }
+
   sendRaft(frame: Uint8Array): void {
     if (this.#state !== 'open') return;
+    const now_ms = this.#sending();
+    const { queued_bytes, writes } = this.#raft_channel;
+    if (queued_bytes === 0) this.#raft_moved = { at_ms: now_ms, writes };
     const dropped = this.#raft_channel.sendDroppingOldest(frame);
     if (dropped > 0)
       this.#parts.env.log('debug', 'raft queue full, dropped the oldest', {
@@ -114,32 +165,113 @@ export class LinkSession {
       });
   }
 
-  /** Called about once a second. `own_pause`: this process itself stood still, so silence proves nothing. */
-  tick(now_ms: number, own_pause: boolean): void {
-    if (this.#state !== 'open') return;
-    if (own_pause) this.#heard_ms = now_ms;
-    const { queued_bytes, writes } = this.#raft_channel;
-    if (own_pause || queued_bytes === 0 || writes !== this.#raft_moved.writes)
-      this.#raft_moved = { at_ms: now_ms, writes };
-    const stuck_ms = now_ms - this.#raft_moved.at_ms;
-    if (stuck_ms >= mesh_limits.silence_ms) {
-      this.end(`the Raft stream to the peer was blocked for ${(stuck_ms / 1000).toFixed(1)} s`);
-      return;
-    }
-    const silent_ms = now_ms - this.#heard_ms;
-    if (silent_ms >= mesh_limits.silence_ms) this.end(`no heartbeat for ${(silent_ms / 1000).toFixed(1)} s`);
-    else if (silent_ms >= mesh_limits.ping_after_ms || own_pause) this.rpc.ping();
+  /** Sets the timer again after the kind of the link has changed. */
+  kindChanged(): void {
+    this.#checkBy(this.#parts.env.now_ms());
   }
 
   end(reason: string): void {
     if (this.#state === 'ended') return;
     this.#state = 'ended';
     this.#cancelHello();
+    this.#cancelCheck();
     this.#raft_channel.end();
     this.#rpc_channel.end();
     this.connection.abort(reason);
     this.rpc.end(`the connection ended (${reason})`);
     this.#parts.onEnd(this, reason);
+  }
+
+  get #busy(): boolean {
+    return this.rpc.busy || this.#byte_streams > 0;
+  }
+
+  #heard(): void {
+    this.#heard_ms = this.#parts.env.now_ms();
+    this.#unanswered_ms = null;
+    this.#give_up_ms = null;
+  }
+
+  /** Notes a use of the session after which the peer should be heard. Returns the time. */
+  #sending(): number {
+    const now_ms = this.#parts.env.now_ms();
+    this.#used_ms = now_ms;
+    this.#unanswered_ms ??= now_ms;
+    this.#checkBy(now_ms + mesh_limits.reply_ping_after_ms);
+    return now_ms;
+  }
+
+  #signaled(kind: 'request' | 'release' | 'keep'): void {
+    const now_ms = this.#parts.env.now_ms();
+    // The two ends see the last use at slightly different times.
+    const idle = now_ms - this.#used_ms >= mesh_limits.idle_close_ms / 2 && !this.#busy;
+    if (kind !== 'release') {
+      this.#used_ms = now_ms;
+      this.#checkBy(now_ms + mesh_limits.reply_ping_after_ms);
+      if (kind !== 'keep' || !this.#released) return;
+      this.#released = false;
+      this.#parts.onKept(this);
+    } else if (idle && (this.#released || this.#parts.kind() === 'on-demand')) {
+      this.#released = true;
+      this.end('the connection is idle');
+    } else this.#rpc_channel.send(encodeRpcFrame({ kind: 'keep' }));
+  }
+
+  #checkBy(due_ms: number): void {
+    if (this.#state !== 'open' || due_ms >= this.#check_ms) return;
+    const { env } = this.#parts;
+    this.#cancelCheck();
+    this.#check_ms = due_ms;
+    // Timers may fire a fraction of a millisecond early.
+    this.#cancelCheck = env.after(Math.max(0, due_ms - env.now_ms()) + 1, () => {
+      const now_ms = env.now_ms();
+      this.#check_ms = Infinity;
+      // This process was paused: what came meanwhile waits in the socket, and must be read before the peer is judged.
+      const own_pause = now_ms - due_ms > 2 * mesh_limits.tick_ms;
+      this.#checkBy(
+        Math.min(this.#checkRaftStream(now_ms, own_pause), this.#checkUse(now_ms), this.#checkSilence(now_ms, own_pause)),
+      );
+    });
+  }
+
+  /** Like the other two checks, it returns when it is due again. */
+  #checkRaftStream(now_ms: number, own_pause: boolean): number {
+    const { queued_bytes, writes } = this.#raft_channel;
+    if (queued_bytes === 0) return Infinity;
+    if (own_pause || writes !== this.#raft_moved.writes) this.#raft_moved = { at_ms: now_ms, writes };
+    const stuck_ms = now_ms - this.#raft_moved.at_ms;
+    if (stuck_ms >= mesh_limits.silence_ms)
+      this.end(`the Raft stream to the peer was blocked for ${(stuck_ms / 1000).toFixed(1)} s`);
+    return now_ms + mesh_limits.tick_ms;
+  }
+
+  #checkUse(now_ms: number): number {
+    if (this.#released || this.#parts.kind() !== 'on-demand') return Infinity;
+    if (this.#busy) this.#used_ms = now_ms;
+    const due_ms = this.#used_ms + mesh_limits.idle_close_ms;
+    if (now_ms < due_ms) return due_ms;
+    this.#released = true;
+    this.#unanswered_ms ??= now_ms;
+    this.#rpc_channel.send(encodeRpcFrame({ kind: 'release' }));
+    return Infinity;
+  }
+
+  #checkSilence(now_ms: number, own_pause: boolean): number {
+    const { ping_after_ms, reply_ping_after_ms, silence_ms, tick_ms } = mesh_limits;
+    if (own_pause) this.#give_up_ms = now_ms + silence_ms;
+    if (this.#give_up_ms === null) {
+      const kind = this.#parts.kind();
+      const watched = kind === 'full' || kind === 'voters' || this.#busy;
+      const awaits_reply = !watched && this.#unanswered_ms !== null;
+      const due_ms = awaits_reply
+        ? this.#unanswered_ms! + reply_ping_after_ms
+        : this.#heard_ms + (watched ? ping_after_ms : this.#idle_ping_ms);
+      if (now_ms < due_ms) return due_ms;
+      this.#give_up_ms = now_ms + silence_ms - (awaits_reply ? reply_ping_after_ms : ping_after_ms);
+    }
+    if (now_ms < this.#give_up_ms) this.rpc.ping();
+    else this.end(`no heartbeat for ${((now_ms - this.#heard_ms) / 1000).toFixed(1)} s`);
+    return now_ms + tick_ms;
   }
 
   #greeted(version: number, generation: number, cluster: ClusterGeneration): void {
@@ -161,6 +293,9 @@ export class LinkSession {
     this.#opened_ms = this.#parts.env.now_ms();
     this.#raft_moved = { at_ms: this.#opened_ms, writes: this.#raft_channel.writes };
     this.#peer_generation = generation;
+    this.#used_ms = this.#opened_ms;
+    this.#idle_ping_ms *= 1 + this.#parts.env.random() / 4;
+    this.#checkBy(this.#opened_ms + mesh_limits.ping_after_ms);
     this.#parts.onOpen(this);
   }
 }

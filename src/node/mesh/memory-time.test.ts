@@ -1,55 +1,11 @@
 /** The mesh in virtual time: silence, redialling, own pauses, cuts in one direction. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { MeshEnv } from './carrier.ts';
 import { mesh_limits } from './limits.ts';
 import type { MeshCore } from './mesh-core.ts';
 import { peerOf } from './testing/env.ts';
 import { createMemoryNetwork, type MemoryNetwork } from './testing/memory-mesh.ts';
-
-/** Timers in order of time, then of making; between them all promises settle. */
-class VirtualTime {
-  now_ms = 1000;
-  #timers: { at: number; order: number; fn: () => void }[] = [];
-  #order = 0;
-  #seed = 1;
-
-  readonly env: MeshEnv = {
-    now_ms: () => this.now_ms,
-    after: (delay_ms, fn) => {
-      const timer = { at: this.now_ms + delay_ms, order: this.#order++, fn };
-      this.#timers.push(timer);
-      return () => {
-        this.#timers = this.#timers.filter((one) => one !== timer);
-      };
-    },
-    random: () => {
-      this.#seed = (this.#seed * 48271) % 2147483647;
-      return this.#seed / 2147483647;
-    },
-    log: () => undefined,
-  };
-
-  async run(duration_ms: number): Promise<void> {
-    const end_ms = this.now_ms + duration_ms;
-    for (;;) {
-      // setImmediate comes after every promise reaction.
-      await new Promise((resolve) => setImmediate(resolve));
-      this.#timers.sort((a, b) => a.at - b.at || a.order - b.order);
-      const next = this.#timers[0];
-      if (next === undefined || next.at > end_ms) break;
-      this.#timers.shift();
-      this.now_ms = Math.max(this.now_ms, next.at);
-      next.fn();
-    }
-    this.now_ms = end_ms;
-  }
-
-  /** Time goes on, nothing runs: the process, or the host, stood still. */
-  freeze(duration_ms: number): void {
-    this.now_ms += duration_ms;
-  }
-}
+import { VirtualTime } from './testing/virtual-time.ts';
 
 interface Pair {
   readonly time: VirtualTime;

@@ -1,12 +1,14 @@
 /**
- * The mesh over any carrier: who is let in, one link per member, the calls, streams and joiners on top. Guarantees:
+ * The mesh over any carrier: who is let in, at most one link per member, the calls, streams and joiners on top. Guarantees:
  * whoever is not in the last `setPeers` reaches nothing but the join protocol, and that only while it is open; a
- * member is reported up only while both its streams are open, and down at once when either is gone.
+ * member is reported up only while both its streams are open, and down at once when either fails.
  */
 import type { Transport } from '../../consensus/types.ts';
 import { acceptByteStream, type ByteStreamHandler, greetByteStream } from './byte-stream.ts';
 import type { Carrier, CarrierConnection, CarrierEvents, CarrierStream, MeshEnv } from './carrier.ts';
 import { deadlineSignal } from './deadline.ts';
+import { DialQueue } from './dial-queue.ts';
+import { forward_method, forwarded_methods, forwardHandler } from './forwarded-calls.ts';
 import { type JoinHandler, JoinService, requestJoin } from './join-service.ts';
 import {
   join_protocol,
@@ -16,12 +18,15 @@ import {
   rpc_protocol,
   stream_protocol,
 } from './limits.ts';
+import type { LinkSession } from './link-session.ts';
 import type { CallOptions } from './mesh-types.ts';
 import { type ByteStream, type MeshCluster, type RawMesh, RpcError, type RpcHandler } from './mesh-types.ts';
 import type { MeshPeer } from './methods.ts';
 import { PeerLink } from './peer-link.ts';
 import { first_generation } from './rpc-frame.ts';
 import { loopbackSession, type RpcSession } from './rpc-session.ts';
+import { type LinkKind, standingLinks, type Topology } from './standing-links.ts';
+import { watchStream } from './watched-stream.ts';
 import { errorText } from './wire.ts';
 
 export interface MeshCoreOptions {
@@ -43,8 +48,13 @@ export class MeshCore implements RawMesh, CarrierEvents {
   readonly #cluster: MeshCluster;
   readonly #handlers = new Map<string, RpcHandler>();
   readonly #stream_handlers = new Map<string, ByteStreamHandler>();
+  /** A link is made when it is first needed. */
   readonly #links = new Map<number, PeerLink>();
-  readonly #by_peer = new Map<string, PeerLink>();
+  #others: PeerIndex = { by_member: new Map(), by_id: new Map() };
+  #topology: Topology = { kind: 'full' };
+  #standing: ReadonlyMap<number, LinkKind> = new Map();
+  readonly #dials: DialQueue;
+  readonly #started_ms: number;
   /** As they were last set. */
   #peers: readonly MeshPeer[] = [];
   readonly #visitors = new Set<CarrierConnection>();
@@ -54,8 +64,6 @@ export class MeshCore implements RawMesh, CarrierEvents {
   readonly #raft_listeners: ((from: number, bytes: Uint8Array) => void)[] = [];
   #carrier_: Carrier | null = null;
   #self_member: number;
-  #last_tick_ms: number;
-  #cancelTick: () => void = () => undefined;
   #closed = false;
 
   constructor(options: MeshCoreOptions) {
@@ -65,7 +73,9 @@ export class MeshCore implements RawMesh, CarrierEvents {
     this.#cluster = options.cluster ?? never_recovered;
     this.#join = new JoinService(options.env);
     this.#local = loopbackSession(options.env, () => this.#self_member, this.#handlers);
-    this.#last_tick_ms = options.env.now_ms();
+    this.#dials = new DialQueue(options.env);
+    this.#started_ms = options.env.now_ms();
+    this.handle(forward_method, forwardHandler((...call) => this.#callDirectly(...call)));
     this.raft = {
       send: (to, bytes) => this.#sendRaft(to, bytes),
       onMessage: (handler) => {
@@ -82,7 +92,6 @@ export class MeshCore implements RawMesh, CarrierEvents {
   start(carrier: Carrier): void {
     if (this.#carrier_ !== null) throw new Error('invariant: the mesh has a carrier already');
     this.#carrier_ = carrier;
-    this.#scheduleTick();
   }
 
   get peer_id(): string {
@@ -95,40 +104,30 @@ export class MeshCore implements RawMesh, CarrierEvents {
 
   setPeers(peers: readonly MeshPeer[]): void {
     if (this.#closed || samePeers(peers, this.#peers)) return;
-    const wanted = checkPeers(peers);
-    const own = peers.find((peer) => peer.peer_id === this.#carrier.peer_id);
-    if (own !== undefined) this.#self_member = own.member;
-    wanted.delete(this.#self_member);
+    const others = indexPeers(peers);
+    this.#self_member = others.by_id.get(this.#carrier.peer_id)?.member ?? this.#self_member;
+    others.by_id.delete(others.by_member.get(this.#self_member)?.peer_id ?? '');
+    others.by_member.delete(this.#self_member);
     this.#peers = peers;
-    const wanted_ids = new Set(peers.map((peer) => peer.peer_id));
+    this.#others = others;
     for (const [member, link] of this.#links) {
-      if (wanted.get(member)?.peer_id === link.peer_id) continue;
-      this.#links.delete(member);
-      this.#by_peer.delete(link.peer_id);
-      link.close('no longer a member');
-      // A peer that is let in anew is a member under another number from now on, and waits to be told so.
-      if (!wanted_ids.has(link.peer_id)) this.#carrier.disconnect(link.peer_id, 'no longer a member');
-    }
-    for (const peer of wanted.values()) {
-      const present = this.#links.get(peer.member);
-      if (present !== undefined) {
-        present.setAddresses(peer.addresses);
+      const peer = others.by_member.get(member);
+      if (peer?.peer_id === link.peer_id) {
+        link.setAddresses(peer.addresses);
         continue;
       }
-      const link = new PeerLink(peer, {
-        env: this.#env,
-        carrier: this.#carrier,
-        generation: this.#generation,
-        cluster: this.#cluster,
-        handlers: this.#handlers,
-        onRaft: (member, frame) => {
-          for (const listener of this.#raft_listeners) listener(member, frame);
-        },
-        onPeer: (member, up) => this.#notifyPeer(member, up),
-      });
-      this.#links.set(peer.member, link);
-      this.#by_peer.set(peer.peer_id, link);
+      this.#links.delete(member);
+      link.close('no longer a member');
+      // A peer that has rejoined is a member under another number from now on, and waits to be told so.
+      if (!others.by_id.has(link.peer_id)) this.#carrier.disconnect(link.peer_id, 'no longer a member');
     }
+    this.#planLinks();
+  }
+
+  setTopology(topology: Topology): void {
+    if (this.#closed || JSON.stringify(topology) === JSON.stringify(this.#topology)) return;
+    this.#topology = topology;
+    this.#planLinks();
   }
 
   /** Bytes that wait to be sent to each member that is up, by stream: for whoever watches over bounds. */
@@ -142,16 +141,30 @@ export class MeshCore implements RawMesh, CarrierEvents {
     return (this.#links.get(member)?.session ?? null) !== null;
   }
 
+  isStanding(member: number): boolean {
+    return this.#standing.has(member);
+  }
+
+  connect(member: number): void {
+    this.#linkTo(member)?.want();
+  }
+
+  connectionCount(): number {
+    let count = 0;
+    for (const { session } of this.#links.values()) if (session !== null) count += 1;
+    return count;
+  }
+
   onPeer(handler: (member: number, up: boolean) => void): () => void {
     this.#peer_listeners.add(handler);
     return () => this.#peer_listeners.delete(handler);
   }
 
   call(member: number, method: string, params: unknown, options: CallOptions): Promise<unknown> {
-    if (member === this.#self_member && !this.#closed) return this.#local.call(method, params, options);
-    const session = this.#links.get(member)?.session;
-    if (session == null) return Promise.reject(this.#unreachable(member));
-    return session.rpc.call(method, params, options);
+    const voter = forwarded_methods.has(method) ? this.#forwarderTo(member) : undefined;
+    if (voter === undefined) return this.#callDirectly(member, method, params, options);
+    const request = { member, method, params, timeout_ms: options.timeout_ms };
+    return this.#callDirectly(voter, forward_method, request, options);
   }
 
   handle(method: string, handler: RpcHandler): void {
@@ -161,20 +174,13 @@ export class MeshCore implements RawMesh, CarrierEvents {
 
   async openStream(member: number, purpose: string, hello: unknown, timeout_ms: number): Promise<ByteStream> {
     if (member === this.#self_member) throw new RpcError('invalid', 'cannot open a stream to the local node');
-    const session = this.#links.get(member)?.session;
-    if (session == null) throw this.#unreachable(member);
-    const end_ms = this.#env.now_ms() + timeout_ms;
-    const deadline = deadlineSignal(this.#env, timeout_ms);
-    let stream: CarrierStream;
-    try {
-      stream = await session.connection.openStream(stream_protocol, deadline.signal);
-    } catch (error) {
-      const code = deadline.signal.aborted ? 'timeout' : 'unreachable';
-      throw new RpcError(code, `stream ${purpose} to member ${member}: ${errorText(error)}`);
-    } finally {
-      deadline.clear();
-    }
-    return greetByteStream(this.#env, stream, purpose, hello, Math.max(1, end_ms - this.#env.now_ms()));
+    const link = this.#linkTo(member);
+    if (link === undefined) throw this.#unreachable(member);
+    return link.use({ timeout_ms }, async (session, left_ms) => {
+      const end_ms = this.#env.now_ms() + left_ms;
+      const stream = await this.#openStreamOn(session, `stream ${purpose} to member ${member}`, left_ms);
+      return greetByteStream(this.#env, stream, purpose, hello, Math.max(1, end_ms - this.#env.now_ms()));
+    });
   }
 
   handleStream(purpose: string, handler: ByteStreamHandler): void {
@@ -200,10 +206,8 @@ export class MeshCore implements RawMesh, CarrierEvents {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    this.#cancelTick();
     for (const link of this.#links.values()) link.close('the mesh is closed');
     this.#links.clear();
-    this.#by_peer.clear();
     for (const visitor of [...this.#visitors]) visitor.abort('the mesh is closed');
     this.#local.end('the mesh is closed');
     await this.#carrier.close();
@@ -213,7 +217,7 @@ export class MeshCore implements RawMesh, CarrierEvents {
 
   admit(peer_id: string): boolean {
     if (this.#closed || this.#carrier_ === null) return false;
-    if (this.#by_peer.has(peer_id)) return true;
+    if (this.#others.by_id.has(peer_id)) return true;
     return this.#join.open && this.#visitors.size < mesh_limits.max_visitors;
   }
 
@@ -223,12 +227,11 @@ export class MeshCore implements RawMesh, CarrierEvents {
       connection.abort('not a member');
       return;
     }
-    const link = this.#by_peer.get(peer_id);
+    const link = this.#linkOf(peer_id);
     if (link === undefined) this.#visitors.add(connection);
-    // A member that we are to dial has come by itself: it knocks.
-    else link.knocked();
+    else link.arrived(connection);
     const cancel = this.#env.after(mesh_limits.visitor_ms, () => {
-      if (this.#by_peer.get(peer_id)?.session?.connection !== connection)
+      if (this.#linkOf(peer_id)?.session?.connection !== connection)
         connection.abort('the connection is not used');
     });
     connection.onClose(() => {
@@ -242,8 +245,8 @@ export class MeshCore implements RawMesh, CarrierEvents {
       this.#join.onStream(connection, stream);
       return;
     }
-    const link = this.#by_peer.get(connection.peer_id);
-    if (link === undefined || this.#closed) {
+    const link = this.#linkOf(connection.peer_id);
+    if (link === undefined) {
       connection.abort('not a member');
       return;
     }
@@ -252,9 +255,11 @@ export class MeshCore implements RawMesh, CarrierEvents {
       case rpc_protocol:
         link.adopt(connection, protocol, stream);
         return;
-      case stream_protocol:
-        acceptByteStream(this.#env, link.member, stream, this.#stream_handlers);
+      case stream_protocol: {
+        const held = link.session === null ? stream : watchStream(stream, link.session.hold());
+        acceptByteStream(this.#env, link.member, held, this.#stream_handlers);
         return;
+      }
     }
   }
 
@@ -265,13 +270,87 @@ export class MeshCore implements RawMesh, CarrierEvents {
     return this.#carrier_;
   }
 
+  #planLinks(): void {
+    const members = this.#peers.map(({ member }) => member);
+    this.#standing = standingLinks(this.#self_member, members, this.#topology);
+    for (const member of this.#standing.keys()) this.#linkTo(member);
+    for (const [member, link] of this.#links) link.setKind(this.#standing.get(member) ?? 'on-demand');
+  }
+
+  #linkOf(peer_id: string): PeerLink | undefined {
+    const peer = this.#others.by_id.get(peer_id);
+    return peer && this.#linkTo(peer.member);
+  }
+
+  /** Undefined if the member is no peer of this host. */
+  #linkTo(member: number): PeerLink | undefined {
+    const known = this.#links.get(member);
+    if (known !== undefined) return known;
+    const peer = this.#others.by_member.get(member);
+    if (peer === undefined || this.#closed) return undefined;
+    const link = new PeerLink(peer, {
+      env: this.#env,
+      carrier: this.#carrier,
+      generation: this.#generation,
+      cluster: this.#cluster,
+      handlers: this.#handlers,
+      dials: this.#dials,
+      isVoter: (id) => this.#voters.includes(id),
+      spread_ms: () => this.#dialSpread_ms(),
+      onRaft: (from, frame) => {
+        for (const listener of this.#raft_listeners) listener(from, frame);
+      },
+      onPeer: (id, up) => this.#notifyPeer(id, up),
+    });
+    this.#links.set(member, link);
+    return link;
+  }
+
+  get #voters(): readonly number[] {
+    return this.#topology.kind === 'sparse' ? this.#topology.voters : [];
+  }
+
+  #dialSpread_ms(): number {
+    const { knock_delay_ms, dial_spread_ms, starting_ms } = mesh_limits;
+    const starting = this.#env.now_ms() - this.#started_ms < starting_ms;
+    if (starting && !this.#voters.includes(this.#self_member)) return knock_delay_ms / 2;
+    return knock_delay_ms + dial_spread_ms * this.#peers.length;
+  }
+
+  /** The connected voter that was heard last, if `member` could only be reached with a new connection. */
+  #forwarderTo(member: number): number | undefined {
+    if (!this.#others.by_member.has(member) || this.isStanding(member) || this.isUp(member)) return undefined;
+    const heard_ms = (voter: number): number => this.#links.get(voter)!.session!.heard_ms;
+    return this.#voters.filter((voter) => this.isUp(voter)).sort((a, b) => heard_ms(b) - heard_ms(a))[0];
+  }
+
+  #callDirectly(member: number, method: string, params: unknown, options: CallOptions): Promise<unknown> {
+    if (member === this.#self_member && !this.#closed) return this.#local.call(method, params, options);
+    const link = this.#linkTo(member);
+    if (link === undefined) return Promise.reject(this.#unreachable(member));
+    return link.use(options, ({ rpc }, timeout_ms) => rpc.call(method, params, { ...options, timeout_ms }));
+  }
+
+  async #openStreamOn(session: LinkSession, name: string, timeout_ms: number): Promise<CarrierStream> {
+    const deadline = deadlineSignal(this.#env, timeout_ms);
+    const letGo = session.hold();
+    try {
+      return watchStream(await session.connection.openStream(stream_protocol, deadline.signal), letGo);
+    } catch (error) {
+      letGo();
+      throw new RpcError(deadline.signal.aborted ? 'timeout' : 'unreachable', `${name}: ${errorText(error)}`);
+    } finally {
+      deadline.clear();
+    }
+  }
+
   #sendRaft(to: number, bytes: Uint8Array): void {
     if (bytes.byteLength > mesh_limits.max_frame_bytes) {
       const fields = { to, bytes: bytes.byteLength, limit: mesh_limits.max_frame_bytes };
       this.#env.log('error', 'a raft message is over the frame limit and was dropped', fields);
       return;
     }
-    this.#links.get(to)?.session?.sendRaft(bytes);
+    this.#linkTo(to)?.sendRaft(bytes);
   }
 
   /** The first address that answers decides. */
@@ -292,23 +371,13 @@ export class MeshCore implements RawMesh, CarrierEvents {
 
   #unreachable(member: number): RpcError {
     if (this.#closed) return new RpcError('unreachable', 'the mesh is closed');
-    const known = this.#links.has(member);
-    return new RpcError(
-      'unreachable',
-      known ? `member ${member} is not connected` : `member ${member} is not a peer of this node`,
-    );
+    return new RpcError('unreachable', `member ${member} is not a peer of this node`);
   }
+}
 
-  #scheduleTick(): void {
-    this.#cancelTick = this.#env.after(mesh_limits.tick_ms, () => {
-      const now_ms = this.#env.now_ms();
-      // Frozen or suspended: what came meanwhile waits in the sockets and must be read before anyone is judged.
-      const own_pause = now_ms - this.#last_tick_ms > mesh_limits.tick_ms * 3;
-      this.#last_tick_ms = now_ms;
-      for (const link of [...this.#links.values()]) link.tick(now_ms, own_pause);
-      if (!this.#closed) this.#scheduleTick();
-    });
-  }
+interface PeerIndex {
+  readonly by_member: Map<number, MeshPeer>;
+  readonly by_id: Map<string, MeshPeer>;
 }
 
 /** Mostly what changed about a node concerns nobody's connections, and all its fellows are the very same objects. */
@@ -326,11 +395,11 @@ function samePeer(a: MeshPeer, b: MeshPeer): boolean {
 }
 
 /** Throws, naming what is wrong: the list comes from the replicated state, so that a bad one is a broken invariant. */
-function checkPeers(peers: readonly MeshPeer[]): Map<number, MeshPeer> {
+function indexPeers(peers: readonly MeshPeer[]): PeerIndex {
   if (peers.length > mesh_limits.max_peers)
     throw new Error(`${peers.length} peers, expected at most ${mesh_limits.max_peers}`);
   const members = new Map<number, MeshPeer>();
-  const ids = new Set<string>();
+  const ids = new Map<string, MeshPeer>();
   for (const peer of peers) {
     if (!Number.isSafeInteger(peer.member) || peer.member < 1)
       throw new Error(`member ${peer.member}, expected a positive integer`);
@@ -338,7 +407,7 @@ function checkPeers(peers: readonly MeshPeer[]): Map<number, MeshPeer> {
     if (members.has(peer.member)) throw new Error(`member ${peer.member} is listed twice`);
     if (ids.has(peer.peer_id)) throw new Error(`peer id ${peer.peer_id} is listed twice`);
     members.set(peer.member, peer);
-    ids.add(peer.peer_id);
+    ids.set(peer.peer_id, peer);
   }
-  return members;
+  return { by_member: members, by_id: ids };
 }

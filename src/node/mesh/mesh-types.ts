@@ -4,6 +4,7 @@
  */
 import type { Transport } from '../../consensus/types.ts';
 import type { MeshPeer, PeerMethod, PeerNote, PeerParams, PeerResult } from './methods.ts';
+import type { Topology } from './standing-links.ts';
 
 /** Which life of its cluster a host is a member of: `cluster recover` begins a new one (docs/internals/consensus.md). */
 export interface ClusterGeneration {
@@ -54,11 +55,22 @@ export interface RawMesh {
   readonly raft: Transport;
   /** Only these are let in. Connections to others are closed. Called at start and whenever the nodes change. */
   setPeers(peers: readonly MeshPeer[]): void;
+  /** Which links are standing. It is the full mesh until this is called. */
+  setTopology(topology: Topology): void;
+  /** Whether a connection is open. Without one, a member is down only if its link is standing. */
   isUp(member: number): boolean;
+  /** Whether this host keeps a connection to the member even when it has nothing to send. */
+  isStanding(member: number): boolean;
+  /** Starts an attempt to connect, unless a connection is open. */
+  connect(member: number): void;
+  /** The number of members to which a connection is open. */
+  connectionCount(): number;
+  /** Reports each connection that opens, and each that fails. Closing an idle connection is not reported. */
   onPeer(handler: (member: number, up: boolean) => void): () => void;
   /**
    * Calls `method` on a member (itself too, without the network). Rejects with {@link RpcError}. `onNote` gets what the
-   * handler sends before its answer. Every call has a timeout; notes extend nothing.
+   * handler sends before its answer. Every call has a timeout; notes extend nothing. It waits for one attempt to connect,
+   * unless the link is standing and known to be down.
    */
   call(member: number, method: string, params: unknown, options: CallOptions): Promise<unknown>;
   /** One handler a method. A thrown error with a `code` arrives with that code. */

@@ -24,7 +24,10 @@ export type RpcFrame =
   | { readonly kind: 'note'; readonly id: number; readonly note: unknown }
   | { readonly kind: 'cancel'; readonly id: number }
   | { readonly kind: 'ping'; readonly nonce: number }
-  | { readonly kind: 'pong'; readonly nonce: number };
+  | { readonly kind: 'pong'; readonly nonce: number }
+  /** Since feature level 3: the sender no longer needs the connection. The receiver closes it, or answers `keep`. */
+  | { readonly kind: 'release' }
+  | { readonly kind: 'keep' };
 
 export class RpcFrameError extends Error {
   override readonly name = 'RpcFrameError';
@@ -33,7 +36,7 @@ export class RpcFrameError extends Error {
 /** Of a cluster that was never recovered. */
 export const first_generation: ClusterGeneration = { generation: 1, recovered_s: 0, recovered_by: '' };
 
-const tag = { hello: 0, request: 1, answer: 2, error: 3, note: 4, cancel: 5, ping: 6, pong: 7 } as const;
+const tag = { hello: 0, request: 1, answer: 2, error: 3, note: 4, cancel: 5, ping: 6, pong: 7, release: 8, keep: 9 } as const;
 
 export function encodeRpcFrame(frame: RpcFrame): Uint8Array {
   switch (frame.kind) {
@@ -60,6 +63,9 @@ export function encodeRpcFrame(frame: RpcFrame): Uint8Array {
       return encodeWire([tag.ping, frame.nonce]);
     case 'pong':
       return encodeWire([tag.pong, frame.nonce]);
+    case 'release':
+    case 'keep':
+      return encodeWire([tag[frame.kind]]);
   }
 }
 
@@ -90,6 +96,10 @@ export function decodeRpcFrame(bytes: Uint8Array): RpcFrame {
       return { kind: 'ping', nonce: number(at, 1) };
     case tag.pong:
       return { kind: 'pong', nonce: number(at, 1) };
+    case tag.release:
+      return { kind: 'release' };
+    case tag.keep:
+      return { kind: 'keep' };
     default:
       throw new RpcFrameError(`rpc frame of unknown kind ${String(at[0])}`);
   }

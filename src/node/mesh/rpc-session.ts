@@ -15,10 +15,14 @@ export interface RpcSessionParts {
   readonly member: () => number;
   readonly peer: string;
   readonly handlers: ReadonlyMap<string, RpcHandler>;
-  /** Requests, notes, pings: false when the queue is full. */
+  /** Requests and notes: false when the queue is full. */
   readonly send: (frame: Uint8Array) => boolean;
   /** Answers: cuts the peer off rather than losing one. */
   readonly answer: (frame: Uint8Array) => void;
+  /** Frames about the link itself, which do not count as a use of it. */
+  readonly control: (frame: Uint8Array) => void;
+  /** A request, `release` or `keep` has arrived. */
+  readonly onSignal: (kind: 'request' | 'release' | 'keep') => void;
   readonly onHello: (version: number, generation: number, cluster: ClusterGeneration) => void;
   /** The peer broke the protocol; the owner ends the connection. */
   readonly onBad: (reason: string) => void;
@@ -41,9 +45,14 @@ export class RpcSession {
     return this.#calls.in_flight;
   }
 
+  /** Whether a call is in flight in either direction. */
+  get busy(): boolean {
+    return this.#calls.in_flight > 0 || this.#serve.running > 0;
+  }
+
   /** Always the first frame of each side. */
   hello(version: number, generation: number, cluster: ClusterGeneration): void {
-    this.#parts.send(encodeRpcFrame({ kind: 'hello', version, generation, cluster }));
+    this.#parts.control(encodeRpcFrame({ kind: 'hello', version, generation, cluster }));
   }
 
   call(method: string, params: unknown, options: CallOptions): Promise<unknown> {
@@ -51,7 +60,7 @@ export class RpcSession {
   }
 
   ping(): void {
-    this.#parts.send(encodeRpcFrame({ kind: 'ping', nonce: this.#nonce++ }));
+    this.#parts.control(encodeRpcFrame({ kind: 'ping', nonce: this.#nonce++ }));
   }
 
   onFrame(bytes: Uint8Array): void {
@@ -80,6 +89,7 @@ export class RpcSession {
         return;
       case 'request':
         this.#serve.onRequest(frame.id, frame.method, frame.params);
+        this.#parts.onSignal('request');
         return;
       case 'answer':
         this.#calls.onAnswer(frame.id, frame.result);
@@ -94,7 +104,11 @@ export class RpcSession {
         this.#serve.onCancel(frame.id);
         return;
       case 'ping':
-        this.#parts.send(encodeRpcFrame({ kind: 'pong', nonce: frame.nonce }));
+        this.#parts.control(encodeRpcFrame({ kind: 'pong', nonce: frame.nonce }));
+        return;
+      case 'release':
+      case 'keep':
+        this.#parts.onSignal(frame.kind);
         return;
       case 'pong':
         return;
@@ -119,6 +133,8 @@ export function loopbackSession(
     handlers,
     send: deliver,
     answer: deliver,
+    control: deliver,
+    onSignal: () => undefined,
     onHello: () => undefined,
     onBad: (reason) => {
       throw new Error(`invariant: own rpc frame is bad: ${reason}`);

@@ -16,6 +16,8 @@ import { judgeRecovery, type RecoverPeer, votersOf } from './recover-assessment.
 import { type LastEntry, watchSilence } from './recover-watch.ts';
 
 const ask_timeout_ms = 3_000;
+/** A non-voter has to dial most nodes first. It dials 32 a second even if none of them answers. */
+const dial_allowance_ms = 40;
 
 const answer_schema = z.object({
   leader: z.number(),
@@ -56,9 +58,9 @@ export function serveSurvey(deps: SurveyDeps): () => Promise<RecoverLook> {
   }
   mesh.handle('recover.ask', async () => own());
 
-  async function ask(name: string, member: number): Promise<RecoverPeer> {
+  async function ask(name: string, member: number, timeout_ms: number): Promise<RecoverPeer> {
     try {
-      const value = await mesh.call(member, 'recover.ask', {}, { timeout_ms: ask_timeout_ms });
+      const value = await mesh.call(member, 'recover.ask', {}, { timeout_ms });
       return { name, member, answer: answer_schema.parse(value), silent_since: null };
     } catch (error) {
       deps.env.log('info', 'node is unreachable', { name, error: (error as Error).message });
@@ -71,7 +73,8 @@ export function serveSurvey(deps: SurveyDeps): () => Promise<RecoverLook> {
   return async () => {
     const nodes = state.list('nodes');
     const others = nodes.filter((node) => node.member !== file.member);
-    const peers = await Promise.all(others.map(({ name, member }) => ask(name, member)));
+    const timeout_ms = ask_timeout_ms + dial_allowance_ms * others.filter(({ member }) => !mesh.isUp(member)).length;
+    const peers = await Promise.all(others.map(({ name, member }) => ask(name, member, timeout_ms)));
     const { configuration, commit } = replica.status();
     const self = { name: file.node_name, member: file.member, answer: own() };
     const voters = votersOf(configuration);

@@ -36,8 +36,9 @@ function threeHosts(t: TestContext, limits: Parameters<typeof setUp>[1] = {}) {
   const state = stateWith(...three_nodes);
   const handlers = new Map<number, RpcHandler>();
   const asked: number[] = [];
-  const meshOf = (member: number): Pick<Mesh, 'call' | 'handle' | 'isUp'> => ({
+  const meshOf = (member: number): Pick<Mesh, 'call' | 'handle' | 'isUp' | 'isStanding'> => ({
     isUp: () => true,
+    isStanding: () => true,
     handle: (_method, handler) => void handlers.set(member, handler as RpcHandler),
     async call(to, _method, params) {
       asked.push(to);

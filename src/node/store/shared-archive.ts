@@ -22,7 +22,7 @@ export interface SharedArchive {
 
 interface Deps {
   readonly state: StateView;
-  readonly mesh: Pick<Mesh, 'call' | 'handle' | 'isUp'>;
+  readonly mesh: Pick<Mesh, 'call' | 'handle' | 'isUp' | 'isStanding'>;
   readonly env: Pick<Env, 'log'>;
   readonly member: number;
 }
@@ -63,8 +63,9 @@ export function shareArchive(
   const others = (): readonly number[] =>
     state
       .list('nodes')
+      .filter((node) => mesh.isUp(node.member) || (!mesh.isStanding(node.member) && node.health === 'member'))
       .map((node) => node.member)
-      .filter((other) => other !== member && mesh.isUp(other))
+      .filter((other) => other !== member)
       .sort((a, b) => a - b)
       .slice(0, most_hosts);
 

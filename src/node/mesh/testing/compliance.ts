@@ -62,6 +62,25 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
       assert.deepEqual(back, sent);
     });
 
+    it('dials a link on demand from either end, or from both at once, and loses no call', async () => {
+      const meshes = await make(7);
+      const peers = meshes.map((mesh, at) => peerOf(at + 1, mesh));
+      for (const mesh of meshes) {
+        mesh.handle('from', async (from) => from);
+        mesh.setTopology({ kind: 'sparse', voters: [] });
+        mesh.setPeers(peers);
+      }
+      const call = (from: number, to: number) => meshes[from - 1]!.call(to, 'from', null, { timeout_ms: 10_000 });
+      await until('the ring is connected', () => meshes.every((mesh) => mesh.connectionCount() === 4));
+      assert.deepEqual([await call(1, 4), await call(5, 1)], [1, 5]);
+      const crossing = [call(2, 5), call(5, 2), call(2, 6), call(6, 2), call(3, 6), call(6, 3)];
+      assert.deepEqual(await Promise.all(crossing), [2, 5, 2, 6, 3, 6]);
+      const frames: number[] = [];
+      meshes[6]!.raft.onMessage((from) => frames.push(from));
+      meshes[2]!.raft.send(7, Uint8Array.of(1));
+      await until('the Raft frame has arrived', () => frames.includes(3));
+    });
+
     it('drops raft messages to whoever is not there, without throwing', async () => {
       const [a, b] = await pair();
       a.raft.send(77, new Uint8Array(8));
