@@ -22,6 +22,19 @@ export const agent_mutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'idle-links-stay-open',
+    danger: 'Links on demand pile up until the cluster is a full mesh again.',
+    simulator: 'scenarios',
+    scenario: 'links-on-demand',
+    edits: [
+      {
+        file: 'src/node/mesh/link-session.ts',
+        find: 'if (this.#busy) this.#used_ms = now_ms;',
+        replace: 'this.#used_ms = now_ms;',
+      },
+    ],
+  },
+  {
     name: 'apply-barrier-skipped',
     danger: 'A new leader takes up its duties on a state that lacks what its predecessors committed.',
     simulator: 'cluster',

@@ -30,6 +30,7 @@ import type { SimCluster } from '../cluster/cluster.ts';
 import { notConverged } from '../cluster/convergence.ts';
 import { sizeOf } from '../cluster/host/balloon.ts';
 import type { SimHost } from '../cluster/host/sim-host.ts';
+import { tooManyConnections } from '../cluster/oracles-connections.ts';
 
 export type Condition = () => boolean;
 
@@ -50,6 +51,26 @@ export function condition(cluster: SimCluster, words: string): Condition {
 function meaning(cluster: SimCluster, words: string): Look | null {
   const rules: readonly (readonly [RegExp, (...parts: string[]) => Look])[] = [
     [/^all is well$/, () => () => notConverged(cluster) === null],
+    [/^connections are bounded$/, () => () => tooManyConnections(cluster) === null],
+    [
+      /^(\S+) is connected to (\S+)$/,
+      (a, b) => () => {
+        const [from, to] = [a, b].map(
+          (name) => cluster.hosts.find((host) => host.name === name)?.peer_id ?? name,
+        );
+        return cluster.links.network.connections(from!, to!) > 0;
+      },
+    ],
+    [
+      /^(\S+) relays$/,
+      (name) => () => {
+        const id = cluster.hosts.find((host) => host.name === name)?.member?.file.member;
+        return (
+          id !== undefined &&
+          (cluster.leader()?.member.replica.progress() ?? []).some(({ via }) => via === id)
+        );
+      },
+    ],
     [/^a node leads$/, () => () => cluster.leader() !== null],
     [/^(\S+) leads$/, (names) => () => names.split('|').includes(cluster.leader()?.host.name ?? '')],
     [/^(\S+) runs (nowhere)$/, (name) => runsOn(cluster, name, [])],

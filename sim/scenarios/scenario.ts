@@ -98,7 +98,7 @@ const chance = z.number().min(0).max(1);
 const count_of = z.number().int().min(1);
 
 const cluster = z.strictObject({
-  nodes: z.number().int().min(1).max(20),
+  nodes: z.number().int().min(1).max(40),
   /** For everything that is not said here. */
   seed: z.number().int().min(0),
   lease: z.enum(['default', 'scaled']).default('scaled'),

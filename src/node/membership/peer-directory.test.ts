@@ -87,8 +87,17 @@ test('the mesh is full below feature level 3, and both halves of a joint configu
   const { deps, state, topologies } = fakes();
   let feature_level = 2;
   const get = (() => ({ feature_level })) as unknown as StateView['get'];
-  const directory = createPeerDirectory({ ...deps, state: { index: 1, list: (table) => state.list(table), get } });
-  directory.setConfiguration({ voters: [1], voters_outgoing: [2], learners: [3], learners_next: [], auto_leave: true });
+  const directory = createPeerDirectory({
+    ...deps,
+    state: { index: 1, list: (table) => state.list(table), get },
+  });
+  directory.setConfiguration({
+    voters: [1],
+    voters_outgoing: [2],
+    learners: [3],
+    learners_next: [],
+    auto_leave: true,
+  });
   assert.deepEqual(topologies.at(-1), { kind: 'full' });
   feature_level = 3;
   directory.clusterChanged();

@@ -229,7 +229,11 @@ export class LinkSession {
       // This process was paused: what came meanwhile waits in the socket, and must be read before the peer is judged.
       const own_pause = now_ms - due_ms > 2 * mesh_limits.tick_ms;
       this.#checkBy(
-        Math.min(this.#checkRaftStream(now_ms, own_pause), this.#checkUse(now_ms), this.#checkSilence(now_ms, own_pause)),
+        Math.min(
+          this.#checkRaftStream(now_ms, own_pause),
+          this.#checkUse(now_ms),
+          this.#checkSilence(now_ms, own_pause),
+        ),
       );
     });
   }

@@ -75,7 +75,10 @@ export class MeshCore implements RawMesh, CarrierEvents {
     this.#local = loopbackSession(options.env, () => this.#self_member, this.#handlers);
     this.#dials = new DialQueue(options.env);
     this.#started_ms = options.env.now_ms();
-    this.handle(forward_method, forwardHandler((...call) => this.#callDirectly(...call)));
+    this.handle(
+      forward_method,
+      forwardHandler((...call) => this.#callDirectly(...call)),
+    );
     this.raft = {
       send: (to, bytes) => this.#sendRaft(to, bytes),
       onMessage: (handler) => {

@@ -19,7 +19,11 @@ async function makeCluster(size = 10) {
     return 0.1 + time.env.random();
   });
   const members = Array.from({ length: size }, (_, at) => at + 1);
-  const peers = members.map((member) => ({ member, peer_id: idOf(member), addresses: [`/memory/${idOf(member)}`] }));
+  const peers = members.map((member) => ({
+    member,
+    peer_id: idOf(member),
+    addresses: [`/memory/${idOf(member)}`],
+  }));
   const meshes = new Map<number, MeshCore>();
   const log = (_level: string, message: string): void => {
     if (message === 'dial failed') seen.failed_dials += 1;
@@ -182,7 +186,10 @@ test('a query to every node goes through a voter, and other methods cannot', asy
   assert.equal(await after(50, call(3, 8, 'usage.latest')), 1);
   assert.ok(!at(3).isUp(8));
   const request = { member: 8, method: 'from', params: null, timeout_ms: 1000 };
-  await after(50, assert.rejects(at(3).call(1, 'mesh.forward', request, { timeout_ms: 1000 }), { code: 'invalid' }));
+  await after(
+    50,
+    assert.rejects(at(3).call(1, 'mesh.forward', request, { timeout_ms: 1000 }), { code: 'invalid' }),
+  );
 });
 
 test('a host dials a bounded number of nodes at a time, and dead ones do not hold up the rest', async () => {

@@ -134,7 +134,10 @@ export class PeerLink {
     if (!this.#knocks) {
       this.#wanted = true;
       this.#dialIn(Math.max(0, this.#retry_ms - now_ms));
-    } else if (now_ms - Math.max(this.#knocked_ms, this.#down_since_ms ?? this.#made_ms) > mesh_limits.knock_again_ms)
+    } else if (
+      now_ms - Math.max(this.#knocked_ms, this.#down_since_ms ?? this.#made_ms) >
+      mesh_limits.knock_again_ms
+    )
       // The peer may have missed that the feature level was lowered, and then does not dial by itself.
       this.#knock();
   }
@@ -213,7 +216,9 @@ export class PeerLink {
       const { env } = this.#parts;
       if (this.#outbound !== null && env.now_ms() - this.#outbound.since_ms <= mesh_limits.dial_timeout_ms) {
         // Both sides have dialled. The peer drops this connection when ours opens; an earlier end would fail its calls.
-        connection.onClose(env.after(mesh_limits.knock_hold_ms, () => connection.abort('both sides dialled')));
+        connection.onClose(
+          env.after(mesh_limits.knock_hold_ms, () => connection.abort('both sides dialled')),
+        );
         return;
       }
       this.#dialing?.abort();
@@ -230,7 +235,9 @@ export class PeerLink {
     this.#backlog.fail();
     this.#dialing?.abort();
     this.#knocking?.abort(reason);
-    for (const connection of [...this.#halves.keys()]) connection.abort(reason);
+    // One without streams may carry the request of this very peer to join again.
+    for (const [connection, { raft, rpc }] of [...this.#halves])
+      if (raft !== null || rpc !== null) connection.abort(reason);
     for (const session of [...this.#greeting]) session.end(reason);
     this.#current?.end(reason);
   }
@@ -384,7 +391,10 @@ export class PeerLink {
     attempt().then(
       (made) => {
         finish();
-        this.#outbound = { session: this.#begin(made.connection, made.raft, made.rpc), since_ms: env.now_ms() };
+        this.#outbound = {
+          session: this.#begin(made.connection, made.raft, made.rpc),
+          since_ms: env.now_ms(),
+        };
       },
       (error: unknown) => {
         finish();
@@ -402,7 +412,8 @@ export class PeerLink {
 
   #knock(): void {
     const address = this.#addresses[0];
-    if (this.#closed || !this.#knocks || this.#current !== null || this.#connecting || address === undefined) return;
+    if (this.#closed || !this.#knocks || this.#current !== null || this.#connecting || address === undefined)
+      return;
     const { env, carrier } = this.#parts;
     this.#knocked_ms = env.now_ms();
     const deadline = deadlineSignal(env, mesh_limits.dial_timeout_ms);

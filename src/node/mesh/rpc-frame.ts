@@ -36,7 +36,18 @@ export class RpcFrameError extends Error {
 /** Of a cluster that was never recovered. */
 export const first_generation: ClusterGeneration = { generation: 1, recovered_s: 0, recovered_by: '' };
 
-const tag = { hello: 0, request: 1, answer: 2, error: 3, note: 4, cancel: 5, ping: 6, pong: 7, release: 8, keep: 9 } as const;
+const tag = {
+  hello: 0,
+  request: 1,
+  answer: 2,
+  error: 3,
+  note: 4,
+  cancel: 5,
+  ping: 6,
+  pong: 7,
+  release: 8,
+  keep: 9,
+} as const;
 
 export function encodeRpcFrame(frame: RpcFrame): Uint8Array {
   switch (frame.kind) {

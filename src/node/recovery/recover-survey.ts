@@ -73,7 +73,8 @@ export function serveSurvey(deps: SurveyDeps): () => Promise<RecoverLook> {
   return async () => {
     const nodes = state.list('nodes');
     const others = nodes.filter((node) => node.member !== file.member);
-    const timeout_ms = ask_timeout_ms + dial_allowance_ms * others.filter(({ member }) => !mesh.isUp(member)).length;
+    const timeout_ms =
+      ask_timeout_ms + dial_allowance_ms * others.filter(({ member }) => !mesh.isUp(member)).length;
     const peers = await Promise.all(others.map(({ name, member }) => ask(name, member, timeout_ms)));
     const { configuration, commit } = replica.status();
     const self = { name: file.node_name, member: file.member, answer: own() };

@@ -70,7 +70,8 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
         mesh.setTopology({ kind: 'sparse', voters: [] });
         mesh.setPeers(peers);
       }
-      const call = (from: number, to: number) => meshes[from - 1]!.call(to, 'from', null, { timeout_ms: 10_000 });
+      const call = (from: number, to: number) =>
+        meshes[from - 1]!.call(to, 'from', null, { timeout_ms: 10_000 });
       await until('the ring is connected', () => meshes.every((mesh) => mesh.connectionCount() === 4));
       assert.deepEqual([await call(1, 4), await call(5, 1)], [1, 5]);
       const crossing = [call(2, 5), call(5, 2), call(2, 6), call(6, 2), call(3, 6), call(6, 3)];

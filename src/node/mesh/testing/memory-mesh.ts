@@ -40,8 +40,8 @@ export interface MemoryNetwork {
   setDelay(a: string, b: string, delay_ms: () => number): void;
   /** The host's process is gone. `silent`: with it the power, so that nobody is told; otherwise its kernel resets its connections. */
   kill(peer_id: string, options: { readonly silent: boolean }): void;
-  /** Standing connections between two hosts. */
-  connections(a: string, b: string): number;
+  /** Open connections of `a`: to `b`, or to anybody. */
+  connections(a: string, b?: string): number;
 }
 
 type IsStall = (from: string, to: string) => boolean;
@@ -155,11 +155,11 @@ class Network implements MemoryNetwork {
     host.events = nobody;
   }
 
-  connections(a: string, b: string): number {
+  connections(a: string, b?: string): number {
     const host = this.#hosts.get(a);
     return host === undefined
       ? 0
-      : [...host.connections].filter((connection) => connection.peer_id === b).length;
+      : [...host.connections].filter((connection) => b === undefined || connection.peer_id === b).length;
   }
 
   #dial(from: Host, to: string, address: string, signal: AbortSignal): Promise<CarrierConnection> {

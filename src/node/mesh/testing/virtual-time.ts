@@ -44,4 +44,3 @@ export class VirtualTime {
     this.now_ms += duration_ms;
   }
 }
-
