@@ -53,6 +53,9 @@ export const failoverCut: Figure = {
     const keepalived_ms = await keepalivedFailover(context, 'failover-cut', 'cut');
     const etcd_ms = await etcdFailover(context, 'failover-cut', 'cut');
     emitRatio(context, 'failover-cut/keepalived : skein master IP', keepalived_ms / skein.client_ms, null);
-    emitRatio(context, 'failover-cut/etcd : skein commit', etcd_ms / skein.commit_ms, null);
+    emitRatio(context, 'failover-cut/skein commit : etcd', skein.commit_ms / etcd_ms, {
+      kind: 'below',
+      value: 0.6,
+    });
   },
 };

@@ -1,22 +1,76 @@
-/** A machine that is busy is no reason for an election: nobody's term changes while four loops take all the cores. */
+/** Neither a busy machine nor a stalled disk is a reason for an election. */
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
+import type { Lab, LabNode } from '../cli/lab/lab.ts';
+import { connectApi } from '../src/node/api/api-client.ts';
+import { findAgent } from '../test/cluster/support.ts';
 import { type Child, startChild } from './child.ts';
-import { nowMs, sleep } from './clock.ts';
-import type { Figure } from './figure.ts';
+import { nowMs, sleep, until } from './clock.ts';
+import type { BenchContext, Figure } from './figure.ts';
 import { measureSeries } from './measure.ts';
-import { settled, statusOf, withLab } from './skein-lab.ts';
+import { settled, statusOf, submitNoop, withLab } from './skein-lab.ts';
 
 const loops = 4;
 const look_every_ms = 1_000;
 
+const stall_ms = 2_000;
+
+/** Holds the next durable write of each agent's threads for 2 s, and returns how long a commit then takes. */
+async function stalledCommitMs(lab: Lab, leader: LabNode, stalled: readonly LabNode[]): Promise<number> {
+  const calls = 'fsync,fdatasync,pwrite64';
+  const client = await connectApi(leader.socket);
+  const tracers: Child[] = [];
+  try {
+    for (const { name } of stalled) {
+      const pid = findAgent(lab, name)?.pid;
+      const inject = `inject=${calls}:delay_enter=${stall_ms * 1000}:when=1`;
+      const argv = ['strace', '-qq', '-f', '-p', String(pid), '-e', `trace=${calls}`, '-e', inject];
+      tracers.push(await startChild(argv, { namespace: null, log: join(lab.dir, 'strace.log') }));
+      await until(
+        'strace to attach',
+        10_000,
+        50,
+        () => /^TracerPid:\s+[1-9]/m.test(readFileSync(`/proc/${pid}/status`, 'latin1')) || null,
+      );
+    }
+    await sleep(500);
+    const begun_ms = nowMs();
+    const committed = submitNoop(client, 30_000);
+    // Later writes must not be held too.
+    const released = sleep(stall_ms).then(() => Promise.all(tracers.map((tracer) => tracer.end())));
+    const [took_ms] = await Promise.all([committed.then(() => nowMs() - begun_ms), released]);
+    return took_ms;
+  } finally {
+    client.close();
+    await Promise.all(tracers.map((tracer) => tracer.end()));
+  }
+}
+
+async function diskStalls(context: BenchContext, lab: Lab): Promise<void> {
+  const { leader, followers, status } = await settled(lab);
+  const changes = measureSeries(context, 'no-election/changes of term in disk stalls', 'count', {
+    kind: 'below',
+    value: 1,
+  });
+  for (const stalled of [[leader], followers, lab.nodes]) {
+    const took_ms = await stalledCommitMs(lab, leader, stalled);
+    if (took_ms < 0.9 * stall_ms)
+      throw new Error(`the disk did not stall: a commit took ${took_ms.toFixed(0)} ms`);
+  }
+  const last = await settled(lab);
+  changes.add((last.status.get(leader.name)?.term ?? 0) - (status.get(leader.name)?.term ?? 0));
+  changes.emit(`${stall_ms / 1000} s on the leader, on both followers, and on all three`);
+}
+
 export const noElection: Figure = {
   name: 'no-election',
-  summary: `changes of term under ${loops} busy loops`,
-  root: false,
-  needs: [],
+  summary: `changes of term under ${loops} busy loops, and while disks stall`,
+  root: true,
+  needs: [['strace', 'strace']],
   run: (context) =>
     withLab(async (lab) => {
+      await diskStalls(context, lab);
       const { leader, status } = await settled(lab);
       const begun_term = status.get(leader.name)?.term ?? 0;
       const changes = measureSeries(context, 'no-election/changes of term', 'count', {

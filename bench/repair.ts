@@ -19,7 +19,7 @@ import { addRecordGuest, recorderOf } from '../test/long/add-record-guest.ts';
 import type { Recorder } from '../test/long/recorder.ts';
 import { nowMs, sleep, until } from './clock.ts';
 import type { BenchContext, Figure } from './figure.ts';
-import { measureSeries } from './measure.ts';
+import { emitRatio, measureSeries } from './measure.ts';
 import { settled, withLab } from './skein-lab.ts';
 
 const guest = 'guest';
@@ -61,6 +61,14 @@ async function ready(lab: Lab): Promise<{ readonly leader: string; readonly home
   return { leader: (await settled(lab, limit_ms)).leader.name, home };
 }
 
+/** Like {@link ready}, and moves the leadership to the guest's host or away from it. null leaves it where it is. */
+async function arranged(lab: Lab, home_leads: boolean | null): ReturnType<typeof ready> {
+  const found = await ready(lab);
+  if (home_leads === null || home_leads === (found.leader === found.home)) return found;
+  await cliOk(lab, home_leads ? found.home : othersThan(lab, found.home)[0]!, ['cluster', 'master-failover']);
+  return ready(lab);
+}
+
 /** What the cluster has written down of the last start: milliseconds from the fault, by this machine's clock. */
 async function timeline(lab: Lab, via: string, fault_wall_ms: number): Promise<string> {
   const jobs = await rows(lab, via, 'job');
@@ -79,6 +87,8 @@ interface Case {
   /** Five where hosts are lost, so that one is ready while others are not calm yet. One is silent at a time: no storm. */
   readonly nodes: 3 | 5;
   readonly goal_ms: number;
+  /** Absent: the default HA timing. */
+  readonly profile?: 'fast';
   /** What the next copy has to be started on; absent: it stays on its host. */
   readonly evidence?: 'horizon' | 'power' | 'released';
   strike(lab: Lab, home: string, isBack: () => boolean): Promise<void>;
@@ -96,7 +106,7 @@ async function away(context: BenchContext, lab: Lab, watched: Watched, what: Cas
     context.signal.throwIfAborted();
     // One that ended soon after its last repair would wait for longer each time (docs/reference/repair.md).
     if (round > 1) await startAnew(lab, await leaderOf(lab), watched);
-    const { leader, home } = await ready(lab);
+    const { leader, home } = await arranged(lab, evidence === 'horizon' ? round % 2 === 0 : null);
     // Anywhere between two renewals.
     await sleep(1_000 + Math.random() * default_ha.renew_ms);
     const [fault_ms, wall_ms] = [nowMs(), Date.now()];
@@ -120,8 +130,15 @@ async function away(context: BenchContext, lab: Lab, watched: Watched, what: Cas
     await labPowerOn(lab, home);
     judge(watched.recorder);
   }
-  for (const series of [all, followed, led, signed])
-    if (series.values.length > 0) series.emit('to the first word of the next copy');
+  const [, followed_ms, led_ms] = [all, followed, led, signed].map((series) =>
+    series.values.length > 0 ? series.emit('to the first word of the next copy') : null,
+  );
+  // The rounds of either kind vary by a renewal interval, which is 4 % of the whole.
+  if (evidence === 'horizon' && followed_ms && led_ms)
+    emitRatio(context, `${name}/its host led : it did not`, led_ms / followed_ms, {
+      kind: 'below',
+      value: 1.04,
+    });
 }
 
 async function needEvidence(lab: Lab, via: string, kind: string): Promise<void> {
@@ -167,6 +184,8 @@ async function run(context: BenchContext, lab: Lab, what: Case): Promise<void> {
       '--node-parameters',
       `oob_program=${oobProgram(lab.dir)}`,
     ]);
+  if (what.profile !== undefined)
+    await cliOk(lab, leader.name, ['cluster', 'modify', '--ha', `profile=${what.profile}`]);
   const watched = watch(lab, guest);
   try {
     await addRecordGuest(lab, leader.name, guest, 'sharedfile', followers[0]!.name);
@@ -184,6 +203,15 @@ const cases: readonly Case[] = [
     summary: 'its host dies',
     nodes: 5,
     goal_ms: horizon_ms + 3_000,
+    evidence: 'horizon',
+    strike: labPowerOff,
+  },
+  {
+    name: 'repair-fast',
+    summary: 'its host dies, with the fast HA profile',
+    nodes: 5,
+    goal_ms: 10_000,
+    profile: 'fast',
     evidence: 'horizon',
     strike: labPowerOff,
   },

@@ -109,6 +109,18 @@ export const ha_parameters = {
 
 type Table = typeof ha_parameters;
 
+const timing_parameters = ['renew_ms', 'lease_ms', 'guard_slack_ms', 'kill_ms', 'margin_ms'] as const;
+
+export type HaTiming = Readonly<Record<(typeof timing_parameters)[number], number>>;
+
+/** Named sets of the timing parameters, for `--ha profile=NAME`. Only their values are stored. */
+export const ha_profiles: Readonly<Record<'default' | 'fast', HaTiming>> = {
+  default: Object.fromEntries(
+    timing_parameters.map((name) => [name, ha_parameters[name].default]),
+  ) as HaTiming,
+  fast: { renew_ms: 500, lease_ms: 3_500, guard_slack_ms: 500, kill_ms: 2_000, margin_ms: 500 },
+};
+
 /** A value for every HA parameter. */
 export type HaValues = { readonly [K in keyof Table]: ValueOf<Table[K]['type']> };
 

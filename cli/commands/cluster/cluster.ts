@@ -198,6 +198,10 @@ export const register: Register = (program, wrap) => {
       note: 'Tolerate longer network outages before a failover',
       line: 'skein cluster modify --ha lease_ms=30s',
     },
+    {
+      note: 'Fail over within 10 seconds, on a reliable network',
+      line: 'skein cluster modify --ha profile=fast',
+    },
   );
   addSubmitOptions(addIPolicyOptions(addParameterOptions(modify, 'modify'), true))
     .description('change cluster parameters')

@@ -78,6 +78,7 @@ export function listParameters(session: Session, only_ha: boolean): void {
     ...(only_ha ? [] : ['Cluster parameters (current values: skein cluster info)', ...clusterLines(), '']),
     'HA parameters (change with: skein cluster modify --ha NAME=VALUE,...)',
     'Times take a unit: ms, s, m, h or d. Without a unit they are in milliseconds.',
+    'profile=fast and profile=default set the first five parameters together.',
     ...haLines(),
   ]);
 }

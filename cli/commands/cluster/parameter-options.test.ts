@@ -26,6 +26,12 @@ test('--ha takes units for times, and only for times', () => {
   });
 });
 
+test('--ha profile sets the timing, and other values override it', () => {
+  const timing = { renew_ms: 500, lease_ms: 5_000, guard_slack_ms: 500, kill_ms: 2_000, margin_ms: 500 };
+  assert.deepEqual(parametersOf({ ha: 'lease_ms=5s,profile=fast' }, 'init').ha, timing);
+  assert.throws(() => parametersOf({ ha: 'profile=toString' }, 'modify'), /expected default or fast/);
+});
+
 test('list-parameters needs no agent, and fits 80 columns', async () => {
   const list = (...argv: string[]) => runCli(null, ['cluster', 'list-parameters', ...argv]);
   const { out, status } = await list();

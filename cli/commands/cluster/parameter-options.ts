@@ -6,6 +6,7 @@ import {
   type ClusterParameterWith,
   cluster_parameter_list,
 } from '../../../src/config/cluster-parameters.ts';
+import { ha_profiles } from '../../../src/config/ha-parameters.ts';
 import { collect } from '../../options/collect.ts';
 import { parseCollectorIntervals, parseEnabledCollectors } from '../../options/data-collectors.ts';
 import { parseKeyValues, parseWhole, parseYesNo } from '../../options/key-values.ts';
@@ -29,7 +30,17 @@ function haParams(text: string): Record<string, string | number> {
     if (typeof value !== 'string') throw usageError(`--ha: ${key} needs a value`, `--ha ${key}=VALUE`);
     return [key, haValue(key, value)];
   });
-  return Object.fromEntries(entries);
+  const { profile, ...values } = Object.fromEntries(entries);
+  if (profile === undefined) return values;
+  const [, timing] = Object.entries(ha_profiles).find(([name]) => name === profile) ?? [];
+  if (timing === undefined) {
+    const names = Object.keys(ha_profiles).join(' or ');
+    throw usageError(
+      `--ha: there is no profile ${JSON.stringify(profile)}; expected ${names}`,
+      '--ha profile=fast',
+    );
+  }
+  return { ...timing, ...values };
 }
 
 const words = (text: string): readonly string[] => text.split(',').filter((word) => word !== '');

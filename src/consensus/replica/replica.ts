@@ -460,6 +460,7 @@ class Replica implements ReplicaApi {
     }
     if (sameView(last, next)) return;
     this.#shown = next;
+    if (next.role === 'leader') this.#predecessorsOf(next.term);
     this.#deps.env.log('info', 'role', { ...next });
     this.#emitter.emit('role', next);
   }

@@ -47,6 +47,8 @@ export class MemoryNetwork {
       onPeer: (handler) => {
         endpoint.onPeer = handler;
       },
+      probe: async (to) =>
+        this.#endpoints.has(to) && !this.#cut.has(`${id}>${to}`) && !this.#cut.has(`${to}>${id}`),
     };
   }
 

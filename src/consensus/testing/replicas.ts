@@ -91,6 +91,7 @@ export class Cluster {
   readonly members = new Map<MemberId, Member>();
   readonly limits: Partial<ReplicaLimits>;
   readonly all: VirtualNode[] = [];
+  adaptive = false;
   /** For the logs that are opened from now on. */
   store = { segment_bytes: 16_384, reserve_bytes: 0 };
 
@@ -125,7 +126,7 @@ export class Cluster {
     const log = await openLogStore(disk, { segment_bytes, reserve_bytes });
     const machine = new ListMachine(stable);
     const transport = this.network.join(id, node);
-    const options = { id, timing, limits: this.limits };
+    const options = { id, timing, limits: this.limits, adaptive: () => this.adaptive };
     const replica = openReplica(options, {
       log,
       machine,
