@@ -45,6 +45,7 @@ type Feature =
   | 'an underscore in an instance name'
   | 'a link-local IPv6 gateway'
   | 'converting a running instance'
+  | 'a lease renewal without a report'
   | 'a state disk'
   | 'a disk with its own parameters';
 
@@ -96,6 +97,7 @@ const since: { readonly [type in Feature]?: number } = {
   'converting a running instance': 3,
   'a disk with its own parameters': 3,
   'a state disk': 3,
+  'a lease renewal without a report': 3,
 };
 
 /** Tables that are empty below a level, or have no object with that field. */
@@ -246,7 +248,7 @@ export function checkLowerLevel(draft: Draft, level: number): void {
 }
 
 /** Whether a cluster at this level takes the command. */
-export function levelHas(level: number, type: Command['type']): boolean {
+export function levelHas(level: number, type: Feature): boolean {
   return (since[type] ?? 1) <= level;
 }
 

@@ -68,7 +68,7 @@ async function requireScript(directory: string, name: string): Promise<void> {
 /** The kernel takes the carriage return for a part of the interpreter's name, and reports only "No such file". */
 async function refuseCrlf(path: string): Promise<void> {
   const head = await filesFor(path)
-    .withFile(path, 'r', (file) => file.read(128, 0))
+    .readStart(path, 128)
     .catch((error: Error) => {
       throw new Invalid(`${path}: ${error.message}`);
     });

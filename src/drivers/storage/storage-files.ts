@@ -101,6 +101,7 @@ function createFiles(directory: string, { lookup_ms, work_ms }: Timeouts) {
     realpath: bound('realpath', lookup_ms),
     readdir: async (path: string) => (await readdir(path)).map(({ name }) => name),
     readFile: bound('readFile', lookup_ms),
+    readStart: bound('readStart', lookup_ms),
     mkdir: bound('mkdir', work_ms),
     chmod: bound('chmod', work_ms),
     rmdir: bound('rmdir', work_ms),

@@ -1,4 +1,4 @@
-/** The calls on storage that change nothing and need no open file. The first argument of each is a path. */
+/** The calls on storage that change nothing and leave no file open. The first argument of each is a path. */
 import type { Stats } from 'node:fs';
 import * as fs from 'node:fs/promises';
 
@@ -28,4 +28,13 @@ export const lookups = {
       is_directory: entry.isDirectory(),
     })),
   readFile: (path: string): Promise<Buffer> => fs.readFile(path),
+  async readStart(path: string, length: number): Promise<Buffer> {
+    const file = await fs.open(path, 'r');
+    try {
+      const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, 0);
+      return buffer.subarray(0, bytesRead);
+    } finally {
+      await file.close();
+    }
+  },
 };

@@ -17,7 +17,8 @@ const os_max_age_ms = 30_000;
 const backups_max_age_ms = 2_000;
 
 export interface Facts {
-  collect(hypervisor: string): Promise<Omit<LiveNode, 'age_ms' | 'boot'>>;
+  /** @param thorough false: only the guests and the health are new, and the rest is that of the last thorough call */
+  collect(hypervisor: string, thorough?: boolean): Promise<Omit<LiveNode, 'age_ms' | 'boot'>>;
 }
 
 /** Of the valid ones: `debian`, or `debian+small` for each of its variants. */
@@ -49,32 +50,34 @@ export function createFacts(
   let backups_at_ms = Number.NEGATIVE_INFINITY;
   let backup_changes = 0;
   let names_at_ms = Number.NEGATIVE_INFINITY;
+  let host: Awaited<ReturnType<typeof readHost>> | null = null;
+
+  async function readHost(hypervisor: string) {
+    if (now_ms() - backups_at_ms > backups_max_age_ms || backup.changes() !== backup_changes) {
+      backup_changes = backup.changes();
+      backups_at_ms = now_ms();
+      backups = await listBackups();
+    }
+    if (now_ms() - names_at_ms > os_max_age_ms) {
+      names_at_ms = now_ms();
+      names = usableNames(await listOs());
+    }
+    const { topology, ...resources } = await hostResources(hypervisors, hypervisor);
+    const disk = await lastDiskSpace();
+    return { ...resources, ...topology, total_disk_mib: disk.total, free_disk_mib: disk.free, os: names };
+  }
+
   return {
-    async collect(hypervisor) {
-      if (now_ms() - backups_at_ms > backups_max_age_ms || backup.changes() !== backup_changes) {
-        backup_changes = backup.changes();
-        backups_at_ms = now_ms();
-        backups = await listBackups();
-      }
-      if (now_ms() - names_at_ms > os_max_age_ms) {
-        names_at_ms = now_ms();
-        names = usableNames(await listOs());
-      }
+    async collect(hypervisor, thorough = true) {
+      if (thorough || host === null || backup.changes() !== backup_changes) host = await readHost(hypervisor);
       const ended = pollEnded();
-      const guests = [];
-      for (const driver of hypervisors.values()) guests.push(...(await driver.list()));
-      const { topology, ...resources } = await hostResources(hypervisors, hypervisor);
-      const disk = await lastDiskSpace();
+      const guests = (await Promise.all([...hypervisors.values()].map((driver) => driver.list()))).flat();
       const wrong = ailing();
       const accelerator = hostAccelerator(hypervisors);
       // After the guests were listed: what is missing there has told of its end by now.
       const gone = ended(new Set(guests.map(({ uuid }) => uuid)));
       return {
-        ...resources,
-        ...topology,
-        total_disk_mib: disk.total,
-        free_disk_mib: disk.free,
-        os: names,
+        ...host,
         ...(accelerator && { accelerator }),
         ...(backups.length === 0 ? {} : { backups }),
         ...(wrong === '' ? {} : { ailing: wrong }),

@@ -40,7 +40,8 @@ export interface NodeReportDeps {
 }
 
 export interface NodeReporter {
-  collect(): Promise<LeaseRenewal['live']>;
+  /** @param thorough false: the host's resources and storage are reported as the last thorough call found them */
+  collect(thorough?: boolean): Promise<LeaseRenewal['live']>;
   storageProblems(): readonly string[];
   stop(): void;
 }
@@ -93,16 +94,20 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
   const limitGuests = followGuestLimits({ env, state, drivers, node_uuid, mayStart });
   const keepSwitch = followSwitch({ env, state, drivers, node_uuid, mayStart });
 
+  const { reboot_program } = options;
+  let can_reboot = true;
+  /** What the guests' limits and the switch were last compared with. */
+  let followed_index = -1;
+
   return {
-    async collect() {
+    async collect(thorough = true) {
       const progress = markStalled(deps.mirrorProgress());
       const storage_problems = storageProblems();
-      const { reboot_program } = options;
-      const can_reboot = await measures.isProgram(reboot_program);
+      if (thorough) can_reboot = await measures.isProgram(reboot_program);
       const volume_group = volumes.space();
       const shared_pools = sharedPoolSpace();
       const found = {
-        ...(await facts.collect(defaultHypervisor(state))),
+        ...(await facts.collect(defaultHypervisor(state), thorough)),
         levels: env.levels ?? known_levels,
         ...(volume_group && { volume_group }),
         ...(shared_pools && { shared_pools }),
@@ -110,8 +115,11 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         ...(storage_problems.length > 0 && { storage_problems }),
       };
       void tryFullDisks(found.guests);
-      void limitGuests(found.guests);
-      void keepSwitch();
+      if (thorough || state.index !== followed_index) {
+        followed_index = mayStart() === null ? state.index : -1;
+        void limitGuests(found.guests);
+        void keepSwitch();
+      }
       return {
         ...found,
         ...deps.memory.report(found.guests),

@@ -22,6 +22,9 @@ export interface LeaseRenewal {
   readonly live: Omit<LiveNode, 'age_ms' | 'boot'>;
 }
 
+/** A renewal as it is sent. From feature level 3 it omits a report that the leader of this term already has. */
+export type SentRenewal = Omit<LeaseRenewal, 'live'> & Partial<Pick<LeaseRenewal, 'live'>>;
+
 /** Counts for starting or resuming only once the node has applied `index`. */
 export interface LeaseGrant {
   readonly sequence: number;

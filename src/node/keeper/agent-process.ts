@@ -29,7 +29,7 @@ export interface AgentProcessOptions {
   readonly log: (message: string, fields?: Record<string, unknown>) => void;
 }
 
-/** Two beats are missing. */
+/** A beat is overdue. */
 export const quiet_ms = 2_000;
 /** Until its first line: reading a large log back takes longer than a beat. */
 export const agent_start_timeout_ms = 60_000;

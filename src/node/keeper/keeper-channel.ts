@@ -23,6 +23,7 @@ export class KeeperChannel {
   readonly #pending = new Map<number, Request>();
   readonly #closed_handlers: ((reason: string) => void)[] = [];
   #next_id = 1;
+  #beat: NodeJS.Timeout | undefined;
   #closed_reason: string | null = null;
 
   constructor(stream: Duplex, onEvent: (event: KeeperEvent) => void) {
@@ -45,7 +46,18 @@ export class KeeperChannel {
   }
 
   send(line: KeeperInput): void {
-    if (this.#closed_reason === null) this.#stream.write(encodeLine(line));
+    if (!this.is_open) return;
+    this.#stream.write(encodeLine(line));
+    this.#beat?.refresh();
+  }
+
+  get is_open(): boolean {
+    return this.#closed_reason === null;
+  }
+
+  /** Sends a beat whenever nothing else was sent for this long. */
+  beatWhenSilent(beat_ms: number): void {
+    this.#beat = setTimeout(() => this.send({ type: 'beat' }), beat_ms);
   }
 
   request(build: (id: number) => KeeperInput, timeout_ms: number): Promise<unknown> {
@@ -89,6 +101,7 @@ export class KeeperChannel {
   close(reason: string): void {
     if (this.#closed_reason !== null) return;
     this.#closed_reason = reason;
+    clearTimeout(this.#beat);
     for (const { reject, timer } of this.#pending.values()) {
       clearTimeout(timer);
       reject(new DriverError('failed', reason));

@@ -64,6 +64,8 @@ export interface KeeperConnection {
   readonly welcome_timeout_ms?: number;
 }
 
+/** Any line counts as a beat. This is longer than the usual time between two leases, and shorter than `quiet_ms`. */
+const default_beat_ms = 1_400;
 const request_timeout_ms = 30_000;
 /** A master release under way may run a hanging script for 30 s before it is cut short. */
 const sync_timeout_ms = 70_000;
@@ -117,7 +119,7 @@ class KeeperEvents {
 
 /** Greets the keeper on the given descriptor (SKEIN_KEEPER_FD). @throws Error when it does not answer in time. */
 export async function connectKeeper(connection: KeeperConnection): Promise<KeeperClient> {
-  const { stream: end, beat_ms = 1000, welcome_timeout_ms = 10_000 } = connection;
+  const { stream: end, beat_ms = default_beat_ms, welcome_timeout_ms = 10_000 } = connection;
   const stream = typeof end === 'number' ? new Socket({ fd: end, readable: true, writable: true }) : end;
   const events = new KeeperEvents();
   const channel = new KeeperChannel(stream, (event) => events.dispatch(event));
@@ -126,11 +128,8 @@ export async function connectKeeper(connection: KeeperConnection): Promise<Keepe
     welcome_timeout_ms,
   );
   channel.send({ type: 'hello', v: keeper_protocol_version, pid: process.pid });
-  const beat = setInterval(() => channel.send({ type: 'beat' }), beat_ms);
-  channel.onClosed((reason) => {
-    clearInterval(beat);
-    events.welcome.reject(new Error(reason));
-  });
+  channel.beatWhenSilent(beat_ms);
+  channel.onClosed((reason) => events.welcome.reject(new Error(reason)));
   const welcome = await events.welcome.promise.finally(() => clearTimeout(late));
   if (welcome.v !== keeper_protocol_version) {
     const mismatch = `the keeper speaks version ${welcome.v}, this agent ${keeper_protocol_version}`;
@@ -163,6 +162,26 @@ function createClient(
     }
   }
 
+  // Only this agent makes the keeper start a process, so an empty list stays right until it does.
+  let is_empty = false;
+  /** Changes when a request that may add a process is sent, and when it ends. */
+  let additions = 0;
+  async function add(build: (id: number) => KeeperInput): Promise<unknown> {
+    const note = (): void => {
+      additions += 1;
+      is_empty = false;
+    };
+    note();
+    return await request(build).finally(note);
+  }
+  async function list(): Promise<readonly KeptProcess[]> {
+    if (is_empty && channel.is_open) return [];
+    const before = additions;
+    const processes = (await request((id) => ({ type: 'list', id }))) as readonly KeptProcess[];
+    if (additions === before) is_empty = processes.length === 0;
+    return processes;
+  }
+
   return {
     is_outdated: revision < keeper_revision,
     boot: welcome.boot,
@@ -177,7 +196,7 @@ function createClient(
     async spawn(spec: ProcessSpec) {
       if (spec.domain !== undefined && welcome.domains !== true)
         throw new Error('the keeper is from a release without Xen support; restart skeind on this host');
-      const started = (await request((id) => ({ type: 'spawn', id, spec }))) as {
+      const started = (await add((id) => ({ type: 'spawn', id, spec }))) as {
         readonly pid: number;
       };
       if (revision === 1) dropOomProtection(started.pid);
@@ -186,7 +205,7 @@ function createClient(
     kill: async (name, timeout_ms) => {
       await request((id) => ({ type: 'kill', id, name, timeout_ms }), timeout_ms + request_timeout_ms);
     },
-    list: async () => (await request((id) => ({ type: 'list', id }))) as readonly KeptProcess[],
+    list,
     onExit: (handler) => events.onExit(handler),
     setLease: (deadline_ms, guard_slack_ms, reset) =>
       send({ type: 'lease', deadline_ms, guard_slack_ms, reset }),
@@ -201,7 +220,7 @@ function createClient(
       // Any answer shows that the line before it has taken effect; `sync` would also wait for the master address.
       return request((id) => ({ type: 'list', id })).then(() => undefined);
     },
-    adopt: (pid) => request((id) => ({ type: 'adopt', id, pid })).then(() => undefined),
+    adopt: (pid) => add((id) => ({ type: 'adopt', id, pid })).then(() => undefined),
     async hold(name, fenced_io) {
       beforeFreeze(name);
       await request((id) => ({ type: 'hold', id, name, ...(fenced_io && { fenced_io }) }));

@@ -101,9 +101,6 @@ export class GrantQueue {
     const reported = holdUntil(now_ms, ha, renewal.lease_ms, renewal.guard_slack_ms);
     const granted = holdUntil(now_ms, ha, ha.lease_ms, ha.guard_slack_ms);
     const earlier = known?.held.filter((held) => held.until_ms > now_ms) ?? [];
-    // The same array while they are the same: repair and placement then keep what they have made of it.
-    const { guests } =
-      known !== undefined && sameData(known.live.guests, renewal.live.guests) ? known.live : renewal.live;
     const moved =
       known === undefined ||
       known.boot !== renewal.boot ||
@@ -114,7 +111,7 @@ export class GrantQueue {
       boot: renewal.boot,
       sent_at_ms: renewal.sent_at_ms,
       held: withoutRepeats([...earlier, reported, granted]),
-      live: { ...renewal.live, guests },
+      live: known === undefined ? renewal.live : withKnownGuests(renewal.live, known.live),
       applied: renewal.applied,
       progressed_at_ms: moved ? now_ms : known.progressed_at_ms,
     };
@@ -181,6 +178,12 @@ export class GrantQueue {
     return new Map([...this.#known].map(([uuid, known]) => [uuid, liveNode(known, now_ms)]));
   }
 
+  /** The last report of the node in this boot. */
+  reportOf(node: string, boot: number): LeaseRenewal['live'] | undefined {
+    const known = this.#known.get(node);
+    return known?.boot === boot ? known.live : undefined;
+  }
+
   liveOf(node: string, now_ms: number): LiveNode | undefined {
     const known = this.#known.get(node);
     return known && liveNode(known, now_ms);
@@ -196,6 +199,11 @@ export class GrantQueue {
     this.#known.clear();
     this.#bars.clear();
   }
+}
+
+/** Keeps the array of guests while they are the same: repair and placement then keep what they have made of it. */
+function withKnownGuests(live: LeaseRenewal['live'], known: LeaseRenewal['live']): LeaseRenewal['live'] {
+  return live !== known && sameData(known.guests, live.guests) ? { ...live, guests: known.guests } : live;
 }
 
 function liveNode({ live, boot, heard_at_ms }: Known, now_ms: number): LiveNode {

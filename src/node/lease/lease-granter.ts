@@ -6,7 +6,7 @@
  */
 import type { HaParams } from '../../config/model.ts';
 import type { LiveNode } from '../../ops/types.ts';
-import type { HeardNode, LeaseGrant, LeaseRenewal } from '../ha/ha-types.ts';
+import type { HeardNode, LeaseGrant, LeaseRenewal, SentRenewal } from '../ha/ha-types.ts';
 import { GrantQueue } from './grant-queue.ts';
 
 export interface LeaseGranterPorts {
@@ -39,7 +39,7 @@ export class LeaseRefused extends Error {
 
 export interface LeaseGranter {
   /** @throws LeaseRefused */
-  renew(renewal: LeaseRenewal): Promise<LeaseGrant>;
+  renew(renewal: SentRenewal): Promise<LeaseGrant>;
   /** From now until the returned function is called, the node is granted nothing (docs/internals/fencing.md, rule 4 for the leader). */
   bar(node_uuid: string): () => void;
   heard(): ReadonlyMap<string, HeardNode>;
@@ -104,8 +104,12 @@ export function createLeaseGranter(ports: LeaseGranterPorts): LeaseGranter {
   }
 
   return {
-    renew(renewal) {
+    renew(sent) {
       if (stopped) return Promise.reject(new LeaseRefused('no longer the leader'));
+      const live = sent.live ?? grants.reportOf(sent.node, sent.boot);
+      if (live === undefined)
+        return Promise.reject(new LeaseRefused('this leader has no report of the node'));
+      const renewal = { ...sent, live };
       return new Promise((resolve, reject) => {
         const input = {
           now_ms: ports.now_ms(),

@@ -2,9 +2,10 @@
  * The node's side of the lease: renews every H, directly or through any peer that still reaches the leader, tells the
  * keeper each new deadline, and answers whether a guest may start now.
  */
+import { sameData } from '../../config/canonical.ts';
 import type { HaParams } from '../../config/model.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
-import type { LeaseGrant, LeaseRenewal, LeaseStage } from '../ha/ha-types.ts';
+import type { LeaseGrant, LeaseRenewal, LeaseStage, SentRenewal } from '../ha/ha-types.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { createNodeLease, nextHarmAtMs } from './node-lease.ts';
@@ -19,7 +20,10 @@ export interface LeaseLoopDeps {
   peers(): readonly number[];
   applied(): number;
   ha(): HaParams;
-  facts(): Promise<LeaseRenewal['live']>;
+  /** @param thorough false: what changes slowly, such as free memory, may be repeated from the last thorough look */
+  facts(thorough: boolean): Promise<LeaseRenewal['live']>;
+  /** Whether every leader accepts a renewal without a report. Absent: no. */
+  mayOmitReport?(): boolean;
   setLease(deadline_ms: number, guard_slack_ms: number): void;
   /** The stage may have changed. */
   changed(): void;
@@ -48,6 +52,8 @@ interface InFlight {
 const max_calls_per_member = 3;
 /** Peers asked at a time to pass a renewal on. */
 const max_relays = 4;
+/** Every so many routine renewals, and for each urgent one, the host is looked at thoroughly. */
+const thorough_every = 5;
 
 export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   const { env, replica, mesh } = deps;
@@ -60,12 +66,17 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   let last_facts: LeaseRenewal['live'] | null = null;
   let collecting: Promise<void> | null = null;
   let queued: Promise<void> | null = null;
+  let quick_looks_left = 0;
+  /** The report that was sent last, and the term of the leader that is known to have it. */
+  let reported: { readonly live: LeaseRenewal['live']; term: number | null } | null = null;
 
   function collect(): Promise<void> {
+    const thorough = quick_looks_left === 0;
+    quick_looks_left = thorough ? thorough_every - 1 : quick_looks_left - 1;
     return deps
-      .facts()
+      .facts(thorough)
       .then((found) => {
-        last_facts = found;
+        if (!sameData(found, last_facts)) last_facts = found;
       })
       .catch((error: Error) =>
         env.log('warn', 'cannot collect the status of this host', { error: error.message }),
@@ -101,7 +112,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     return last_facts;
   }
 
-  function renewal(live: LeaseRenewal['live'], urgent: boolean): LeaseRenewal {
+  function renewal(live: LeaseRenewal['live'] | null, urgent: boolean): SentRenewal {
     sequence += 1;
     const ha = deps.ha();
     const held = lease.state();
@@ -114,11 +125,11 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
       urgent,
       lease_ms: Math.max(ha.lease_ms, held.lease_ms),
       guard_slack_ms: Math.max(ha.guard_slack_ms, held.guard_slack_ms),
-      live,
+      ...(live && { live }),
     };
   }
 
-  function take(grant: LeaseGrant, sent: LeaseRenewal): void {
+  function take(grant: LeaseGrant, sent: SentRenewal): void {
     if (stopped || !lease.take(grant, sent)) return;
     const now = lease.state();
     deps.setLease(now.deadline_ms, now.guard_slack_ms);
@@ -163,10 +174,14 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     const { renew_ms, lease_ms } = deps.ha();
     const live = await facts(renew_ms / 2);
     if (stopped || live === null) return;
+    if (reported?.live !== live) reported = { live, term: null };
+    const report = reported;
     for (const { member, method } of targets()) {
       const abort = room(member);
       if (abort === null) continue;
-      const sent = renewal(live, urgent || stage() !== 'ok');
+      const is_urgent = urgent || stage() !== 'ok';
+      const is_known = method === 'lead.renew' && report.term === replica.status().term;
+      const sent = renewal(is_known && !is_urgent && deps.mayOmitReport?.() ? null : live, is_urgent);
       mesh
         .call(
           member,
@@ -174,10 +189,15 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
           { renewal: sent },
           { timeout_ms: Math.max(lease_ms, renew_ms), signal: abort.signal },
         )
+        .then((grant) => {
+          report.term = grant.term;
+          return grant;
+        })
         .then((grant) => take(grant, sent))
-        .catch((error: Error) =>
-          env.log('debug', 'lease renewal failed', { member, method, error: error.message }),
-        )
+        .catch((error: Error) => {
+          report.term = null;
+          env.log('debug', 'lease renewal failed', { member, method, error: error.message });
+        })
         .finally(() => answered(member, abort));
     }
   }
@@ -189,6 +209,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   function tick(urgent: boolean): void {
     if (stopped) return;
     cancel();
+    if (urgent) quick_looks_left = 0;
     renew(urgent).catch((error: Error) => env.log('error', 'lease renewal failed', { error: error.message }));
     cancel = env.after(deps.ha().renew_ms, () => tick(false));
     deps.changed();

@@ -4,6 +4,7 @@ import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import { default_ha } from '../../config/defaults.ts';
 import { usesDrbd } from '../../config/disk-templates.ts';
+import { levelHas } from '../../config/levels.ts';
 import type { HaParams } from '../../config/model.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { KeeperClient } from '../keeper/keeper-client.ts';
@@ -50,6 +51,8 @@ export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
     boot: keeper.boot,
     applied: () => replica.status().applied,
     ha: () => haParams(state),
+    mayOmitReport: () =>
+      levelHas(state.get('cluster', 'cluster')?.feature_level ?? 1, 'a lease renewal without a report'),
     setLease: (deadline_ms, slack_ms) => keeper.setLease(deadline_ms, slack_ms, false),
   });
   const record_deps = { env, state, keeper, node_uuid, propose, isCurrent: () => lease.mayStart() === null };

@@ -18,7 +18,7 @@ import type { CertificateReport, NodeVerifyReport, VerbName } from '../../ops/no
 import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
 import type { DeliveryFailure } from '../alerts/alert-types.ts';
 import type { RaftStatus } from '../api/api-types.ts';
-import type { LeaseGrant, LeaseRenewal } from '../ha/ha-types.ts';
+import type { LeaseGrant, SentRenewal } from '../ha/ha-types.ts';
 import type { Grid } from '../monitor/history.ts';
 import type { InstanceUsage, LoadPart, NodeUsage, Series } from '../monitor/usage-types.ts';
 import type { QueryFilter } from '../query/types.ts';
@@ -43,7 +43,7 @@ export interface PeerMethods {
     params: Pick<Extract<Command, { type: 'job-submit' }>, 'request_id' | 'jobs'>;
     result: readonly number[];
   };
-  'lead.renew': { params: { renewal: LeaseRenewal }; result: LeaseGrant };
+  'lead.renew': { params: { renewal: SentRenewal }; result: LeaseGrant };
   /** Returns the nodes that are now declared down, or null if mass-failure protection was not active. */
   'lead.lift-brake': { params: None; result: readonly string[] | null };
   /** Records a manual fence confirmation. */

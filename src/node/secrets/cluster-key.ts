@@ -47,6 +47,8 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
   const { env, state, sealer, node_uuid } = deps;
   let making: Promise<void> | null = null;
   let giving = false;
+  /** The list of nodes in which none lacked the key. It is the same array until a node changes. */
+  let all_have_key: readonly Node[] | null = null;
   let cancel: () => void = () => undefined;
 
   const publicKey = () => state.get('cluster', cluster_key)?.secrets_key;
@@ -109,8 +111,12 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
   function wake(): void {
     if (giving || publicKey() === undefined) return;
     const nodes = state.list('nodes');
+    if (nodes === all_have_key) return;
     const lacking = nodes.filter((node) => node.secrets_key === undefined);
-    if (lacking.length === 0) return;
+    if (lacking.length === 0) {
+      all_have_key = nodes;
+      return;
+    }
     const [giver] = nodes
       .filter((node) => node.secrets_key !== undefined && node.health === 'member')
       .sort((a, b) => a.member - b.member);

@@ -3,6 +3,7 @@
  * no QEMU. Its guests survive the agent as real ones do, and, when told the host's boot id, end with the host's boot.
  */
 
+import { statSync } from 'node:fs';
 import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { uptime } from 'node:os';
 import { join } from 'node:path';
@@ -26,6 +27,9 @@ interface FakeRecord {
   readonly reset_key?: string;
   readonly guest: GuestSpec;
 }
+
+/** A change within one tick of the file system's clock leaves the directory's time as it is. */
+const clock_tick_ms = 50;
 
 /** Creates the fake driver; every act takes effect when its file is on disk. */
 export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
@@ -52,7 +56,20 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
     }
   }
 
+  let known: { readonly changed_ms: number; readonly records: readonly FakeRecord[] } | null = null;
+
+  /** Every change renames or removes a file, so the files are read again only when the directory has changed. */
   async function records(): Promise<readonly FakeRecord[]> {
+    const changed_ms = statSync(dir, { throwIfNoEntry: false })?.ctimeMs;
+    if (changed_ms === undefined) return [];
+    if (known?.changed_ms === changed_ms) return known.records;
+    const is_settled = Date.now() - changed_ms > clock_tick_ms;
+    const found = await readRecords();
+    known = is_settled ? { changed_ms, records: found } : null;
+    return found;
+  }
+
+  async function readRecords(): Promise<readonly FakeRecord[]> {
     const files = await readdir(dir).catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return [];
       throw error;
