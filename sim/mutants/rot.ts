@@ -10,6 +10,7 @@ import {
   type Entry,
   type HardState,
   type LogDisk,
+  type LogStoreOptions,
   openLogStore,
 } from '../../src/consensus/index.ts';
 import { Knobs } from '../kit/knobs.ts';
@@ -17,7 +18,14 @@ import { SimDisk } from '../raft/disk.ts';
 import { termAt, WatchedLog } from '../raft/watched-log.ts';
 
 const lives = 4;
-const options = { segment_bytes: 9000, reserve_bytes: 0 };
+const small_segments: LogStoreOptions = { segment_bytes: 9000, reserve_bytes: 0 };
+/** No time passes, so every batch that fits the room is written without its slot. */
+const one_burst: LogStoreOptions = {
+  segment_bytes: 20_000,
+  reserve_bytes: 0,
+  room_bytes: 8192,
+  now_ms: () => 0,
+};
 
 function broken(what: string, detail: string): Error {
   return new Error(`rot: ${what}: ${detail}`);
@@ -72,7 +80,7 @@ async function flip(disk: LogDisk, knobs: Knobs): Promise<string> {
   return `${name} at ${at} of ${content.length}`;
 }
 
-async function decay(knobs: Knobs): Promise<void> {
+async function decay(knobs: Knobs, options: LogStoreOptions): Promise<void> {
   const disk = new SimDisk();
   const world = disk.attach(() => null);
   await bootstrapLog(world, configurationOf([1]));
@@ -97,10 +105,11 @@ async function decay(knobs: Knobs): Promise<void> {
 interface Lived {
   readonly disk: SimDisk;
   readonly log: WatchedLog;
+  readonly options: LogStoreOptions;
 }
 
 /** A life that ends while something is being written. @param compacts as of `live` */
-async function cutOff(knobs: Knobs, compacts: number): Promise<Lived> {
+async function cutOff(knobs: Knobs, compacts: number, options: LogStoreOptions): Promise<Lived> {
   const disk = new SimDisk();
   let left = Number.POSITIVE_INFINITY;
   const world = disk.attach(() => (left-- > 0 ? null : new Promise(() => undefined)));
@@ -111,11 +120,11 @@ async function cutOff(knobs: Knobs, compacts: number): Promise<Lived> {
   // Its end is not waited for: it may never come.
   void live(log, knobs, state, compacts);
   for (let turn = 0; turn < 400; turn++) await null;
-  return { disk, log };
+  return { disk, log, options };
 }
 
 /** Another start of it; nothing may be lost or damaged. */
-async function next({ disk, log }: Lived): Promise<Lived> {
+async function next({ disk, log, options }: Lived): Promise<Lived> {
   const again = watch(
     await openLogStore(
       disk.attach(() => null),
@@ -126,12 +135,12 @@ async function next({ disk, log }: Lived): Promise<Lived> {
   if (fault !== undefined) throw broken('damage without any', fault.reason);
   const wrong = log.broken(again.initial);
   if (wrong !== null) throw broken('a promise was lost', wrong);
-  return { disk, log: again };
+  return { disk, log: again, options };
 }
 
 /** The power goes, and the sector under way is spoilt whole; again and again. */
-async function powerCuts(knobs: Knobs, compacts: number): Promise<void> {
-  let now = await cutOff(knobs, compacts);
+async function powerCuts(knobs: Knobs, compacts: number, options: LogStoreOptions): Promise<void> {
+  let now = await cutOff(knobs, compacts, options);
   for (let life = 0; life < lives; life++) {
     now.disk.crash(knobs);
     now = await next(now);
@@ -140,8 +149,8 @@ async function powerCuts(knobs: Knobs, compacts: number): Promise<void> {
 }
 
 /** Only the process ends: the next finds all that it wrote, synced or not, relies on it, and then the power goes. */
-async function killThenPowerCut(knobs: Knobs): Promise<void> {
-  const killed = await next(await cutOff(knobs, 0));
+async function killThenPowerCut(knobs: Knobs, options: LogStoreOptions): Promise<void> {
+  const killed = await next(await cutOff(knobs, 0, options));
   killed.disk.crash(knobs);
   await next(killed);
 }
@@ -149,10 +158,11 @@ async function killThenPowerCut(knobs: Knobs): Promise<void> {
 /** @throws Error for a breach */
 export async function rotOnce(seed: number): Promise<void> {
   const knobs = new Knobs(seed);
-  for (let n = 0; n < 5; n++) {
-    await decay(knobs);
-    await powerCuts(knobs, 0);
-    await powerCuts(knobs, 1);
-    await killThenPowerCut(knobs);
+  for (let n = 0; n < 7; n++) {
+    const options = n < 5 ? small_segments : one_burst;
+    await decay(knobs, options);
+    await powerCuts(knobs, 0, options);
+    await powerCuts(knobs, 1, options);
+    await killThenPowerCut(knobs, options);
   }
 }

@@ -9,10 +9,16 @@ export const storage_mutants: readonly Mutant[] = [
     edits: [
       consensus(
         'log/segment-writer',
-        'await this.#sync();\n    this.#end += bytes.length;',
-        'this.#end += bytes.length;',
+        'await this.#sync();\n    }\n    this.#end += bytes.length;',
+        '}\n    this.#end += bytes.length;',
       ),
     ],
+  },
+  {
+    name: 'burst-not-synced',
+    danger: 'A batch that closely follows another is acknowledged while it is only in the page cache.',
+    simulator: 'rot',
+    edits: [consensus('log/segment-writer', 'this.#file.writeDurable!(', 'this.#file.write(')],
   },
   {
     name: 'torn-tail-not-truncated',

@@ -144,7 +144,7 @@ export class SimDisk {
     inode: Inode,
     enter: (operation: DiskOperation, name: string) => Promise<void>,
   ): LogFile {
-    return {
+    const file: LogFile = {
       write: async (wanted, bytes) => {
         const copy = bytes.slice();
         await enter('write', name);
@@ -160,6 +160,13 @@ export class SimDisk {
           size_before: inode.size,
         });
         place(inode, offset, copy);
+      },
+      writeDurable: async (offset, bytes) => {
+        await file.write(offset, bytes);
+        const own = inode.pending.at(-1);
+        await enter('sync', name);
+        // Earlier writes stay at risk.
+        inode.pending = inode.pending.filter((pending) => pending !== own);
       },
       truncate: async (size) => {
         await enter('truncate', name);
@@ -180,6 +187,7 @@ export class SimDisk {
       },
       close: () => Promise.resolve(),
     };
+    return file;
   }
 
   #find(name: string): Inode {

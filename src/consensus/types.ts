@@ -293,6 +293,8 @@ export interface LogDisk {
 
 export interface LogFile {
   write(offset: number, bytes: Uint8Array): Promise<void>;
+  /** Writes with O_DSYNC: these bytes, and no others, are durable when it resolves. Without it, `write` and `sync` are used. */
+  writeDurable?(offset: number, bytes: Uint8Array): Promise<void>;
   truncate(size: number): Promise<void>;
   /** fdatasync. */
   sync(): Promise<void>;

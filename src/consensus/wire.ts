@@ -183,6 +183,8 @@ function decodeFields(
   envelope: { from: MemberId; to: MemberId; term: number },
   f: Fields,
 ): Frame {
+  // The frequent frames name these one by one, because a spread is slow.
+  const { from, to, term } = envelope;
   switch (type) {
     case 'vote': {
       const pre = f.boolean('pre');
@@ -211,13 +213,15 @@ function decodeFields(
         envelope.term,
       );
       const relayed = f.nextIsTrue && f.boolean('relayed');
-      const append = { ...envelope, type, prev_index, prev_term, commit, entries } as const;
+      const append = { from, to, term, type, prev_index, prev_term, commit, entries } as const;
       return relayed ? { ...append, relayed } : append;
     }
     case 'append-reply': {
       const [ok, index] = [f.boolean('ok'), f.number('index')];
       return {
-        ...envelope,
+        from,
+        to,
+        term,
         type,
         ok,
         index,
@@ -226,11 +230,18 @@ function decodeFields(
       };
     }
     case 'heartbeat': {
-      const heartbeat = { ...envelope, type, commit: f.number('commit'), round: f.number('round') } as const;
+      const heartbeat = {
+        from,
+        to,
+        term,
+        type,
+        commit: f.number('commit'),
+        round: f.number('round'),
+      } as const;
       return f.nextIsList ? { ...heartbeat, relay: unpackRelay(f.list('relay', 2)) } : heartbeat;
     }
     case 'heartbeat-reply': {
-      const reply = { ...envelope, type, round: f.number('round') } as const;
+      const reply = { from, to, term, type, round: f.number('round') } as const;
       if (!f.nextIsList) return reply;
       return { ...reply, reports: unpackReports(f.list('reports', 3 * wire_limits.members)) };
     }
@@ -309,7 +320,7 @@ function unpackEntries(
     if (entry.term < last.term || entry.term > term)
       throw new WireError(`entry of term ${entry.term} in ${term}`);
     last = entry;
-    return { ...entry, kind, data };
+    return { index: entry.index, term: entry.term, kind, data };
   });
 }
 

@@ -32,11 +32,16 @@ export interface LogStoreOptions {
   readonly reserve_bytes?: number;
   /** Room made at the end of a segment at a time, which makes syncs cheaper. Default 0: none. */
   readonly room_bytes?: number;
+  /** A monotonic clock. With it, the slot is synced only once in {@link slot_sync_ms}; without it, with every batch. */
+  readonly now_ms?: (() => number) | undefined;
   readonly warn?: (message: string, fields: Record<string, unknown>) => void;
 }
 
 /** For {@link LogStoreOptions.room_bytes} on a file system: of 4 MiB some nine syncs pay for growth. */
 export const log_room_bytes = 512 * 1024;
+
+/** After a power cut, the slot on disk may lack the batches of this many milliseconds, and the last batch. */
+const slot_sync_ms = 20;
 
 /** A {@link LogStore} that says when its disk is full. */
 export interface DiskLogStore extends LogStore {
@@ -149,7 +154,7 @@ async function openAsFound(
     disk,
     recovered,
     writer,
-    { segment_bytes, reserve_bytes, room_bytes, warn },
+    { segment_bytes, reserve_bytes, room_bytes, warn, now_ms: options.now_ms },
     reserved,
     fault,
   );
@@ -165,6 +170,7 @@ class Store implements DiskLogStore {
   #segments: { readonly number: number; min_index: number | null }[];
   #writer: SegmentWriter;
   #reserved: boolean;
+  #slot_synced_ms = Number.NEGATIVE_INFINITY;
   #pressure = false;
   #failure: Error | null = null;
   #closed = false;
@@ -287,8 +293,17 @@ class Store implements DiskLogStore {
       last = call.entries.at(-1)!.index;
     }
     if (this.#writer.end >= this.#options.segment_bytes) await this.#roll();
-    const entries = calls.flatMap((call) => call.entries);
-    await this.#writer.append(entries, hard_state, this.#withReserve, this.#options.room_bytes);
+    const entries = calls.length === 1 ? calls[0]!.entries : calls.flatMap((call) => call.entries);
+    const now_ms = this.#options.now_ms?.();
+    const slot_is_recent = now_ms !== undefined && now_ms - this.#slot_synced_ms < slot_sync_ms;
+    if (now_ms !== undefined && !slot_is_recent) this.#slot_synced_ms = now_ms;
+    await this.#writer.append(
+      entries,
+      hard_state,
+      this.#withReserve,
+      this.#options.room_bytes,
+      slot_is_recent,
+    );
     const segment = this.#segments.at(-1)!;
     if (min_index !== null) segment.min_index = Math.min(segment.min_index ?? min_index, min_index);
   }

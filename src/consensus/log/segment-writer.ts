@@ -119,18 +119,29 @@ export class SegmentWriter {
    * @param room_bytes how much room to make behind a batch that needs more than there is; at most as much as the segment
    * has by then. A sync after a write into such room takes one write of the disk; where the file grows, the file system
    * has to record that as well.
+   * @param slot_is_recent whether the slot was synced a moment ago. If so, a batch that fits the room and keeps the term
+   * and the vote is stored with one system call instead of three.
    */
   async append(
     entries: readonly Entry[],
     hard_state: HardState,
     guard: WriteGuard,
     room_bytes = 0,
+    slot_is_recent = false,
   ): Promise<void> {
     const { bytes, end } = encodeBatch(entries, hard_state, this.#point, this.#end);
-    await guard(() => this.#file.write(this.#end, bytes));
-    await this.#makeRoom(this.#end + bytes.length, room_bytes);
-    await guard(() => this.#writeSlot({ hard_state, batch: end.batch, durable_end: this.#end }));
-    await this.#sync();
+    const { term, vote } = this.hard_state;
+    const fits = this.#end + bytes.length <= this.#room_end;
+    const same_vote = hard_state.term === term && hard_state.vote === vote;
+    if (slot_is_recent && fits && same_vote && this.#file.writeDurable !== undefined) {
+      await guard(() => this.#file.writeDurable!(this.#end, bytes));
+      this.#slot = { ...this.#slot, hard_state };
+    } else {
+      await guard(() => this.#file.write(this.#end, bytes));
+      await this.#makeRoom(this.#end + bytes.length, room_bytes);
+      await guard(() => this.#writeSlot({ hard_state, batch: end.batch, durable_end: this.#end }));
+      await this.#sync();
+    }
     this.#end += bytes.length;
     this.#point = end;
   }

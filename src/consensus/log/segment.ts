@@ -66,7 +66,7 @@ export function slotOffset(which: 0 | 1): number {
 }
 
 export function encodeSlot(slot: Slot): Uint8Array {
-  const bytes = Buffer.alloc(slot_bytes);
+  const bytes = Buffer.allocUnsafe(slot_bytes).fill(0);
   bytes.writeUInt32LE(slot_magic, 0);
   bytes.writeUInt32LE(format_version, 8);
   bytes.writeUInt32LE(slot.sealed ? 1 : 0, 12);
@@ -81,8 +81,9 @@ export function encodeSlot(slot: Slot): Uint8Array {
     slot.base.batch,
     slot.base.last_index,
   ];
+  const view = new DataView(bytes.buffer, bytes.byteOffset, slot_bytes);
   numbers.forEach((value, i) => {
-    writeNumber(bytes, 16 + i * 8, value);
+    writeNumber(view, 16 + i * 8, value);
   });
   bytes.set(slot.base.chain, 16 + numbers.length * 8);
   bytes.writeUInt32LE(crc32(bytes.subarray(8)), 4);
@@ -121,33 +122,38 @@ export function encodeBatch(
   const batch = after.batch + 1;
   const last_index = entries.at(-1)?.index ?? after.last_index;
   const size = entries.reduce((sum, e) => sum + header_bytes + e.data.length, seal_record_bytes);
-  const bytes = Buffer.alloc(size);
+  // Every byte is written below.
+  const bytes = Buffer.allocUnsafe(size);
+  const view = new DataView(bytes.buffer, bytes.byteOffset, size);
+  // Not `subarray`, which is several times slower for a Buffer.
+  const part = (from: number, to: number) => new Uint8Array(view.buffer, view.byteOffset + from, to - from);
   let at = 0;
   let chain = after.chain;
   const put = (kind: EntryKind | 'seal', index: number, term: number, data: Uint8Array) => {
     if (header_bytes + data.length > max_record_bytes)
       throw new RangeError(`log record of ${data.length} bytes`);
-    const record = bytes.subarray(at, at + header_bytes + data.length);
-    record.writeUInt32LE(record_magic, 0);
-    record.writeUInt32LE(data.length, 8);
-    record.writeUInt32LE(kind_codes[kind] | (format_version << 8), 12);
-    writeNumber(record, 16, batch);
-    writeNumber(record, 24, index);
-    writeNumber(record, 32, term);
-    record.set(chain, 40);
-    record.set(data, header_bytes);
-    record.writeUInt32LE(crc32(record.subarray(8)), 4);
-    chain = chainHash(record);
-    at += record.length;
+    const end = at + header_bytes + data.length;
+    view.setUint32(at, record_magic, true);
+    view.setUint32(at + 8, data.length, true);
+    view.setUint32(at + 12, kind_codes[kind] | (format_version << 8), true);
+    writeNumber(view, at + 16, batch);
+    writeNumber(view, at + 24, index);
+    writeNumber(view, at + 32, term);
+    bytes.set(chain, at + 40);
+    bytes.set(data, at + header_bytes);
+    view.setUint32(at + 4, crc32(part(at + 8, end)), true);
+    chain = chainHash(part(at, end));
+    at = end;
   };
   for (const entry of entries) put(entry.kind, entry.index, entry.term, entry.data);
-  const seal = Buffer.alloc(seal_bytes);
+  const seal_data = Buffer.allocUnsafe(seal_bytes);
+  const seal = new DataView(seal_data.buffer, seal_data.byteOffset, seal_bytes);
   writeNumber(seal, 0, hard_state.vote);
   writeNumber(seal, 8, hard_state.commit);
   // The sector in which the seal begins is not blank. Inverted, so that the last byte is not zero.
   const before_seal = Math.max(offset, sectorStart(offset + at));
-  seal.writeUInt32LE(~blankSectors(bytes.subarray(0, before_seal - offset), offset) >>> 0, 16);
-  put('seal', last_index, hard_state.term, seal);
+  seal.setUint32(16, ~blankSectors(part(0, before_seal - offset), offset) >>> 0, true);
+  put('seal', last_index, hard_state.term, seal_data);
   return { bytes, end: { chain, batch, last_index } };
 }
 
@@ -285,7 +291,8 @@ function blankSectors(bytes: Uint8Array, offset: number): number {
   let blank = 0;
   for (let from = 0; from < bytes.length; ) {
     const to = Math.min(sectorStart(offset + from) + sector_bytes - offset, bytes.length);
-    if (bytes.subarray(from, to).every((byte) => byte === 0)) blank += 1;
+    while (from < to && bytes[from] === 0) from += 1;
+    if (from === to) blank += 1;
     from = to;
   }
   return blank;
@@ -355,12 +362,12 @@ function readRecord(file: Buffer, at: number): RawRecord | null {
   };
 }
 
-function writeNumber(bytes: Buffer, at: number, value: number): void {
+function writeNumber(view: DataView, at: number, value: number): void {
   if (!Number.isSafeInteger(value) || value < 0)
     throw new RangeError(`log store: ${value} is no non-negative integer`);
   // Two halves: as a BigInt it would cost several times as much, for each number of each record.
-  bytes.writeUInt32LE(value % half, at);
-  bytes.writeUInt32LE(Math.floor(value / half), at + 4);
+  view.setUint32(at, value % half, true);
+  view.setUint32(at + 4, Math.floor(value / half), true);
 }
 
 function readNumber(bytes: Buffer, at: number): number {

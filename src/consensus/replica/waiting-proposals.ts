@@ -45,8 +45,8 @@ export class WaitingProposals {
 
   /** They are in the log from `first_index` on. */
   proposed(waiters: readonly Waiter[], first_index: number, term: number): void {
-    waiters.forEach((waiter, i) => {
-      this.#waiting.set(first_index + i, { ...waiter, term });
+    waiters.forEach(({ data, begun_ms, resolve, reject }, i) => {
+      this.#waiting.set(first_index + i, { data, begun_ms, resolve, reject, term });
     });
   }
 

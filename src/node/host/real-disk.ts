@@ -2,6 +2,7 @@
  * The log store's directory on the real file system. Nothing here retries: a failed write or sync is the replica's to
  * die of.
  */
+import { constants, write } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LogDisk, LogFile } from '../../consensus/types.ts';
@@ -14,7 +15,7 @@ export async function openRealDisk(directory: string): Promise<LogDisk> {
   return {
     list: () => readdir(directory),
     read: (name) => readFile(at(name)),
-    open: async (name) => realFile(await openReadWrite(at(name))),
+    open: async (name) => realFile(at(name), await openReadWrite(at(name))),
     rename: (from, to) => rename(at(from), at(to)),
     remove: (name) => rm(at(name), { force: true }),
     syncDirectory: () => syncDirectory(directory),
@@ -30,19 +31,34 @@ async function openReadWrite(path: string): Promise<FileHandle> {
   }
 }
 
-function realFile(handle: FileHandle): LogFile {
+function realFile(path: string, handle: FileHandle): LogFile {
+  /** A second descriptor, because O_DSYNC cannot be chosen for each write. Only segments need it. */
+  let durable: FileHandle | null = null;
   return {
-    async write(offset, bytes) {
-      let done = 0;
-      while (done < bytes.length) {
-        const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, offset + done);
-        done += bytesWritten;
-      }
+    write: (offset, bytes) => writeAll(handle, offset, bytes),
+    async writeDurable(offset, bytes) {
+      durable ??= await open(path, constants.O_WRONLY | constants.O_DSYNC);
+      await writeAll(durable, offset, bytes);
     },
     truncate: (size) => handle.truncate(size),
     sync: () => handle.datasync(),
-    close: () => handle.close(),
+    async close() {
+      await Promise.all([handle.close(), durable?.close()]);
+    },
   };
+}
+
+/** Uses a callback, because `FileHandle.write` takes several promises for each call. */
+function writeAll({ fd }: FileHandle, offset: number, bytes: Uint8Array): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const writeFrom = (done: number): void =>
+      write(fd, bytes, done, bytes.length - done, offset + done, (error, count) => {
+        if (error !== null) reject(error);
+        else if (done + count < bytes.length) writeFrom(done + count);
+        else resolve();
+      });
+    writeFrom(0);
+  });
 }
 
 /** Old state is kept under numbered names, so that an administrator can still inspect it. */

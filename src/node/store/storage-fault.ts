@@ -11,6 +11,7 @@ import {
   describeFault,
   diskSpool,
   LogMissingError,
+  type LogStoreOptions,
   log_room_bytes,
   openLogStore,
   setLogAside,
@@ -22,7 +23,7 @@ import { type Machine, type MachineEnv, openMachine } from './machine.ts';
 
 export interface StoresDeps {
   readonly host: Pick<Host, 'openLogDisk' | 'openImage'>;
-  readonly env: MachineEnv;
+  readonly env: MachineEnv & Pick<LogStoreOptions, 'now_ms'>;
   /** Moves a damaged image out of the way, durably. Absent: such an image cannot be lived with. */
   readonly setImageAside?: (() => Promise<void>) | undefined;
 }
@@ -35,7 +36,7 @@ export async function openStores(
   const disk = await deps.host.openLogDisk();
   const machine = await openImageOrNew(deps, disk);
   const warn = (message: string, fields: Record<string, unknown>) => env.log('warn', message, fields);
-  const open = () => openLogStore(disk, { warn, room_bytes: log_room_bytes });
+  const open = () => openLogStore(disk, { warn, room_bytes: log_room_bytes, now_ms: env.now_ms });
   const resetLog = async (damage: Omit<Damage, 'offset' | 'index'>) => {
     await setLogAside(disk, { offset: 0, index: 0, ...damage });
     return open();
