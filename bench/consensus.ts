@@ -144,10 +144,11 @@ function emitRatios(context: BenchContext, rows: readonly Row[]): void {
     ratios.emit('ratio, round by round');
   };
   for (const operation of operations) {
-    tell(operation, one_client, 'median_ms', { kind: 'below', value: 1.5 });
+    const is_write = operation === 'write';
+    tell(operation, one_client, 'median_ms', { kind: 'below', value: is_write ? 1 : 1.5 });
     tell(operation, one_client, 'p99_ms', null);
     tell(operation, one_client, 'members_cpu_ms', null);
-    tell(operation, many_clients, 'per_second', { kind: 'at-least', value: 1 });
+    tell(operation, many_clients, 'per_second', { kind: 'at-least', value: is_write ? 3 : 1 });
     tell(operation, many_clients, 'p99_ms', null);
     tell(operation, many_clients, 'members_cpu_ms', null);
   }

@@ -12,6 +12,8 @@ import { archiveEnded, type Settled, settled } from './skein-lab.ts';
 
 const who_port = 1821;
 const limit_ms = 30_000;
+/** For an election timeout after its start, an agent assumes that an earlier leader may still hold the master IP. */
+const steady_ms = 2_000;
 
 export interface FailoverMedians {
   readonly commit_ms: number;
@@ -40,8 +42,8 @@ async function trial(
   try {
     const owner = await prober.owner();
     if (owner !== leader.name) throw new Error(`${owner} answers at the master IP, but ${leader.name} leads`);
-    // Anywhere between two heartbeats.
-    await sleep(200 + Math.random() * 500);
+    // The fault comes anywhere between two heartbeats.
+    await sleep(steady_ms + Math.random() * 500);
     const fault_ms = nowMs();
     await fault.inject(lab, before);
     // Only from here on is a command sent: what the old leader still committed proves nothing.

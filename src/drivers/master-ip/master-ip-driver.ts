@@ -111,8 +111,13 @@ export function createMasterIpDriver(options: MasterIpDriverOptions): MasterIpDr
   return {
     async start(params, signal) {
       check(params);
-      if (params.script === '') await requireProgram('ip');
-      await run(params, 'start', signal);
+      try {
+        await run(params, 'start', signal);
+      } catch (error) {
+        // This gives the better message. It comes last because the search would delay every takeover.
+        if (params.script === '') await requireProgram('ip');
+        throw error;
+      }
     },
 
     async stop(params) {
