@@ -15,6 +15,7 @@ import { labDown } from './down.ts';
 import { labCut, labFreeze, labFull, labHeal, labPowerOff, labPowerOn, labRoom, labThaw } from './faults.ts';
 import { hostArgv, hostEnvironment, logFile, packageRoot } from './host.ts';
 import { type Lab, labUp, openLab } from './lab.ts';
+import { most_nodes } from './layout.ts';
 import { labStatus, printLabStatus } from './status.ts';
 import { describeTorture, type TortureCommandOptions, torture } from './torture.ts';
 import { labWeb } from './web.ts';
@@ -27,7 +28,7 @@ interface UpOptions extends DirOptions {
   readonly nodes?: string;
   readonly lease: string;
   readonly hypervisor: string;
-  readonly masterIp: string;
+  readonly masterIp?: string;
   readonly diskSize?: string;
   readonly init: boolean;
   readonly namespaces: boolean;
@@ -49,7 +50,7 @@ async function up(session: Session, options: UpOptions): Promise<void> {
     ...(options.nodes === undefined ? {} : { nodes: parseWhole(options.nodes, '--nodes', 1) }),
     lease: oneOf(options.lease, '--lease', ['default', 'scaled']),
     hypervisor: oneOf(options.hypervisor, '--hypervisor', ['kvm', 'fake']),
-    master_ip: options.masterIp,
+    ...(options.masterIp === undefined ? {} : { master_ip: options.masterIp }),
     ...(options.diskSize === undefined ? {} : { disk_mib: parseWhole(options.diskSize, '--disk-size', 1) }),
     init: options.init,
     ...(options.namespaces ? {} : { namespaces: false }),
@@ -158,10 +159,13 @@ export const register: Register = (program, wrap) => {
     line: 'skein lab up --nodes 5 --hypervisor fake --lease scaled',
   })
     .description('create the lab, or start its missing parts')
-    .option('--nodes <n>', 'number of hosts (default: 3)')
+    .option('--nodes <n>', `number of hosts, at most ${most_nodes} (default: 3)`)
     .option('--lease <set>', 'lease timing: default, or scaled for fast failover in tests', 'default')
     .option('--hypervisor <name>', 'kvm, or fake to simulate guests without QEMU', 'kvm')
-    .option('--master-ip <address>', 'cluster address, held by the leader', '10.77.0.100')
+    .option(
+      '--master-ip <address>',
+      'cluster address, held by the leader (default: 10.77.0.100, or 10.77.0.251 with 100 hosts or more)',
+    )
     .option('--disk-size <mib>', 'give each host a RAM disk of this size in MiB for its local disks')
     .option('--no-init', 'start the hosts without creating a cluster')
     .option('--no-namespaces', 'use loopback addresses instead of network namespaces, even as root')

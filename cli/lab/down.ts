@@ -5,7 +5,7 @@
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { CliError } from '../runtime/exit-status.ts';
-import { killHost, removeGroups } from './host.ts';
+import { killHost, killHosts, removeGroups } from './host.ts';
 import { canonicalDir, labHash, type NodeLayout, nodeLayout } from './layout.ts';
 import { labNamespaces, removeNetwork } from './network.ts';
 import { runTool } from './run-tool.ts';
@@ -80,8 +80,8 @@ export async function labDown(
     throw new CliError(`the lab in ${dir} belongs to root`, 'the same command as root');
 
   const hosts = hostsLeft(dir, hash);
+  await killHosts(hosts);
   for (const host of hosts) {
-    await killHost(host);
     await removeGroups(host);
     log(`${host.name} ended`);
   }

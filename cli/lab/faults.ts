@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { CliError } from '../runtime/exit-status.ts';
 import {
   continueHost,
-  killHost,
+  killHosts,
   packageRoot,
   removeGroups,
   startHost,
@@ -16,24 +16,30 @@ import {
 } from './host.ts';
 import type { Lab } from './lab.ts';
 import type { NodeLayout } from './layout.ts';
-import { resetHostNetwork, setCut, setPort } from './network.ts';
+import { resetHostNetwork, setCut, setPortsDown } from './network.ts';
 import { fillOwnDisks, freeOwnDisks } from './own-disks.ts';
 import { isAlive } from './proc.ts';
 import { type Cut, loadState, machineBootId, newBootId, saveState } from './record.ts';
 
 /** Power off: the cable first, so that no dying process says goodbye; then every process of the host, at once. */
-export async function labPowerOff(lab: Lab, name: string): Promise<void> {
-  const node = lab.node(name);
-  const state = loadState(node);
-  saveState(node, { ...state, power: 'off', frozen: false });
-  await setPort(lab.record, node, false);
-  await killHost(node);
-  await resetHostNetwork(node);
-  await removeGroups(node);
-  // What a real host has in memory only.
-  rmSync(node.run_dir, { recursive: true, force: true });
-  newBootId(node);
-  saveState(node, { ...state, power: 'off', keeper: null, frozen: false });
+export function labPowerOff(lab: Lab, name: string): Promise<void> {
+  return labPowerOffAll(lab, [name]);
+}
+
+/** Several hosts lose power at the same moment. */
+export async function labPowerOffAll(lab: Lab, names: readonly string[]): Promise<void> {
+  const nodes = names.map((name) => lab.node(name));
+  for (const node of nodes) saveState(node, { ...loadState(node), power: 'off', frozen: false });
+  await setPortsDown(lab.record, nodes);
+  await killHosts(nodes);
+  for (const node of nodes) {
+    await resetHostNetwork(node);
+    await removeGroups(node);
+    // What a real host has in memory only.
+    rmSync(node.run_dir, { recursive: true, force: true });
+    newBootId(node);
+    saveState(node, { ...loadState(node), power: 'off', keeper: null, frozen: false });
+  }
 }
 
 /** Power on, or a new keeper where only that died; resolves when the agent answers. */

@@ -14,6 +14,7 @@ import {
   rmdirSync,
   writeFileSync,
 } from 'node:fs';
+import { setPriority } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connectApi } from '../../src/node/api/api-client.ts';
@@ -29,11 +30,12 @@ import {
   namespaceFile,
   rebootProgram,
 } from './layout.ts';
-import { isAlive, type ProcessId, processesOf, signalProcess, statOf } from './proc.ts';
+import { isAlive, type ProcessId, processesOfEach, signalProcess, statOf } from './proc.ts';
 
 /** For a host that boots while this machine has ten times as much to do as it can. */
 const start_timeout_ms = 120_000;
 const kill_timeout_ms = 15_000;
+const highest_priority = -20;
 
 function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
@@ -176,6 +178,19 @@ export async function waitForAgent(node: NodeLayout, keeper: ProcessId): Promise
   );
 }
 
+/**
+ * Gives an agent precedence on the processors, if this user may. Where Linux schedules sessions as groups, the priority
+ * of the group counts and not that of the process.
+ */
+export function favorAgent(pid: number): void {
+  try {
+    setPriority(pid, highest_priority);
+    writeFileSync(`/proc/${pid}/autogroup`, String(highest_priority));
+  } catch {
+    // The lab also works without it, as long as the processors are not saturated.
+  }
+}
+
 export async function agentStatus(
   node: Pick<NodeLayout, 'socket'>,
   timeout_ms: number,
@@ -190,8 +205,17 @@ export async function agentStatus(
 
 /** All processes of the host that run now. */
 export function hostProcesses(node: NodeLayout): readonly ProcessId[] {
-  const namespace_file = node.namespace === null ? null : namespaceFile(node.namespace);
-  return processesOf({ namespace_file, environment: hostVariable(node) });
+  return processesOfHosts([node])[0]!;
+}
+
+/** The processes of each host, in the order of the hosts. */
+export function processesOfHosts(nodes: readonly NodeLayout[]): readonly (readonly ProcessId[])[] {
+  return processesOfEach(
+    nodes.map((node) => ({
+      namespace_file: node.namespace === null ? null : namespaceFile(node.namespace),
+      environment: hostVariable(node),
+    })),
+  );
 }
 
 /** A process in a frozen group of version 1 does not even die. */
@@ -211,17 +235,24 @@ function thawGroups(node: NodeLayout): void {
 }
 
 /** SIGKILL to everything until nothing is left. */
-export async function killHost(node: NodeLayout): Promise<void> {
+export function killHost(node: NodeLayout): Promise<void> {
+  return killHosts([node]);
+}
+
+/** {@link killHost} for several hosts at the same moment. */
+export async function killHosts(nodes: readonly NodeLayout[]): Promise<void> {
   const deadline = Date.now() + kill_timeout_ms;
   for (let pause_ms = 5; ; pause_ms = Math.min(200, pause_ms * 2)) {
-    const left = hostProcesses(node);
+    const each = processesOfHosts(nodes);
+    const left = each.flat();
     if (left.length === 0) return;
+    const running = nodes.filter((_, at) => each[at]!.length > 0);
     for (const id of left) signalProcess(id, 'SIGKILL');
-    thawGroups(node);
+    running.forEach(thawGroups);
     if (Date.now() > deadline) {
       const pids = left.map(({ pid }) => pid).join(', ');
       throw new CliError(
-        `${node.name}: processes ${pids} did not exit within ${kill_timeout_ms / 1000} s`,
+        `${running.map(({ name }) => name).join(', ')}: processes ${pids} did not exit within ${kill_timeout_ms / 1000} s`,
         `ps -o pid,stat,cmd -p ${pids}`,
       );
     }

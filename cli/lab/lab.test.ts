@@ -82,7 +82,7 @@ test('layout: names fit the kernel, addresses differ, a long directory gets a sh
   const far = nodeLayout(`/srv/${'x'.repeat(80)}/.lab`, 2, true);
   assert.match(far.run_dir, /^\/tmp\/sk[0-9a-f]{4}-n2$/);
   assert.match(nodeLayout('/srv/.lab', 2, false).address, /^127\.77\.\d+\.2$/);
-  assert.match(nodeLayout('/srv/.lab', 64, true).mac, /^02:73(:[0-9a-f]{2}){4}$/);
+  assert.match(nodeLayout('/srv/.lab', 240, true).mac, /^02:73(:[0-9a-f]{2}){4}$/);
 });
 
 test('a process is known by its id and start time; members of a host never include this process', () => {
@@ -103,8 +103,12 @@ test('refusals: a directory with other files in it, a wrong number of nodes, no 
     writeFileSync(join(dir, 'precious'), '');
     await assert.rejects(labUp({ dir, daemon }), /is not empty and does not contain a lab/);
     assert.ok(existsSync(join(dir, 'precious')));
-    for (const nodes of [0, 65, 1.5])
-      await assert.rejects(labUp({ dir: lab_dir, nodes, daemon }), /expected a number from 1 to 64/);
+    for (const nodes of [0, 241, 1.5])
+      await assert.rejects(labUp({ dir: lab_dir, nodes, daemon }), /expected a number from 1 to 240/);
+    await assert.rejects(
+      labUp({ dir: lab_dir, nodes: 100, master_ip: '10.77.0.100', namespaces: true, daemon }),
+      /this is the address of n100/,
+    );
     assert.ok(!existsSync(lab_dir));
     assert.throws(() => openLab(lab_dir), CliError);
     assert.equal(await labDown({ dir: lab_dir }), false);

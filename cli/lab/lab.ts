@@ -11,9 +11,11 @@ import { ApiCallError, type CallOptions, connectApi } from '../../src/node/api/a
 import type { ApiMethods, ClusterInitParams } from '../../src/node/api/api-types.ts';
 import { counted } from '../../src/text/quantities.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
-import { packageRoot, startHost, waitForAgent } from './host.ts';
+import { forEachLimited } from './each.ts';
+import { favorAgent, packageRoot, startHost, waitForAgent } from './host.ts';
 import {
   canonicalDir,
+  defaultMasterIp,
   fileDir,
   labHash,
   most_nodes,
@@ -132,6 +134,15 @@ function makeRecord(dir: string, options: LabOptions): LabRecord {
       `skein lab down --dir ${dir}`,
     );
   }
+  const nodes = Array.from({ length: count }, (_, at) => nodeLayout(dir, at + 1, namespaces));
+  const master_ip = namespaces ? (options.master_ip ?? defaultMasterIp(count)) : '';
+  const holder = nodes.find(({ address, address6 }) => namespaces && [address, address6].includes(master_ip));
+  if (holder) {
+    throw usageError(
+      `--master-ip ${master_ip}: this is the address of ${holder.name}`,
+      `skein lab up --nodes ${count} --master-ip ${defaultMasterIp(count)}`,
+    );
+  }
   return {
     version: 1,
     dir,
@@ -139,9 +150,9 @@ function makeRecord(dir: string, options: LabOptions): LabRecord {
     namespaces,
     hypervisor: options.hypervisor ?? 'kvm',
     lease: options.lease ?? 'default',
-    master_ip: namespaces ? (options.master_ip ?? '10.77.0.100') : '',
+    master_ip,
     client: namespaces ? { namespace: namespaceName(hash, 'cl'), address: '10.77.0.250' } : null,
-    nodes: Array.from({ length: count }, (_, at) => nodeLayout(dir, at + 1, namespaces)),
+    nodes,
     disk_mib: ownDisksOf(options, namespaces),
   };
 }
@@ -226,6 +237,20 @@ export function initParams(record: LabRecord): ClusterInitParams {
   };
 }
 
+const most_voters = 5;
+/** Up to this many hosts have equal shares of the processors. */
+const most_equal_hosts = 64;
+/** Hosts that start at a time. With more, those that already run would get too little CPU time to keep their leases. */
+const starts_at_once = 8;
+const joins_in_turn = 8;
+/** As many as a node admits at a time. */
+const joins_at_once = 4;
+
+/** A list for a progress message, without its middle if it is long. */
+function listed(names: readonly string[]): string {
+  return (names.length > 10 ? [...names.slice(0, 3), '...', names.at(-1)] : names).join(', ');
+}
+
 /** Starts the hosts that should run and do not. Answers whether there were any. */
 async function startHosts(record: LabRecord, daemon: readonly string[], log: LabLog): Promise<boolean> {
   const boot_id = machineBootId();
@@ -233,10 +258,9 @@ async function startHosts(record: LabRecord, daemon: readonly string[], log: Lab
     const state = loadState(node);
     return state.power === 'on' && (state.keeper === null || !isAlive(state.keeper));
   });
-  if (down.length > 0) log(`starting ${down.map((node) => node.name).join(', ')}`);
-  const started = [];
+  if (down.length > 0) log(`starting ${listed(down.map((node) => node.name))}`);
   if (down.length > 0) writeOobProgram(record.dir, record.namespaces);
-  for (const node of down) {
+  await forEachLimited(down, starts_at_once, async (node) => {
     const state = loadState(node);
     if (!existsSync(node.boot_id_file) || state.machine_boot_id !== boot_id) newBootId(node);
     if (record.namespaces) await setCut(record, node, state.cut, true);
@@ -245,9 +269,10 @@ async function startHosts(record: LabRecord, daemon: readonly string[], log: Lab
     writeHealthProgram(node);
     const keeper = await startHost(node, daemon);
     saveState(node, { ...state, keeper, frozen: false, machine_boot_id: boot_id });
-    started.push({ node, keeper });
-  }
-  await Promise.all(started.map(({ node, keeper }) => waitForAgent(node, keeper)));
+    const { pid } = await waitForAgent(node, keeper);
+    // The first hosts become the voters. A leader with one share of the processors among hundreds would lose its quorum.
+    if (record.nodes.length > most_equal_hosts && node.index <= most_voters) favorAgent(pid);
+  });
   return down.length > 0;
 }
 
@@ -268,7 +293,7 @@ async function whenLed<T>(act: () => Promise<T>): Promise<T> {
 
 /** Until as many nodes vote as will: a host that is hurt before that may be the only voter. */
 async function whenVoting(member: LabNode, nodes: number): Promise<void> {
-  const wanted = Math.min(5, nodes % 2 === 1 ? nodes : nodes - 1);
+  const wanted = Math.min(most_voters, nodes % 2 === 1 ? nodes : nodes - 1);
   const deadline = Date.now() + 30_000;
   for (;;) {
     const { rows } = await whenLed(() => member.call('query', { resource: 'node', fields: ['voter'] }));
@@ -294,20 +319,19 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
     member = first;
     formed = true;
   }
-  for (const known of status) {
-    if (known.status.in_cluster || known.node === member) continue;
-    log(`${known.node.name} joins`);
-    const from = member;
+  const from = member;
+  async function admit(node: LabNode): Promise<void> {
+    log(`${node.name} joins`);
     const { token } = await whenLed(() =>
       from.call('token.create', { expires_s: 600, master_capable: true, vm_capable: true }),
     );
-    await known.node.call(
-      'cluster.join',
-      { token, name: known.node.name, timeout_ms: 60_000 },
-      { timeout_ms: 65_000 },
-    );
+    await node.call('cluster.join', { token, name: node.name, timeout_ms: 60_000 }, { timeout_ms: 65_000 });
     formed = true;
   }
+  const joining = status.flatMap(({ node, status }) => (status.in_cluster || node === from ? [] : [node]));
+  // The first hosts join in turn, so that their member numbers are the same in every lab.
+  await forEachLimited(joining.slice(0, joins_in_turn), 1, admit);
+  await forEachLimited(joining.slice(joins_in_turn), joins_at_once, admit);
   if (formed) await whenVoting(member, on.length);
   return formed;
 }
@@ -330,7 +354,7 @@ export async function labUp(
     await ensureNetwork(record);
     if (fresh)
       log(
-        `network namespaces sk${record.hash}-sw, ${record.nodes.map((node) => node.namespace).join(', ')}, sk${record.hash}-cl`,
+        `network namespaces sk${record.hash}-sw, ${listed(record.nodes.map((node) => node.namespace ?? ''))}, sk${record.hash}-cl`,
       );
   }
   const daemon = options.daemon ?? [join(packageRoot(), 'bin', 'skeind')];

@@ -6,7 +6,8 @@ import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 
 export const mesh_port = 1820;
-export const most_nodes = 64;
+/** All hosts are in one /24, whose last addresses belong to the client and the master IP. */
+export const most_nodes = 240;
 /** Linux takes 107 bytes; guests' sockets below the run directory need room too. */
 const longest_run_socket_bytes = 70;
 
@@ -78,6 +79,11 @@ export function nodeLayout(dir: string, index: number, namespaces: boolean): Nod
     boot_id_file: join(own, 'boot_id'),
     socket: join(run_dir, 'api.sock'),
   };
+}
+
+/** The master IP of a lab, unless another one is given. It is never the address of a host. */
+export function defaultMasterIp(nodes: number): string {
+  return nodes < 100 ? '10.77.0.100' : '10.77.0.251';
 }
 
 /** Where hosts keep disks of their own. */

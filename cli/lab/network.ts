@@ -6,11 +6,14 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { seconds } from '../../src/text/quantities.ts';
 import { CliError } from '../runtime/exit-status.ts';
+import { forEachLimited } from './each.ts';
 import { type NodeLayout, namespaceFile, namespaceName } from './layout.ts';
 import type { Cut, LabRecord } from './record.ts';
 import { runTool, ToolError } from './run-tool.ts';
 
 const table = 'bridge skein_lab';
+/** Each host mostly waits for the kernel, which may take a second to notice that a link is up. */
+const hosts_at_once = 32;
 
 function inNamespace(namespace: string, lines: readonly string[]): Promise<string> {
   return runTool(['ip', '-n', namespace, '-batch', '-'], { input: `${lines.join('\n')}\n` });
@@ -52,9 +55,9 @@ export async function ensureNetwork(record: LabRecord): Promise<void> {
   if (!(await links(sw)).includes('sw0')) {
     await inNamespace(sw, ['link set lo up', 'link add sw0 type bridge mcast_snooping 0', 'link set sw0 up']);
   }
-  for (const node of record.nodes) {
+  await forEachLimited(record.nodes, hosts_at_once, async (node) => {
     if (node.namespace !== null) await ensureHost(sw, node.namespace, node);
-  }
+  });
   if (record.client === null) return;
   const { namespace, address } = record.client;
   await addNamespace(namespace);
@@ -112,6 +115,15 @@ export async function setPort(record: LabRecord, node: NodeLayout, up: boolean):
   if (!up) return;
   await untilForwarding(sw, node.port);
   await untilForwarding(node.namespace, 'up0');
+}
+
+/** Takes the ports of several hosts down with one command. */
+export async function setPortsDown(record: LabRecord, nodes: readonly NodeLayout[]): Promise<void> {
+  if (!record.namespaces) return;
+  await inNamespace(
+    switchNamespace(record),
+    nodes.map(({ port }) => `link set ${port} down`),
+  );
 }
 
 const forwarding_timeout_ms = 5_000;
@@ -184,5 +196,6 @@ async function listTables(namespace: string): Promise<string> {
 
 /** Removes every namespace of the lab; interfaces go with them. */
 export async function removeNetwork(hash: string): Promise<void> {
-  for (const namespace of labNamespaces(hash)) await runTool(['ip', 'netns', 'del', namespace]);
+  const lines = labNamespaces(hash).map((namespace) => `netns del ${namespace}\n`);
+  await runTool(['ip', '-batch', '-'], { input: lines.join(''), timeout_ms: 120_000 });
 }

@@ -61,34 +61,32 @@ export interface Membership {
 }
 
 /** Living processes of a host: of its namespace, with its variable, and all descendants of these. Never this one or its parents. */
-export function processesOf({ namespace_file, environment }: Membership): readonly ProcessId[] {
-  const inode = namespace_file === null ? null : unlessGone(() => statSync(namespace_file).ino);
-  const own = ownLine();
-  const stats = allPids()
-    .map(statOf)
-    .filter((stat) => stat !== null && stat.state !== 'Z' && stat.state !== 'X') as Stat[];
-  const members = new Set<number>();
-  for (const { pid } of stats) {
-    const in_namespace = inode !== null && unlessGone(() => statSync(`/proc/${pid}/ns/net`).ino) === inode;
-    if (in_namespace || hasVariable(pid, environment)) members.add(pid);
-  }
-  for (let grown = true; grown; ) {
-    grown = false;
-    for (const { pid, parent } of stats) {
-      if (members.has(parent) && !members.has(pid) && !own.has(parent)) {
-        members.add(pid);
-        grown = true;
-      }
-    }
-  }
-  return stats
-    .filter(({ pid }) => members.has(pid) && !own.has(pid))
-    .map(({ pid, start_ticks }) => ({ pid, start_ticks }));
+export function processesOf(membership: Membership): readonly ProcessId[] {
+  return processesOfEach([membership])[0]!;
 }
 
-function hasVariable(pid: number, environment: string): boolean {
-  const text = unlessGone(() => readFileSync(`/proc/${pid}/environ`, 'utf8'));
-  return text?.split('\0').includes(environment) ?? false;
+/** {@link processesOf} for several hosts, with one pass over /proc. */
+export function processesOfEach(hosts: readonly Membership[]): readonly (readonly ProcessId[])[] {
+  const own = ownLine();
+  const living = allPids().flatMap((pid) => {
+    const stat = statOf(pid);
+    if (stat === null || stat.state === 'Z' || stat.state === 'X' || own.has(pid)) return [];
+    const namespace = unlessGone(() => statSync(`/proc/${pid}/ns/net`).ino);
+    const variables = new Set(unlessGone(() => readFileSync(`/proc/${pid}/environ`, 'utf8'))?.split('\0'));
+    return [{ ...stat, namespace, variables }];
+  });
+  const children = Map.groupBy(living, ({ parent }) => parent);
+  return hosts.map(({ namespace_file, environment }) => {
+    const inode = namespace_file === null ? null : unlessGone(() => statSync(namespace_file).ino);
+    const members = new Set(
+      living.filter(
+        ({ namespace, variables }) => (inode !== null && namespace === inode) || variables.has(environment),
+      ),
+    );
+    // The loop also visits what it adds.
+    for (const { pid } of members) for (const child of children.get(pid) ?? []) members.add(child);
+    return living.filter((one) => members.has(one)).map(({ pid, start_ticks }) => ({ pid, start_ticks }));
+  });
 }
 
 /** Sends a signal unless the process is gone or its id belongs to another by now. */

@@ -4,7 +4,7 @@ import { ApiCallError } from '../../src/node/api/api-client.ts';
 import type { AgentStatus } from '../../src/node/api/api-types.ts';
 import { type Column, formatTable } from '../output/table.ts';
 import type { Session } from '../runtime/session.ts';
-import { agentStatus, hostProcesses } from './host.ts';
+import { agentStatus, processesOfHosts } from './host.ts';
 import type { Lab } from './lab.ts';
 import { isAlive } from './proc.ts';
 import { type HostState, loadState } from './record.ts';
@@ -24,14 +24,17 @@ export interface LabHostStatus {
 }
 
 export async function labStatus(lab: Lab): Promise<readonly LabHostStatus[]> {
+  const processes = processesOfHosts(lab.nodes);
+  // All agents answer at once, on the same processors.
+  const timeout_ms = Math.max(1_000, 25 * lab.nodes.length);
   return Promise.all(
-    lab.nodes.map(async (node) => {
+    lab.nodes.map(async (node, at) => {
       const state = loadState(node);
       const alive = state.keeper !== null && isAlive(state.keeper);
       let agent: AgentStatus | null = null;
       if (alive && !state.frozen) {
         try {
-          agent = await agentStatus(node, 1_000);
+          agent = await agentStatus(node, timeout_ms);
         } catch (error) {
           // No answer is what this column is there to show.
           if (!(error instanceof ApiCallError)) throw error;
@@ -46,7 +49,7 @@ export async function labStatus(lab: Lab): Promise<readonly LabHostStatus[]> {
         cut: state.cut,
         frozen: state.frozen,
         keeper_pid: alive ? (state.keeper?.pid ?? null) : null,
-        processes: hostProcesses(node).length,
+        processes: processes[at]!.length,
         agent,
       };
     }),
