@@ -21,6 +21,7 @@ function wrapped(inner: Core, changed: Partial<Core>): Core {
     requestRead: (context) => inner.requestRead(context),
     leaderLost: (id, delay_ticks) => inner.leaderLost(id, delay_ticks),
     peer: (id, up) => inner.peer(id, up),
+    awaitIndex: (index) => inner.awaitIndex(index),
     untoldCommit: () => inner.untoldCommit(),
     tellCommit: (upto) => inner.tellCommit(upto),
     transfer: (to) => inner.transfer(to),

@@ -9,7 +9,7 @@ export const relay_mutants: readonly Mutant[] = [
     edits: [
       consensus(
         'core/relay',
-        "if (progress.next > s.commit + 1) return false;\n  return progress.state === 'probe' || progress.next <= s.commit;",
+        "if (progress.next > s.commit + 1) return false;\n  return progress.state === 'probe' || progress.next <= batchEnd(s);",
         "if (progress.next > s.log.lastIndex + 1) return false;\n  return progress.state === 'probe' || progress.next <= s.log.lastIndex;",
       ),
       consensus('core/relay', 'if (prev_index > s.commit) return;', ''),

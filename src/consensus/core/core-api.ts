@@ -76,6 +76,8 @@ export interface Core {
   leaderLost(id: MemberId, delay_ticks: number): void;
   /** Flow control: the connection to a peer came up (probe it at once) or went down. */
   peer(id: MemberId, up: boolean): void;
+  /** Somebody waits for this committed entry. A learner that is fed in batches then asks the leader for it. */
+  awaitIndex(index: number): void;
   /** Leader: the commit index, if a member has not been told it yet; otherwise 0. */
   untoldCommit(): number;
   /** Leader: members that have not heard of commit index `upto` are told the present one. */

@@ -43,7 +43,7 @@ import {
   tellCommit,
   untoldCommit,
 } from './replication.ts';
-import { disclaim, onSeek, seek, seekOn } from './seek.ts';
+import { disclaim, onSeek, seek, seekAwaited, seekOn } from './seek.ts';
 import { continueTransfer, stepDown, transfer } from './transfer.ts';
 import { becomeFollower } from './transitions.ts';
 
@@ -172,6 +172,11 @@ class RaftCore implements Core {
     if (up && progress.state !== 'snapshot') sendAppend(s, progress);
   }
 
+  awaitIndex(index: number): void {
+    const { awaited } = this.#s;
+    if (index > awaited.index) awaited.index = index;
+  }
+
   untoldCommit(): number {
     return this.#s.role === 'leader' ? untoldCommit(this.#s) : 0;
   }
@@ -207,6 +212,7 @@ class RaftCore implements Core {
       replicate(s);
     }
     feedChildren(s);
+    seekAwaited(s);
     const { hard_state, outbox } = s;
     const hard_state_changed = outbox.isUnwritten(hard_state);
     const writes = hard_state_changed || s.log.hasUnwritten();

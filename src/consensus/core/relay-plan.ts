@@ -28,13 +28,18 @@ export function noRelays(): Relays {
   return { tree: new Map(), relayed: new Map(), below: new Map(), shunned: new Map(), commits: [] };
 }
 
+/** Whether the group has so many learners that relays feed them. */
+export function usesRelays(s: CoreState): boolean {
+  return s.configuration.learners.length > limitsOf(s).over;
+}
+
 /** Before each heartbeat: plans anew, and takes over whom no relay reaches. */
 export function planRelays(s: CoreState): void {
   const { relays } = s.lead;
-  const { over, fan_out } = limitsOf(s);
+  const { fan_out } = limitsOf(s);
   relays.commits.push(s.commit);
   if (relays.commits.length > relayed_heartbeats) relays.commits.shift();
-  const wanted = s.configuration.learners.length > over;
+  const wanted = usesRelays(s);
   if (!wanted && relays.tree.size === 0) return;
   shunSilent(s);
   const learners = wanted ? s.configuration.learners.filter((id) => mayBePlaced(s, id)) : [];

@@ -24,6 +24,7 @@ for (const seed of [1, 2, 3])
     `relays die one after the other, under load: all live learners keep up (seed ${seed})`,
     run('deaths', seed),
   );
+test('learners get entries in batches, and an entry that they wait for at once', run('batches'));
 test('another leader plants its own relays', run('leaders'));
 test('a cut between the leader and a relay takes nothing from those below it', run('cutFromLeader'));
 test('a relay that is behind loses those below it', run('behind'));

@@ -6,6 +6,7 @@
  */
 
 import type { MemberId, Message, RelayBranch, RelayReport } from '../types.ts';
+import { batchEnd, closeBatch } from './batching.ts';
 import type { CoreState } from './core-state.ts';
 import { learnerDelayTicks } from './pace.ts';
 import { Progress } from './progress.ts';
@@ -43,6 +44,7 @@ export function takeDuty(s: CoreState, m: Heartbeat): void {
   const { leader, below } = m.relay;
   s.relayed_round = m.round;
   if (below.length === 0) return;
+  closeBatch(s);
   const before = s.relaying?.term === s.term ? s.relaying.children : new Map<MemberId, Child>();
   const children = new Map<MemberId, Child>();
   for (const branch of below) {
@@ -93,7 +95,7 @@ export function onChildReply(s: CoreState, m: Reply): void {
     child.round = Math.max(child.round, m.round);
     child.reports = m.reports ?? [];
     // As the leader does: if one was lost, the rejection of a bare append says so.
-    if (!child.lost && (progress.match < s.commit || progress.state === 'probe')) feed(s, child, true);
+    if (!child.lost && (progress.match < batchEnd(s) || progress.state === 'probe')) feed(s, child, true);
   }
 }
 
@@ -122,7 +124,7 @@ function passOn(
 /** One that is ahead of this relay needs nothing of it. */
 function lacks(s: CoreState, { progress }: Child): boolean {
   if (progress.next > s.commit + 1) return false;
-  return progress.state === 'probe' || progress.next <= s.commit;
+  return progress.state === 'probe' || progress.next <= batchEnd(s);
 }
 
 function feed(s: CoreState, child: Child, bare: boolean): void {

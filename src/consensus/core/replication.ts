@@ -6,6 +6,7 @@
 
 import { invariant } from '../invariant.ts';
 import type { Entry, MemberId, Message } from '../types.ts';
+import { batchEnd } from './batching.ts';
 import type { CoreState } from './core-state.ts';
 import type { Progress } from './progress.ts';
 
@@ -38,7 +39,9 @@ export function sendAppend(s: CoreState, progress: Progress, bare = false): void
     return;
   }
   const entries =
-    bare || progress.paused ? [] : s.log.slice(progress.next, s.log.lastIndex, s.options.max_append_bytes);
+    bare || progress.paused
+      ? []
+      : s.log.slice(progress.next, lastToSend(s, progress), s.options.max_append_bytes);
   sendEntries(s, progress, prev_term, entries);
 }
 
@@ -92,13 +95,17 @@ export function onAppendReply(s: CoreState, progress: Progress, m: AppendReply):
 export function onHeartbeatReply(s: CoreState, progress: Progress): void {
   progress.resume();
   if (progress.state === 'snapshot') return;
-  if (progress.match < s.log.lastIndex || progress.state === 'probe') sendAppend(s, progress, true);
+  if (progress.match < lastToSend(s, progress) || progress.state === 'probe') sendAppend(s, progress, true);
+}
+
+function lastToSend(s: CoreState, { id, next }: Progress): number {
+  return s.lead.relays.tree.has(id) ? Math.max(batchEnd(s), next - 1) : s.log.lastIndex;
 }
 
 function isBehind(s: CoreState, progress: Progress): boolean {
-  if (progress.next <= s.log.lastIndex) return true;
+  if (progress.next <= lastToSend(s, progress)) return true;
   if (progress.state === 'probe') return true;
-  return progress.commit_sent < s.commit && s.options.defer_commit !== true;
+  return progress.commit_sent < Math.min(s.commit, progress.next - 1) && s.options.defer_commit !== true;
 }
 
 /** The commit index, if a member that could take it has not been told; 0: all have. */

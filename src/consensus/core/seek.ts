@@ -9,6 +9,7 @@
 import type { MemberId, Message } from '../types.ts';
 import { isVoter, membersOf } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
+import { usesRelays } from './relay-plan.ts';
 
 /** Silence of so many election timeouts: most elections are over before that. */
 const patience_timeouts = 2;
@@ -40,8 +41,17 @@ export function seekOn(s: CoreState, m: Extract<Message, { type: 'append' }>): v
   if (m.relayed === true && m.entries.length > 0 && m.from === s.sought && s.leader === 0) ask(s, m.from);
 }
 
+/** A learner that may be fed in batches asks the leader for an entry that somebody waits for. The next batch covers a loss. */
+export function seekAwaited(s: CoreState): void {
+  const { awaited } = s;
+  if (awaited.index <= s.commit || awaited.asked_at_commit === s.commit) return;
+  if (s.role !== 'follower' || s.leader === 0 || s.promotable || s.listensOnly || !usesRelays(s)) return;
+  awaited.asked_at_commit = s.commit;
+  ask(s, s.leader);
+}
+
 /**
- * Answers whoever hears no leader, if this member does. One append at a time: the next is asked for. If it is the leader
+ * Answers whoever hears no leader, if this member does. The leader answers the learners of its relay tree. One append at a time: the next is asked for. If it is the leader
  * itself that asks, it leads no longer.
  */
 export function onSeek(s: CoreState, m: Extract<Message, { type: 'seek' }>): void {
@@ -51,7 +61,8 @@ export function onSeek(s: CoreState, m: Extract<Message, { type: 'seek' }>): voi
     s.timer.campaigned();
     return;
   }
-  if (s.role !== 'follower' || s.leaderIsLost || s.listensOnly || m.commit >= s.commit) return;
+  const answers = s.leadership?.relays.tree.has(m.from) ?? (s.role === 'follower' && !s.leaderIsLost);
+  if (!answers || s.listensOnly || m.commit >= s.commit) return;
   const prev_term = s.log.term(m.commit);
   // No longer in memory here: only a leader sends snapshots.
   if (prev_term === undefined) return;

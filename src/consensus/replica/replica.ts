@@ -189,6 +189,7 @@ class Replica implements ReplicaApi {
   waitApplied(index: number, timeout_ms: number): Promise<void> {
     if (this.#closed) return Promise.reject(closedError());
     if (index <= this.#apply.index) return Promise.resolve();
+    this.#act(() => this.#core.awaitIndex(index));
     return this.#waits.applied(index, timeout_ms);
   }
 

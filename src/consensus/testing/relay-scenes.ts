@@ -311,7 +311,28 @@ async function comeback(): Promise<void> {
   await cluster.end();
 }
 
-const scenes = { cost, deaths, leaders, cutFromLeader, behind, cutFromChild, promotion, comeback };
+async function batches(say: (line: string) => void): Promise<void> {
+  const { cluster, ids } = await groupOf(24);
+  await planted(cluster, ids.length);
+  const relayed = ids.find((id) => parentOf(cluster, id) !== 0)!;
+  const watched = [relayed, parentOf(cluster, relayed)];
+  let appends = 0;
+  cluster.network.filter = (_from, to, frame) => {
+    if (watched.includes(to) && decodeFrame(frame).type === 'append') appends++;
+    return true;
+  };
+  const writer = load(cluster);
+  await cluster.clock.run(5_000);
+  writer.stop();
+  say(`${writer.count()} entries reached two learners in ${appends} appends`);
+  assert.ok(writer.count() > 90 && appends < 20);
+  for (const id of [...watched, ...watched]) {
+    const { index } = await cluster.wait(cluster.replica(1).propose(bytes('awaited')));
+    await cluster.wait(cluster.replica(id).waitApplied(index, timing.tick_ms));
+  }
+}
+
+const scenes = { batches, cost, deaths, leaders, cutFromLeader, behind, cutFromChild, promotion, comeback };
 export type SceneName = keyof typeof scenes;
 
 if (!isMainThread) {

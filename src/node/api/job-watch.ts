@@ -9,6 +9,7 @@ import type { JobEvent } from './api-types.ts';
 
 /** Watchers of progress ask a new leader again after this. */
 const progress_retry_ms = 500;
+const end_timeout_ms = 5_000;
 
 export function jobOf(member: Member, id: number): Job {
   const job = member.state.get('jobs', jobKey(id));
@@ -35,7 +36,7 @@ export async function watchJob(
     member.leader
       .call(
         'lead.progress',
-        { job: id },
+        { job: id, until_end: true },
         {
           timeout_ms: 24 * 3600 * 1000,
           repeat: true,
@@ -43,7 +44,8 @@ export async function watchJob(
           signal: progress.signal,
         },
       )
-      // Answered: that leader leads no more.
+      // A non-voter of a large cluster gets the job's end at once only if it asks for it.
+      .then((ended) => ended && member.replica.waitApplied(ended.index, end_timeout_ms))
       .then(
         () => 'the leader changed',
         (error: Error) => error.message,

@@ -2,7 +2,7 @@
 
 import type { StateView } from '../../config/api.ts';
 import { isPauseOp } from '../../config/ha/watcher-pause.ts';
-import { meta_key } from '../../config/keys.ts';
+import { jobKey, meta_key } from '../../config/keys.ts';
 import type { OpInput } from '../../config/model.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import { fullNames } from '../../ops/engine/full-names.ts';
@@ -85,7 +85,7 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
     await replica.transferLeadership(to ?? undefined);
     return null;
   });
-  mesh.handle('lead.progress', (_from, { job }, ctx) => streamProgress(deps, job, ctx));
+  mesh.handle('lead.progress', (_from, params, ctx) => streamProgress(deps, params, ctx));
 }
 
 async function submit(
@@ -138,10 +138,10 @@ function readJob(job: SubmittedJob): SubmittedJob {
 /** Sends a job's progress as notes until the caller cancels or this member's term as leader ends. */
 function streamProgress(
   deps: LeaderMethodsDeps,
-  job: number,
+  { job, until_end }: PeerParams<'lead.progress'>,
   ctx: { readonly signal: AbortSignal; note(note: PeerNote<'lead.progress'>): void },
-): Promise<null> {
-  const { env, replica, duties } = deps;
+): Promise<{ index: number } | null> {
+  const { env, state, replica, duties } = deps;
   const { engine } = dutiesOf(deps);
   if (ctx.signal.aborted) return Promise.resolve(null);
   return new Promise((resolve) => {
@@ -159,12 +159,18 @@ function streamProgress(
       // Duties of a later term have another engine: the caller asks again.
       if (duties()?.engine !== engine) finish();
     });
+    const hasEnded = () => until_end === true && state.get('jobs', jobKey(job))?.end_timestamp !== null;
+    const offApplied = replica.on('applied', () => {
+      if (hasEnded()) finish();
+    });
     function finish(): void {
       off();
+      offApplied();
       cancelTimer();
       offRole();
-      resolve(null);
+      resolve(hasEnded() ? { index: state.index } : null);
     }
     ctx.signal.addEventListener('abort', finish);
+    if (hasEnded()) finish();
   });
 }
