@@ -504,6 +504,13 @@ const fields = {
   'job-start': {
     job: is.jobId,
     locks: z.array(is.lockRequest).max(limits.locks_per_job),
+    /** The UUIDs of further nodes whose locks it shares, separated by spaces. */
+    shared_nodes: maybe(
+      z
+        .string()
+        .min(1)
+        .max(40 * limits.locks_per_job),
+    ),
   },
   'job-cancel': {
     job: is.jobId,

@@ -47,6 +47,7 @@ type Feature =
   | 'converting a running instance'
   | 'a lease renewal without a report'
   | 'a state disk'
+  | 'a packed list of locks'
   | 'a disk with its own parameters';
 
 /** What the first level did not have. */
@@ -98,6 +99,7 @@ const since: { readonly [type in Feature]?: number } = {
   'a disk with its own parameters': 3,
   'a state disk': 3,
   'a lease renewal without a report': 3,
+  'a packed list of locks': 3,
 };
 
 /** Tables that are empty below a level, or have no object with that field. */

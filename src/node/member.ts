@@ -163,10 +163,26 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     env.after(0, () => deps.left(`cluster ${file.cluster_name} was destroyed`));
   }
 
+  let wake_is_due = false;
+  let nodes_changed = false;
+  /** These parts look only at the present state, so one look serves all entries that were applied together. */
+  function wakeParts(): void {
+    wake_is_due = false;
+    if (closing) return;
+    if (nodes_changed) {
+      nodes_changed = false;
+      directory.wake();
+      node.secrets.wake();
+      own_number.wake();
+      node.updateKeeperPeers();
+    }
+    node.wake();
+    leftovers.tidy();
+  }
+
   machine.onChanges((index, changes) => {
     reads.applied();
     const now_s = env.wall_s();
-    let nodes_changed = false;
     for (const change of changes) {
       events.add(index, now_s, change);
       if (change.table === 'nodes') nodes_changed = true;
@@ -175,21 +191,22 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       master.wake();
       node.warmUp();
     }
-    if (nodes_changed) {
-      directory.wake();
-      node.secrets.wake();
-      own_number.wake();
-      node.updateKeeperPeers();
-    }
+    if (!wake_is_due) queueMicrotask(wakeParts);
+    wake_is_due = true;
     duties()?.wake();
-    node.wake();
     for (const handler of applied_handlers) handler();
     endWithCluster();
-    leftovers.tidy();
   });
 
   serveLeaderMethods({ ...parts, secrets: node.secrets, name: options.name, duties });
-  serveNodeMethods({ ...node, mesh, host, remote_commands: options.remote_commands, catchUp: reads.catchUp });
+  serveNodeMethods({
+    ...node,
+    mesh,
+    host,
+    remote_commands: options.remote_commands,
+    catchUp: reads.catchUp,
+    waitApplied: (index, timeout_ms) => replica.waitApplied(index, timeout_ms),
+  });
   serveMembership({
     ...parts,
     hook_deps,

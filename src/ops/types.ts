@@ -50,6 +50,8 @@ export interface OpsPorts {
     onProgress: (p: Progress) => void,
     signal: AbortSignal,
   ): Promise<unknown>;
+  /** Asks a node for its report like {@link OpsPorts.call}, but without a step in the Raft log. It needs feature level 3. */
+  verifyNode(node_uuid: string, signal: AbortSignal): Promise<import('./node-verbs.ts').NodeVerifyReport>;
   /** Where instances go. */
   readonly placement: import('./planning/placement-queue.ts').PlacementQueue;
   /** The number of CPUs that each instance keeps busy, by UUID. Absent in tests. @throws OpError */

@@ -85,8 +85,10 @@ export function recordOwner(
 export function recordStart(draft: Draft, job: number, { input, status, result }: JobOp, time: number): void {
   if (!starting_opcodes.includes(input.OP_ID) || status === 'canceled' || input['dry_run']) return;
   const given = input['instance_uuid'] ?? input['instance_name'];
-  const found = waiting(draft, ({ name, uuid }) =>
-    [uuid, name, name.split('.')[0]].includes(given as string),
+  const short = typeof given === 'string' && !given.includes('.') ? `${given}.` : null;
+  const found = waiting(
+    draft,
+    ({ name, uuid }) => uuid === given || name === given || (short !== null && name.startsWith(short)),
   );
   if (!found) return;
   // The failover of a stopped instance starts nothing.

@@ -4,8 +4,10 @@
 import type { Command } from '../commands.ts';
 import { isActive, isFinal, isPending, statusOfOps } from '../job-status.ts';
 import { jobKey, meta_key, stepPrefix } from '../keys.ts';
+import { checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Job, JobOp, OpStatus } from '../model.ts';
+import { unpackLocks } from '../packed-locks.ts';
 import { shownJob } from '../secrets.ts';
 import type { Draft } from './draft.ts';
 import { refuse } from './refused.ts';
@@ -111,7 +113,8 @@ export function applyJobsWait(draft: Draft, { jobs, waiting }: Of<'jobs-wait'>):
 export function applyJobStart(draft: Draft, command: Of<'job-start'>): null {
   const job = draft.job(command.job);
   if (!isPending(job.status)) refuse('stale', `job ${job.id} is ${job.status}: expected queued or waiting`);
-  putJob(draft, { ...job, status: 'running', start_timestamp: command.time, locks: command.locks });
+  if (command.shared_nodes !== undefined) checkLevel('a packed list of locks', draft.cluster().feature_level);
+  putJob(draft, { ...job, status: 'running', start_timestamp: command.time, locks: unpackLocks(command) });
   return null;
 }
 

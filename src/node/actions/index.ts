@@ -264,7 +264,7 @@ export class StepFailed extends Error {
 }
 
 /** Longest wait for the own replica to reach a call's index. */
-const catch_up_timeout_ms = 30_000;
+export const catch_up_timeout_ms = 30_000;
 /** Longest wait of an undo for the acts it ends; the caller tries again after it. */
 const end_timeout_ms = 15_000;
 

@@ -163,7 +163,7 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
   };
 }
 
-export const verifyNode: Actions['node.verify'] = async (world) => {
+export async function verifyNode(world: ActionWorld): ReturnType<Actions['node.verify']> {
   const certificate = await world.certificate();
   const master_ip_problem = await world.masterIpProblem?.();
   return {
@@ -171,7 +171,7 @@ export const verifyNode: Actions['node.verify'] = async (world) => {
     ...(certificate && { certificate }),
     ...(master_ip_problem && { master_ip_problem }),
   };
-};
+}
 
 export const storageOfNode: Actions['node.storage'] = async (world, { directory, template }) => {
   if (template !== undefined) {

@@ -14,9 +14,9 @@ import { serveDiskReads } from './disk-copy.ts';
 import { serveDryStarts } from './dry-start.ts';
 import { serveExports } from './export-server.ts';
 import { serveImageReads } from './images.ts';
-import type { StepServer } from './index.ts';
+import { catch_up_timeout_ms, type StepServer } from './index.ts';
 import { serveMigrationEndpoints } from './migration-endpoint.ts';
-import { verifyReport } from './node.ts';
+import { verifyNode } from './node.ts';
 import { hasMarker, marker_method } from './node-storage.ts';
 import type { ActionWorld } from './types.ts';
 
@@ -28,6 +28,7 @@ export interface NodeMethodsDeps {
   /** Whether other members may run commands and write files here. */
   readonly remote_commands: boolean;
   catchUp(): Promise<void>;
+  waitApplied(index: number, timeout_ms: number): Promise<void>;
 }
 
 export function serveNodeMethods({
@@ -37,10 +38,14 @@ export function serveNodeMethods({
   host,
   remote_commands,
   catchUp,
+  waitApplied,
 }: NodeMethodsDeps): void {
   const { env, state, drivers, node_uuid, boot } = world;
   mesh.handle('node.call', (_from, call, ctx) => steps.serve(call, (progress) => ctx.note(progress)));
-  mesh.handle('node.verify', () => verifyReport(world));
+  mesh.handle('node.verify', async (_from, { index = 0 }) => {
+    await waitApplied(index, catch_up_timeout_ms);
+    return verifyNode(world);
+  });
   mesh.handle(marker_method, async (_from, { name }) => hasMarker(world, String(name)));
   mesh.handle('os.list', () => drivers.os.list());
   mesh.handle('storage.providers', async () =>

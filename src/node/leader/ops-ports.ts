@@ -9,7 +9,7 @@ import type { Evidence } from '../../config/model.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import type { VerbName } from '../../ops/node-verbs.ts';
 import { createPlacementQueue, type PlacementEngine } from '../../ops/planning/placement-queue.ts';
-import { type LiveNode, NodeCallError, type OpsPorts, type Progress, type StepKey } from '../../ops/types.ts';
+import { type LiveNode, NodeCallError, type OpsPorts } from '../../ops/types.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { measuredLoad } from '../monitor/measured-load.ts';
@@ -96,15 +96,13 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
     return () => cancel();
   }
 
-  async function call(
+  /** Repeats a call that got no answer, until the node is lost. @throws NodeCallError */
+  async function untilAnswered<T>(
     node_uuid: string,
-    key: StepKey,
-    index: number,
     verb: VerbName,
-    args: unknown,
-    onProgress: (progress: Progress) => void,
     signal: AbortSignal,
-  ): Promise<unknown> {
+    send: (member: number, options: { timeout_ms: number; signal: AbortSignal }) => Promise<T>,
+  ): Promise<T> {
     for (let attempt = 0; ; attempt += 1) {
       if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
       const node = state.get('nodes', node_uuid);
@@ -114,17 +112,11 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       const found_lost = new AbortController();
       const unwatch = watchEvidence(node_uuid, found_lost);
       try {
-        return await mesh.call(
-          node.member,
-          'node.call',
-          { key, term: deps.term, index, verb, args },
-          {
-            timeout_ms: attempt_timeout_ms[verb] ?? default_attempt_timeout_ms,
-            onNote: onProgress,
-            // The act itself belongs to its step in the log (actions/index.ts): this ends the wait for it.
-            signal: AbortSignal.any([signal, found_lost.signal]),
-          },
-        );
+        return await send(node.member, {
+          timeout_ms: attempt_timeout_ms[verb] ?? default_attempt_timeout_ms,
+          // The act itself belongs to its step in the log (actions/index.ts): this ends the wait for it.
+          signal: AbortSignal.any([signal, found_lost.signal]),
+        });
       } catch (error) {
         const code = (error as { code?: string }).code ?? '';
         if (code === 'failed') throw new NodeCallError('failed', (error as Error).message);
@@ -143,7 +135,14 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
   return {
     state,
     propose: (command) => proposeCommand(replica, command),
-    call,
+    call: (node_uuid, key, index, verb, args, onNote, signal) =>
+      untilAnswered(node_uuid, verb, signal, (member, options) =>
+        mesh.call(member, 'node.call', { key, term: deps.term, index, verb, args }, { ...options, onNote }),
+      ),
+    verifyNode: (node_uuid, signal) =>
+      untilAnswered(node_uuid, 'node.verify', signal, (member, options) =>
+        mesh.call(member, 'node.verify', { index: state.index }, options),
+      ),
     placement: createPlacementQueue({ state, engine: deps.placement, live: deps.live }),
     measuredLoad: () => measuredLoad(deps),
     async query(question) {

@@ -51,7 +51,12 @@ export interface PeerMethods {
   /** `doing` is missing if the leader runs an older release. */
   'lead.why': { params: { job: number }; result: { why: string | null; doing?: string | null } };
   /** Sends notes until the caller cancels or the leader changes. */
-  'lead.progress': { params: { job: number }; note: Progress & { op: number; step: string }; result: null };
+  /** With `until_end` it returns when the job has ended, with the index of that moment. Older leaders ignore the flag. */
+  'lead.progress': {
+    params: { job: number; until_end?: true };
+    note: Progress & { op: number; step: string };
+    result: { index: number } | null;
+  };
   'lead.standings': { params: None; result: RaftStatus };
   'lead.transfer': { params: { to: number | null }; result: null };
 
@@ -66,7 +71,8 @@ export interface PeerMethods {
   // Job steps, and what one node needs from another during a step.
   /** The result is that of the verb in `NodeVerbs`. */
   'node.call': { params: StepCall; note: Progress; result: unknown };
-  'node.verify': { params: None; result: NodeVerifyReport };
+  /** Agents of feature level 3 first apply the Raft log up to `index`, and report as much as the verb does. */
+  'node.verify': { params: { index?: number }; result: NodeVerifyReport };
   'storage.providers': { params: None; result: readonly ProviderReport[] };
   'storage.has-marker': { params: { name: string }; result: boolean };
   /** These return null if the range matches the caller's hash. */

@@ -5,8 +5,10 @@
  * Costs two entries for a job whose op records nothing: begin (job and op) and end (op and job).
  */
 import type { Command } from '../../config/commands.ts';
-import { jobKey } from '../../config/keys.ts';
+import { cluster_key, jobKey } from '../../config/keys.ts';
+import { levelHas } from '../../config/levels.ts';
 import type { Job, LockRequest, Step } from '../../config/model.ts';
+import { packLocks } from '../../config/packed-locks.ts';
 import { runHooked } from '../hooks/run-hooked.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { toPlain } from './args-hash.ts';
@@ -136,9 +138,11 @@ export function runJob(
     if (started && found.ops[op]!.status !== 'queued' && found.ops[op]!.status !== 'waiting')
       version = found.ops[op]!.version;
     else {
+      const level = ports.state.get('cluster', cluster_key)?.feature_level ?? 1;
+      const locks = levelHas(level, 'a packed list of locks') ? packLocks(plan.locks) : { locks: plan.locks };
       const begin: Command[] = started
         ? []
-        : [{ type: 'job-start', time: ports.wall_s(), job: id, locks: plan.locks }];
+        : [{ type: 'job-start', time: ports.wall_s(), job: id, ...locks }];
       await batch([...begin, startOp(op)]);
     }
     let recorded = started

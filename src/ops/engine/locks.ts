@@ -149,9 +149,16 @@ export function createLockTable(): LockTable {
       const claims: typeof holders = new Map();
       // Without a slot it could not use its locks anyway: it must not keep them from those apart.
       const candidates = slots > 0 ? queue.values() : queue.values().filter(({ job }) => apart(job));
-      for (const waiter of order(candidates)) {
-        if (left.ordinary <= 0 && left.apart <= 0) break;
-        const kind = apart(waiter.job) ? 'apart' : 'ordinary';
+      const ordered = order(candidates);
+      const kindOf = ({ job }: Waiter) => (apart(job) ? 'apart' : 'ordinary');
+      const last = {
+        ordinary: ordered.findLastIndex((waiter) => kindOf(waiter) === 'ordinary'),
+        apart: ordered.findLastIndex((waiter) => kindOf(waiter) === 'apart'),
+      };
+      for (const [at, waiter] of ordered.entries()) {
+        // Claims bind only those behind, so they are of no use once none of those can get a slot.
+        if ((left.ordinary <= 0 || at > last.ordinary) && (left.apart <= 0 || at > last.apart)) break;
+        const kind = kindOf(waiter);
         if (kind === 'ordinary' && left.ordinary <= 0) continue;
         const areFree = (requests: readonly LockRequest[]): boolean =>
           conflict(waiter.job, requests, holders) === null && conflict(waiter.job, requests, claims) === null;
@@ -203,6 +210,7 @@ function countOvertakes(
   owned: ReadonlyMap<number, readonly LockRequest[]>,
 ): void {
   for (const waiter of queue.values()) {
+    if (granted.every((job) => job < waiter.job)) continue;
     const wanted = new Map(waiter.requests.map(({ name, exclusive }) => [name, exclusive]));
     for (const job of granted) {
       if (job < waiter.job) continue;

@@ -12,6 +12,7 @@ import type { Command } from '../../config/commands.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Step } from '../../config/model.ts';
 import type { Foretold } from '../hooks/hook-spec.ts';
+import type { NodeVerifyReport } from '../node-verbs.ts';
 import type { OpContext, Progress } from '../types.ts';
 import { toPlain } from './args-hash.ts';
 import { runNodeStep } from './node-step.ts';
@@ -42,6 +43,8 @@ export interface RunContext extends OpContext {
    * @param what follows "waiting for", which watchers are told after some seconds; every wait that may last so long has it
    */
   until(holds: () => boolean, timeout_ms?: number, what?: string): Promise<boolean>;
+  /** Not recorded: the report of a node. It needs feature level 3. @throws NodeCallError */
+  verifyNode(node_uuid: string): Promise<NodeVerifyReport>;
   /** This leader's own clock, for time limits; not recorded. */
   now_ms(): number;
   /** Wall clock in seconds for the `time` of commands; not recorded, and no part of what a replay compares. */
@@ -143,6 +146,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
       if (rest_ms > 0 && !journal.upcoming()) await context.pause(rest_ms);
     },
     ...cancelableWaits(session, journal, job, op),
+    verifyNode: (node) => session.wait(ports.verifyNode(node, session.signal)),
     now_ms: () => ports.now_ms(),
     foretell: () => undefined,
     promised: session.promised,

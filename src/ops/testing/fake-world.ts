@@ -684,6 +684,11 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         if (!node.done.has(id)) node.done.set(id, act(node, uuid, verb, seen.args));
         return node.done.get(id);
       },
+      async verifyNode(uuid) {
+        if (evidence.has(uuid))
+          throw new NodeCallError('node-lost', `${state.get('nodes', uuid)?.name} is down`);
+        return act(nodeOf(uuid), uuid, 'node.verify', {}) as Awaited<ReturnType<OpsPorts['verifyNode']>>;
+      },
       placement: {
         ...queue,
         report: async (ask) =>

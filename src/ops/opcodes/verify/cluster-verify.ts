@@ -54,7 +54,7 @@ export const clusterVerify: Opcode<ReturnType<typeof parse>> = {
     const { good, findings } = await reportFindings(ctx, given, async () => [
       ...verifyConfiguration(ctx.state),
       ...verifyPolicies(ctx.state),
-      ...(await nodeFindings(ctx, reports, given.skip_checks)),
+      ...(await nodeFindings(ctx, await reports(), given.skip_checks)),
     ]);
     return [good, findings];
   },
@@ -89,7 +89,9 @@ export const clusterVerifyGroup: Opcode<ReturnType<typeof parseGroup>> = {
   locks: () => [cluster_shared],
   async run(ctx: RunContext, given) {
     const reports = await askNodes(ctx, () => needGroup(ctx.state, given.group_name).uuid);
-    const { good } = await reportFindings(ctx, given, () => nodeFindings(ctx, reports, given.skip_checks));
+    const { good } = await reportFindings(ctx, given, async () =>
+      nodeFindings(ctx, await reports(), given.skip_checks),
+    );
     return good;
   },
 };

@@ -45,7 +45,7 @@ export const groupVerifyDisks: Opcode<ReturnType<typeof parseGroup>> = {
     const reports = await askNodes(ctx, () => needGroup(ctx.state, given.group_name).uuid);
     const silent: Record<string, string> = {};
     const missing: Record<string, (readonly [string, string])[]> = {};
-    for (const { uuid, name: node, report, problem } of reports) {
+    for (const { uuid, name: node, report, problem } of await reports()) {
       // Of one that is marked offline no answer is expected.
       if (report === null && !ctx.state.get('nodes', uuid)?.offline) silent[node] = problem;
       for (const { instance, disk } of report?.missing_disks ?? [])

@@ -4,7 +4,8 @@ import type { RunContext } from '../../engine/op-context.ts';
 import type { NodeVerifyReport } from '../../node-verbs.ts';
 import { flag, listOf, oneOf, only, optional, text } from '../../params.ts';
 import { awaitNodeReports } from '../../planning/await-node-reports.ts';
-import { OpError } from '../../types.ts';
+import { NodeCallError, OpError } from '../../types.ts';
+import { clusterOf } from '../common/lookup.ts';
 import type { Finding } from './finding.ts';
 import type { NodeReport } from './verify-checks.ts';
 
@@ -22,11 +23,17 @@ export const node_check_params = {
   verify_clutter: { ...optional(flag, false), unused: true },
 } as const;
 
-/** What every node says of itself; of a group if one is named by its uuid. */
+/** From this level on, every agent gives its whole report without a step. */
+const stepless_level = 3;
+
+/**
+ * Prepares to ask every node about itself, or those of a group. Call the returned function inside `learn`, or after the
+ * last step: the reports are not recorded, since every replica would store all of them. Only older agents need a step each.
+ */
 export async function askNodes(
   ctx: RunContext,
   groupOf: () => string | null,
-): Promise<readonly NodeReport[]> {
+): Promise<() => Promise<readonly NodeReport[]>> {
   await awaitNodeReports(ctx, () =>
     ctx.state.list('nodes').flatMap((node) => (node.offline || node.health !== 'member' ? [] : [node.uuid])),
   );
@@ -39,14 +46,31 @@ export async function askNodes(
         uuid: node.uuid,
         name: node.name,
         ask: !node.offline && ctx.ports.live(node.uuid) !== undefined,
+        ...(clusterOf(ctx.state).feature_level >= stepless_level && { stepless: true }),
       }));
   });
-  return Promise.all(
-    nodes.map(async ({ uuid, name, ask }): Promise<NodeReport> => {
-      if (!ask) return { uuid, name, report: null, problem: 'no recent heartbeat' };
-      return { uuid, name, ...(await askNode(ctx, name, uuid)) };
-    }),
-  );
+  const askAll = () =>
+    Promise.all(
+      nodes.map(async ({ uuid, name, ask, stepless }): Promise<NodeReport> => {
+        if (!ask) return { uuid, name, report: null, problem: 'no recent heartbeat' };
+        return { uuid, name, ...(await (stepless ? askWithoutStep(ctx, uuid) : askNode(ctx, name, uuid))) };
+      }),
+    );
+  if (nodes.some(({ stepless }) => stepless)) return askAll;
+  const reports = await askAll();
+  return () => Promise.resolve(reports);
+}
+
+async function askWithoutStep(
+  ctx: RunContext,
+  uuid: string,
+): Promise<Pick<NodeReport, 'report' | 'problem'>> {
+  try {
+    return { report: await ctx.verifyNode(uuid), problem: '' };
+  } catch (error) {
+    if (!(error instanceof NodeCallError)) throw error;
+    return { report: null, problem: error.code === 'node-lost' ? 'the node is down' : error.message };
+  }
 }
 
 /** A node that cannot answer is a finding, not the end of the check. */
