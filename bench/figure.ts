@@ -29,6 +29,8 @@ export interface BenchContext {
   readonly quick: boolean;
   /** Minutes of the test that no election happens. */
   readonly minutes: number;
+  /** The size of the cluster of `scale`, if another than the usual one was asked for. */
+  readonly nodes?: number | undefined;
   readonly emit: Emit;
   /** Progress, for people. */
   readonly say: (line: string) => void;

@@ -1,6 +1,6 @@
 /** What the processes of lab nodes cost: memory, with shared pages split between their users, and processor time. */
 import { readdirSync, readFileSync } from 'node:fs';
-import { hostProcesses } from '../cli/lab/host.ts';
+import { hostProcesses, processesOfHosts } from '../cli/lab/host.ts';
 import type { LabNode } from '../cli/lab/lab.ts';
 import { nowMs, sleep } from './clock.ts';
 
@@ -38,7 +38,7 @@ export function pidsOf(node: LabNode): readonly number[] {
 /** Watches the nodes for `seconds`. A process that begins or ends meanwhile is not counted. */
 export async function measureNodes(nodes: readonly LabNode[], seconds: number): Promise<readonly NodeCost[]> {
   const reading = (pid: number) => unlessGone(() => ({ pid, used_ms: cpuMs(pid), at_ms: nowMs() }));
-  const before = nodes.map(pidsOf).map((pids) => pids.flatMap((pid) => reading(pid) ?? []));
+  const before = processesOfHosts(nodes).map((ids) => ids.flatMap(({ pid }) => reading(pid) ?? []));
   await sleep(seconds * 1000);
   const shares = before.map((processes) =>
     processes.map((first) => {

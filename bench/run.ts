@@ -7,6 +7,7 @@ import { appendFileSync, existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
+import { most_nodes } from '../cli/lab/layout.ts';
 import { backup } from './backup.ts';
 import { load1 } from './clock.ts';
 import { collection } from './collection.ts';
@@ -63,7 +64,8 @@ const figures: readonly Figure[] = [
 const help = `Usage: npm run bench -- [options]
   --only NAME     one of ${figures.map((figure) => figure.name).join(', ')}; may be given again
   --trials N      rounds of each (20; 5 of placement)
-  --minutes N     of the test that no election happens (10)
+  --minutes N     of the test that no election happens, and of the idle phase of scale (10)
+  --nodes N       agents in the cluster of scale (200)
   --quick         few rounds: shows that it works, figures are not to be quoted
   --json FILE     appends one line of JSON for each measurement
 ${figures.map((figure) => `  ${figure.name.padEnd(15)}  ${figure.summary}`).join('\n')}
@@ -79,6 +81,7 @@ interface Options {
   /** null: as many as are usual. */
   readonly trials: number | null;
   readonly minutes: number;
+  readonly nodes: number | undefined;
   readonly quick: boolean;
   readonly json: string | null;
 }
@@ -97,6 +100,7 @@ function readOptions(argv: readonly string[]): Options | null {
       only: { type: 'string', multiple: true },
       trials: { type: 'string' },
       minutes: { type: 'string' },
+      nodes: { type: 'string' },
       quick: { type: 'boolean', default: false },
       json: { type: 'string' },
       help: { type: 'boolean', short: 'h', default: false },
@@ -115,6 +119,7 @@ function readOptions(argv: readonly string[]): Options | null {
     only,
     trials: values.trials === undefined ? null : whole(values.trials, '--trials', 1, 1_000),
     minutes: whole(values.minutes ?? (quick ? '1' : '10'), '--minutes', 1, 1_440),
+    nodes: values.nodes === undefined ? undefined : whole(values.nodes, '--nodes', 8, most_nodes),
     quick,
     json: values.json ?? null,
   };
@@ -158,10 +163,10 @@ async function main(): Promise<number> {
       say(jsonLine(measurement));
       if (options.json !== null) appendFileSync(options.json, `${jsonLine(measurement)}\n`);
     };
-    const { minutes, quick } = options;
+    const { minutes, nodes, quick } = options;
     const trials = options.trials ?? (quick ? quick_trials : (figure.usual_trials ?? usual_trials));
     try {
-      await figure.run({ trials, minutes, quick, emit, say, signal: stop.signal });
+      await figure.run({ trials, minutes, nodes, quick, emit, say, signal: stop.signal });
     } catch (error) {
       failures += 1;
       say(`${figure.name}: failed: ${(error as Error).stack}`);

@@ -1,139 +1,158 @@
 /**
- * What a large configuration costs: all of it listed, and jobs (a no-op, the life of an instance), beside the same in a cluster of three
- * nodes and nothing else. Both clusters are up at the same time and asked in turn, so that what else the machine does hits both.
+ * A large cluster of real agents with running fake instances: what it costs at rest, how fast it answers, and how it
+ * recovers from power failures. All hosts share the processors of this machine, so work that real hosts would do in
+ * parallel adds up here.
  */
-import { randomUUID } from 'node:crypto';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
 import process from 'node:process';
-import { packageRoot } from '../cli/lab/host.ts';
-import type { LabNode } from '../cli/lab/lab.ts';
-import { type ApiClient, connectApi } from '../src/node/api/api-client.ts';
-import { nowMs } from './clock.ts';
+import { forEachLimited } from '../cli/lab/each.ts';
+import { agentStatus, logFile } from '../cli/lab/host.ts';
+import type { Lab, LabNode } from '../cli/lab/lab.ts';
+import { nowMs, sleep } from './clock.ts';
+import { addRunningInstances } from './fake-guests.ts';
 import type { BenchContext, Figure } from './figure.ts';
-import { fill } from './fill.ts';
-import { oneJob, watched } from './job.ts';
-import { timed } from './list.ts';
-import { emitRatio, measureSeries } from './measure.ts';
+import { reportIdle } from './idle.ts';
+import { measureSeries } from './measure.ts';
+import { measureAdd, measureLists, measureVerify } from './scale-commands.ts';
+import { measureColdStart, measurePowerLoss } from './scale-outages.ts';
 import { settled, withLab } from './skein-lab.ts';
 
-const nodes = 200;
-const instances = 4_000;
-const jobs = 1_000;
+const usual_nodes = 200;
+const quick_nodes = 12;
+/** The size at which `instance add` is also measured, without instances. */
+const medium_nodes = 40;
+const instances_per_node = 20;
+/** One host out of this many loses power. */
+const nodes_per_victim = 20;
 
-/** Jobs that have ended, for the list of them. */
-async function fillQueue(node: LabNode): Promise<void> {
-  const client = await connectApi(node.socket);
-  try {
-    const ops = [{ OP_ID: 'OP_TEST_DELAY', duration: 0 }];
-    const all = Array.from({ length: jobs }, () => ({ ops }));
-    const { jobs: ids } = await client.call('submit', { request_id: randomUUID(), jobs: all });
-    for (const job of ids) await client.call('job.watch', { job }, { timeout_ms: 300_000 });
-  } finally {
-    client.close();
+interface Roles {
+  readonly leader: LabNode;
+  /** Without the leader. */
+  readonly voters: readonly LabNode[];
+  readonly others: readonly LabNode[];
+}
+
+async function rolesOf(lab: Lab): Promise<Roles> {
+  const { rows } = await lab.nodes[0]!.call('query', { resource: 'node', fields: ['name', 'role'] });
+  const having = (role: string) =>
+    rows.filter((row) => row.role === role).map((row) => lab.node(String(row.name)));
+  return { leader: having('M')[0]!, voters: having('C'), others: having('R') };
+}
+
+interface Incidents {
+  readonly elections: number;
+  readonly lost_leases: number;
+}
+
+/** Counted from the logs of all hosts, since the lab began. The first leader of a cluster is not an election. */
+function incidentsOf(lab: Lab): Incidents {
+  const lines = lab.nodes.flatMap((node) => readFileSync(logFile(node), 'utf8').split('\n'));
+  const terms = new Set(lines.flatMap((line) => /"role":"leader".*"term":(\d+)/.exec(line)?.[1] ?? []));
+  if (terms.size === 0) throw new Error('the logs name no leader');
+  const lost = lines.filter((line) => /lease ran out|the lease was not renewed/.test(line));
+  return { elections: terms.size - 1, lost_leases: lost.length };
+}
+
+function reportIncidents(context: BenchContext, lab: Lab, when: string, before?: Incidents): void {
+  const now = incidentsOf(lab);
+  for (const key of ['elections', 'lost_leases'] as const) {
+    const name = `scale/${key.replace('_', ' ')} ${when}`;
+    const series = measureSeries(context, name, 'count', { kind: 'below', value: 1 });
+    series.add(now[key] - (before?.[key] ?? 0));
+    series.emit();
   }
 }
 
-async function lists(context: BenchContext, node: LabNode): Promise<void> {
-  const skein = join(packageRoot(), 'bin', 'skein');
-  const env = { PATH: process.env.PATH, HOME: process.env.HOME, SKEIN_SOCKET: node.socket };
-  const kinds = { node: nodes, instance: instances, job: jobs };
-  const runs = Object.entries(kinds).map(([kind, least]) => ({
-    argv: [skein, kind, 'list'],
-    least,
-    times: measureSeries(context, `scale/skein ${kind} list`, 'ms', { kind: 'below', value: 500 }),
-  }));
-  for (let round = 0; round <= context.trials; round++) {
-    context.signal.throwIfAborted();
-    for (const { argv, least, times } of runs) {
-      const [time_ms, text] = await timed(argv, env);
-      const lines = text.split('\n').length - 1;
-      if (lines < least) throw new Error(`${argv.join(' ')}: ${lines} lines, at least ${least} expected`);
-      // The first one warms up.
-      if (round > 0) times.add(time_ms);
-    }
+async function reportConnections(context: BenchContext, { voters, others }: Roles): Promise<void> {
+  for (const [who, nodes] of [
+    ['a voter', voters],
+    ['a non-voter', others],
+  ] as const) {
+    const counts = measureSeries(context, `scale/connections of ${who}`, 'count');
+    await forEachLimited(nodes, 2, async (node) => {
+      const { connections, peers } = await agentStatus(node, 10_000);
+      counts.add(connections ?? peers.filter(({ up }) => up).length);
+    });
+    counts.emit();
   }
-  for (const { least, times } of runs) times.emit(`${least} of them, process start included`);
 }
 
-/** Milliseconds for one job that makes an instance, starts, stops and removes it; no guest is behind it. */
-async function instanceJob(client: ApiClient, node: LabNode): Promise<number> {
-  const instance_name = 'timed';
-  const ops = [
-    {
-      ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name, mode: 'create', pnode: node.name, start: false },
-      ...{ hypervisor: 'fake', os_type: 'noop', disk_template: 'diskless', disks: [], ignore_ipolicy: true },
-      ...{ nics: [{ mode: 'user' }], beparams: { memory: 128 } },
-    },
-    ...['STARTUP', 'SHUTDOWN', 'REMOVE'].map((verb) => ({ OP_ID: `OP_INSTANCE_${verb}`, instance_name })),
-  ];
+async function measureIdle(context: BenchContext, lab: Lab): Promise<void> {
+  const before = incidentsOf(lab);
+  const seconds = context.quick ? 10 : 60 * context.minutes;
+  // During the first half, garbage is collected and unused connections are closed.
+  await sleep(seconds * 500);
+  await reportIdle(context, 'scale', lab, seconds / 2, { leader_cpu: 15, pss_mib: 80 });
+  reportIncidents(context, lab, `in ${seconds} idle seconds`, before);
+  await reportConnections(context, await rolesOf(lab));
+}
+
+type Phase = (name: string, act: () => Promise<void>) => Promise<void>;
+
+async function measureLarge(context: BenchContext, phase: Phase, lab: Lab, small: LabNode): Promise<void> {
+  const nodes = lab.nodes.length;
+  const instances = instances_per_node * nodes;
+  reportIncidents(context, lab, 'while joining');
+  const { leader, others } = await rolesOf(lab);
+  const client = others.at(-1)!;
   const begun_ms = nowMs();
-  const { jobs: ids } = await client.call('submit', { request_id: randomUUID(), jobs: [{ ops }] });
-  await watched(client, ids[0]!);
-  return nowMs() - begun_ms;
-}
-
-async function allowFake(node: LabNode): Promise<void> {
-  const ops = [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', enabled_hypervisors: ['kvm', 'fake'] }];
-  const { jobs: ids } = await node.call('submit', { request_id: randomUUID(), jobs: [{ ops }] });
-  const { status } = await node.call('job.watch', { job: ids[0]! });
-  if (status !== 'success') throw new Error(`the fake hypervisor was not enabled: ${status}`);
-}
-
-async function latency(
-  context: BenchContext,
-  name: string,
-  job: typeof instanceJob,
-  empty: LabNode,
-  full: LabNode,
-): Promise<void> {
-  const both = await Promise.all([connectApi(empty.socket), connectApi(full.socket)]);
-  const series = ['nothing else', 'all of it'].map((what) =>
-    measureSeries(context, `scale/${name}, ${what}`, 'ms'),
+  await addRunningInstances(lab, leader, instances);
+  context.say(`${instances} instances run after ${((nowMs() - begun_ms) / 1000).toFixed(0)} s`);
+  await phase('idle', () => measureIdle(context, lab));
+  await phase('instance add', () => measureAdd(context, small, client, nodes));
+  await phase('verify', () => measureVerify(context, client));
+  const victims = others
+    .filter((_, at) => at % (nodes_per_victim - 1) === 0)
+    .slice(0, Math.ceil(nodes / nodes_per_victim));
+  await phase('power loss', () => measurePowerLoss(context, lab, victims));
+  // After the repairs, so that there are jobs to list.
+  const least = { node: nodes, instance: instances, job: 1 };
+  await phase('lists', () =>
+    measureLists(context, others.findLast((node) => !victims.includes(node))!, least),
   );
-  try {
-    const count = 10 * context.trials;
-    for (let round = -20; round < count; round++) {
+  await phase('cold start', () => measureColdStart(context, lab));
+}
+
+async function run(context: BenchContext): Promise<void> {
+  const nodes = context.nodes ?? (context.quick ? quick_nodes : usual_nodes);
+  const failed: string[] = [];
+  const phase: Phase = (name, act) =>
+    act().catch((error: Error) => {
       context.signal.throwIfAborted();
-      for (const [at, client] of both.entries()) {
-        const time_ms = await job(client, at === 0 ? empty : full);
-        if (round >= 0) series[at]!.add(time_ms);
-      }
-    }
-  } finally {
-    for (const client of both) client.close();
-  }
-  const [alone, beside] = series.map((times) => times.emit('on a follower, submission to end'));
-  emitRatio(context, `scale/${name}, all of it : nothing else`, beside! / alone!, {
-    kind: 'below',
-    value: 1.5,
+      failed.push(name);
+      context.say(`scale: ${name}: failed: ${error.stack}`);
+    });
+  await withLab(async (small_lab) => {
+    const small = (await settled(small_lab)).followers[0]!;
+    const atMedium = async (lab: Lab) =>
+      measureAdd(context, small, (await rolesOf(lab)).others.at(-1)!, medium_nodes);
+    if (nodes > medium_nodes)
+      await phase('medium cluster', () => withLab(atMedium, 'fake', undefined, medium_nodes));
+    const lab_up = measureSeries(context, `scale/lab up, ${nodes} nodes`, 's');
+    const begun_ms = nowMs();
+    const atLarge = (lab: Lab) => {
+      lab_up.add((nowMs() - begun_ms) / 1000);
+      lab_up.emit();
+      return measureLarge(context, phase, lab, small);
+    };
+    await withLab(atLarge, 'fake', undefined, nodes);
   });
+  if (failed.length > 0) throw new Error(`these phases failed: ${failed.join(', ')}`);
 }
 
 export const scale: Figure = {
   name: 'scale',
-  summary: `lists, a no-op job and an instance's with ${nodes} nodes and ${instances} instances configured`,
-  root: false,
+  summary: `${usual_nodes} agents with ${instances_per_node} running fake instances each: idle cost, commands and power failures`,
+  root: true,
   needs: [],
-  run: (context) =>
-    withLab(
-      (small) =>
-        withLab(
-          async (large) => {
-            const [empty] = (await settled(small)).followers;
-            const { leader, followers } = await settled(large);
-            const begun_ms = nowMs();
-            await fill(large, leader, nodes, instances);
-            await fillQueue(leader);
-            context.say(`filled in ${((nowMs() - begun_ms) / 1000).toFixed(0)} s`);
-            await lists(context, followers[0]!);
-            await latency(context, 'job', oneJob, empty!, followers[0]!);
-            await Promise.all([empty!, leader].map(allowFake));
-            await latency(context, 'instance job', instanceJob, empty!, followers[0]!);
-          },
-          'kvm',
-          false,
-        ),
-      'kvm',
-      false,
-    ),
+  usual_trials: 10,
+  async run(context) {
+    // The agents inherit it, and then accept the entries that fill the cluster.
+    process.env.SKEIN_TEST = '1';
+    try {
+      await run(context);
+    } finally {
+      delete process.env.SKEIN_TEST;
+    }
+  },
 };

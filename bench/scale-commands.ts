@@ -1,0 +1,85 @@
+/** How long commands take in a large lab, as an administrator types them, including the start of the process. */
+import { join } from 'node:path';
+import process from 'node:process';
+import { packageRoot } from '../cli/lab/host.ts';
+import type { LabNode } from '../cli/lab/lab.ts';
+import { runJob } from './fake-guests.ts';
+import type { BenchContext } from './figure.ts';
+import { timed } from './list.ts';
+import { emitRatio, measureSeries } from './measure.ts';
+
+function skein(node: LabNode, ...args: readonly string[]): ReturnType<typeof timed> {
+  const env = { PATH: process.env.PATH, HOME: process.env.HOME, SKEIN_SOCKET: node.socket };
+  return timed([join(packageRoot(), 'bin', 'skein'), ...args], env);
+}
+
+/** @param least the number of rows that each list must have */
+export async function measureLists(
+  context: BenchContext,
+  node: LabNode,
+  least: Readonly<Record<'node' | 'instance' | 'job', number>>,
+): Promise<void> {
+  for (const [kind, rows] of Object.entries(least)) {
+    const times = measureSeries(context, `scale/skein ${kind} list`, 'ms', { kind: 'below', value: 500 });
+    let lines = 0;
+    for (let round = 0; round <= context.trials; round++) {
+      context.signal.throwIfAborted();
+      const [time_ms, text] = await skein(node, kind, 'list');
+      lines = text.split('\n').length - 1;
+      if (lines < rows)
+        throw new Error(`skein ${kind} list printed ${lines} lines: expected at least ${rows}`);
+      // The first round warms up.
+      if (round > 0) times.add(time_ms);
+    }
+    times.emit(`${lines} lines, on a non-voter`);
+  }
+}
+
+export async function measureVerify(context: BenchContext, node: LabNode): Promise<void> {
+  const times = measureSeries(context, 'scale/skein cluster verify', 's', { kind: 'below', value: 3 });
+  for (let round = 0; round < Math.min(context.trials, 5); round++) {
+    context.signal.throwIfAborted();
+    times.add((await skein(node, 'cluster', 'verify'))[0] / 1000);
+  }
+  times.emit(`the first took ${times.values[0]!.toFixed(1)} s`);
+}
+
+/** The allocator chooses the node, and the guest is started. */
+async function addInstance(node: LabNode): Promise<number> {
+  const [time_ms] = await skein(
+    node,
+    'instance',
+    'add',
+    '-t',
+    'diskless',
+    '--no-install',
+    '-B',
+    'memory=128',
+    'timed',
+  );
+  await runJob(node, { OP_ID: 'OP_INSTANCE_REMOVE', instance_name: 'timed' });
+  return time_ms;
+}
+
+/** The two clusters are asked in turn, so that the load of the machine affects both. */
+export async function measureAdd(
+  context: BenchContext,
+  small: LabNode,
+  large: LabNode,
+  nodes: number,
+): Promise<void> {
+  const name = `scale/instance add, ${nodes} nodes`;
+  const [few, many] = [
+    measureSeries(context, `${name}: the 3 beside`, 'ms'),
+    measureSeries(context, name, 'ms'),
+  ];
+  for (let round = -2; round < context.trials; round++) {
+    context.signal.throwIfAborted();
+    const [few_ms, many_ms] = [await addInstance(small), await addInstance(large)];
+    if (round < 0) continue;
+    few.add(few_ms);
+    many.add(many_ms);
+  }
+  const ratio = many.emit('on a non-voter') / few.emit('on a follower');
+  emitRatio(context, `${name} : 3 nodes`, ratio, { kind: 'below', value: 1.5 });
+}
