@@ -169,7 +169,11 @@ export const election_mutants: readonly Mutant[] = [
     danger: 'A leader that was frozen for longer than an election timeout acts on a lead that is over.',
     simulator: 'raft',
     edits: [
-      consensus('replica/replica', "this.#resign('the agent hung for longer than an election timeout');", ''),
+      consensus(
+        'replica/replica',
+        "this.#resign('the agent hung for longer than an election timeout');",
+        ';',
+      ),
     ],
   },
   {

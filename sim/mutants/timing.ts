@@ -44,6 +44,19 @@ export const timing_mutants: readonly Mutant[] = [
     edits: [consensus('core/succession', 'return Math.max(until, this.#earlier_until);', 'return until;')],
   },
   {
+    name: 'quiet-learners-get-no-heartbeat',
+    danger: 'The learners of an idle cluster lose their leader, and refuse commands.',
+    simulator: 'scenarios',
+    scenario: 'quiet-learner-keeps-its-leader',
+    edits: [
+      consensus(
+        'core/pace',
+        '!is_quiet || s.now - learners_heartbeat_at > learnerDelayTicks(s)',
+        '!is_quiet',
+      ),
+    ],
+  },
+  {
     name: 'probe-answer-ignored',
     danger: 'A leader that is only slow is replaced.',
     simulator: 'scenarios',

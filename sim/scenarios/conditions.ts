@@ -127,6 +127,10 @@ function meaning(cluster: SimCluster, words: string): Look | null {
     [/^(\S+) is gone$/, (name) => inState(cluster, (state) => instanceOf(state, name) === undefined)],
     [/^(\S+) (writes|has frozen writes|has two primaries)$/, (name, what) => ofDrbd(cluster, name, what)],
     [/^(\S+) votes$/, (name) => votes(cluster, name)],
+    [
+      /^(\S+) knows the leader$/,
+      (name) => ofHost(cluster, name, (host) => (host.member?.replica.status().leader ?? 0) !== 0),
+    ],
     [/^(\S+) has power$/, (name) => ofHost(cluster, name, (host) => host.power)],
     [
       /^(\S+) has a lease$/,
