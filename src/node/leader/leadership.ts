@@ -4,6 +4,7 @@ import type { AgentOptions } from '../agent-options.ts';
 import type { EventLog } from '../api/events.ts';
 import type { EventHooks } from '../hooks/event-hooks.ts';
 import type { Drivers } from '../host/drivers.ts';
+import { within } from '../host/within.ts';
 import type { KeeperClient } from '../keeper/keeper-client.ts';
 import { isDestroyed } from '../membership/destroyed.ts';
 import type { MemberFile } from '../membership/member-file.ts';
@@ -20,6 +21,9 @@ const power_off_timeout_ms = 60_000;
 const removal_ms = 300;
 /** An operator's script may be slow. After a second, the address is removed without it. */
 const external_removal_ms = 1_300;
+
+/** The duties of a new leader keep its event loop busy, so they wait this long at most for the master IP to come up. */
+const address_head_start_ms = 50;
 
 export interface LeadershipDeps
   extends Pick<
@@ -51,6 +55,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
   let closing = false;
   /** When a predecessor that is cut off has removed the master IP. */
   let address_free_ms = 0;
+  let head_start = { term: 0, is_over: true };
 
   const master = startMasterRole(
     deps,
@@ -81,6 +86,21 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
     if (left_ms > 0) env.after(left_ms + 1, master.wake);
   }
 
+  /** Whether the duties of `term` must still wait for the master IP. If so, `reconcile` is called again. */
+  function awaitsAddress(term: number): boolean {
+    if (head_start.term !== term) {
+      const work = master.pending();
+      const current = { term, is_over: work === null };
+      const end = (): void => {
+        current.is_over = true;
+        reconcile();
+      };
+      head_start = current;
+      if (work !== null) within(env.after, work, address_head_start_ms, 'the master IP').then(end, end);
+    }
+    return !head_start.is_over;
+  }
+
   /** A member that loses the lead first stops granting leases, then releases the address. */
   function reconcile(): void {
     const status = replica.status();
@@ -92,7 +112,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
     }
     if (leads && !duties) awaitPredecessors(status.predecessors?.rely_until_ms ?? 0);
     master.wake();
-    if (leads && !duties) {
+    if (leads && !duties && !awaitsAddress(status.term)) {
       duties = startLeaderDuties(
         {
           env,

@@ -26,6 +26,8 @@ export interface MasterRole {
   /** The keeper took the address down by itself. */
   dropped(): void;
   held(): boolean;
+  /** Resolves when the current start or stop has ended. Null if there is none. */
+  pending(): Promise<void> | null;
   /** Why the address is not held although this member leads; '' if nothing is wrong. */
   trouble(): string;
   /** Like `trouble`, but also looks whether the address is really there. A new leader is given a moment to take it. */
@@ -123,6 +125,7 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
       wake();
     },
     held: () => up() !== null,
+    pending: () => busy,
     trouble,
     check,
     async close() {
