@@ -21,6 +21,7 @@ export const failoverKill: Figure = {
       failoverTrials(context, lab, {
         name: 'failover-kill',
         goal: { kind: 'below', value: 400 },
+        address_goal: { kind: 'below', value: 80 },
         inject(_lab, before) {
           const pid = before.status.get(before.leader.name)?.pid ?? 0;
           if (pid <= 1) throw new Error(`${before.leader.name} tells no process id`);

@@ -1,6 +1,6 @@
 /**
  * Trials of one fault on a lab's leader: how long until a command commits through a survivor, and until a client finds
- * another node at the master IP. Both are asked every 10 ms from the fault on; the later of the two is the failover.
+ * another node at the master IP. A command is sent every 10 ms from the fault on, and the address is asked every 5 ms.
  */
 import type { Lab } from '../cli/lab/lab.ts';
 import { nowMs, sleep } from './clock.ts';
@@ -24,6 +24,8 @@ export interface Fault {
   /** e.g. `failover-kill`. */
   readonly name: string;
   readonly goal: Goal;
+  /** For the master IP alone, if it differs. */
+  readonly address_goal?: Goal;
   inject(lab: Lab, before: Settled): Promise<void> | void;
   /** Undoes the fault and judges what it finds. */
   heal(lab: Lab, before: Settled): Promise<void>;
@@ -66,7 +68,12 @@ export async function failoverTrials(
   fault: Fault,
 ): Promise<FailoverMedians> {
   const commit = measureSeries(context, `${fault.name}/skein commit`, 'ms', fault.goal);
-  const client = measureSeries(context, `${fault.name}/skein master IP`, 'ms', fault.goal);
+  const client = measureSeries(
+    context,
+    `${fault.name}/skein master IP`,
+    'ms',
+    fault.address_goal ?? fault.goal,
+  );
   const both: Series = measureSeries(context, `${fault.name}/skein both`, 'ms', fault.goal);
   for (let round = 1; round <= context.trials; round++) {
     context.signal.throwIfAborted();

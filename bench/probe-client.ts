@@ -1,5 +1,5 @@
 /**
- * A client that wants to know who answers at an address: a fresh TCP connection every 10 ms, each on its own. Runs as a
+ * A client that wants to know who answers at an address: a fresh TCP connection every 5 ms, each on its own. Runs as a
  * process of its own, inside the client's namespace. Prints `sent_ms answered_ms name` for every answer.
  *
  *   node bench/probe-client.ts ADDRESS PORT
@@ -8,7 +8,7 @@ import { connect } from 'node:net';
 import process from 'node:process';
 import { nowMs } from './clock.ts';
 
-const every_ms = 10;
+const every_ms = 5;
 /** Bounds the number of connections that wait at a time. */
 const patience_ms = 1_000;
 
