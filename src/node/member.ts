@@ -14,7 +14,7 @@ import { createEventLog } from './api/events.ts';
 import { createEventHooks } from './hooks/event-hooks.ts';
 import type { CrashPoint } from './host/crash-point.ts';
 import type { Env } from './host/env.ts';
-import { watchEventLoop } from './host/event-loop-watch.ts';
+import { stepDownWhenOverloaded } from './host/event-loop-watch.ts';
 import type { Host } from './host/host.ts';
 import type { HostDrivers } from './host/make-drivers.ts';
 import type { KeeperClient } from './keeper/keeper-client.ts';
@@ -216,17 +216,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
   leadership.reconcile();
   // The previous agent may have died before it had left the destroyed cluster.
   endWithCluster();
-  const unwatch = watchEventLoop({
-    now_ms: env.now_ms,
-    after: env.after,
-    stalled(lag_ms) {
-      if (replica.status().role !== 'leader') return;
-      env.log('error', 'the event loop is overloaded: stepping down as leader', {
-        lag_ms: Math.round(lag_ms),
-      });
-      replica.stepDown(`the event loop lags by ${Math.round(lag_ms)} ms`);
-    },
-  });
+  const unwatch = stepDownWhenOverloaded(env, replica);
 
   return {
     ...{ options, env, drivers, mesh, replica, leader, state, events, master },

@@ -192,7 +192,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     ...{ lease, releases, updateKeeperPeers, world, steps, secrets, warmUp },
     storageProblems: report.storageProblems,
     wake() {
-      for (const part of [guard, watchdog, releases, disarm, mirrors, drbd, steps, stale_snapshots])
+      for (const part of [lease, guard, watchdog, releases, disarm, mirrors, drbd, steps, stale_snapshots])
         part.wake();
     },
     retire(reason) {

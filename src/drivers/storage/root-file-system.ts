@@ -13,6 +13,7 @@ const max_links = 8;
 
 interface Survey {
   readonly made_ms: number;
+  readonly mountinfo: string;
   /** The mount points of all other file systems. They include "/" if the root file system is not local. */
   readonly foreign: ReadonlySet<string>;
   /** The answers of {@link resolve}. */
@@ -66,8 +67,9 @@ export async function isOnRootFileSystem(path: string): Promise<boolean> {
   try {
     const now_ms = performance.now();
     if (last === null || now_ms - last.made_ms > max_age_ms) {
-      const foreign = foreignMounts(readFileSync('/proc/self/mountinfo', 'utf8'));
-      last = { made_ms: now_ms, foreign, resolved: new Map() };
+      const mountinfo = readFileSync('/proc/self/mountinfo', 'utf8');
+      const foreign = mountinfo === last?.mountinfo ? last.foreign : foreignMounts(mountinfo);
+      last = { made_ms: now_ms, mountinfo, foreign, resolved: new Map() };
     }
     return isAbsolute(path) && (await resolve(last, path, 0)) !== null;
   } catch {

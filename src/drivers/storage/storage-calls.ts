@@ -26,6 +26,8 @@ const most_waiting = 4096;
 const grace_ms = 1_000;
 /** Longer than the interval at which shares are tested, so that a node with a share keeps its helper. */
 const helper_idle_ms = 20_000;
+/** For this long after a call that needed the helper, lookups go to it too, which is faster than examining their paths. */
+const helper_busy_ms = 5_000;
 
 interface Call extends Request {
   readonly lane: Lane;
@@ -48,6 +50,7 @@ const sent = new Map<number, Call>();
 /** The handles of the files that are open in the helper. */
 const open_files = new Set<unknown>();
 let helper: ChildProcess | null = null;
+let needed_at_ms = Number.NEGATIVE_INFINITY;
 let idle_timer: NodeJS.Timeout | undefined;
 /** Lookups in this process take turns, so that they occupy at most one of its threads. */
 let last_lookup: Promise<void> = Promise.resolve();
@@ -114,8 +117,13 @@ function sendToHelper(call: Call): void {
   }
 }
 
+function needHelper(call: Call): void {
+  needed_at_ms = performance.now();
+  sendToHelper(call);
+}
+
 async function lookUp(call: Call): Promise<void> {
-  if (!(await isOnRootFileSystem(call.args[0] as string))) return sendToHelper(call);
+  if (!(await isOnRootFileSystem(call.args[0] as string))) return needHelper(call);
   const lookup = lookups[call.name as keyof typeof lookups] as (
     ...args: readonly unknown[]
   ) => Promise<unknown>;
@@ -130,8 +138,9 @@ function advance(lane: Lane): void {
     if (lane.running.size >= most_running || lane.overdue.size > 0) break;
     lane.waiting.delete(call);
     lane.running.add(call);
-    if (call.name in lookups) last_lookup = last_lookup.then(() => lookUp(call));
-    else sendToHelper(call);
+    if (!(call.name in lookups)) needHelper(call);
+    else if (helper !== null && performance.now() - needed_at_ms < helper_busy_ms) sendToHelper(call);
+    else last_lookup = last_lookup.then(() => lookUp(call));
   }
   if (lane.running.size === 0) lanes.delete(lane.directory);
 }

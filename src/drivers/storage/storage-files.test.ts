@@ -24,7 +24,9 @@ async function until(what: string, holds: () => boolean | Promise<boolean>): Pro
 const quick = { lookup_ms: 100, work_ms: 100 };
 
 function helperOf(pid: number): number {
-  return Number(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim());
+  const helper = Number(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim());
+  assert.ok(helper > 0, 'one helper runs');
+  return helper;
 }
 
 test('a directory that hangs fails fast, holds up no other, and works again afterwards', async (t) => {
@@ -53,6 +55,7 @@ test('a directory that hangs fails fast, holds up no other, and works again afte
 
 test('a helper that is killed fails its calls and is replaced', async (t) => {
   const { dir, pipe } = directory(t);
+  await filesIn(dir).chmod(dir, 0o700);
   const read = filesIn(dir).readFile(pipe);
   process.kill(helperOf(process.pid), 'SIGKILL');
   await assert.rejects(read, /the storage helper exited \(SIGKILL\)/);

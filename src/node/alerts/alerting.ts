@@ -1,6 +1,6 @@
 /**
  * Starts the health report and alerting of a member. Both run beside the HA loop and share nothing with it, so a slow
- * target cannot delay a failover. While there is no target, the two timers here only count the targets.
+ * target cannot delay a failover. While there is no target, no timer runs here.
  */
 import type { AlertTarget } from '../../config/alert-schemas.ts';
 import { cluster_key } from '../../config/keys.ts';
@@ -24,20 +24,31 @@ export interface Alerting {
 const look_every_ms = 2_000;
 
 /** Calls `look` again and again while there are targets. Returns what stops it. */
-function whileTargets({ env, state }: Member, look: () => Promise<void>): () => void {
+function whileTargets({ env, state, onApplied }: Member, look: () => Promise<void>): () => void {
   let stopped = false;
-  let cancel = env.after(look_every_ms, run);
+  /** null while there are no targets. */
+  let cancel: (() => void) | null = null;
+  const hasTargets = () => state.count('alert_targets') > 0;
   async function run(): Promise<void> {
-    const cluster = state.count('alert_targets') > 0 ? state.get('cluster', cluster_key) : undefined;
-    if (cluster !== undefined)
-      await look().catch((error: Error) =>
-        env.log('info', 'cannot update the alerts; retrying', { error: error.message }),
-      );
-    if (!stopped) cancel = env.after(look_every_ms * (cluster ? timeScale(cluster) : 1), run);
+    const cluster = hasTargets() ? state.get('cluster', cluster_key) : undefined;
+    if (cluster === undefined) {
+      cancel = null;
+      return;
+    }
+    await look().catch((error: Error) =>
+      env.log('info', 'cannot update the alerts; retrying', { error: error.message }),
+    );
+    if (!stopped) cancel = env.after(look_every_ms * timeScale(cluster), run);
   }
+  function wake(): void {
+    if (hasTargets()) cancel ??= env.after(look_every_ms, run);
+  }
+  const off = onApplied(wake);
+  wake();
   return () => {
     stopped = true;
-    cancel();
+    off();
+    cancel?.();
   };
 }
 

@@ -1,9 +1,10 @@
 /**
- * What this host is and has: read when a lease is renewed, so it must be cheap.
+ * What this host is and has. The guests are listed for every lease renewal, so that must be cheap.
  */
 
+import { sameData } from '../../config/canonical.ts';
 import type { BackupDriver } from '../../drivers/backup/types.ts';
-import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
+import type { GuestInfo, HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { OsDefinition, OsDriver } from '../../drivers/os/types.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import type { Env } from '../host/env.ts';
@@ -12,12 +13,12 @@ import { lastKnown } from '../lease/last-known.ts';
 import type { EndedGuests } from './ended-guests.ts';
 import { hostAccelerator, hostResources } from './host-resources.ts';
 
-/** How long the lists may be old. */
-const os_max_age_ms = 30_000;
+/** How old the lists may be. Reading the OS definitions takes hundreds of calls, and jobs read them for themselves. */
+const os_max_age_ms = 120_000;
 const backups_max_age_ms = 2_000;
 
 export interface Facts {
-  /** @param thorough false: only the guests and the health are new, and the rest is that of the last thorough call */
+  /** @param thorough false: the host's resources are read only if the guests have changed */
   collect(hypervisor: string, thorough?: boolean): Promise<Omit<LiveNode, 'age_ms' | 'boot'>>;
 }
 
@@ -52,7 +53,9 @@ export function createFacts(
   let names_at_ms = Number.NEGATIVE_INFINITY;
   let host: Awaited<ReturnType<typeof readHost>> | null = null;
 
-  async function readHost(hypervisor: string) {
+  let guests: LiveNode['guests'] = [];
+
+  async function readLists(): Promise<void> {
     if (now_ms() - backups_at_ms > backups_max_age_ms || backup.changes() !== backup_changes) {
       backup_changes = backup.changes();
       backups_at_ms = now_ms();
@@ -62,39 +65,53 @@ export function createFacts(
       names_at_ms = now_ms();
       names = usableNames(await listOs());
     }
+  }
+
+  async function readHost(hypervisor: string) {
     const { topology, ...resources } = await hostResources(hypervisors, hypervisor);
     const disk = await lastDiskSpace();
-    return { ...resources, ...topology, total_disk_mib: disk.total, free_disk_mib: disk.free, os: names };
+    return { ...resources, ...topology, total_disk_mib: disk.total, free_disk_mib: disk.free };
   }
 
   return {
     async collect(hypervisor, thorough = true) {
-      if (thorough || host === null || backup.changes() !== backup_changes) host = await readHost(hypervisor);
+      if (thorough || backup.changes() !== backup_changes) await readLists();
       const ended = pollEnded();
-      const guests = (await Promise.all([...hypervisors.values()].map((driver) => driver.list()))).flat();
+      const lists = await Promise.all([...hypervisors.values()].map((driver) => driver.list()));
+      const listed = lists.flat().map(reportedGuest);
+      // Free memory is only meaningful together with the guests that ran when it was read.
+      if (thorough || host === null || !sameData(listed, guests)) {
+        host = await readHost(hypervisor);
+        guests = listed;
+      }
       const wrong = ailing();
       const accelerator = hostAccelerator(hypervisors);
       // After the guests were listed: what is missing there has told of its end by now.
       const gone = ended(new Set(guests.map(({ uuid }) => uuid)));
       return {
         ...host,
+        os: names,
         ...(accelerator && { accelerator }),
         ...(backups.length === 0 ? {} : { backups }),
         ...(wrong === '' ? {} : { ailing: wrong }),
         ...(gone.length === 0 ? {} : { ended: gone }),
-        guests: guests.map((guest) => ({
-          name: guest.name,
-          uuid: guest.uuid,
-          epoch: guest.epoch,
-          state: guest.state,
-          memory_mib: guest.memory_mib,
-          vcpus: guest.vcpus,
-          ...(guest.assignment && { assignment: guest.assignment }),
-          ...(guest.accel && { accel: guest.accel }),
-          ...(guest.screen_port === undefined ? {} : { screen_port: guest.screen_port }),
-          ...(guest.full_disks === undefined ? {} : { full_disks: guest.full_disks }),
-        })),
+        guests,
       };
     },
+  };
+}
+
+function reportedGuest(guest: GuestInfo): LiveNode['guests'][number] {
+  return {
+    name: guest.name,
+    uuid: guest.uuid,
+    epoch: guest.epoch,
+    state: guest.state,
+    memory_mib: guest.memory_mib,
+    vcpus: guest.vcpus,
+    ...(guest.assignment && { assignment: guest.assignment }),
+    ...(guest.accel && { accel: guest.accel }),
+    ...(guest.screen_port === undefined ? {} : { screen_port: guest.screen_port }),
+    ...(guest.full_disks === undefined ? {} : { full_disks: guest.full_disks }),
   };
 }

@@ -40,7 +40,7 @@ export interface NodeReportDeps {
 }
 
 export interface NodeReporter {
-  /** @param thorough false: the host's resources and storage are reported as the last thorough call found them */
+  /** @param thorough false: the host's resources and storage may be reported as an earlier call found them */
   collect(thorough?: boolean): Promise<LeaseRenewal['live']>;
   storageProblems(): readonly string[];
   stop(): void;

@@ -3,6 +3,8 @@
  * times running. One long pause (a frozen process, a suspended host) is no such thing: the lease and the election
  * timeout deal with that.
  */
+import type { ReplicaApi } from '../../consensus/api.ts';
+import type { Env } from './env.ts';
 
 export interface EventLoopWatchDeps {
   now_ms(): number;
@@ -32,4 +34,30 @@ export function watchEventLoop(deps: EventLoopWatchDeps): () => void {
   };
   arm();
   return () => cancel();
+}
+
+/** Watches the event loop while this node leads, and gives up the lead when it lags. Returns what ends that. */
+export function stepDownWhenOverloaded(
+  env: Pick<Env, 'now_ms' | 'after' | 'log'>,
+  replica: Pick<ReplicaApi, 'status' | 'on' | 'stepDown'>,
+): () => void {
+  let unwatch: (() => void) | null = null;
+  function stalled(lag_ms: number): void {
+    if (replica.status().role !== 'leader') return;
+    env.log('error', 'the event loop is overloaded: stepping down as leader', { lag_ms: Math.round(lag_ms) });
+    replica.stepDown(`the event loop lags by ${Math.round(lag_ms)} ms`);
+  }
+  function follow(leads: boolean): void {
+    if (leads) unwatch ??= watchEventLoop({ now_ms: env.now_ms, after: env.after, stalled });
+    else {
+      unwatch?.();
+      unwatch = null;
+    }
+  }
+  const off = replica.on('role', ({ role }) => follow(role === 'leader'));
+  follow(replica.status().role === 'leader');
+  return () => {
+    off();
+    follow(false);
+  };
 }

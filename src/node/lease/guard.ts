@@ -16,6 +16,8 @@ export interface GuardDeps extends FencerDeps {
 export interface Guard {
   /** A renewal, a grant, an entry applied: looks if something that matters here is new. */
   wake(): void;
+  /** Looks now if the next look is due within this time anyway, which saves the host a wake-up. */
+  lookEarly(within_ms: number): void;
   /** A step has ended on this node: what it began may run since the last look. */
   acted(): void;
   stop(): void;
@@ -136,6 +138,9 @@ export function createGuard(deps: GuardDeps): Guard {
       if (sweep.failed || !nothingNew()) run();
       // A lease of another length may end sooner than the one before.
       else if (!acting) wait();
+    },
+    lookEarly(within_ms) {
+      if (!acting && due_ms - env.now_ms() <= within_ms) run();
     },
     acted() {
       const stage = deps.stage();

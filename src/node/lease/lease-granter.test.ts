@@ -211,3 +211,18 @@ test('guests that are reported as before are the same array as before', () => {
   assert.equal(reported('running'), reported('running'));
   assert.equal(reported('shutdown')?.[0]?.state, 'shutdown');
 });
+
+test('a renewal without a report is granted only if this leader has one of the same boot', async () => {
+  const { granter, rounds, world } = setUp();
+  const { live: _, ...bare } = renewal({ sent_at_ms: 600 });
+  await assert.rejects(granter.renew(bare), refused(/no report/));
+  assert.equal(granter.heard().size, 0);
+  for (const [at, sent] of [renewal(), bare].entries()) {
+    const grant = granter.renew(sent);
+    rounds[at]!.resolve({ index: 10, term: 4 });
+    assert.equal((await grant).sent_at_ms, sent.sent_at_ms);
+    world.now_ms += 1_000;
+  }
+  assert.deepEqual(granter.liveOf('a'), { ...live, boot: 1, age_ms: 1_000 });
+  await assert.rejects(granter.renew({ ...bare, boot: 2 }), refused(/no report/));
+});

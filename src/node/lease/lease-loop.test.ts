@@ -28,13 +28,16 @@ function createRig() {
     leader: 2,
     up: new Set([2, 3, 4]),
     applied: 100,
-    facts: () => Promise.resolve(live),
+    term: 1,
+    ha: default_ha,
+    may_omit: false,
+    facts: (_thorough: boolean) => Promise.resolve(live),
     roleChanged: (): void => undefined,
   };
   const loop = createLeaseLoop({
     env,
     replica: {
-      status: () => ({ leader: rig.leader }) as ReplicaStatus,
+      status: () => ({ leader: rig.leader, term: rig.term }) as ReplicaStatus,
       on: ((_event: 'role', handler: () => void) => {
         rig.roleChanged = handler;
         return () => undefined;
@@ -70,8 +73,9 @@ function createRig() {
     self_member: 1,
     peers: () => [1, 2, 3, 4],
     applied: () => rig.applied,
-    ha: () => default_ha,
-    facts: () => rig.facts(),
+    ha: () => rig.ha,
+    facts: (thorough) => rig.facts(thorough),
+    mayOmitReport: () => rig.may_omit,
     setLease: (deadline_ms) => deadlines.push(deadline_ms),
     changed: () => undefined,
   });
@@ -192,5 +196,61 @@ test('news that came during a look is in the next renewal', async () => {
   slow.resolve(live);
   await rig.env.advance(5);
   assert.equal(rig.asked.at(-1)!.renewal.live.cpus, 9);
+  rig.loop.stop();
+});
+
+test('a report is sent until the leader of this term has it, and again when it changes', async () => {
+  const rig = createRig();
+  async function nextHasReport(
+    answer: (call: Asked) => void = (call) => call.grant(rig.term),
+  ): Promise<boolean> {
+    await rig.env.advance(default_ha.renew_ms);
+    const call = rig.asked.findLast(({ method }) => method === 'lead.renew')!;
+    answer(call);
+    await rig.env.advance(0);
+    return call.renewal.live !== undefined;
+  }
+  rig.facts = () => Promise.resolve({ ...live });
+  await rig.env.advance(10);
+  await nextHasReport();
+  assert.equal(await nextHasReport(), true, 'below feature level 3');
+  rig.may_omit = true;
+  assert.equal(await nextHasReport(), false, 'an equal report');
+
+  rig.facts = () => Promise.resolve({ ...live, ailing: 'too hot' });
+  assert.equal(await nextHasReport(() => undefined), true, 'a changed report');
+  assert.equal(await nextHasReport(), true, 'it was not acknowledged');
+  assert.equal(await nextHasReport((call) => call.refuse()), false);
+  assert.equal(await nextHasReport(), true, 'after a refusal');
+  rig.term = 2;
+  assert.equal(await nextHasReport(), true, 'a new term');
+  assert.equal(await nextHasReport(), false);
+  rig.loop.stop();
+});
+
+test('the host is looked at thoroughly for every tenth renewal, and for an urgent one', async () => {
+  const rig = createRig();
+  const looks: boolean[] = [];
+  rig.facts = async (thorough) => {
+    looks.push(thorough);
+    return live;
+  };
+  await rig.env.advance(11 * default_ha.renew_ms + 10);
+  rig.loop.renewSoon();
+  assert.deepEqual(looks, [...Array(9).fill(false), true, false, true]);
+  rig.loop.stop();
+});
+
+test('a shorter interval takes effect as soon as it is applied', async () => {
+  const rig = createRig();
+  await rig.env.advance(10);
+  const renewals = () => rig.asked.filter(({ method }) => method === 'lead.renew').length;
+  rig.loop.wake();
+  await rig.env.advance(10);
+  assert.equal(renewals(), 1);
+  rig.ha = { ...default_ha, renew_ms: 200 };
+  rig.loop.wake();
+  await rig.env.advance(10);
+  assert.equal(renewals(), 2);
   rig.loop.stop();
 });

@@ -27,6 +27,8 @@ export interface LeaseLoopDeps {
   setLease(deadline_ms: number, guard_slack_ms: number): void;
   /** The stage may have changed. */
   changed(): void;
+  /** A routine renewal begins, and the next one follows after `interval_ms`. Other periodic work may share this wake-up. */
+  onRoutine?(interval_ms: number): void;
 }
 
 export interface LeaseLoop {
@@ -40,6 +42,8 @@ export interface LeaseLoop {
   lastReport(): LeaseRenewal['live'] | null;
   /** Renews now: the live data changed. */
   renewSoon(): void;
+  /** Entries were applied. Renews now if they have shortened the interval, as the first ones after a join may. */
+  wake(): void;
   stop(): void;
 }
 
@@ -53,7 +57,7 @@ const max_calls_per_member = 3;
 /** Peers asked at a time to pass a renewal on. */
 const max_relays = 4;
 /** Every so many routine renewals, and for each urgent one, the host is looked at thoroughly. */
-const thorough_every = 5;
+const thorough_every = 10;
 
 export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   const { env, replica, mesh } = deps;
@@ -66,6 +70,8 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   let last_facts: LeaseRenewal['live'] | null = null;
   let collecting: Promise<void> | null = null;
   let queued: Promise<void> | null = null;
+  /** What the timer of the next renewal was set with. */
+  let interval_ms = 0;
   let quick_looks_left = 0;
   /** The report that was sent last, and the term of the leader that is known to have it. */
   let reported: { readonly live: LeaseRenewal['live']; term: number | null } | null = null;
@@ -211,7 +217,9 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     cancel();
     if (urgent) quick_looks_left = 0;
     renew(urgent).catch((error: Error) => env.log('error', 'lease renewal failed', { error: error.message }));
+    interval_ms = deps.ha().renew_ms;
     cancel = env.after(deps.ha().renew_ms, () => tick(false));
+    if (!urgent) deps.onRoutine?.(interval_ms);
     deps.changed();
   }
   const off = replica.on('role', () => tick(true));
@@ -228,6 +236,9 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     },
     lastReport: () => last_facts,
     renewSoon: () => tick(true),
+    wake() {
+      if (deps.ha().renew_ms < interval_ms) tick(true);
+    },
     stop() {
       stopped = true;
       off();

@@ -46,8 +46,10 @@ export interface NodeLease {
 
 export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
   const { env, state, keeper, drivers, replica, node_uuid, propose } = deps;
+  let guard: Guard | null = null;
   const lease = createLeaseLoop({
     ...deps,
+    onRoutine: (interval_ms) => guard?.lookEarly(interval_ms),
     boot: keeper.boot,
     applied: () => replica.status().applied,
     ha: () => haParams(state),
@@ -69,8 +71,8 @@ export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
   }
   updateKeeperPeers();
 
-  const startGuard = (): Guard =>
-    createGuard({
+  function startGuard(): Guard {
+    guard = createGuard({
       env,
       state,
       drivers,
@@ -91,6 +93,8 @@ export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
       letGo: (name) => keeper.letGo(`guest/${name}`),
       changed: () => lease.renewSoon(),
     });
+    return guard;
+  }
 
   return { lease, watchdog, disarm, releases, updateKeeperPeers, startGuard };
 }

@@ -101,16 +101,18 @@ export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
     );
   }
 
+  /** Polls only while a change is waiting to be saved. */
   function tick(): void {
     if (over) return;
-    cancel = env.after(poll_every_ms, tick);
     savePeers();
+    if (peers_changed) cancel = env.after(poll_every_ms, tick);
   }
   let cancel = env.after(poll_every_ms, tick);
 
   return {
     take,
     wake() {
+      if (!peers_changed && !over) cancel = env.after(poll_every_ms, tick);
       peers_changed = true;
       take(state.get('nodes', file.node_uuid)?.member ?? 0);
     },
