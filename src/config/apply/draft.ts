@@ -78,6 +78,7 @@ export class Draft {
   readonly index: number;
   readonly #tables: TableSet;
   readonly #writes = new Map<TableName, Map<string, Tables[TableName] | null>>();
+  #terms: Map<object, readonly Term[]> | undefined;
 
   constructor(index: number, tables: TableSet) {
     this.index = index;
@@ -130,9 +131,17 @@ export class Draft {
   holder<T extends 'instances' | 'disks'>(table: T, term: Term): Tables[T] | undefined {
     const writes = this.#writes.get(table) as ReadonlyMap<string, Tables[T] | null> | undefined;
     for (const object of writes?.values() ?? [])
-      if (object !== null && terms_of[table](object).includes(term)) return object;
+      if (object !== null && this.#termsOf(table, object).includes(term)) return object;
     // Written anew or deleted by this command, it has the term no more.
     return this.#tables[table].find(term).find(({ uuid }) => !writes?.has(uuid));
+  }
+
+  /** A command that adds many objects asks for the terms of each again and again. */
+  #termsOf<T extends Indexed>(table: T, object: Tables[T]): readonly Term[] {
+    this.#terms ??= new Map();
+    const terms = this.#terms.get(object) ?? terms_of[table](object);
+    this.#terms.set(object, terms);
+    return terms;
   }
 
   *#withWrites<T extends TableName>(

@@ -1,7 +1,7 @@
 /** Finds out whether a storage directory works by using it: the mount table does not show a server or a disk that gave up. */
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isOnRootFileSystem } from '../storage/root-file-system.ts';
 import { filesIn, isHanging, type OpenFile } from '../storage/storage-files.ts';
@@ -27,12 +27,14 @@ async function fill(file: OpenFile): Promise<void> {
 async function withMarker<T>(directory: string, use: (name: string) => Promise<T>): Promise<T> {
   const files = filesIn(directory);
   const name = `${probe_file_prefix}${randomUUID()}`;
+  const path = join(directory, name);
+  const is_local = await isOnRootFileSystem(directory);
   try {
-    await files.withFile(join(directory, name), 'wx', fill);
+    await (is_local ? writeLocally(path, 'wx') : files.withFile(path, 'wx', fill));
     return await use(name);
   } finally {
     // The first error is the one to report, and a marker that stays does no harm.
-    await files.rm(join(directory, name), { force: true }).catch(() => undefined);
+    await (is_local ? rm : files.rm)(path, { force: true }).catch(() => undefined);
   }
 }
 
@@ -40,9 +42,11 @@ async function withMarker<T>(directory: string, use: (name: string) => Promise<T
 async function writeUnnamed(directory: string): Promise<void> {
   if (!(await isOnRootFileSystem(directory)))
     return await filesIn(directory).withFile(directory, unnamed_file, fill);
-  const written = last_own_write.then(() =>
-    writeFile(directory, content, { flag: unnamed_file, mode: 0o600, flush: true }),
-  );
+  await writeLocally(directory, unnamed_file);
+}
+
+async function writeLocally(path: string, flag: number | string): Promise<void> {
+  const written = last_own_write.then(() => writeFile(path, content, { flag, mode: 0o600, flush: true }));
   last_own_write = written.catch(() => undefined);
   await written;
 }

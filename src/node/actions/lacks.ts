@@ -1,5 +1,7 @@
 /** What the configuration counts on and this host may lack: links of NICs, OS definitions, out-of-band programs. */
 
+import { sameData } from '../../config/canonical.ts';
+import type { Nic } from '../../config/model.ts';
 import { default_nicparams } from '../../config/defaults.ts';
 import { hypervisorHas } from '../../config/hypervisors/index.ts';
 import { type RateParams, ratesIn } from '../../config/nic-rates.ts';
@@ -67,9 +69,14 @@ async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
     `${hypervisor} ${nic.mode} ${nic.link} ${nic.vlan === ''} ${Object.keys(ratesIn(nic) ?? {})}`;
   const seen = new Set<string>();
   const found: string[] = [];
+  let last: ({ readonly hypervisor: string } & Pick<Nic, 'network' | 'nicparams'>) | undefined;
   for (const { name, nics, owner, hypervisor } of state.list('instances')) {
     if (state.get('nodes', owner.node)?.group !== group.uuid) continue;
-    for (const nic of nics.map((each) => fillNicParams(cluster, each, group))) {
+    for (const own of nics) {
+      // Most NICs of a large cluster are set up like the one before.
+      if (hypervisor === last?.hypervisor && own.network === last.network && sameData(own.nicparams, last.nicparams)) continue;
+      last = { hypervisor, network: own.network, nicparams: own.nicparams };
+      const nic = fillNicParams(cluster, own, group);
       const key = keyOf(hypervisor, nic);
       if (seen.has(key)) continue;
       seen.add(key);
@@ -91,9 +98,7 @@ async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
 }
 
 async function lackedOs(world: ActionWorld): Promise<readonly string[]> {
-  const own = world.state
-    .list('instances')
-    .filter(({ owner, os }) => owner.node === world.node_uuid && os !== '');
+  const own = world.state.find('instances', `owner ${world.node_uuid}`).filter(({ os }) => os !== '');
   const found: string[] = [];
   for (const [os, name] of new Map(own.map((instance) => [instance.os, instance.name]))) {
     const problem = await osProblem(world, os).catch((error: Error) => error.message);

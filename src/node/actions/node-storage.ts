@@ -22,15 +22,17 @@ export function hasMarker({ state, measures }: ActionWorld, name: string): Promi
   return measures.storage.hasMarker(directory, name);
 }
 
-/** The other hosts of its group, beginning after itself. If each sees the files of the next, all share the directory. */
+/**
+ * The other hosts of its group, beginning after itself. If each sees the files of the next, all share the directory.
+ * They are in the order of member numbers, because neighbours in that order are always connected.
+ */
 function peersOf({ state, node_uuid }: ActionWorld): readonly string[] {
-  const group = state.get('nodes', node_uuid)?.group;
+  const { group, member = 0 } = state.get('nodes', node_uuid) ?? {};
   const peers = state
     .list('nodes')
     .filter((node) => node.group === group && node.vm_capable && !node.offline && node.health === 'member')
-    .map(({ uuid }) => uuid)
-    .sort();
-  return [...peers.filter((uuid) => uuid > node_uuid), ...peers.filter((uuid) => uuid < node_uuid)];
+    .sort((a, b) => a.member - b.member);
+  return [...peers.filter((node) => node.member > member), ...peers.filter((node) => node.member < member)].map(({ uuid }) => uuid);
 }
 
 /** The uuid of a node that does not see a file written here; undefined if it does, or if none can tell. */

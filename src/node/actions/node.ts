@@ -102,8 +102,8 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
     broken.includes(sharedPoolKey(template)) ||
     broken.some((path) => path === logical_id[0] || String(logical_id[1]).startsWith(join(path, '/')));
   const missing_disks: { instance: string; disk: string; path: string }[] = [];
-  for (const instance of world.state.list('instances')) {
-    if (instance.owner.node !== world.node_uuid || instance.forthcoming) continue;
+  for (const instance of world.state.find('instances', `owner ${world.node_uuid}`)) {
+    if (instance.forthcoming) continue;
     for (const spec of diskSpecs(world.state, instance)) {
       if (inBroken(spec, instance.disk_template)) continue;
       const info = await storageOf(world.drivers, instance.disk_template)
@@ -128,9 +128,13 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
   }
   const guests = [];
   const hypervisors: Record<string, { available: boolean; reason: string }> = {};
+  const enabled = world.state.get('cluster', 'cluster')?.enabled_hypervisors ?? [];
   for (const [hypervisor, driver] of world.drivers.hypervisors) {
-    const able = await driver.capabilities();
-    hypervisors[hypervisor] = { available: able.available, reason: able.reason };
+    // The test may start a trial guest, which is wasted on a hypervisor that the cluster does not use.
+    if (enabled.includes(hypervisor)) {
+      const able = await driver.capabilities();
+      hypervisors[hypervisor] = { available: able.available, reason: able.reason };
+    }
     for (const { name, uuid, epoch, state, full_disks, accel } of await driver.list())
       guests.push({
         name,

@@ -10,6 +10,8 @@ import { ssconfOf } from './ssconf.ts';
 
 /** Between two rounds: a busy cluster changes many times a second. */
 const pause_ms = 500;
+/** A round costs more in a large cluster, so the pause is at least this much for each node and each instance. */
+const pause_for_each_ms = { node: 20, instance: 1 };
 const retry_ms = 30_000;
 
 export const ssconfDir = (run_dir: string): string => join(run_dir, 'ssconf');
@@ -64,7 +66,7 @@ export function keepSsconf(member: Member): () => void {
     changed = false;
     write()
       .then(
-        () => pause_ms,
+        () => Math.max(pause_ms, pause_for_each_ms.node * state.count('nodes') + pause_for_each_ms.instance * state.count('instances')),
         (error: Error) => {
           env.log('warn', 'cannot update the ssconf files', { dir, error: error.message });
           changed = true;
