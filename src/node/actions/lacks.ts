@@ -1,9 +1,9 @@
 /** What the configuration counts on and this host may lack: links of NICs, OS definitions, out-of-band programs. */
 
 import { sameData } from '../../config/canonical.ts';
-import type { Nic } from '../../config/model.ts';
 import { default_nicparams } from '../../config/defaults.ts';
 import { hypervisorHas } from '../../config/hypervisors/index.ts';
+import type { Nic } from '../../config/model.ts';
 import { type RateParams, ratesIn } from '../../config/nic-rates.ts';
 import { switchOfNode } from '../../config/node-switch.ts';
 import { fillNdParams, fillNicParams, oobProgram } from '../../config/params.ts';
@@ -74,7 +74,12 @@ async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
     if (state.get('nodes', owner.node)?.group !== group.uuid) continue;
     for (const own of nics) {
       // Most NICs of a large cluster are set up like the one before.
-      if (hypervisor === last?.hypervisor && own.network === last.network && sameData(own.nicparams, last.nicparams)) continue;
+      if (
+        hypervisor === last?.hypervisor &&
+        own.network === last.network &&
+        sameData(own.nicparams, last.nicparams)
+      )
+        continue;
       last = { hypervisor, network: own.network, nicparams: own.nicparams };
       const nic = fillNicParams(cluster, own, group);
       const key = keyOf(hypervisor, nic);

@@ -32,7 +32,10 @@ function peersOf({ state, node_uuid }: ActionWorld): readonly string[] {
     .list('nodes')
     .filter((node) => node.group === group && node.vm_capable && !node.offline && node.health === 'member')
     .sort((a, b) => a.member - b.member);
-  return [...peers.filter((node) => node.member > member), ...peers.filter((node) => node.member < member)].map(({ uuid }) => uuid);
+  return [
+    ...peers.filter((node) => node.member > member),
+    ...peers.filter((node) => node.member < member),
+  ].map(({ uuid }) => uuid);
 }
 
 /** The uuid of a node that does not see a file written here; undefined if it does, or if none can tell. */

@@ -66,7 +66,12 @@ export function keepSsconf(member: Member): () => void {
     changed = false;
     write()
       .then(
-        () => Math.max(pause_ms, pause_for_each_ms.node * state.count('nodes') + pause_for_each_ms.instance * state.count('instances')),
+        () =>
+          Math.max(
+            pause_ms,
+            pause_for_each_ms.node * state.count('nodes') +
+              pause_for_each_ms.instance * state.count('instances'),
+          ),
         (error: Error) => {
           env.log('warn', 'cannot update the ssconf files', { dir, error: error.message });
           changed = true;
