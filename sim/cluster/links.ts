@@ -59,6 +59,10 @@ export class Links {
     return this.#delays.mean_ms;
   }
 
+  get has_cuts(): boolean {
+    return this.#cut.size > 0;
+  }
+
   isCut(from: string, to: string): boolean {
     return this.#cut.get(from)?.has(to) === true;
   }

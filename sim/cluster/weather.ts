@@ -94,7 +94,8 @@ export class Weather {
     this.#note(this.#served, majority(connected) ? connected : [], tie);
     const company = this.#company(well);
     this.#note(this.#quorate, majority(company) ? company : [], company.map((host) => host.name).join());
-    const passed_over = majority(reached) ? company.filter((host) => !reached.includes(host)) : [];
+    const in_reach = new Set(reached);
+    const passed_over = majority(reached) ? company.filter((host) => !in_reach.has(host)) : [];
     this.#note(this.#passed_over, passed_over, tie);
   }
 
@@ -131,6 +132,7 @@ export class Weather {
 
   /** Whoever reaches the fewest of the others goes, until all that are left reach one another. */
   #company(well: readonly SimHost[]): readonly SimHost[] {
+    if (!this.#cluster.links.has_cuts) return well;
     const left = [...well];
     const lacks = left.map((host) => {
       let count = 0;

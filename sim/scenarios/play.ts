@@ -243,7 +243,7 @@ class Player {
 }
 
 /** @param where its node, or two, with a colon between them, on which its disk is mirrored */
-function createAct(instance_name: string, where: string, replicated: string): Act {
+export function createAct(instance_name: string, where: string, replicated: string): Act {
   const [pnode, snode] = where.split(':');
   const op = {
     OP_ID: 'OP_INSTANCE_CREATE',

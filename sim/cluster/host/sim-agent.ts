@@ -146,10 +146,17 @@ export class SimAgent {
     });
   }
 
-  join(token: string): Promise<void> {
+  async join(token: string): Promise<void> {
+    const begin = await this.register(token);
+    await begin();
+  }
+
+  /** The first half of {@link join}: the host becomes a node. Resolves with the second half, which starts the member. */
+  register(token: string): Promise<() => Promise<void>> {
     return this.#asClient(async () => {
       const deps = { ...this.#parts(), host: this.#host, life: this.#deps.life };
-      await this.#beginNew(await joinCluster(deps, parseJoining(deps, { token })));
+      const file = await joinCluster(deps, parseJoining(deps, { token }));
+      return () => this.#asClient(() => this.#beginNew(file));
     });
   }
 
