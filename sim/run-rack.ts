@@ -7,6 +7,7 @@
  * Every host in it runs a guest. All oracles of sim/cluster apply. It ends with status 1 if one of them fails.
  */
 import { parseArgs } from 'node:util';
+import { createJoinToken, parseJoinToken } from '../src/node/membership/join-token.ts';
 import { Acts } from './cluster/acts.ts';
 import { Breach, SimCluster } from './cluster/cluster.ts';
 import { notConverged } from './cluster/convergence.ts';
@@ -72,6 +73,13 @@ function chooseRack(): readonly SimHost[] {
   return [cluster.leader()!.host, ...cluster.hosts.slice(from, from + rack_size - 1)];
 }
 
+/** A token may name nodes that have not started yet. */
+function throughVoters(text: string): string {
+  const token = parseJoinToken(text, 0);
+  const peers = cluster.hosts.slice(0, voters).map(({ peer_id, ip }) => ({ peer_id, addresses: [`/ip4/${ip}/tcp/1820`] }));
+  return createJoinToken({ ...token, peers, secret: Buffer.from(token.secret, 'base64url') }).text;
+}
+
 /** The voters join as usual. The other hosts all become nodes first, and then start at the same moment. */
 async function joinHosts(): Promise<void> {
   for (const host of cluster.hosts.slice(1, voters)) await cluster.join(host);
@@ -82,7 +90,7 @@ async function joinHosts(): Promise<void> {
   async function register({ agent }: SimHost): Promise<void> {
     const params = { expires_s: 3600, master_capable: true, vm_capable: true };
     const { token } = (await cluster.hosts[0]!.agent!.call('token.create', params)) as { token: string };
-    starts.push(await agent!.register(token));
+    starts.push(await agent!.register(throughVoters(token)));
   }
   for (let at = 0; at < rest.length; at += register_batch)
     await cluster.done('hosts to join', phase_limit_ms, Promise.all(rest.slice(at, at + register_batch).map(register)));

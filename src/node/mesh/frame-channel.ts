@@ -9,6 +9,8 @@ import { mesh_limits } from './limits.ts';
 
 export interface FrameChannelOptions {
   readonly max_frame_bytes: number;
+  /** A lower limit for the frames that arrive. */
+  readonly max_received_bytes?: number;
   readonly queue_bytes: number;
   readonly onFrame: (frame: Uint8Array) => void;
   /** The remote broke the framing; the owner ends the connection. */
@@ -32,7 +34,7 @@ export class FrameChannel {
   constructor(stream: CarrierStream, options: FrameChannelOptions) {
     this.#stream = stream;
     this.#options = options;
-    this.#reader = new FrameReader(options.max_frame_bytes, options.onFrame);
+    this.#reader = new FrameReader(options.max_received_bytes ?? options.max_frame_bytes, options.onFrame);
     stream.onDrain(() => this.#flush());
     stream.onData((chunk) => this.#receive(chunk));
   }

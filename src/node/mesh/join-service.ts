@@ -58,8 +58,9 @@ export class JoinService {
       stream.abort(reason);
     };
     const channel = new FrameChannel(stream, {
-      max_frame_bytes: mesh_limits.join_frame_bytes,
-      queue_bytes: mesh_limits.join_frame_bytes + 64,
+      max_frame_bytes: mesh_limits.join_answer_bytes,
+      max_received_bytes: mesh_limits.join_frame_bytes,
+      queue_bytes: mesh_limits.join_answer_bytes + 64,
       onBad: fail,
       onFrame: (frame) => {
         if (asked) return fail('a second request');
@@ -195,7 +196,7 @@ function exchange(
       else reject(error);
     };
     const channel = new FrameChannel(stream, {
-      max_frame_bytes: mesh_limits.join_frame_bytes,
+      max_frame_bytes: mesh_limits.join_answer_bytes,
       queue_bytes: mesh_limits.join_frame_bytes + 64,
       onBad: (reason) => end(new RpcError('broken', `invalid answer to the join request: ${reason}`), null),
       onFrame: (answer) => {

@@ -60,6 +60,8 @@ export const mesh_limits = {
   max_visitors: 32,
   visitor_ms: 15_000,
   join_frame_bytes: 64 * 1024,
+  /** The answer lists every node, with about 120 bytes each. */
+  join_answer_bytes: 1024 * 1024,
   join_max_active: 4,
   join_timeout_ms: 10_000,
   join_attempts: 10,
