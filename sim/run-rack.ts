@@ -1,18 +1,20 @@
 /**
  * A large cluster of whole agents loses a rack, and must converge (docs/internals/mesh.md). It is too slow for CI.
  *
- *   node sim/run-rack.ts [--nodes 1000] [--rack 40] [--seed 1] [--trace]
+ *   node sim/run-rack.ts [--nodes 1000] [--rack 40] [--guests 10] [--seed 1] [--trace]
  *
  * The rack holds the leader and a run of consecutive members, so some hosts lose their relay and their neighbours at once.
- * Every host in it runs a guest. All oracles of sim/cluster apply. It ends with status 1 if one of them fails.
+ * The guests are spread over the rack. All oracles of sim/cluster apply. It ends with status 1 if one of them fails.
  */
 import { parseArgs } from 'node:util';
+import type { ReplicaLimits } from '../src/consensus/index.ts';
 import { createJoinToken, parseJoinToken } from '../src/node/membership/join-token.ts';
 import { Acts } from './cluster/acts.ts';
 import { Breach, SimCluster } from './cluster/cluster.ts';
 import { notConverged } from './cluster/convergence.ts';
 import type { SimHost } from './cluster/host/sim-host.ts';
 import { tooManyConnections } from './cluster/oracles-connections.ts';
+import type { HostHabits } from './cluster/world.ts';
 import { Trace } from './kit/trace.ts';
 import { createAct } from './scenarios/play.ts';
 import { parseScenario } from './scenarios/scenario.ts';
@@ -21,26 +23,37 @@ const look_every_ms = 500;
 const phase_limit_ms = 300_000;
 const voters = 7;
 const register_batch = 4;
-/** A short log, so that new hosts load a snapshot. To replay every join on every host would take most of the run. */
+/** The voters keep a short log, so that new hosts load a snapshot. To replay every join on every host would take most of the run. */
 const raft_limits = { compaction: { every_entries: 128, keep_entries: 64 } };
 
 const { values } = parseArgs({
   options: {
     nodes: { type: 'string', default: '1000' },
     rack: { type: 'string', default: '40' },
+    guests: { type: 'string', default: '10' },
     seed: { type: 'string', default: '1' },
     trace: { type: 'boolean', default: false },
   },
 });
-const [nodes, rack_size, seed] = [Number(values.nodes), Number(values.rack), Number(values.seed)];
-if (![nodes, rack_size, seed].every(Number.isSafeInteger) || rack_size < 1 || nodes < 2 * rack_size + voters) {
-  console.error('--nodes, --rack and --seed must be whole numbers, with at least two racks and 7 more nodes');
+const [nodes, rack_size] = [Number(values.nodes), Number(values.rack)];
+const [guests, seed] = [Number(values.guests), Number(values.seed)];
+if (
+  ![nodes, rack_size, guests, seed].every((n) => Number.isSafeInteger(n) && n > 0) ||
+  nodes < 2 * (rack_size + voters)
+) {
+  console.error(
+    `The options must be positive whole numbers, and --nodes must be at least twice (--rack + ${voters}).`,
+  );
   process.exit(2);
 }
 
-const defaults = parseScenario(JSON.stringify({ cluster: { nodes: 1, seed, lease: 'default' }, steps: [] })).cluster;
+const defaults = parseScenario(
+  JSON.stringify({ cluster: { nodes: 1, seed, lease: 'default' }, steps: [] }),
+).cluster;
 const trace = new Trace(60, values.trace ? (line) => console.log(line) : null);
-const cluster = new SimCluster({ ...defaults, habits: { ...defaults.habits, raft_limits }, nodes, trace, turn: setImmediate });
+/** Each member reads the limits when it starts. */
+const habits: HostHabits & { raft_limits: Partial<ReplicaLimits> } = { ...defaults.habits, raft_limits };
+const cluster = new SimCluster({ ...defaults, habits, nodes, trace, turn: setImmediate });
 
 function report(what: string): void {
   const { user, system } = process.cpuUsage();
@@ -65,7 +78,7 @@ async function reach(what: string, problem: () => string | null): Promise<void> 
 function guestsMissing(): string | null {
   const instances = cluster.leader()?.member.state.list('instances') ?? [];
   const running = instances.filter(({ uuid }) => cluster.oracles.hostsRunning(uuid).size === 1).length;
-  return running === rack_size ? null : `${running} of ${rack_size} guests run`;
+  return running === guests ? null : `${running} of ${guests} guests run`;
 }
 
 function chooseRack(): readonly SimHost[] {
@@ -76,13 +89,16 @@ function chooseRack(): readonly SimHost[] {
 /** A token may name nodes that have not started yet. */
 function throughVoters(text: string): string {
   const token = parseJoinToken(text, 0);
-  const peers = cluster.hosts.slice(0, voters).map(({ peer_id, ip }) => ({ peer_id, addresses: [`/ip4/${ip}/tcp/1820`] }));
+  const peers = cluster.hosts
+    .slice(0, voters)
+    .map(({ peer_id, ip }) => ({ peer_id, addresses: [`/ip4/${ip}/tcp/1820`] }));
   return createJoinToken({ ...token, peers, secret: Buffer.from(token.secret, 'base64url') }).text;
 }
 
 /** The voters join as usual. The other hosts all become nodes first, and then start at the same moment. */
 async function joinHosts(): Promise<void> {
   for (const host of cluster.hosts.slice(1, voters)) await cluster.join(host);
+  habits.raft_limits = {};
   const rest = cluster.hosts.slice(voters);
   for (const host of rest) host.powerOn();
   await cluster.until('all agents', phase_limit_ms, () => rest.every(({ agent }) => agent?.up));
@@ -93,7 +109,11 @@ async function joinHosts(): Promise<void> {
     starts.push(await agent!.register(throughVoters(token)));
   }
   for (let at = 0; at < rest.length; at += register_batch)
-    await cluster.done('hosts to join', phase_limit_ms, Promise.all(rest.slice(at, at + register_batch).map(register)));
+    await cluster.done(
+      'hosts to join',
+      phase_limit_ms,
+      Promise.all(rest.slice(at, at + register_batch).map(register)),
+    );
   report('all hosts are nodes');
   await cluster.done('all members to start', phase_limit_ms, Promise.all(starts.map((start) => start())));
 }
@@ -106,15 +126,18 @@ async function main(): Promise<void> {
   await cluster.run(Math.ceil(cluster.time.now_ms) - cluster.time.now_ms);
   const acts = new Acts(cluster);
   const rack = chooseRack();
-  for (const { name } of rack) acts.perform(createAct(`guest-of-${name}`, name, 'mirror'));
-  await reach(`${rack_size} guests run in the rack`, () => guestsMissing() ?? notConverged(cluster));
+  for (let at = 0; at < guests; at += 1)
+    acts.perform(createAct(`guest${at}`, rack[at % rack_size]!.name, 'mirror'));
+  await reach(`${guests} guests run in the rack`, () => guestsMissing() ?? notConverged(cluster));
   for (const { name } of rack) acts.perform({ do: 'lose', host: name });
   await reach('another node leads', () => (cluster.leader() === null ? 'no node leads' : null));
   await reach('the guests run elsewhere', guestsMissing);
   await reach('the cluster has converged', () => notConverged(cluster) ?? tooManyConnections(cluster));
   const counts = cluster.members().map(({ host }) => cluster.links.network.connections(host.peer_id));
   const median = counts.toSorted((a, b) => a - b)[counts.length >> 1];
-  console.log(`The median host has ${median} connections. Leaders elected: ${cluster.marks.count('new leader')}.`);
+  console.log(
+    `The median host has ${median} connections. Leaders elected: ${cluster.marks.count('new leader')}.`,
+  );
 }
 
 try {

@@ -3,6 +3,7 @@
  * start; what comes out of reading is frozen, so that they can share it.
  */
 import { type Decoded, tryDecodeCommand } from '../../../src/config/codec.ts';
+import { readSnapshot } from '../../../src/node/store/snapshot-stream.ts';
 
 const most = 10_000;
 const known = new Map<string, Decoded>();
@@ -16,4 +17,23 @@ export function decodeOnce(bytes: Uint8Array): Decoded {
   if (known.size >= most) known.delete(known.keys().next().value!);
   known.set(key, decoded);
   return decoded;
+}
+
+type Snapshot = Awaited<ReturnType<typeof readSnapshot>>;
+
+let last_snapshot: { readonly bytes: Buffer; readonly snapshot: Snapshot } | null = null;
+
+/** As {@link readSnapshot}. Hosts that get the same snapshot share its objects, and with them their hashes. */
+export async function readSnapshotOnce(chunks: AsyncIterable<Uint8Array>): Promise<Snapshot> {
+  const parts: Uint8Array[] = [];
+  for await (const chunk of chunks) parts.push(Uint8Array.from(chunk));
+  const bytes = Buffer.concat(parts);
+  if (last_snapshot?.bytes.equals(bytes)) return last_snapshot.snapshot;
+  const snapshot = await readSnapshot(
+    (async function* () {
+      yield* parts;
+    })(),
+  );
+  last_snapshot = { bytes, snapshot };
+  return snapshot;
 }

@@ -33,7 +33,7 @@ import { completePending } from '../../../src/node/recovery/recover-store.ts';
 import type { MachineEnv } from '../../../src/node/store/machine.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import { begin_wall_s, type World } from '../world.ts';
-import { decodeOnce } from './decoded.ts';
+import { decodeOnce, readSnapshotOnce } from './decoded.ts';
 import type { SimProcess } from './sim-process.ts';
 import { type WaitingProposals, watchReplica } from './watched-replica.ts';
 
@@ -271,6 +271,7 @@ export class SimAgent {
     return {
       levels,
       decode: decodeOnce,
+      readSnapshot: readSnapshotOnce,
       now_ms: () => proc.now_ms(),
       wall_s: () => begin_wall_s + (world.time.now_ms + this.#deps.wall_offset_ms()) / 1000,
       after: (delay_ms, fn) => proc.after(delay_ms, fn),

@@ -43,6 +43,15 @@ interface ReadObject {
   readonly change: Change;
 }
 
+/** Hosts that load the same snapshot write the same changes, and share their texts. */
+const texts = new WeakMap<Change, string>();
+
+function textOf(change: Change): string {
+  const text = texts.get(change) ?? JSON.stringify(change);
+  texts.set(change, text);
+  return text;
+}
+
 export class SimImage {
   /** What the device answers; null: it works. A fault. */
   fault: StoreFault | null = null;
@@ -102,7 +111,7 @@ export class SimImage {
       for (const change of changes) {
         const key = `${change.table}/${change.key}`;
         if (change.value === null) this.#objects.delete(key);
-        else this.#objects.set(key, JSON.stringify(change));
+        else this.#objects.set(key, textOf(change));
       }
     };
     return {

@@ -20,6 +20,8 @@ export type MachineEnv = Pick<ReplicaEnv, 'log' | 'fatal'> & {
   readonly levels?: KnownLevels | undefined;
   /** Instead of {@link tryDecodeCommand}, with the same answers: for a process of many replicas, which all read the same. */
   readonly decode?: typeof tryDecodeCommand;
+  /** The same for snapshots. */
+  readonly readSnapshot?: typeof readSnapshot;
 };
 
 export type ChangesHandler = (index: number, changes: readonly Change[]) => void;
@@ -124,7 +126,7 @@ class ImageMachine implements Machine {
   }
 
   async restore(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const { header, objects } = await readSnapshot(chunks);
+    const { header, objects } = await (this.#env.readSnapshot ?? readSnapshot)(chunks);
     if (header.index !== meta.index)
       throw new Error(`the snapshot is at index ${header.index}: expected ${meta.index}`);
     const trial = createState();

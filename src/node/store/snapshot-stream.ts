@@ -52,7 +52,8 @@ function* records(header: SnapshotHeader, objects: readonly Change[]): Generator
 
 function framed(value: unknown): Uint8Array {
   const body = packr.pack(value);
-  const frame = Buffer.alloc(length_bytes + body.length);
+  // Every byte is overwritten, and only this kind of buffer comes from a pool.
+  const frame = Buffer.allocUnsafe(length_bytes + body.length);
   frame.writeUInt32BE(body.length);
   frame.set(body, length_bytes);
   return frame;

@@ -494,6 +494,16 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
       assert.equal(await b.requestJoin([...c.addresses, ...a.addresses], a.peer_id, 1, 5000), 'ok');
     });
 
+    it('carries an answer to a join that lists the largest number of nodes', async () => {
+      const [a, b] = (await make(2)) as [RawMesh, RawMesh];
+      const answer = 'n'.repeat(mesh_limits.max_peers * 200);
+      a.serveJoin(
+        () => true,
+        async () => answer,
+      );
+      assert.equal(await b.requestJoin(a.addresses, a.peer_id, 1, 8000), answer);
+    });
+
     it('bounds join requests: size, number at a time, number a minute', async () => {
       const [a, b] = (await make(2)) as [RawMesh, RawMesh];
       const waiting: (() => void)[] = [];
