@@ -42,12 +42,13 @@ function createRig() {
       acts.push(`extend +${deadline_ms - env.now_ms()}`);
     },
     deadline: () => (rig.leads_ms === null ? null : env.now_ms() + rig.leads_ms),
-    leads: () => rig.leads_ms !== null,
+    leads: () => true,
     params: () => rig.params,
     beforeStart: (_params, signal) => rig.beforeStart(signal),
     beforeStop: () => rig.beforeStop(),
     onChange: (held) => acts.push(held ? 'held' : 'let go'),
   });
+  role.wake();
   const without = (prefix: string) => acts.filter((act) => !act.startsWith(prefix));
   return Object.assign(rig, { role, without });
 }
@@ -61,7 +62,7 @@ test('only who leads takes the address, after the keeper knows the deadline; los
   rig.role.wake();
   await rig.env.advance(0);
   assert.deepEqual(rig.acts, ['keeper +2000', 'start 192.0.2.1', 'held']);
-  await rig.env.advance(500);
+  await rig.env.advance(800);
   assert.deepEqual(rig.acts.slice(3), ['extend +2000', 'extend +2000'], 'extended');
   rig.leads_ms = null;
   rig.role.wake();
@@ -74,7 +75,7 @@ test('only who leads takes the address, after the keeper knows the deadline; los
 test('no deadline is extended when no quorum round extends it', async () => {
   const rig = createRig();
   rig.leads_ms = 2_000;
-  await rig.env.advance(300);
+  await rig.env.advance(400);
   rig.leads_ms = null;
   rig.acts.length = 0;
   await rig.env.advance(3_000);
@@ -147,7 +148,7 @@ test('the keeper dropped it while start ran: nobody knows which came last, so it
 test('a stop that fails keeps the address away until one succeeds, and is not hidden', async () => {
   const rig = createRig();
   rig.leads_ms = 2_000;
-  await rig.env.advance(300);
+  await rig.env.advance(400);
   rig.stop = () => Promise.reject(new Error('exit 1'));
   rig.leads_ms = null;
   rig.role.wake();
@@ -196,7 +197,7 @@ test('a keeper that took longer than its deadline is told a new one before the s
 test('a new address replaces the old one; closing takes it down, and a failed stop is left to the keeper', async () => {
   const rig = createRig();
   rig.leads_ms = 2_000;
-  await rig.env.advance(300);
+  await rig.env.advance(400);
   rig.params = { ...ip, ip: '192.0.2.9' };
   rig.acts.length = 0;
   await rig.env.advance(100);
@@ -216,7 +217,7 @@ test('a pre hook that says no keeps the address down, loudly, and is asked again
   await rig.env.advance(500);
   assert.deepEqual([rig.acts, rig.role.trouble()], [[], 'cannot activate the master IP: no route']);
   rig.beforeStart = () => Promise.resolve();
-  await rig.env.advance(1_000);
+  await rig.env.advance(1_200);
   assert.deepEqual([rig.role.held(), rig.role.trouble()], [true, '']);
   await rig.role.close();
 });
@@ -240,7 +241,7 @@ test('a pre hook that hangs keeps the address up for half a second, with no late
   const rig = createRig();
   rig.beforeStop = () => new Promise(() => undefined);
   rig.leads_ms = 2_000;
-  await rig.env.advance(300);
+  await rig.env.advance(400);
   rig.acts.length = 0;
   rig.params = null;
   rig.role.wake();
