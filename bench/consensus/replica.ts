@@ -84,7 +84,7 @@ async function open(spec: ReplicaSpec): Promise<void> {
   const configuration = configurationOf(spec.peers.map(({ member }) => member));
   const disk = await openRealDisk(join(spec.dir, 'log'));
   await bootstrapLog(disk, configuration);
-  const log = await openLogStore(disk, { room_bytes: log_room_bytes, now_ms: env.now_ms });
+  const log = await openLogStore(disk, { room_bytes: log_room_bytes, after: env.after });
   const own = spec.peers.find(({ member }) => member === spec.id);
   if (own === undefined) throw new Error(`${spec.id} is not among the peers`);
   const mesh = await createMesh({

@@ -24,7 +24,7 @@ const one_burst: LogStoreOptions = {
   segment_bytes: 20_000,
   reserve_bytes: 0,
   room_bytes: 8192,
-  now_ms: () => 0,
+  after: () => () => undefined,
 };
 
 function broken(what: string, detail: string): Error {

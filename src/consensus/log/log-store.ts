@@ -13,6 +13,7 @@ import type {
   HardState,
   LogDisk,
   LogStore,
+  ReplicaEnv,
   SnapshotMeta,
   StorageFault,
 } from '../types.ts';
@@ -32,16 +33,16 @@ export interface LogStoreOptions {
   readonly reserve_bytes?: number;
   /** Room made at the end of a segment at a time, which makes syncs cheaper. Default 0: none. */
   readonly room_bytes?: number;
-  /** A monotonic clock. With it, the slot is synced only once in {@link slot_sync_ms}; without it, with every batch. */
-  readonly now_ms?: (() => number) | undefined;
+  /** A timer. With it, the slot is written only once in {@link burst_ms}; without it, with every batch. */
+  readonly after?: ReplicaEnv['after'] | undefined;
   readonly warn?: (message: string, fields: Record<string, unknown>) => void;
 }
 
 /** For {@link LogStoreOptions.room_bytes} on a file system: of 4 MiB some nine syncs pay for growth. */
 export const log_room_bytes = 512 * 1024;
 
-/** After a power cut, the slot on disk may lack the batches of this many milliseconds, and the last batch. */
-const slot_sync_ms = 20;
+/** For this long after a batch that synced the slot, further batches leave the slot alone. */
+const burst_ms = 20;
 
 /** A {@link LogStore} that says when its disk is full. */
 export interface DiskLogStore extends LogStore {
@@ -154,7 +155,7 @@ async function openAsFound(
     disk,
     recovered,
     writer,
-    { segment_bytes, reserve_bytes, room_bytes, warn, now_ms: options.now_ms },
+    { segment_bytes, reserve_bytes, room_bytes, warn, after: options.after },
     reserved,
     fault,
   );
@@ -170,7 +171,8 @@ class Store implements DiskLogStore {
   #segments: { readonly number: number; min_index: number | null }[];
   #writer: SegmentWriter;
   #reserved: boolean;
-  #slot_synced_ms = Number.NEGATIVE_INFINITY;
+  /** Null outside a burst. */
+  #cancelBurst: (() => void) | null = null;
   #pressure = false;
   #failure: Error | null = null;
   #closed = false;
@@ -211,6 +213,7 @@ class Store implements DiskLogStore {
     if (this.#closed) return;
     this.#closed = true;
     while (this.#working !== null) await this.#working;
+    this.#cancelBurst?.();
     if (this.#failure === null) await this.#writer.markDurable(true);
     await this.#writer.close();
   }
@@ -243,7 +246,8 @@ class Store implements DiskLogStore {
       try {
         await this.#run(taken);
         for (const call of taken) call.resolve();
-        if (this.#queue.length === 0) await this.#writer.markDurable(false);
+        const can_wait = this.#cancelBurst !== null && this.#writer.slot_is_behind;
+        if (this.#queue.length === 0 && !can_wait) await this.#writer.markDurable(false);
       } catch (error) {
         this.#failure = error instanceof Error ? error : new Error(String(error));
         for (const call of [...taken, ...this.#queue.splice(0)]) call.reject(this.#failure);
@@ -294,18 +298,18 @@ class Store implements DiskLogStore {
     }
     if (this.#writer.end >= this.#options.segment_bytes) await this.#roll();
     const entries = calls.length === 1 ? calls[0]!.entries : calls.flatMap((call) => call.entries);
-    const now_ms = this.#options.now_ms?.();
-    const slot_is_recent = now_ms !== undefined && now_ms - this.#slot_synced_ms < slot_sync_ms;
-    if (now_ms !== undefined && !slot_is_recent) this.#slot_synced_ms = now_ms;
-    await this.#writer.append(
-      entries,
-      hard_state,
-      this.#withReserve,
-      this.#options.room_bytes,
-      slot_is_recent,
-    );
+    const in_burst = this.#cancelBurst !== null;
+    await this.#writer.append(entries, hard_state, this.#withReserve, this.#options.room_bytes, in_burst);
+    if (!in_burst && this.#writer.can_skip_slot)
+      this.#cancelBurst = this.#options.after?.(burst_ms, () => this.#endBurst()) ?? null;
     const segment = this.#segments.at(-1)!;
     if (min_index !== null) segment.min_index = Math.min(segment.min_index ?? min_index, min_index);
+  }
+
+  #endBurst(): void {
+    this.#cancelBurst = null;
+    // The slot is written when the queue becomes empty. If that fails, the next call is rejected.
+    if (this.#writer.slot_is_behind) this.#exclusive(() => Promise.resolve()).catch(() => undefined);
   }
 
   /** The new segment is durable before the old one is sealed, and that before anything is written to the new one. */

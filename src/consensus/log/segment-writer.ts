@@ -105,6 +105,16 @@ export class SegmentWriter {
     return this.#slot.hard_state;
   }
 
+  /** Whether the file can store a batch without a sync of the whole file. */
+  get can_skip_slot(): boolean {
+    return this.#file.writeDurable !== undefined;
+  }
+
+  /** Whether the last batch was written without the slot, and the slot has not been written since. */
+  get slot_is_behind(): boolean {
+    return this.#slot.batch < this.#point.batch;
+  }
+
   /** Where the next batch will begin. */
   get end(): number {
     return this.#end;
@@ -133,7 +143,7 @@ export class SegmentWriter {
     const { term, vote } = this.hard_state;
     const fits = this.#end + bytes.length <= this.#room_end;
     const same_vote = hard_state.term === term && hard_state.vote === vote;
-    if (slot_is_recent && fits && same_vote && this.#file.writeDurable !== undefined) {
+    if (slot_is_recent && fits && same_vote && this.can_skip_slot) {
       await guard(() => this.#file.writeDurable!(this.#end, bytes));
       this.#slot = { ...this.#slot, hard_state };
     } else {

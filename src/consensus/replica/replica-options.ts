@@ -62,10 +62,12 @@ export function limitsOf(given: Partial<ReplicaLimits> = {}): Omit<
   readonly compaction: CompactorLimits;
   readonly transfer: TransferLimits;
 } {
+  // Appends wait during a compaction, so a burst must not cause many. A caller's own number of entries is kept exactly.
+  const min_interval_ms = given.compaction?.every_entries === undefined ? 1000 : 0;
   return {
     ...default_limits,
     ...given,
-    compaction: { ...compactor_limits, ...given.compaction },
+    compaction: { ...compactor_limits, min_interval_ms, ...given.compaction },
     transfer: { ...transfer_limits, ...given.transfer },
   };
 }

@@ -468,8 +468,9 @@ class Replica implements ReplicaApi {
 
   #compactIfDue(): void {
     const pressure = this.#deps.log.underPressure?.() === true;
-    if (this.#installing !== null || !this.#compactor.isDue(pressure)) return;
-    this.#compactor.run(this.#sender.lowest_index, pressure).then(
+    const now_ms = this.#deps.env.now_ms();
+    if (this.#installing !== null || !this.#compactor.isDue(pressure, now_ms)) return;
+    this.#compactor.run(this.#sender.lowest_index, pressure, now_ms).then(
       ({ meta, keep }) => {
         this.#sender.compacted(meta.index - keep);
         this.#act(() => this.#core.compacted(meta, keep));

@@ -77,3 +77,16 @@ test('entries that a snapshot under way will need are kept, on a full disk they 
     [10, 400, 0],
   );
 });
+
+test('soon after a compaction, only bytes or a full disk start the next one', async () => {
+  const { machine, log } = parts(() => 1);
+  const start = { index: 0, term: 0, configuration: nobody };
+  const compactor = new Compactor(machine, log, { ...limits, min_interval_ms: 1000 }, start);
+  await compactor.run(Number.POSITIVE_INFINITY, false, 5000);
+  await compactor.idle();
+  compactor.applied(100, 999);
+  const due = [compactor.isDue(false, 5999), compactor.isDue(true, 5999), compactor.isDue(false, 6000)];
+  assert.deepEqual(due, [false, true, true]);
+  compactor.applied(1, 1);
+  assert.equal(compactor.isDue(false, 5999), true);
+});

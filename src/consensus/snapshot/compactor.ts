@@ -11,6 +11,8 @@ export interface CompactorLimits {
   readonly every_bytes: number;
   /** Entries kept behind the image, so that a member that lags a little needs no snapshot. */
   readonly keep_entries: number;
+  /** The number of entries alone does not start a compaction sooner than this after the last one. Default 0. */
+  readonly min_interval_ms?: number;
 }
 
 export const compactor_limits: CompactorLimits = {
@@ -30,6 +32,7 @@ export class Compactor {
   #history: { readonly index: number; readonly configuration: Configuration }[];
   #entries = 0;
   #bytes = 0;
+  #started_ms = Number.NEGATIVE_INFINITY;
   #running: Promise<void> | null = null;
 
   constructor(machine: StateMachine, log: LogStore, limits: CompactorLimits, start: SnapshotMeta) {
@@ -62,18 +65,19 @@ export class Compactor {
     this.#bytes += bytes;
   }
 
-  isDue(pressure: boolean): boolean {
+  isDue(pressure: boolean, now_ms = 0): boolean {
     if (this.#running !== null) return false;
-    const { every_entries, every_bytes } = this.#limits;
+    const { every_entries, every_bytes, min_interval_ms = 0 } = this.#limits;
     return (
-      this.#entries >= every_entries ||
+      (this.#entries >= every_entries && now_ms - this.#started_ms >= min_interval_ms) ||
       this.#bytes >= every_bytes ||
       (pressure && this.#entries >= pressing_entries)
     );
   }
 
   /** Resolves to what is durable now. `needed_from`: entries after this index are still wanted by somebody. */
-  run(needed_from: number, pressure: boolean): Promise<{ meta: SnapshotMeta; keep: number }> {
+  run(needed_from: number, pressure: boolean, now_ms = 0): Promise<{ meta: SnapshotMeta; keep: number }> {
+    this.#started_ms = now_ms;
     this.#entries = 0;
     this.#bytes = 0;
     const run = async () => {

@@ -12,6 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { bootstrapLog, configurationOf, openLogStore } from '../../consensus/index.ts';
+import { scanSegment } from '../../consensus/log/segment.ts';
 import { openRealDisk } from './real-disk.ts';
 
 /** For each open descriptor of a file in `directory`, whether it has O_DSYNC. */
@@ -28,7 +29,9 @@ function descriptors(directory: string): readonly boolean[] {
   });
 }
 
-test('a burst syncs the slot every 20 ms and for each vote, and uses O_DSYNC in between', async (t) => {
+test('a burst uses O_DSYNC, and writes the slot for each vote and at its end', {
+  timeout: 60_000,
+}, async (t) => {
   const directory = realpathSync(mkdtempSync(join(tmpdir(), 'skein-real-disk-')));
   t.after(() => rmSync(directory, { recursive: true }));
   const disk = await openRealDisk(directory);
@@ -38,28 +41,36 @@ test('a burst syncs the slot every 20 ms and for each vote, and uses O_DSYNC in 
     const file = await disk.open(name);
     return { ...file, sync: () => file.sync().then(() => void syncs++) };
   };
-  let now_ms = 0;
-  const log = await openLogStore(
-    { ...disk, open },
-    { reserve_bytes: 0, room_bytes: 8192, now_ms: () => now_ms },
-  );
+  let endBurst = (): void => undefined;
+  const after = (_delay_ms: number, act: () => void) => {
+    endBurst = act;
+    return () => undefined;
+  };
+  const log = await openLogStore({ ...disk, open }, { reserve_bytes: 0, room_bytes: 8192, after });
   const steps = [
-    { at_ms: 0, term: 1, vote: 0, syncs: 1 },
-    { at_ms: 1, term: 1, vote: 0, syncs: 0 },
-    { at_ms: 2, term: 1, vote: 2, syncs: 1 },
-    { at_ms: 3, term: 2, vote: 2, syncs: 1 },
-    { at_ms: 19, term: 2, vote: 2, syncs: 0 },
-    { at_ms: 20, term: 2, vote: 2, syncs: 1 },
-    { at_ms: 21, term: 2, vote: 2, syncs: 0 },
+    { term: 1, vote: 0, syncs: 1 },
+    { term: 1, vote: 0, syncs: 0 },
+    { term: 1, vote: 2, syncs: 1 },
+    { term: 2, vote: 2, syncs: 1 },
+    { term: 2, vote: 2, syncs: 0, ends_burst: true },
+    { term: 2, vote: 2, syncs: 1 },
+    { term: 2, vote: 2, syncs: 0, ends_burst: true },
   ];
+  const isConfirmed = async (): Promise<boolean> => {
+    const { slot, end } = scanSegment(await disk.read('segment-0000000001'));
+    return slot?.durable_end === end;
+  };
   for (const [at, step] of steps.entries()) {
     const { term, vote } = step;
-    now_ms = step.at_ms;
     syncs = 0;
     await log.append({ term, vote, commit: at }, [
       { index: at + 1, term, kind: 'command', data: Uint8Array.of(at) },
     ]);
-    assert.equal(syncs, step.syncs, `at ${now_ms} ms`);
+    assert.equal(syncs, step.syncs, `batch ${at}`);
+    if (step.ends_burst !== true) continue;
+    assert.equal(await isConfirmed(), false);
+    endBurst();
+    while (!(await isConfirmed())) t.signal.throwIfAborted();
   }
   assert.deepEqual(descriptors(directory).toSorted(), [false, true]);
   await log.close();

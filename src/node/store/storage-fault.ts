@@ -23,7 +23,7 @@ import { type Machine, type MachineEnv, openMachine } from './machine.ts';
 
 export interface StoresDeps {
   readonly host: Pick<Host, 'openLogDisk' | 'openImage'>;
-  readonly env: MachineEnv & Pick<LogStoreOptions, 'now_ms'>;
+  readonly env: MachineEnv & Pick<LogStoreOptions, 'after'>;
   /** Moves a damaged image out of the way, durably. Absent: such an image cannot be lived with. */
   readonly setImageAside?: (() => Promise<void>) | undefined;
 }
@@ -36,7 +36,7 @@ export async function openStores(
   const disk = await deps.host.openLogDisk();
   const machine = await openImageOrNew(deps, disk);
   const warn = (message: string, fields: Record<string, unknown>) => env.log('warn', message, fields);
-  const open = () => openLogStore(disk, { warn, room_bytes: log_room_bytes, now_ms: env.now_ms });
+  const open = () => openLogStore(disk, { warn, room_bytes: log_room_bytes, after: env.after });
   const resetLog = async (damage: Omit<Damage, 'offset' | 'index'>) => {
     await setLogAside(disk, { offset: 0, index: 0, ...damage });
     return open();
