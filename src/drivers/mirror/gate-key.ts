@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { syncDirectory } from '../process/durable-file.ts';
 import { requireProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
+import { createTurns } from '../process/turns.ts';
 
 export interface GateKey {
   readonly cert: string;
@@ -14,9 +15,13 @@ export interface GateKey {
 }
 
 const timeout_ms = 30_000;
+/** Two disks may need the key for the first time at the same moment. */
+const turns = createTurns();
 
 /** Both files, in `dir`; made if there are none. */
-export async function gateKey(dir: string): Promise<GateKey> {
+export const gateKey = (dir: string): Promise<GateKey> => turns.take(dir, () => readOrCreate(dir));
+
+async function readOrCreate(dir: string): Promise<GateKey> {
   const cert = join(dir, 'gate.cert');
   const key = join(dir, 'gate.key');
   const known = await fingerprintOf(cert);
