@@ -31,6 +31,8 @@ export interface GateProcess {
 const gate_name = 'gate';
 const start_timeout_ms = 10_000;
 const command_timeout_ms = 10_000;
+/** Limits how many disks can take the gate's shortcuts for small writes at the same moment. */
+const gate_threads = 16;
 const poll_ms = 20;
 
 export function createGateProcess(options: GateOptions): GateProcess {
@@ -52,7 +54,7 @@ export function createGateProcess(options: GateOptions): GateProcess {
         ...options.gate_argv,
         ...['--control', control, '--cert', cert, '--key', key, '--listen', address],
       ],
-      env: { PATH: default_path, LC_ALL: 'C' },
+      env: { PATH: default_path, LC_ALL: 'C', UV_THREADPOOL_SIZE: String(gate_threads) },
       cwd: '/',
       log_file: join(options.log_dir, 'gate.log'),
       protected: false,

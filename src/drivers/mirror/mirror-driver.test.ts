@@ -5,9 +5,10 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { Controller } from '../../node/gate/testing/controller.ts';
 import { NbdClient } from '../../node/gate/testing/nbd-client.ts';
 import { findProgram } from '../process/program-path.ts';
 import {
@@ -115,6 +116,11 @@ test('mirrored disks between two hosts', { skip: await missing() }, async (t) =>
   const pair = new Pair(t);
   const { one, two } = pair;
 
+  await t.test('concurrent first uses of a gate create one key', async () => {
+    const [first, ...others] = await Promise.all([1, 2, 3].map(() => two.driver.identity()));
+    assert.deepEqual(others, [first, first]);
+  });
+
   await t.test(
     'held until it is known where the replica is; released under an epoch of its own',
     async () => {
@@ -142,6 +148,18 @@ test('mirrored disks between two hosts', { skip: await missing() }, async (t) =>
       assert.equal((await pair.primary()).connected, true);
     },
   );
+
+  await t.test('each gate is told the file of its replica', async () => {
+    for (const [role, { image }] of [
+      ['primary', one],
+      ['replica', two],
+    ] as const) {
+      const gate = await Controller.connect(join(dirname(image), 'run/gate.sock'));
+      const { file } = await gate.disk(role);
+      gate.close();
+      assert.equal(file, image);
+    }
+  });
 
   await t.test('the export dies: writes wait, and go on once it follows again', async () => {
     await two.keeper.kill(`export/${disk}`, timeout_ms);

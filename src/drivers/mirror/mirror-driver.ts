@@ -5,7 +5,7 @@
  */
 
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { isAbsolute, join } from 'node:path';
 import { findProgram } from '../process/program-path.ts';
 import { createTurns } from '../process/turns.ts';
 import { type Capabilities, DriverError } from '../types.ts';
@@ -26,6 +26,9 @@ export interface MirrorDriverOptions extends GateOptions, ExportOptions {
 
 /** A peer that can never connect. The gate is given it while the secondary's address is not known. */
 const no_peer: MirrorPeer = { host: '127.0.0.1', port: 9, fingerprint: '0'.repeat(64) };
+
+/** QEMU writes a device without the page cache, so only an image file has anything to sync early. */
+const isImageFile = (path: string): boolean => isAbsolute(path) && !path.startsWith('/dev/');
 
 export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
   const { isRunning, withGate } = createGateProcess(options);
@@ -59,14 +62,14 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
 
     socketOf,
 
-    lead: ({ path: _path, ...identity }, peer) =>
+    lead: ({ path, ...identity }, peer) =>
       turns.take(identity.disk, () =>
         withGate(async (gate) => {
           const { disk, epoch } = identity;
           const { withdrawn_epoch } = await promises.of(disk);
           const known = await gateEntry(gate, 'primary', disk);
           await holdIfWithdrawn(gate, known, withdrawn_epoch);
-          await gate.ask('primary', {
+          const told = await gate.ask('primary', {
             ...identity,
             socket: socketOf(disk),
             peer: peer ?? no_peer,
@@ -75,6 +78,7 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
           });
           if (known === undefined || (peer === null && known['mode'] === 'relay'))
             await gate.ask('mode', { disk, mode: 'hold', epoch });
+          if ('file' in told && isImageFile(path)) await gate.ask('file', { role: 'primary', disk, path });
         }),
       ),
 
@@ -113,9 +117,9 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
         if (size !== spec.size_bytes)
           throw new DriverError('invalid', `${spec.path} has ${size} bytes, expected ${spec.size_bytes}`);
         if (failed) await checkFreeSpace(spec.path);
-        const { path: _path, ...identity } = spec;
+        const { path, ...identity } = spec;
         await withGate(async (gate) => {
-          const { socket, settled } = await exportFor(options, gate, spec, behind);
+          const { socket, started, settled } = await exportFor(options, gate, spec, behind);
           const export_at = { socket, name: spec.disk };
           const told = await gate.ask('replica', {
             ...identity,
@@ -126,6 +130,8 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
           // A gate outlives its agent, and may be of an older version.
           if (settled && 'compares' in told)
             await gate.ask('compare', { role: 'replica', disk: spec.disk, on: true });
+          // Only an export that was started just now is known to write the file at this path.
+          if (started && 'file' in told) await gate.ask('file', { role: 'replica', disk: spec.disk, path });
         });
       }),
 

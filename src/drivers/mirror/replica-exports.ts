@@ -28,6 +28,8 @@ export interface ExportOptions {
 const start_timeout_ms = 10_000;
 const kill_timeout_ms = 10_000;
 const poll_ms = 20;
+/** QEMU allocates a buffer for each request. By default, glibc maps and unmaps a large one every time. */
+const malloc_tunables = `glibc.malloc.mmap_threshold=${4 << 20}:glibc.malloc.trim_threshold=${8 << 20}`;
 
 const exportTag = ({ size_bytes }: MirrorSpec, socket: string): string => `${size_bytes} ${socket}`;
 const exportSocket = (tag: string): string => tag.slice(tag.indexOf(' ') + 1);
@@ -54,7 +56,7 @@ async function startExport(options: ExportOptions, spec: MirrorSpec): Promise<st
       ...['--nbd-server', `addr.type=unix,addr.path=${socket.replaceAll(',', ',,')},max-connections=0`],
       ...['--export', `type=nbd,id=e,node-name=disk,name=${spec.disk},writable=on,writethrough=on`],
     ],
-    env: { PATH: default_path, LC_ALL: 'C' },
+    env: { PATH: default_path, LC_ALL: 'C', GLIBC_TUNABLES: malloc_tunables },
     cwd: '/',
     log_file: join(options.log_dir, `export-${spec.disk}.log`),
     protected: false,
@@ -83,7 +85,7 @@ export async function exportFor(
   gate: GateClient,
   spec: MirrorSpec,
   behind: boolean,
-): Promise<{ socket: string; settled: boolean }> {
+): Promise<{ socket: string; started: boolean; settled: boolean }> {
   const { keeper } = options;
   const running = await runningExport(keeper, spec.disk);
   const socket = exportSocket(running?.tag ?? '');
@@ -92,9 +94,9 @@ export async function exportFor(
   const unfit = behind && known?.['compares'] === false && Number(known['epoch']) < spec.epoch;
   // An export is as large as its file was when it began.
   if (running?.tag === exportTag(spec, socket) && known !== undefined && !unfit)
-    return { socket, settled: false };
+    return { socket, started: false, settled: false };
   await endExport(keeper, spec.disk);
   // A replica that is in sync is not flushed here, because its guest would have to wait.
   if (behind) await settleCopy(spec.path);
-  return { socket: await startExport(options, spec), settled: behind };
+  return { socket: await startExport(options, spec), started: true, settled: behind };
 }

@@ -71,6 +71,14 @@ export type Command =
       readonly disk: string;
       readonly on: boolean;
     }
+  | {
+      readonly type: 'file';
+      readonly id: number;
+      readonly role: Role;
+      readonly disk: string;
+      /** This host's replica. On a secondary, it must be the file that the current export writes. */
+      readonly path: string;
+    }
   | { readonly type: 'remove'; readonly id: number; readonly role: Role; readonly disk: string };
 
 export interface Reply {
@@ -125,6 +133,7 @@ const text = matching('a string of 1 to 255 characters', /^[^\0]{1,255}$/s);
 const uuid = matching('a uuid', /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
 const fingerprint = matching('64 hexadecimal digits', /^[0-9a-f]{64}$/);
 const socket_path = matching('an absolute path of at most 107 bytes', /^\/[\x01-\x7f]{1,106}$/);
+const file_path = matching('an absolute path', /^\/[^\0]{1,4094}$/);
 const identity: Shape<DiskIdentity> = {
   cluster: text,
   instance: uuid,
@@ -157,6 +166,7 @@ const shapes: Shapes = {
   'close-door': { disk: uuid, epoch, export_gone: oneOf(true, false) },
   remove: { role: oneOf<Role>('primary', 'replica'), disk: uuid },
   compare: { role: oneOf<Role>('primary', 'replica'), disk: uuid, on: oneOf(true, false) },
+  file: { role: oneOf<Role>('primary', 'replica'), disk: uuid, path: file_path },
 };
 
 type Fields = Readonly<Record<string, unknown>>;

@@ -1,13 +1,16 @@
 /**
  * One connection from the primary's gate to the local export. Guarantees: once `cut` says `true`, nothing that came over
  * this connection can reach the disk any more. What the export has begun to carry out cannot be called back, so its
- * answers are waited for; a request that came in part only dies with the connection.
+ * answers are waited for; a request that came in part only dies with the connection. A small write that is alone in
+ * flight bypasses the export, and is waited for even if the export is gone.
  */
 import { connect, type Socket } from 'node:net';
 import { SumTeller } from '../../drivers/mirror/gate/checksums.ts';
 import { ClientHandshake } from '../../drivers/mirror/gate/client-handshake.ts';
+import { request_header_bytes, writeReply } from '../../drivers/mirror/gate/nbd-wire.ts';
 import { TransmissionGuard } from '../../drivers/mirror/gate/transmission-guard.ts';
 import { gate_limits } from './limits.ts';
+import { ReplicaFile } from './replica-file.ts';
 import { forward, resumeOnDrain } from './sockets.ts';
 
 export interface OpenExport {
@@ -55,6 +58,14 @@ export class ExportSession {
   readonly #guard = new TransmissionGuard({ max_in_flight: gate_limits.max_in_flight, errors: 'pass' });
   readonly #onCut: (reason: string, in_flight: number) => void;
   readonly #ended = Promise.withResolvers<boolean>();
+  readonly #sums = new SumTeller();
+  readonly #size_bytes: number;
+  /** Data of an incomplete write. The export cannot begin it yet, and TLS delivers only 16 KiB at a time. */
+  readonly #collected: Buffer[] = [];
+  #collected_bytes = 0;
+  #file: ReplicaFile | null = null;
+  #write_failed = false;
+  #export_gone = false;
   #cut_reason: string | null = null;
   #bytes_received = 0;
 
@@ -70,22 +81,22 @@ export class ExportSession {
     this.#socket = opened.socket;
     this.#onCut = onCut;
     const socket = this.#socket;
-    const sums = new SumTeller();
+    this.#size_bytes = opened.size_bytes;
     link.on('data', (chunk: Buffer) => {
       if (this.#cut_reason !== null) return;
       this.#bytes_received += chunk.length;
-      forward(sums.requests.push(this.#guard.requests(chunk)), link, socket);
+      this.#onRequests(chunk);
       this.#checkFault('primary');
     });
     socket.on('data', (chunk: Buffer) => {
       const replies = this.#guard.replies(chunk);
-      if (this.#cut_reason === null) forward(sums.replies.push(replies), socket, link);
+      if (this.#cut_reason === null) forward(this.#sums.replies.push(replies), socket, link);
       this.#checkFault('export');
       this.#endIfSettled();
     });
     link.on('close', () => void this.cut('the primary closed the connection'));
     socket.on('close', () => {
-      this.#ended.resolve(this.#guard.settled);
+      void this.#end();
       void this.cut('the export closed the connection');
     });
     resumeOnDrain(link, socket);
@@ -101,13 +112,23 @@ export class ExportSession {
     return this.#bytes_received;
   }
 
-  /** The export has answered an error. */
+  /** A request has failed. */
   get failed(): boolean {
-    return this.#guard.passed_error;
+    return this.#guard.passed_error || this.#write_failed;
+  }
+
+  /** A write that bypassed the export has failed. */
+  get write_failed(): boolean {
+    return this.#write_failed;
   }
 
   get alive(): boolean {
     return this.#cut_reason === null;
+  }
+
+  /** @param path the file that the export writes */
+  useFile(path: string): void {
+    if (this.alive) this.#file ??= ReplicaFile.forWriting(path);
   }
 
   /**
@@ -126,11 +147,48 @@ export class ExportSession {
     return this.#ended.promise;
   }
 
-  /** The export is known to be gone: nothing is waited for. */
+  /** The export is known to be gone, so its answers are not waited for. */
   abandon(reason: string): void {
     void this.cut(reason);
     this.#socket.destroy();
-    this.#ended.resolve(true);
+    this.#export_gone = true;
+    void this.#end();
+  }
+
+  #onRequests(chunk: Buffer): void {
+    const complete = this.#guard.complete_in_flight;
+    const pieces = this.#guard.requests(chunk);
+    this.#collected.push(...pieces);
+    for (const { length } of pieces) this.#collected_bytes += length;
+    const incomplete = this.#guard.complete_in_flight === complete && this.#guard.in_flight > complete;
+    if (incomplete && this.#collected_bytes < gate_limits.max_collected_bytes) return;
+    const requests = this.#collected.splice(0);
+    if (!this.#writeDirectly(requests, this.#collected_bytes))
+      forward(this.#sums.requests.push(requests), this.#link, this.#socket);
+    this.#collected_bytes = 0;
+  }
+
+  /** Saves four of the six thread wake-ups of a write through the export. Returns false if the export must do it. */
+  #writeDirectly(pieces: readonly Buffer[], bytes: number): boolean {
+    const write = this.#guard.only_write;
+    if (this.#file === null || write === null || this.failed) return false;
+    const { handle, offset, length } = write;
+    // With fewer bytes, the export already has the beginning of this write.
+    if (bytes !== request_header_bytes + length) return false;
+    if (length > gate_limits.max_small_write_bytes || offset + length > this.#size_bytes) return false;
+    const request = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
+    return this.#file.write(request.subarray(request_header_bytes), offset, (error) => {
+      this.#write_failed ||= error !== null;
+      this.#guard.answered(write);
+      if (this.#cut_reason !== null) return this.#endIfSettled();
+      this.#sums.replies.insert(writeReply(handle, error));
+      forward(this.#sums.replies.push([]), this.#socket, this.#link);
+    });
+  }
+
+  async #end(): Promise<void> {
+    await this.#file?.close();
+    this.#ended.resolve(this.#export_gone || this.#guard.settled);
   }
 
   #checkFault(who: string): void {

@@ -32,6 +32,7 @@ test('writes and reads pass, and both gates say so', async (t) => {
     in_flight: 0,
     stalled: false,
     compares: false,
+    file: null,
     answered_with_error: 0,
     reason: '',
   });

@@ -73,10 +73,12 @@ export async function startGate(options: GateOptions): Promise<Gate> {
         await disk.fence(command.epoch, command.export_gone);
         return disk.status();
       }
-      case 'compare': {
+      case 'compare':
+      case 'file': {
         const disks = command.role === 'primary' ? primaries : replicas;
         const disk = known<PrimaryDisk | ReplicaDisk>(disks, command.role, command.disk);
-        disk.compare(command.on);
+        if (command.type === 'file') disk.useFile(command.path);
+        else disk.compare(command.on);
         return disk.status();
       }
       case 'remove':

@@ -4,6 +4,10 @@ export const gate_limits = {
   max_disks: 1024,
   /** Requests of one disk that are sent on and not answered. QEMU's client has 16. */
   max_in_flight: 256,
+  /** The largest write that takes a shortcut. Larger ones are limited by throughput, not by latency. */
+  max_small_write_bytes: 128 << 10,
+  /** How much of an incomplete write is collected before it is passed to the export. */
+  max_collected_bytes: 256 << 10,
   /** Connections to a disk's socket that wait for the one that is served. QEMU has one. */
   max_waiting: 4,
   /** Connections of peers; twice as many as disks, for one that comes back before its former one is gone. */

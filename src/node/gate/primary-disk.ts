@@ -15,6 +15,7 @@ import { gate_limits } from './limits.ts';
 import { preambleOf } from './preamble.ts';
 import { QemuClient } from './qemu-client.ts';
 import { changeMode, initialRelease, type ReleaseState, raiseWithdrawn } from './release-rule.ts';
+import { ReplicaFile } from './replica-file.ts';
 import { findReplica, type Link, LinkRefused } from './replica-link.ts';
 import { closed, forward, listenHeld, resumeOnDrain } from './sockets.ts';
 import { StallWatch } from './stall-watch.ts';
@@ -46,6 +47,9 @@ export class PrimaryDisk {
   /** The last link failed while it was used: the next attempt waits a moment. */
   #broke = false;
   #compares = false;
+  #path: string | null = null;
+  /** Open only while QEMU's connection is relayed. */
+  #file: ReplicaFile | null = null;
   #bytes_sent = 0;
   #answered_with_error = 0;
   #last_refusal = '';
@@ -87,6 +91,7 @@ export class PrimaryDisk {
       waiting_ms: this.#watch.waiting_ms,
       stalled: this.#watch.stalled,
       compares: this.#compares,
+      file: this.#path,
       bytes_sent: this.#bytes_sent,
       answered_with_error: this.#answered_with_error,
       reason: this.#reason,
@@ -132,6 +137,13 @@ export class PrimaryDisk {
   /** Whether large writes are compared before they are sent, where the replica offers that. */
   compare(on: boolean): void {
     this.#compares = on;
+  }
+
+  /** Names the local replica, which is then synced while the secondary writes. */
+  useFile(path: string): void {
+    if (path === this.#path) return;
+    this.#path = path;
+    this.#closeFile();
   }
 
   /** QEMU's further attempts to connect are refused by the kernel, which stalls the guest as well. */
@@ -252,6 +264,7 @@ export class PrimaryDisk {
     client.relay((chunk) => {
       send(guard.requests(chunk));
       if (guard.in_flight > 0) this.#watch.asked();
+      this.#syncEarly(guard);
       return guard.fault;
     });
     let answers = 0;
@@ -274,6 +287,22 @@ export class PrimaryDisk {
     this.#tell('connected', '');
   }
 
+  /**
+   * QEMU has already written its own replica, but syncs it only after the secondary has answered. A sync that starts now
+   * leaves little for that one to do. No acknowledgement depends on it.
+   */
+  #syncEarly({ only_write }: TransmissionGuard): void {
+    if (this.#path === null || only_write === null || only_write.length > gate_limits.max_small_write_bytes)
+      return;
+    this.#file ??= ReplicaFile.forSyncing(this.#path);
+    this.#file.startSync();
+  }
+
+  #closeFile(): void {
+    void this.#file?.close();
+    this.#file = null;
+  }
+
   /** Both sides go, and QEMU is told nothing: it connects again and asks again for what is unanswered. */
   #drop(client: QemuClient, reason: string, broke = false): void {
     if (client.dropped) return;
@@ -283,6 +312,7 @@ export class PrimaryDisk {
     const was_relayed = this.#guard !== null;
     const in_flight = this.#guard?.in_flight ?? 0;
     this.#guard = null;
+    this.#closeFile();
     this.#link?.destroy();
     this.#link = null;
     this.#reason = reason;

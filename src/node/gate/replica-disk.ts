@@ -28,6 +28,10 @@ export class ReplicaDisk {
   #compares = false;
   /** This export has answered an error: it may show what it could not write. */
   #failed = false;
+  /** The file behind this export, if the controller has named it. */
+  #path: string | null = null;
+  /** A write of the gate's own failed. The controller may have synced the next export before that, so it is not compared either. */
+  #write_failed = false;
   /** Counts what makes an admission that is under way void. */
   #turn = 0;
   #bytes_received = 0;
@@ -56,6 +60,7 @@ export class ReplicaDisk {
       in_flight: this.#session?.in_flight ?? 0,
       unsettled: this.#unsettled,
       compares: this.#tellsSums,
+      file: this.#path,
       bytes_received: this.#bytes_received + (this.#session?.bytes_received ?? 0),
       reason: this.#reason,
     };
@@ -80,6 +85,12 @@ export class ReplicaDisk {
   /** Whether those who are let in from now on may ask for checksums; until another export is named. */
   compare(on: boolean): void {
     this.#compares = on;
+  }
+
+  /** Lets the gate write small requests to the export's file itself, until another export is named. */
+  useFile(path: string): void {
+    this.#path = path;
+    if (!this.#failed) this.#session?.useFile(path);
   }
 
   get #tellsSums(): boolean {
@@ -167,9 +178,11 @@ export class ReplicaDisk {
         this.#session = null;
         this.#unsettled = !settled;
         this.#failed ||= session.failed;
+        this.#write_failed ||= session.write_failed;
       });
     });
     this.#session = session;
+    if (this.#path !== null) this.useFile(this.#path);
     this.#tell('connected', '', 0);
   }
 
@@ -190,7 +203,9 @@ export class ReplicaDisk {
     this.#session?.abandon(reason);
     this.#unsettled = false;
     this.#compares = false;
-    this.#failed = false;
+    this.#path = null;
+    this.#failed = this.#write_failed;
+    this.#write_failed = false;
   }
 
   #tell(type: Event['type'], reason: string, in_flight: number): void {

@@ -42,15 +42,30 @@ export const max_payload_bytes = 32 << 20;
 export const max_option_bytes = 8192;
 export const max_options = 32;
 
+export const fua_flag = 1;
+
 const eio = 5;
+/** NBD's error numbers, assigned as QEMU's server assigns them. */
+const error_numbers: Readonly<Record<string, number>> = {
+  EPERM: 1,
+  EROFS: 1,
+  ENOSPC: 28,
+  EDQUOT: 28,
+  EFBIG: 28,
+};
+
+/** The reply to a write that ended with `error`, or succeeded. */
+export function writeReply(handle: bigint, error: { readonly code?: string | undefined } | null): Buffer {
+  const reply = Buffer.allocUnsafe(reply_header_bytes);
+  reply.writeUInt32BE(simple_reply_magic, 0);
+  reply.writeUInt32BE(error === null ? 0 : (error_numbers[error.code ?? ''] ?? eio), 4);
+  reply.writeBigUInt64BE(handle, 8);
+  return reply;
+}
 
 /** The reply that says EIO to the request whose header is at `at`. */
 export function errorReply(request: Buffer, at: number): Buffer {
-  const reply = Buffer.alloc(reply_header_bytes);
-  reply.writeUInt32BE(simple_reply_magic, 0);
-  reply.writeUInt32BE(eio, 4);
-  request.copy(reply, 8, at + 8, at + 16);
-  return reply;
+  return writeReply(request.readBigUInt64BE(at + 8), { code: 'EIO' });
 }
 
 /** How many bytes of data follow the request whose header is at `at`; a fault if we do not know such a request. */

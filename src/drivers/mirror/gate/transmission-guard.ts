@@ -6,6 +6,7 @@
 import { HeaderScanner } from './header-scanner.ts';
 import {
   command,
+  fua_flag,
   hex,
   NbdFault,
   reply_header_bytes,
@@ -20,6 +21,12 @@ export interface GuardOptions {
   readonly errors: 'refuse' | 'pass';
 }
 
+export interface Write {
+  readonly handle: bigint;
+  readonly offset: number;
+  readonly length: number;
+}
+
 export class TransmissionGuard {
   readonly #options: GuardOptions;
   /** By handle: how many bytes a good reply carries. */
@@ -27,6 +34,8 @@ export class TransmissionGuard {
   readonly #requests: HeaderScanner;
   readonly #replies: HeaderScanner;
   #last_handle = 0n;
+  /** The last request, if it was an ordinary write. */
+  #last_write: Write | null = null;
   #disconnecting = false;
   #passed_error = false;
 
@@ -64,8 +73,24 @@ export class TransmissionGuard {
    * nobody, if nothing follows.
    */
   get settled(): boolean {
+    return this.complete_in_flight === 0;
+  }
+
+  /** Unanswered requests that have passed with all their data. */
+  get complete_in_flight(): number {
     const partial = this.#requests.inData && this.#in_flight.has(this.#last_handle) ? 1 : 0;
-    return this.#in_flight.size === partial;
+    return this.#in_flight.size - partial;
+  }
+
+  /** The last request, if it is a write that has passed with all its data and nothing else is in flight. */
+  get only_write(): Write | null {
+    const alone = this.#in_flight.size === 1 && this.#in_flight.has(this.#last_handle);
+    return alone && !this.#requests.inData ? this.#last_write : null;
+  }
+
+  /** Records that the caller has answered a write in place of the server. */
+  answered({ handle }: Write): void {
+    this.#in_flight.delete(handle);
   }
 
   /** What of a chunk from the client may go to the server. */
@@ -83,6 +108,7 @@ export class TransmissionGuard {
     const payload = requestPayload(bytes, at);
     if (typeof payload !== 'number') return payload;
     const type = bytes.readUInt16BE(at + 6);
+    this.#last_write = null;
     if (type === command.disconnect) {
       this.#disconnecting = true;
       return payload;
@@ -94,6 +120,8 @@ export class TransmissionGuard {
       return new NbdFault(`more than ${this.#options.max_in_flight} requests in flight`);
     this.#in_flight.set(handle, type === command.read ? bytes.readUInt32BE(at + 24) : 0);
     this.#last_handle = handle;
+    if (type === command.write && (bytes.readUInt16BE(at + 4) & ~fua_flag) === 0)
+      this.#last_write = { handle, offset: Number(bytes.readBigUInt64BE(at + 16)), length: payload };
     return payload;
   }
 
