@@ -146,7 +146,7 @@ async function measure(context: BenchContext, lab: Lab, way: (typeof ways)[numbe
   const note = `${block_bytes} bytes each, ${count} a round, durable`;
   emitRatio(context, `mirror/${way.name}: two copies beside one`, mirrored.emit(note) / plain.emit(note), {
     kind: 'at-least',
-    value: 0.5,
+    value: 0.65,
   });
 }
 

@@ -25,6 +25,7 @@ import { list } from './list.ts';
 import { lvmCreate } from './lvm-create.ts';
 import { migrated } from './migrate.ts';
 import { mirror } from './mirror.ts';
+import { mirrorLoad } from './mirror-load.ts';
 import { nicRate } from './nic-rate.ts';
 import { noElection } from './no-election.ts';
 import { placement } from './placement.ts';
@@ -46,6 +47,7 @@ const figures: readonly Figure[] = [
   noElection,
   placement,
   mirror,
+  mirrorLoad,
   drbd,
   migrated,
   resync,
