@@ -51,8 +51,8 @@ export const timing_mutants: readonly Mutant[] = [
     edits: [
       consensus(
         'core/pace',
-        '!is_quiet || s.now - learners_heartbeat_at > learnerDelayTicks(s)',
-        '!is_quiet',
+        ' || s.now - learners_heartbeat_at > learnerDelayTicks(s)',
+        '',
       ),
     ],
   },

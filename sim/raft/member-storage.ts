@@ -63,7 +63,8 @@ export class MemberStorage {
     const { segment_bytes, reserve_bytes, chunk_bytes } = w.knobs;
     const warn = (message: string, fields: Record<string, unknown>) =>
       w.watch.line(w.member(this.#id), 'warn', message, fields);
-    const store = await openLogStore(disk, { segment_bytes, reserve_bytes, warn });
+    const bursts = this.#world.knobs.bursts && { room_bytes: 4096, after: env.after.bind(env) };
+    const store = await openLogStore(disk, { segment_bytes, reserve_bytes, warn, ...bursts });
     const log = new WatchedLog(store, events);
     this.#judgeStart(log);
     this.#log = log;

@@ -21,6 +21,8 @@ export interface SwarmKnobs {
   readonly max_members: number;
   readonly timing: Timing;
   readonly adaptive: boolean;
+  /** Whether the log stores the batches of a burst without their slot. */
+  readonly bursts: boolean;
   readonly network: NetworkKnobs;
   readonly clock_drift: number;
   readonly event_cost_ms: number;
@@ -191,6 +193,7 @@ function drawFaults(k: Knobs): SwarmKnobs {
     stability_ms: k.range(500, 10_000),
     relays: null,
     adaptive: k.chance(0.7),
+    bursts: k.chance(0.6),
   };
 }
 
