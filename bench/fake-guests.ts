@@ -12,10 +12,13 @@ import type { Command } from '../src/config/commands.ts';
 import type { Node } from '../src/config/model.ts';
 import { createState } from '../src/config/state.ts';
 import { createFakeDriver } from '../src/drivers/hypervisor/fake/fake-driver.ts';
+import { ApiCallError } from '../src/node/api/api-client.ts';
 import { guestSpec } from '../src/node/guests/guest-spec.ts';
-import { until } from './clock.ts';
+import { nowMs, sleep, until } from './clock.ts';
 
-const instances_per_entry = 100;
+/** All replicas apply an entry at the same moment. A larger one would stall them until their leases lapse. */
+const instances_per_entry = 25;
+const pause_per_node_ms = 7;
 const timeout_ms = 120_000;
 
 const guestDir = (node: LabNode): string => join(node.run_dir, 'fake');
@@ -57,6 +60,27 @@ function addition(at: number, node: Node): Command {
   };
 }
 
+/** A few hosts fetch what is committed, and so show whether the machine keeps up. Then the others get their turn. */
+async function untilCalm(lab: Lab): Promise<void> {
+  const begun_ms = nowMs();
+  const sample = lab.nodes.filter((_, at) => at % 40 === 7);
+  const read = (node: LabNode) => node.call('query', { resource: 'group', fields: ['name'] }, { timeout_ms });
+  await until('the replicas to catch up', timeout_ms, 1_000, () =>
+    unlessBusy(() => Promise.all(sample.map(read))),
+  );
+  await sleep(Math.max(nowMs() - begun_ms, pause_per_node_ms * lab.nodes.length));
+}
+
+/** Null if the cluster has no leader, or does not answer in time. */
+export async function unlessBusy<T>(ask: () => Promise<T | null>): Promise<T | null> {
+  try {
+    return await ask();
+  } catch (error) {
+    if (error instanceof ApiCallError) return null;
+    throw error;
+  }
+}
+
 async function addInstances(lab: Lab, leader: LabNode, count: number): Promise<void> {
   const { nodes } = await leader.call('config.get', {});
   const all = Array.from({ length: count }, (_, at) => addition(at, nodes[at % nodes.length]!));
@@ -64,11 +88,7 @@ async function addInstances(lab: Lab, leader: LabNode, count: number): Promise<v
     const commands = all.slice(first, first + instances_per_entry);
     const command: Command = { type: 'batch', time: Date.now() / 1000, commands };
     await leader.call('test.propose', { command }, { timeout_ms });
-    // A linearizable read on a few hosts at a time keeps the replicas from taking the processors all at once.
-    const sample = lab.nodes.filter((_, at) => at % 10 === 9);
-    await forEachLimited(sample, 4, (node) =>
-      node.call('query', { resource: 'group', fields: ['name'] }, { timeout_ms }),
-    );
+    await untilCalm(lab);
   }
 }
 

@@ -3,10 +3,9 @@ import { labPowerOffAll } from '../cli/lab/faults.ts';
 import { type Lab, type LabNode, labUp } from '../cli/lab/lab.ts';
 import { loadState, saveState } from '../cli/lab/record.ts';
 import { horizonMs } from '../src/config/ha/failover-timeout.ts';
-import { ApiCallError } from '../src/node/api/api-client.ts';
 import { counted } from '../src/text/quantities.ts';
 import { nowMs, until } from './clock.ts';
-import { guestsOn, runningInstances } from './fake-guests.ts';
+import { guestsOn, runningInstances, unlessBusy } from './fake-guests.ts';
 import type { BenchContext, Goal } from './figure.ts';
 import { measureSeries } from './measure.ts';
 
@@ -71,16 +70,6 @@ export async function measurePowerLoss(
   );
 }
 
-/** Null while the cluster has no leader. */
-async function unlessLeaderless<T>(ask: () => Promise<T | null>): Promise<T | null> {
-  try {
-    return await ask();
-  } catch (error) {
-    if (error instanceof ApiCallError) return null;
-    throw error;
-  }
-}
-
 export async function measureColdStart(context: BenchContext, lab: Lab): Promise<void> {
   const guests = lab.nodes.flatMap(guestsOn);
   await labPowerOffAll(
@@ -93,7 +82,7 @@ export async function measureColdStart(context: BenchContext, lab: Lab): Promise
   emitSeconds(context, 'scale/cold start, agents', begun_ms, null, `until all ${lab.nodes.length} answer`);
   await untilRunning(context, lab.nodes, guests, cold_start_timeout_ms);
   await until('the leader to know that all guests run', repair_timeout_ms, 1_000, () =>
-    unlessLeaderless(async () => ((await runningInstances(lab.nodes[0]!)) === guests.length ? true : null)),
+    unlessBusy(async () => ((await runningInstances(lab.nodes[0]!)) === guests.length ? true : null)),
   );
   emitSeconds(context, 'scale/cold start, guests', begun_ms, null, `until all ${guests.length} run again`);
 }

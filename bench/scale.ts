@@ -142,7 +142,7 @@ async function run(context: BenchContext): Promise<void> {
 
 export const scale: Figure = {
   name: 'scale',
-  summary: `${usual_nodes} agents with ${instances_per_node} running fake instances each: idle cost, commands and power failures`,
+  summary: `${usual_nodes} agents (or --nodes) with ${instances_per_node} running fake instances each: idle cost, commands and power failures`,
   root: true,
   needs: [],
   usual_trials: 10,

@@ -11,7 +11,7 @@ import { ApiCallError, type CallOptions, connectApi } from '../../src/node/api/a
 import type { ApiMethods, ClusterInitParams } from '../../src/node/api/api-types.ts';
 import { counted } from '../../src/text/quantities.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
-import { forEachLimited } from './each.ts';
+import { forEachLimited, untilMachineIsCalm } from './each.ts';
 import { favorAgent, packageRoot, startHost, waitForAgent } from './host.ts';
 import {
   canonicalDir,
@@ -238,11 +238,14 @@ export function initParams(record: LabRecord): ClusterInitParams {
 }
 
 const most_voters = 5;
-/** Up to this many hosts have equal shares of the processors. */
-const most_equal_hosts = 64;
+/** Such a lab can saturate the processors by itself. */
+const isLarge = (record: LabRecord): boolean => record.nodes.length > 32;
+const most_hosts_with_health_program = 64;
 /** Hosts that start at a time. With more, those that already run would get too little CPU time to keep their leases. */
 const starts_at_once = 8;
 const joins_in_turn = 8;
+const joins_in_a_wave = 8;
+const longest_rest_ms = 20_000;
 /** As many as a node admits at a time. */
 const joins_at_once = 4;
 
@@ -266,12 +269,13 @@ async function startHosts(record: LabRecord, daemon: readonly string[], log: Lab
     if (record.namespaces) await setCut(record, node, state.cut, true);
     await mountOwnDisks(record, node);
     writeRebootProgram(node);
-    writeHealthProgram(node);
+    // Every host would start it every few seconds.
+    if (record.nodes.length <= most_hosts_with_health_program) writeHealthProgram(node);
     const keeper = await startHost(node, daemon);
     saveState(node, { ...state, keeper, frozen: false, machine_boot_id: boot_id });
     const { pid } = await waitForAgent(node, keeper);
     // The first hosts become the voters. A leader with one share of the processors among hundreds would lose its quorum.
-    if (record.nodes.length > most_equal_hosts && node.index <= most_voters) favorAgent(pid);
+    if (isLarge(record) && node.index <= most_voters) favorAgent(pid);
   });
   return down.length > 0;
 }
@@ -331,7 +335,11 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
   const joining = status.flatMap(({ node, status }) => (status.in_cluster || node === from ? [] : [node]));
   // The first hosts join in turn, so that their member numbers are the same in every lab.
   await forEachLimited(joining.slice(0, joins_in_turn), 1, admit);
-  await forEachLimited(joining.slice(joins_in_turn), joins_at_once, admit);
+  for (let first = joins_in_turn; first < joining.length; first += joins_in_a_wave) {
+    await forEachLimited(joining.slice(first, first + joins_in_a_wave), joins_at_once, admit);
+    // Every member works while hosts join. Without a rest, those of a large lab would fall behind for good.
+    if (isLarge(lab.record)) await untilMachineIsCalm(longest_rest_ms);
+  }
   if (formed) await whenVoting(member, on.length);
   return formed;
 }

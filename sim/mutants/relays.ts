@@ -40,6 +40,12 @@ export const relay_mutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'batch-never-closed',
+    danger: 'The learners of the relay tree never get the last entries, so their hosts act on an old state.',
+    simulator: 'raft',
+    edits: [consensus('core/batching', '  s.batch_end = s.commit;\n', '')],
+  },
+  {
     name: 'reported-match-counted',
     danger: 'An entry is committed by the word of a relay: nobody but its holder knows what is on its disk.',
     simulator: 'scenes',

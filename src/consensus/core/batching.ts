@@ -10,16 +10,13 @@ const full_batch = 128;
 
 /** The last index that this member sends to learners of the tree without being asked. */
 export function batchEnd(s: CoreState): number {
-  if (s.commit - s.batch.index >= full_batch) closeBatch(s);
-  return s.batch.index;
+  // Older learners cannot ask for an entry.
+  if (!s.adaptive) return s.commit;
+  if (s.commit - s.batch_end >= full_batch) closeBatch(s);
+  return s.batch_end;
 }
 
 /** Lets everything that is committed go out to the learners of the tree. */
 export function closeBatch(s: CoreState): void {
-  s.batch = { index: s.commit, closed_at: s.now };
-}
-
-/** The leader closes at most two batches in an election timeout. */
-export function batchIsDue(s: CoreState): boolean {
-  return 2 * (s.now - s.batch.closed_at) >= s.options.election_ticks;
+  s.batch_end = s.commit;
 }

@@ -65,8 +65,8 @@ export class CoreState {
   relayed_round = 0;
   /** Whom this member asked last for what is committed, without a leader to tell it (seek.ts). */
   sought: MemberId = 0;
-  /** The last batch for the learners of the relay tree: its last index, and the tick at which it was closed. */
-  batch = { index: 0, closed_at: 0 };
+  /** The last index of the last batch for the learners of the relay tree (batching.ts). */
+  batch_end = 0;
   /** The highest index that somebody waits for here, and the commit index at which the leader was last asked for it. */
   readonly awaited = { index: 0, asked_at_commit: -1 };
   /** Members known to have damaged storage, and why; this one among them. A number that is here never leaves. */

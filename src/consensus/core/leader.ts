@@ -5,7 +5,7 @@
 
 import { invariant } from '../invariant.ts';
 import type { Entry, EntryKind, MemberId, Message, Silence } from '../types.ts';
-import { batchIsDue, closeBatch } from './batching.ts';
+import { closeBatch } from './batching.ts';
 import { encodeConfiguration, isJoint, isVoter, membersOf } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
 import { leaveJoint } from './membership.ts';
@@ -92,7 +92,7 @@ export function beginRound(s: CoreState, is_heartbeat: boolean): void {
   }
   const everybody = is_heartbeat && (!s.adaptive || learnersAreDue(s));
   if (everybody) lead.learners_heartbeat_at = s.now;
-  if (everybody && batchIsDue(s)) {
+  if (everybody) {
     closeBatch(s);
     // The entries go first, so that a relay passes them on together with the heartbeat.
     if (lead.relays.tree.size > 0) replicate(s);

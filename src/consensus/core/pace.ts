@@ -1,5 +1,4 @@
 /** How often heartbeats are sent and expected, and for how long a member has nothing to do. All times are in ticks. */
-import { batchIsDue } from './batching.ts';
 import { isLoneVoter, isVoter } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
 
@@ -25,8 +24,8 @@ export function learnersAreDue(s: CoreState): boolean {
   const { changed_at, learners_heartbeat_at } = s.lead;
   const is_quiet = s.now - changed_at > quiet_after_heartbeats * heartbeatTicks(s);
   // With relays, entries travel in batches, and a heartbeat between two of them would only wake every learner.
-  const has_news = s.lead.relays.tree.size === 0 || batchIsDue(s);
-  return (!is_quiet && has_news) || s.now - learners_heartbeat_at > learnerDelayTicks(s);
+  const is_batched = s.lead.relays.tree.size > 0;
+  return !(is_quiet || is_batched) || s.now - learners_heartbeat_at > learnerDelayTicks(s);
 }
 
 /** Whether this member is a voter whose leader has missed a heartbeat. */

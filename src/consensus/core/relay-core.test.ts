@@ -60,9 +60,7 @@ test('a relay sends what is committed and nothing else', () => {
   assert.deepEqual(fed(first), [[5, 0, 0, 0]]);
   const ok = { from: 5, to: 4, term: 1, hint_index: 0, hint_term: 0 } as const;
   said(relay, { type: 'append-reply', ...ok, ok: true, index: 0 });
-  // The entries wait for the next heartbeat.
-  assert.deepEqual(fed(said(relay, append(4, 1, [entry(3)], 2))), []);
-  assert.deepEqual(fed(said(relay, heartbeat(4, [leaf(5)], { round: 2 }))), [[5, 0, 2, 2]]);
+  assert.deepEqual(fed(said(relay, append(4, 1, [entry(3)], 2))), [[5, 0, 2, 2]]);
 });
 
 test('a relay passes heartbeats on, and reports the answers with the next', () => {

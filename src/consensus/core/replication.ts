@@ -99,7 +99,7 @@ export function onHeartbeatReply(s: CoreState, progress: Progress): void {
 }
 
 function lastToSend(s: CoreState, { id, next }: Progress): number {
-  return s.lead.relays.tree.has(id) ? Math.max(batchEnd(s), next - 1) : s.log.lastIndex;
+  return s.adaptive && s.lead.relays.tree.has(id) ? Math.max(batchEnd(s), next - 1) : s.log.lastIndex;
 }
 
 function isBehind(s: CoreState, progress: Progress): boolean {

@@ -44,7 +44,7 @@ export function seekOn(s: CoreState, m: Extract<Message, { type: 'append' }>): v
 /** A learner that may be fed in batches asks the leader for an entry that somebody waits for. The next batch covers a loss. */
 export function seekAwaited(s: CoreState): void {
   const { awaited } = s;
-  if (awaited.index <= s.commit || awaited.asked_at_commit === s.commit) return;
+  if (!s.adaptive || awaited.index <= s.commit || awaited.asked_at_commit === s.commit) return;
   if (s.role !== 'follower' || s.leader === 0 || s.promotable || s.listensOnly || !usesRelays(s)) return;
   awaited.asked_at_commit = s.commit;
   ask(s, s.leader);

@@ -313,6 +313,8 @@ async function comeback(): Promise<void> {
 
 async function batches(say: (line: string) => void): Promise<void> {
   const { cluster, ids } = await groupOf(24);
+  cluster.adaptive = true;
+  await cluster.clock.run(bounded_ms);
   await planted(cluster, ids.length);
   const relayed = ids.find((id) => parentOf(cluster, id) !== 0)!;
   const watched = [relayed, parentOf(cluster, relayed)];

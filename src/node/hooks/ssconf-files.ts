@@ -11,7 +11,7 @@ import { ssconfOf } from './ssconf.ts';
 /** Between two rounds: a busy cluster changes many times a second. */
 const pause_ms = 500;
 /** A round costs more in a large cluster, so the pause is at least this much for each node and each instance. */
-const pause_for_each_ms = { node: 20, instance: 1 };
+const pause_for_each_ms = { node: 80, instance: 1 };
 const retry_ms = 30_000;
 
 export const ssconfDir = (run_dir: string): string => join(run_dir, 'ssconf');

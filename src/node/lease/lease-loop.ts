@@ -56,6 +56,8 @@ interface InFlight {
 const max_calls_per_member = 3;
 /** Peers asked at a time to pass a renewal on. */
 const max_relays = 4;
+/** With more peers than this only one is asked, because many late nodes would otherwise flood an overloaded cluster. */
+const many_peers = 32;
 /** Every so many routine renewals, and for each urgent one, the host is looked at thoroughly. */
 const thorough_every = 10;
 
@@ -63,6 +65,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   const { env, replica, mesh } = deps;
   const lease = createNodeLease();
   let sequence = 0;
+  let relay_turn = 0;
   let stopped = false;
   /** Calls without an answer, oldest first, by the member asked. */
   const in_flight = new Map<number, readonly InFlight[]>();
@@ -148,8 +151,9 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     const direct = leader === 0 ? [] : [{ member: leader, method: 'lead.renew' as const }];
     if (stage() === 'ok' && leader !== 0 && (leader === deps.self_member || mesh.isUp(leader))) return direct;
     const up = deps.peers().filter((peer) => peer !== deps.self_member && peer !== leader && mesh.isUp(peer));
-    const first = up.length === 0 ? 0 : (sequence * max_relays) % up.length;
-    const relays = [...up.slice(first), ...up.slice(0, first)].slice(0, max_relays);
+    const is_large = deps.peers().length > many_peers;
+    const first = up.length === 0 ? 0 : (is_large ? relay_turn++ : sequence * max_relays) % up.length;
+    const relays = [...up.slice(first), ...up.slice(0, first)].slice(0, is_large ? 1 : max_relays);
     return [...direct, ...relays.map((member) => ({ member, method: 'relay.renew' as const }))];
   }
 

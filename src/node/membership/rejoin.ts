@@ -53,6 +53,8 @@ export interface OwnNumber {
 
 /** Between two looks at whether the peers in the file are those of now. */
 const poll_every_ms = 1_000;
+/** A long list is written less often, since it changes with every host that joins. */
+const poll_for_each_peer_ms = 100;
 
 /**
  * The one writer of `member.json` while the member runs. Keeps the peers in it as the configuration has them: a member
@@ -112,7 +114,8 @@ export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
   return {
     take,
     wake() {
-      if (!peers_changed && !over) cancel = env.after(poll_every_ms, tick);
+      const delay_ms = Math.max(poll_every_ms, poll_for_each_peer_ms * deps.peers().length);
+      if (!peers_changed && !over) cancel = env.after(delay_ms, tick);
       peers_changed = true;
       take(state.get('nodes', file.node_uuid)?.member ?? 0);
     },
