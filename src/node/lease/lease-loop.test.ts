@@ -26,6 +26,7 @@ function createRig() {
     asked,
     deadlines,
     leader: 2,
+    peers: [1, 2, 3, 4],
     up: new Set([2, 3, 4]),
     applied: 100,
     term: 1,
@@ -71,7 +72,7 @@ function createRig() {
     node_uuid: 'n1',
     boot: 1,
     self_member: 1,
-    peers: () => [1, 2, 3, 4],
+    peers: () => rig.peers,
     applied: () => rig.applied,
     ha: () => rig.ha,
     facts: (thorough) => rig.facts(thorough),
@@ -118,6 +119,15 @@ test('an answer that comes late, and of an older term, changes nothing', async (
   first!.grant(1);
   await rig.env.advance(0);
   assert.deepEqual(rig.deadlines, [second!.renewal.sent_at_ms + 10_000]);
+  rig.loop.stop();
+});
+
+test('in a large cluster, each late renewal goes through one peer, and through another the next time', async () => {
+  const rig = createRig();
+  rig.peers = Array.from({ length: 40 }, (_, at) => at + 1);
+  await rig.env.advance(1_010);
+  const relays = rig.asked.filter(({ method }) => method === 'relay.renew').map(({ member }) => member);
+  assert.deepEqual(relays, [3, 4]);
   rig.loop.stop();
 });
 
