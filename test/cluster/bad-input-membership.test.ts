@@ -258,11 +258,11 @@ describe('bad input: membership and lab', () => {
       on(1, /has 4 nodes, not 2/, 'up', '--nodes', '2'),
       refused(
         2,
-        /--nodes 65: expected a number from 1 to 64/,
+        /--nodes 241: expected a number from 1 to 240/,
         'lab',
         'up',
         '--nodes',
-        '65',
+        '241',
         '--dir',
         join(lab.dir, 'other'),
       ),
