@@ -92,7 +92,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/node\/api\/(api-server|api-client)\.ts$/,
   /^src\/node\/guests\/console\.ts$/,
   /^src\/node\/hooks\/ssconf-files\.ts$/,
-  /^src\/node\/host\/real-(env|disk|host)\.ts$/,
+  /^src\/node\/host\/(heap-limits|real-(env|disk|host))\.ts$/,
   /^src\/node\/leader\/placement-(worker|thread)\.ts$/,
   /^src\/node\/lease\/(release-check|who-server)\.ts$/,
   /^src\/node\/monitor\/(history-file|mond\/server)\.ts$/,
@@ -102,7 +102,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/node\/(mesh|keeper)\//,
   /^src\/node\/rapi\/(answer|certificates|make-certificate|member-authority|server|users-file)\.ts$/,
   /^src\/node\/rapi\/web-ui\.ts$/,
-  /^src\/node\/gate\/(main|control-server|export-session|primary-disk|replica-link|replica-server|sockets|tls-identity)\.ts$/,
+  /^src\/node\/gate\/(main|control-server|export-session|primary-disk|replica-file|replica-link|replica-server|sockets|tls-identity)\.ts$/,
   /^(cli|scripts|bench|test)\//,
   // The simulator's command line; its world may not.
   /^sim\/run[^/]*\.ts$/,

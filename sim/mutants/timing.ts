@@ -48,13 +48,7 @@ export const timing_mutants: readonly Mutant[] = [
     danger: 'The learners of an idle cluster lose their leader, and refuse commands.',
     simulator: 'scenarios',
     scenario: 'quiet-learner-keeps-its-leader',
-    edits: [
-      consensus(
-        'core/pace',
-        ' || s.now - learners_heartbeat_at > learnerDelayTicks(s)',
-        '',
-      ),
-    ],
+    edits: [consensus('core/pace', ' || s.now - learners_heartbeat_at > learnerDelayTicks(s)', '')],
   },
   {
     name: 'probe-answer-ignored',

@@ -96,7 +96,9 @@ export class SimNetwork {
       },
       probe: (to) => {
         const reached = this.#ends.has(to) && this.#link(id, to).blocks + this.#link(to, id).blocks === 0;
-        return new Promise((resolve) => void process.after(2 * this.knobs.delay_ms, () => resolve(reached)));
+        return new Promise(
+          (resolve) => void end.process.after(2 * this.knobs.delay_ms, () => resolve(reached)),
+        );
       },
     };
   }
