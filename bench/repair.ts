@@ -65,7 +65,7 @@ async function ready(lab: Lab): Promise<{ readonly leader: string; readonly home
 async function arranged(lab: Lab, home_leads: boolean | null): ReturnType<typeof ready> {
   const found = await ready(lab);
   if (home_leads === null || home_leads === (found.leader === found.home)) return found;
-  await cliOk(lab, home_leads ? found.home : othersThan(lab, found.home)[0]!, ['cluster', 'master-failover']);
+  await cliOk(lab, found.leader, ['raft', 'transfer', ...(home_leads ? [found.home] : [])]);
   return ready(lab);
 }
 

@@ -2,7 +2,7 @@
  * Copies of mirrored disks that answer writes with errors. They keep what they had: amid other faults one that does not may be
  * the only one left (docs/internals/mirror.md, "Disk errors"), and O2 is to hold without an excuse.
  */
-import { openChoice, soundNodeIn } from '../../src/config/ha/good-replica.ts';
+import { contestedCopy, openChoice, soundNodeIn } from '../../src/config/ha/good-replica.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { FaultScene } from './fault-scene.ts';
 import { total_memory_mib } from './world.ts';
@@ -57,7 +57,18 @@ export class CopyFaults {
           instance_name: name,
           mode: 'replace_on_secondary',
         };
-        acts.perform({ do: 'submit', request: `own-copy-${name}-${acts.now_ms}`, ops: [keep] });
+        const other = state.get(
+          'nodes',
+          contestedCopy(instance, (disk) => state.get('disks', disk)) ?? '',
+        )?.name;
+        // A replica cannot be replaced on a host that is gone for good. Marking that node offline gives it up too.
+        const is_gone = cluster.hosts.some((host) => host.name === other && host.lost);
+        const offline = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: other ?? '', offline: true };
+        acts.perform({
+          do: 'submit',
+          request: `own-copy-${name}-${acts.now_ms}`,
+          ops: [is_gone ? offline : keep],
+        });
       }
       const sound = soundNodeIn(state, instance);
       if (sound === null || admin_state !== 'up' || cluster.oracles.hostsRunning(uuid).size > 0) continue;
