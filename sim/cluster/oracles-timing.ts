@@ -13,6 +13,7 @@ const most_round_trip_ms = 40;
 
 export class TimingOracle {
   readonly #cluster: SimCluster;
+  readonly #roles = new Map<string, string>();
   /** Agents that have been elected. */
   readonly #leaders = new WeakSet<object>();
   /** Hosts that have led without a fault or a handover since they took the master IP. */
@@ -39,6 +40,12 @@ export class TimingOracle {
     if (!voter || !target?.member || !this.#leaders.has(target.member)) return;
     if (links.wasSound(voter.peer_id, target.peer_id, aftermath_ms, most_round_trip_ms))
       this.#cluster.fail(`O14: ${name} gives up its leader ${target.name}, whose host it can reach`);
+  }
+
+  /** A candidate that skipped the pre-vote was told to campaign, so its leader has handed over. */
+  tookRole(name: string, role: string): void {
+    if (role === 'candidate' && this.#roles.get(name) !== 'pre-candidate') this.#steady.clear();
+    this.#roles.set(name, role);
   }
 
   /** The host no longer relies on its quorum rounds alone, or cannot act on them. */

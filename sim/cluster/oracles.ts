@@ -176,6 +176,10 @@ export class Oracles {
   /** Set by the cluster. */
   timing: TimingOracle | null = null;
 
+  tookRole(host: string, role: string): void {
+    this.timing?.tookRole(host, role);
+  }
+
   gaveUpLeader(host: string, leader: number): void {
     this.timing?.gaveUp(host, leader);
   }

@@ -42,6 +42,7 @@ export interface Watcher {
   frame(host: string, bytes: number): void;
   calls(host: string, waiting: number): void;
   /** Somebody's keeper, or whole host, stood still until now. */
+  tookRole(host: string, role: string): void;
   gaveUpLeader(host: string, leader: number): void;
   keeperStoodStill(host: string): void;
 }

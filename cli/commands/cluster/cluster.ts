@@ -199,7 +199,7 @@ export const register: Register = (program, wrap) => {
       line: 'skein cluster modify --ha lease_ms=30s',
     },
     {
-      note: 'Fail over within 10 seconds, on a reliable network',
+      note: 'Fail over in about 10 seconds, on a reliable network',
       line: 'skein cluster modify --ha profile=fast',
     },
   );

@@ -308,6 +308,7 @@ export class SimAgent {
   #remark(message: string, fields: Record<string, unknown>): void {
     const { name, world } = this.#deps;
     const { marks, watcher } = world;
+    if (message === 'role') watcher.tookRole(name, String(fields['role']));
     if (message === 'role' && fields['role'] === 'leader' && fields['established'] === false)
       watcher.leading(name, 'elected');
     else if (message === 'leader') {
