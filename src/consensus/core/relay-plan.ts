@@ -33,7 +33,7 @@ export function usesRelays(s: CoreState): boolean {
   return s.configuration.learners.length > limitsOf(s).over;
 }
 
-/** Before each heartbeat: plans anew, and takes over whom no relay reaches. */
+/** Plans the tree before each heartbeat. The leader itself feeds the members that no relay reaches. */
 export function planRelays(s: CoreState): void {
   const { relays } = s.lead;
   const { fan_out } = limitsOf(s);

@@ -39,7 +39,7 @@ export class VirtualTime {
     this.now_ms = end_ms;
   }
 
-  /** Time goes on, nothing runs: the process, or the host, stood still. */
+  /** Advances the clock without running timers, as when the process or its host is paused. */
   freeze(duration_ms: number): void {
     this.now_ms += duration_ms;
   }
