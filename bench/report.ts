@@ -18,12 +18,12 @@ export function worstVerdict({ goal, values }: Pick<Measurement, 'goal' | 'value
   return verdict({ goal, values: [goal.kind === 'below' ? max : min] });
 }
 
-function goalText({ goal, unit }: Measurement): string {
+export function goalText({ goal, unit }: Measurement): string {
   if (goal === null) return '';
   return `${goal.kind === 'below' ? '<' : '>='} ${goal.value} ${unit}`;
 }
 
-function digits(value: number): string {
+export function digits(value: number): string {
   if (Number.isInteger(value)) return String(value);
   return value.toFixed(value < 100 ? 2 : 1);
 }
@@ -61,13 +61,15 @@ export function table(measurements: readonly Measurement[]): readonly string[] {
       measurement.note,
     ];
   });
-  const widths = columns.map((title, at) =>
-    Math.max(title.length, ...rows.map((row) => row[at]?.length ?? 0)),
-  );
-  const right = new Set([1, 2, 3, 4]);
-  return [columns, ...rows].map((row) =>
+  return aligned([columns, ...rows], [1, 2, 3, 4]);
+}
+
+/** @param right the columns that are aligned to the right */
+export function aligned(rows: readonly (readonly string[])[], right: readonly number[]): readonly string[] {
+  const width = (at: number): number => Math.max(...rows.map((row) => row[at]?.length ?? 0));
+  return rows.map((row) =>
     row
-      .map((cell, at) => (right.has(at) ? cell.padStart(widths[at] ?? 0) : cell.padEnd(widths[at] ?? 0)))
+      .map((cell, at) => (right.includes(at) ? cell.padStart(width(at)) : cell.padEnd(width(at))))
       .join('  ')
       .trimEnd(),
   );

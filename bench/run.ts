@@ -3,7 +3,7 @@
  * Everything is measured on this machine, in labs and namespaces of its own that are gone afterwards; installs nothing.
  */
 
-import { appendFileSync, existsSync } from 'node:fs';
+import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
@@ -18,6 +18,7 @@ import { failoverCut } from './failover-cut.ts';
 import { failoverKill } from './failover-kill.ts';
 import type { Figure, Measurement } from './figure.ts';
 import { ganeti } from './ganeti.ts';
+import { headline_figures, headlineTable } from './headline.ts';
 import { idle } from './idle.ts';
 import { imageImport } from './image-import.ts';
 import { job } from './job.ts';
@@ -65,6 +66,8 @@ const figures: readonly Figure[] = [
 
 const help = `Usage: npm run bench -- [options]
   --only NAME     one of ${figures.map((figure) => figure.name).join(', ')}; may be given again
+  --headline      runs ${headline_figures.join(', ')}, and ends with one table of their goals and peers
+  --from FILE     measures nothing, and prints that table from a file that --json wrote
   --trials N      rounds of each (20; 5 of placement)
   --minutes N     of the test that no election happens, and of the idle phase of scale (10)
   --nodes N       agents in the cluster of scale (200)
@@ -86,6 +89,8 @@ interface Options {
   readonly nodes: number | undefined;
   readonly quick: boolean;
   readonly json: string | null;
+  readonly headline: boolean;
+  readonly from: string | null;
 }
 
 function whole(text: string, option: string, least: number, most: number): number {
@@ -105,12 +110,14 @@ function readOptions(argv: readonly string[]): Options | null {
       nodes: { type: 'string' },
       quick: { type: 'boolean', default: false },
       json: { type: 'string' },
+      headline: { type: 'boolean', default: false },
+      from: { type: 'string' },
       help: { type: 'boolean', short: 'h', default: false },
     },
   });
   if (values.help) return null;
-  const { quick } = values;
-  const names = values.only ?? figures.map((figure) => figure.name);
+  const { quick, headline } = values;
+  const names = values.only ?? (headline ? headline_figures : figures.map((figure) => figure.name));
   const only = names.map((name) => {
     const found = figures.find((figure) => figure.name === name);
     if (found) return found;
@@ -124,6 +131,8 @@ function readOptions(argv: readonly string[]): Options | null {
     nodes: values.nodes === undefined ? undefined : whole(values.nodes, '--nodes', 8, most_nodes),
     quick,
     json: values.json ?? null,
+    headline,
+    from: values.from ?? null,
   };
 }
 
@@ -140,10 +149,27 @@ function obstacle(figure: Figure): string | null {
   return `missing Debian packages: apt-get install ${missing.map(([, name]) => name).join(' ')}`;
 }
 
+function readMeasurements(path: string): readonly Measurement[] {
+  try {
+    const lines = readFileSync(path, 'utf8').split('\n').filter(Boolean);
+    const found = lines.map((line) => JSON.parse(line) as Measurement);
+    if (found.every((one) => typeof one?.name === 'string' && one.values?.length > 0)) return found;
+    throw new Error('a line is not a measurement');
+  } catch (error) {
+    throw new UsageError(`--from "${path}": ${(error as Error).message}`);
+  }
+}
+
+const print = (lines: readonly string[]): void => void process.stdout.write(`${lines.join('\n')}\n`);
+
 async function main(): Promise<number> {
   const options = readOptions(process.argv.slice(2));
   if (!options) {
     process.stdout.write(help);
+    return 0;
+  }
+  if (options.from !== null) {
+    print(headlineTable(readMeasurements(options.from)));
     return 0;
   }
   const say = (line: string): void => void process.stderr.write(`${line}\n`);
@@ -175,7 +201,8 @@ async function main(): Promise<number> {
       if (stop.signal.aborted) break;
     }
   }
-  if (measured.length > 0) process.stdout.write(`${table(measured).join('\n')}\n`);
+  if (measured.length > 0) print(table(measured));
+  if (options.headline) print(['', ...headlineTable(measured)]);
   const missed = measured.filter((one) => [verdict(one), worstVerdict(one)].includes('MISSED')).length;
   return failures > 0 || missed > 0 ? 1 : 0;
 }

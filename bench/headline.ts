@@ -1,0 +1,93 @@
+/** The headline table: the goals for scale and failover, one to a row, with the peer's figure from the same benchmark. Pure. */
+import type { Measurement } from './figure.ts';
+import { aligned, digits, goalText, verdict } from './report.ts';
+import { median } from './stats.ts';
+
+interface Row {
+  readonly label: string;
+  /** The name of Skein's measurement. */
+  readonly own: string;
+  /** What it is compared with: a label, and the name of that measurement. */
+  readonly beside?: readonly [label: string, name: string];
+  /** The ratio that has the goal, where Skein's measurement itself does not. */
+  readonly ratio?: string;
+}
+
+const writes = (clients: number, what: string): Omit<Row, 'label'> => ({
+  own: `consensus/write, ${clients} at a time/skein ${what}`,
+  beside: ['etcd', `consensus/write, ${clients} at a time/etcd ${what}`],
+  ratio: `consensus/write, ${clients} at a time/skein : etcd ${what}`,
+});
+
+const add = (nodes: number): Row => ({
+  label: `instance add, ${nodes} nodes`,
+  own: `scale/instance add, ${nodes} nodes`,
+  beside: ['3 nodes', `scale/instance add, ${nodes} nodes: the 3 beside`],
+  ratio: `scale/instance add, ${nodes} nodes : 3 nodes`,
+});
+
+const rowsFor = (nodes: number): readonly Row[] => [
+  { label: 'Idle CPU of a voter, 3 nodes', own: 'idle/3 nodes/CPU of a voter' },
+  { label: 'Idle CPU of the leader, 3 nodes', own: 'idle/3 nodes/CPU of the leader' },
+  { label: `Idle CPU of a non-voter, ${nodes} nodes`, own: 'scale/CPU of a non-voter' },
+  { label: `Idle CPU of the leader, ${nodes} nodes`, own: 'scale/CPU of the leader' },
+  { label: `Connections of a non-voter, ${nodes} nodes`, own: 'scale/connections of a non-voter' },
+  ...[...new Set([40, nodes])].map(add),
+  { label: `cluster verify, ${nodes} nodes`, own: 'scale/skein cluster verify' },
+  {
+    label: "The leader's link is cut, until the next commit",
+    own: 'failover-cut/skein commit',
+    beside: ['etcd', 'failover-cut/etcd put'],
+    ratio: 'failover-cut/skein commit : etcd',
+  },
+  {
+    label: 'The leader is killed, until the master IP answers',
+    own: 'failover-kill/skein master IP',
+    beside: ['keepalived', 'failover-kill/keepalived'],
+  },
+  { label: "Latency of one client's writes", ...writes(1, 'median') },
+  { label: 'Writes per second of 64 clients', ...writes(64, 'per second') },
+  {
+    label: 'Mirrored synchronous writes per second',
+    own: 'mirror/O_DSYNC: writes a second, two copies',
+    beside: ['one disk', 'mirror/O_DSYNC: writes a second, one copy'],
+    ratio: 'mirror/O_DSYNC: two copies beside one',
+  },
+  {
+    label: "The leader's host dies, until its guest runs elsewhere",
+    own: 'repair-dead/of these: its host led',
+    beside: ['another host', 'repair-dead/of these: its host did not lead'],
+    ratio: 'repair-dead/its host led : it did not',
+  },
+  { label: 'A host dies, with the fast profile', own: 'repair-fast/from the fault' },
+];
+
+const namesOf = ({ own, beside, ratio }: Row): readonly string[] =>
+  [own, beside?.[1], ratio].filter((name) => name !== undefined);
+
+/** The benchmarks that fill the table. */
+export const headline_figures: readonly string[] = [
+  ...new Set(rowsFor(200).map(({ own }) => own.split('/')[0]!)),
+];
+
+const valueText = ({ values, unit }: Measurement): string =>
+  `${digits(median(values))}${unit === 'count' ? '' : ` ${unit}`}`;
+
+/** The lines of the table. Of two measurements with one name, the later counts. A row that lacks one says so. */
+export function headlineTable(measurements: readonly Measurement[]): readonly string[] {
+  const by_name = new Map(measurements.map((measurement) => [measurement.name, measurement]));
+  const sizes = measurements.flatMap(({ name }) => /^scale\/lab up, (\d+) nodes$/.exec(name)?.[1] ?? []);
+  const rows = rowsFor(Number(sizes.at(-1) ?? 200)).map((row) => {
+    if (!namesOf(row).every((name) => by_name.has(name))) return [row.label, '', '', '', '', 'not measured'];
+    const judged = by_name.get(row.ratio ?? row.own)!;
+    return [
+      row.label,
+      valueText(by_name.get(row.own)!),
+      row.beside ? `${row.beside[0]}: ${valueText(by_name.get(row.beside[1])!)}` : '',
+      row.ratio ? valueText(judged) : '',
+      goalText(judged),
+      verdict(judged),
+    ];
+  });
+  return aligned([['Figure (median)', 'Skein', 'Compared with', 'Ratio', 'Goal', 'Result'], ...rows], [1, 3]);
+}
