@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { forEachLimited } from '../cli/lab/each.ts';
+import { forEachLimited, untilMachineIsCalm } from '../cli/lab/each.ts';
 import type { Lab, LabNode } from '../cli/lab/lab.ts';
 import type { Command } from '../src/config/commands.ts';
 import type { Node } from '../src/config/model.ts';
@@ -14,11 +14,13 @@ import { createState } from '../src/config/state.ts';
 import { createFakeDriver } from '../src/drivers/hypervisor/fake/fake-driver.ts';
 import { ApiCallError } from '../src/node/api/api-client.ts';
 import { guestSpec } from '../src/node/guests/guest-spec.ts';
-import { nowMs, sleep, until } from './clock.ts';
+import { sleep, until } from './clock.ts';
 
 /** All replicas apply an entry at the same moment. A larger one would stall them until their leases lapse. */
-const instances_per_entry = 25;
-const pause_per_node_ms = 7;
+const instances_per_entry = 40;
+/** Most replicas get an entry only with the next batch. */
+const batch_interval_ms = 1_500;
+const pause_per_node_ms = 15;
 const timeout_ms = 120_000;
 
 const guestDir = (node: LabNode): string => join(node.run_dir, 'fake');
@@ -60,17 +62,6 @@ function addition(at: number, node: Node): Command {
   };
 }
 
-/** A few hosts fetch what is committed, and so show whether the machine keeps up. Then the others get their turn. */
-async function untilCalm(lab: Lab): Promise<void> {
-  const begun_ms = nowMs();
-  const sample = lab.nodes.filter((_, at) => at % 40 === 7);
-  const read = (node: LabNode) => node.call('query', { resource: 'group', fields: ['name'] }, { timeout_ms });
-  await until('the replicas to catch up', timeout_ms, 1_000, () =>
-    unlessBusy(() => Promise.all(sample.map(read))),
-  );
-  await sleep(Math.max(nowMs() - begun_ms, pause_per_node_ms * lab.nodes.length));
-}
-
 /** Null if the cluster has no leader, or does not answer in time. */
 export async function unlessBusy<T>(ask: () => Promise<T | null>): Promise<T | null> {
   try {
@@ -88,7 +79,8 @@ async function addInstances(lab: Lab, leader: LabNode, count: number): Promise<v
     const commands = all.slice(first, first + instances_per_entry);
     const command: Command = { type: 'batch', time: Date.now() / 1000, commands };
     await leader.call('test.propose', { command }, { timeout_ms });
-    await untilCalm(lab);
+    await sleep(Math.min(batch_interval_ms, pause_per_node_ms * lab.nodes.length));
+    await untilMachineIsCalm(timeout_ms);
   }
 }
 

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import process from 'node:process';
-import { forEachLimited } from '../cli/lab/each.ts';
+import { forEachLimited, untilMachineIsCalm } from '../cli/lab/each.ts';
 import { agentStatus, logFile } from '../cli/lab/host.ts';
 import type { Lab, LabNode } from '../cli/lab/lab.ts';
 import { nowMs, sleep } from './clock.ts';
@@ -24,6 +24,7 @@ const medium_nodes = 40;
 const instances_per_node = 20;
 /** One host out of this many loses power. */
 const nodes_per_victim = 20;
+const longest_rest_ms = 120_000;
 
 interface Roles {
   readonly leader: LabNode;
@@ -49,7 +50,9 @@ function incidentsOf(lab: Lab): Incidents {
   const lines = lab.nodes.flatMap((node) => readFileSync(logFile(node), 'utf8').split('\n'));
   const terms = new Set(lines.flatMap((line) => /"role":"leader".*"term":(\d+)/.exec(line)?.[1] ?? []));
   if (terms.size === 0) throw new Error('the logs name no leader');
-  const lost = lines.filter((line) => /lease ran out|the lease was not renewed/.test(line));
+  const lost = lines.filter((line) =>
+    /lease ran out|the lease was not renewed|the lease had expired/.test(line),
+  );
   return { elections: terms.size - 1, lost_leases: lost.length };
 }
 
@@ -104,7 +107,11 @@ async function measureLarge(context: BenchContext, phase: Phase, lab: Lab, small
   const victims = others
     .filter((_, at) => at % (nodes_per_victim - 1) === 0)
     .slice(0, Math.ceil(nodes / nodes_per_victim));
-  await phase('power loss', () => measurePowerLoss(context, lab, victims));
+  await phase('power loss', async () => {
+    const before = incidentsOf(lab);
+    await measurePowerLoss(context, lab, victims);
+    reportIncidents(context, lab, 'during the repairs', before);
+  });
   // After the repairs, so that there are jobs to list.
   const least = { node: nodes, instance: instances, job: 1 };
   await phase('lists', () =>
@@ -117,11 +124,14 @@ async function run(context: BenchContext): Promise<void> {
   const nodes = context.nodes ?? (context.quick ? quick_nodes : usual_nodes);
   const failed: string[] = [];
   const phase: Phase = (name, act) =>
-    act().catch((error: Error) => {
-      context.signal.throwIfAborted();
-      failed.push(name);
-      context.say(`scale: ${name}: failed: ${error.stack}`);
-    });
+    // What an earlier phase has left to do would count for this one.
+    untilMachineIsCalm(longest_rest_ms)
+      .then(act)
+      .catch((error: Error) => {
+        context.signal.throwIfAborted();
+        failed.push(name);
+        context.say(`scale: ${name}: failed: ${error.stack}`);
+      });
   await withLab(async (small_lab) => {
     const small = (await settled(small_lab)).followers[0]!;
     const atMedium = async (lab: Lab) =>

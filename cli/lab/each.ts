@@ -20,15 +20,35 @@ export async function forEachLimited<T>(
 }
 
 const sample_every_ms = 100;
-const samples = 10;
+const samples = 8;
+const least_idle_share = 0.2;
 
-/** Waits until few processes wait for a processor, or until the time is up. */
+interface Load {
+  /** Clock ticks of all processors since the boot. */
+  readonly ticks: number;
+  readonly idle_ticks: number;
+  readonly runnable: number;
+}
+
+function readLoad(): Load {
+  const text = readFileSync('/proc/stat', 'latin1');
+  const ticks = text.split('\n', 1)[0]!.split(/ +/).slice(1, 9).map(Number);
+  return {
+    ticks: ticks.reduce((sum, count) => sum + count, 0),
+    idle_ticks: ticks[3]! + ticks[4]!,
+    runnable: Number(/^procs_running (\d+)/m.exec(text)?.[1] ?? 0),
+  };
+}
+
+/** Waits until the processors have time to spare, or only a few programs keep them busy, or the time is up. */
 export async function untilMachineIsCalm(timeout_ms: number): Promise<void> {
-  const waiting: number[] = [];
-  for (const deadline = Date.now() + timeout_ms; Date.now() < deadline; ) {
-    waiting.push(Number(/^procs_running (\d+)/m.exec(readFileSync('/proc/stat', 'latin1'))?.[1] ?? 0));
-    const mean = waiting.slice(-samples).reduce((sum, count) => sum + count, 0) / samples;
-    if (waiting.length >= samples && mean <= 4 * availableParallelism()) return;
-    await setTimeout(sample_every_ms);
+  let recent: readonly Load[] = [];
+  for (const deadline = Date.now() + timeout_ms; Date.now() < deadline; await setTimeout(sample_every_ms)) {
+    const now = readLoad();
+    recent = [...recent.slice(-samples), now];
+    if (recent.length <= samples) continue;
+    const first = recent[0]!;
+    if (now.idle_ticks - first.idle_ticks >= least_idle_share * (now.ticks - first.ticks)) return;
+    if (recent.every(({ runnable }) => runnable <= 2 * availableParallelism())) return;
   }
 }

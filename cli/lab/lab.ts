@@ -244,8 +244,9 @@ const most_hosts_with_health_program = 64;
 /** Hosts that start at a time. With more, those that already run would get too little CPU time to keep their leases. */
 const starts_at_once = 8;
 const joins_in_turn = 8;
-const joins_in_a_wave = 8;
-const longest_rest_ms = 20_000;
+const longest_rest_ms = 60_000;
+/** Shorter, because a cluster that restarts its guests keeps the machine busy until the last one runs. */
+const longest_rest_after_start_ms = 15_000;
 /** As many as a node admits at a time. */
 const joins_at_once = 4;
 
@@ -273,9 +274,11 @@ async function startHosts(record: LabRecord, daemon: readonly string[], log: Lab
     if (record.nodes.length <= most_hosts_with_health_program) writeHealthProgram(node);
     const keeper = await startHost(node, daemon);
     saveState(node, { ...state, keeper, frozen: false, machine_boot_id: boot_id });
-    const { pid } = await waitForAgent(node, keeper);
+    const { pid, in_cluster } = await waitForAgent(node, keeper);
     // The first hosts become the voters. A leader with one share of the processors among hundreds would lose its quorum.
     if (isLarge(record) && node.index <= most_voters) favorAgent(pid);
+    // A member has most of its work still ahead: it dials its peers and applies the log.
+    else if (isLarge(record) && in_cluster) await untilMachineIsCalm(longest_rest_after_start_ms);
   });
   return down.length > 0;
 }
@@ -335,8 +338,8 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
   const joining = status.flatMap(({ node, status }) => (status.in_cluster || node === from ? [] : [node]));
   // The first hosts join in turn, so that their member numbers are the same in every lab.
   await forEachLimited(joining.slice(0, joins_in_turn), 1, admit);
-  for (let first = joins_in_turn; first < joining.length; first += joins_in_a_wave) {
-    await forEachLimited(joining.slice(first, first + joins_in_a_wave), joins_at_once, admit);
+  for (let first = joins_in_turn; first < joining.length; first += joins_at_once) {
+    await forEachLimited(joining.slice(first, first + joins_at_once), joins_at_once, admit);
     // Every member works while hosts join. Without a rest, those of a large lab would fall behind for good.
     if (isLarge(lab.record)) await untilMachineIsCalm(longest_rest_ms);
   }
