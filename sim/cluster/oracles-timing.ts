@@ -2,7 +2,7 @@
  * O14, the rules of adaptive timing. A voter gives a leader up early only if it cannot reach that host. A host that is cut off
  * has removed the master IP before another one takes it.
  */
-import { adaptive_timing_level } from '../../src/config/levels.ts';
+import { levelHas } from '../../src/config/levels.ts';
 import type { SimCluster } from './cluster.ts';
 import type { SimHost } from './host/sim-host.ts';
 
@@ -59,8 +59,8 @@ export class TimingOracle {
     if (!taker?.member) return;
     const level = taker.member.state.get('cluster', 'cluster')?.feature_level ?? 1;
     const { term } = taker.member.replica.status();
-    if (level >= adaptive_timing_level) this.#steady.set(name, { member: taker.member, term });
-    if (level < adaptive_timing_level || this.#scripts_hang) return;
+    if (levelHas(level, 'adaptive timing')) this.#steady.set(name, { member: taker.member, term });
+    if (!levelHas(level, 'adaptive timing') || this.#scripts_hang) return;
     for (const holder of hosts) {
       const steady = this.#steady.get(holder.name);
       if (holder === taker || !holders.includes(holder.name) || steady === undefined) continue;

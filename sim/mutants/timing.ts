@@ -70,4 +70,30 @@ export const timing_mutants: readonly Mutant[] = [
       ),
     ],
   },
+  {
+    name: 'learner-gives-up-before-its-relay-is-replaced',
+    danger:
+      'One slow relay makes all learners below it search for a leader, which slows the cluster further.',
+    simulator: 'scenes',
+    edits: [consensus('core/relay-plan', 's.adaptive && usesRelays(s) ?', 'false ?')],
+  },
+  {
+    name: 'silent-learner-gets-a-relay-at-once',
+    danger:
+      'In an overloaded cluster, slow learners move from relay to relay and cause ever more handshakes.',
+    simulator: 'scenes',
+    edits: [consensus('core/relay-plan', ' || relays.resting.has(id)', '')],
+  },
+  {
+    name: 'late-renewals-through-the-same-peer',
+    danger: 'A node of a large cluster loses its lease although some of its peers reach the leader.',
+    simulator: 'scenes',
+    edits: [{ file: 'src/node/lease/lease-loop.ts', find: 'relay_turn++', replace: 'relay_turn' }],
+  },
+  {
+    name: 'no-renewal-for-a-new-leader',
+    danger: 'A node waits for its next routine renewal after an election, so its guests may be paused.',
+    simulator: 'scenes',
+    edits: [{ file: 'src/node/lease/lease-loop.ts', find: 'leader !== 0 || !deps', replace: '!deps' }],
+  },
 ];

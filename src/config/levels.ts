@@ -33,9 +33,6 @@ export const first_level: KnownLevels = { oldest: 1, newest: 1 };
 /** What this version can be part of. */
 export const known_levels: KnownLevels = { oldest: 1, newest: 3 };
 
-/** From this level on, Raft uses adaptive timing (docs/internals/consensus.md). */
-export const adaptive_timing_level = 3;
-
 /** A command, or what a field of one asks for. */
 type Feature =
   | Command['type']
@@ -47,6 +44,8 @@ type Feature =
   | 'converting a running instance'
   | 'a lease renewal without a report'
   | 'a state disk'
+  | 'a sparse mesh'
+  | 'adaptive timing'
   | 'a packed list of locks'
   | 'a disk with its own parameters';
 
@@ -98,6 +97,8 @@ const since: { readonly [type in Feature]?: number } = {
   'converting a running instance': 3,
   'a disk with its own parameters': 3,
   'a state disk': 3,
+  'a sparse mesh': 3,
+  'adaptive timing': 3,
   'a lease renewal without a report': 3,
   'a packed list of locks': 3,
 };

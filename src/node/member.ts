@@ -2,7 +2,7 @@
  * Starts a member of a cluster. This file only wires the parts together, and fixes the order in which they start, wake
  * and stop. The rules of each part are in its own file.
  */
-import { adaptive_timing_level } from '../config/levels.ts';
+import { levelHas } from '../config/levels.ts';
 import { openReplica } from '../consensus/index.ts';
 import { opcodes } from '../ops/opcodes/registry.ts';
 import { openJournal } from './actions/journal.ts';
@@ -83,6 +83,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     mesh,
     state,
     remembered: file.peers,
+    member: file.member,
     status: () => replica.status(),
     ownNumber: (member) => own_number.take(member),
   });
@@ -97,7 +98,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       id: file.member,
       timing: options.timing,
       limits: options.raft_limits ?? {},
-      adaptive: () => (state.get('cluster', 'cluster')?.feature_level ?? 1) >= adaptive_timing_level,
+      adaptive: () => levelHas(state.get('cluster', 'cluster')?.feature_level ?? 1, 'adaptive timing'),
     },
     { log, machine, transport: mesh.raft, env, spool: opened.spool },
   );

@@ -23,14 +23,29 @@ const direct_heartbeats = 3;
 const relayed_heartbeats = 6;
 /** For so many election timeouts a child is kept from a parent that did not reach it. */
 const shun_timeouts = 15;
+/** For so many of those it gets no other parent either. A slow learner would otherwise cost one new connection after another. */
+const rest_timeouts = 10;
 
 export function noRelays(): Relays {
-  return { tree: new Map(), relayed: new Map(), below: new Map(), shunned: new Map(), commits: [] };
+  return {
+    tree: new Map(),
+    relayed: new Map(),
+    below: new Map(),
+    shunned: new Map(),
+    resting: new Map(),
+    commits: [],
+  };
 }
 
 /** Whether the group has so many learners that relays feed them. */
 export function usesRelays(s: CoreState): boolean {
   return s.configuration.learners.length > limitsOf(s).over;
+}
+
+/** How much longer than a voter a learner waits for a heartbeat. Below a relay, that lets the leader replace the relay first. */
+export function learnerPatienceTicks(s: CoreState): number {
+  // The leader's own wait begins only when the learner's last report has arrived.
+  return s.adaptive && usesRelays(s) ? patience(s, relayed_heartbeats, max_depth + 1) : learnerDelayTicks(s);
 }
 
 /** Plans the tree before each heartbeat. The leader itself feeds the members that no relay reaches. */
@@ -50,7 +65,7 @@ export function planRelays(s: CoreState): void {
       learners,
       fan_out,
       mayRelay: (id) => matchHeard(s, id) >= late,
-      avoids: (child, parent) => relays.shunned.has(`${child}>${parent}`),
+      avoids: (child, parent) => relays.shunned.size > 0 && relays.shunned.has(`${child}>${parent}`),
     }),
   );
 }
@@ -104,11 +119,13 @@ function patience(s: CoreState, heartbeats: number, levels: number): number {
 }
 
 function shunSilent(s: CoreState): void {
-  const { tree, relayed, shunned } = s.lead.relays;
+  const { tree, relayed, shunned, resting } = s.lead.relays;
   for (const [pair, until] of shunned) if (s.now > until) shunned.delete(pair);
+  for (const [id, until] of resting) if (s.now > until) resting.delete(id);
   for (const [id, { heard_at }] of [...relayed]) {
     if (s.now - heard_at <= patience(s, relayed_heartbeats, max_depth)) continue;
     shunned.set(`${id}>${tree.get(id)}`, s.now + shun_timeouts * s.options.election_ticks);
+    if (s.adaptive) resting.set(id, s.now + rest_timeouts * s.options.election_ticks);
     takeBack(s, id);
   }
 }
@@ -119,7 +136,7 @@ function mayBePlaced(s: CoreState, id: MemberId): boolean {
   const { progress, relays } = s.lead;
   if (relays.relayed.has(id)) return true;
   const own = progress.get(id);
-  if (own === undefined || own.state === 'snapshot') return false;
+  if (own === undefined || own.state === 'snapshot' || relays.resting.has(id)) return false;
   if (s.now - own.heard_at > patience(s, direct_heartbeats, 1)) return false;
   if (relays.tree.has(id)) return true;
   const settled = s.configs.current_index <= s.commit && own.match >= s.configs.current_index;

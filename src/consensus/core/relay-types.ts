@@ -25,6 +25,8 @@ export interface Relays {
   readonly below: Map<MemberId, readonly RelayBranch[]>;
   /** Parents that did not reach a child, and until which tick it is kept from them: `child>parent`. */
   readonly shunned: Map<string, number>;
+  /** Members that fell silent below a relay, and until which tick they stay out of the tree. */
+  readonly resting: Map<MemberId, number>;
   /** The commit index at the last heartbeats, oldest first. */
   readonly commits: number[];
 }

@@ -7,7 +7,7 @@ import { invariant } from '../invariant.ts';
 import type { MemberId } from '../types.ts';
 import { isVoter } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
-import { learnerDelayTicks } from './pace.ts';
+import { learnerPatienceTicks } from './relay-plan.ts';
 
 /**
  * Follows `leader` (0: nobody known) in `term`. The election timer is left alone unless a leader was heard: neither a
@@ -40,6 +40,6 @@ export function becomeFollower(s: CoreState, term: number, leader: MemberId): vo
     s.timer.rest();
     s.silent_ticks = 0;
     s.contact.heard(term, s.now);
-    if (!isVoter(s.configuration, s.id)) s.timer.postpone(learnerDelayTicks(s));
+    if (!isVoter(s.configuration, s.id)) s.timer.postpone(learnerPatienceTicks(s));
   }
 }

@@ -9,3 +9,8 @@ import { setFlagsFromString } from 'node:v8';
 
 setFlagsFromString('--semi-space-growth-factor=1');
 setFlagsFromString('--heap-growing-percent=25');
+// With a heap this small, waking helper threads costs more than they save.
+for (const phase of ['scavenge', 'compaction', 'pointer-update'])
+  setFlagsFromString(`--no-parallel-${phase}`);
+// After every burst of work, V8 would collect the whole heap twice more.
+setFlagsFromString('--memory-reducer-gc-count=1');

@@ -32,6 +32,7 @@ function createRig() {
     term: 1,
     ha: default_ha,
     may_omit: false,
+    adaptive: true,
     facts: (_thorough: boolean) => Promise.resolve(live),
     roleChanged: (): void => undefined,
   };
@@ -39,8 +40,8 @@ function createRig() {
     env,
     replica: {
       status: () => ({ leader: rig.leader, term: rig.term }) as ReplicaStatus,
-      on: ((_event: 'role', handler: () => void) => {
-        rig.roleChanged = handler;
+      on: ((_event: 'role', handler) => {
+        rig.roleChanged = () => handler({ leader: rig.leader });
         return () => undefined;
       }) as ReplicaApi['on'],
     },
@@ -77,6 +78,7 @@ function createRig() {
     ha: () => rig.ha,
     facts: (thorough) => rig.facts(thorough),
     mayOmitReport: () => rig.may_omit,
+    isAdaptive: () => rig.adaptive,
     setLease: (deadline_ms) => deadlines.push(deadline_ms),
     changed: () => undefined,
   });
@@ -128,6 +130,10 @@ test('in a large cluster, each late renewal goes through one peer, and through a
   await rig.env.advance(1_010);
   const relays = rig.asked.filter(({ method }) => method === 'relay.renew').map(({ member }) => member);
   assert.deepEqual(relays, [3, 4]);
+  rig.adaptive = false;
+  rig.asked.length = 0;
+  await rig.env.advance(1_000);
+  assert.equal(rig.asked.filter(({ method }) => method === 'relay.renew').length, 2, 'below feature level 3');
   rig.loop.stop();
 });
 
@@ -262,5 +268,19 @@ test('a shorter interval takes effect as soon as it is applied', async () => {
   rig.loop.wake();
   await rig.env.advance(10);
   assert.equal(renewals(), 2);
+  rig.loop.stop();
+});
+
+test('a lease that had expired is logged when it is renewed, even without guests', async () => {
+  const rig = createRig();
+  for (const wait_ms of [10, 9_000]) {
+    await rig.env.advance(wait_ms);
+    rig.asked.at(-1)!.grant();
+  }
+  await rig.env.advance(10_500);
+  assert.deepEqual(rig.env.complaints, []);
+  rig.asked.at(-1)!.grant();
+  await rig.env.advance(0);
+  assert.deepEqual(rig.env.complaints, ['the lease had expired before it was renewed {"late_ms":510}']);
   rig.loop.stop();
 });

@@ -24,6 +24,8 @@ export interface LeaseLoopDeps {
   facts(thorough: boolean): Promise<LeaseRenewal['live']>;
   /** Whether every leader accepts a renewal without a report. Absent: no. */
   mayOmitReport?(): boolean;
+  /** Whether the cluster uses adaptive timing. Absent: no. */
+  isAdaptive?(): boolean;
   setLease(deadline_ms: number, guard_slack_ms: number): void;
   /** The stage may have changed. */
   changed(): void;
@@ -58,7 +60,7 @@ const max_calls_per_member = 3;
 const max_relays = 4;
 /** With more peers than this only one is asked, because many late nodes would otherwise flood an overloaded cluster. */
 const many_peers = 32;
-/** Every so many routine renewals, and for each urgent one, the host is looked at thoroughly. */
+/** Every so many routine renewals, and whenever the host has changed, it is looked at thoroughly. */
 const thorough_every = 10;
 
 export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
@@ -139,7 +141,11 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   }
 
   function take(grant: LeaseGrant, sent: SentRenewal): void {
+    const { deadline_ms } = lease.state();
     if (stopped || !lease.take(grant, sent)) return;
+    const late_ms = Math.round(env.now_ms() - deadline_ms);
+    if (deadline_ms > 0 && late_ms >= 0)
+      env.log('warn', 'the lease had expired before it was renewed', { late_ms });
     const now = lease.state();
     deps.setLease(now.deadline_ms, now.guard_slack_ms);
     deps.changed();
@@ -151,7 +157,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     const direct = leader === 0 ? [] : [{ member: leader, method: 'lead.renew' as const }];
     if (stage() === 'ok' && leader !== 0 && (leader === deps.self_member || mesh.isUp(leader))) return direct;
     const up = deps.peers().filter((peer) => peer !== deps.self_member && peer !== leader && mesh.isUp(peer));
-    const is_large = deps.peers().length > many_peers;
+    const is_large = deps.peers().length > many_peers && deps.isAdaptive?.() === true;
     const first = up.length === 0 ? 0 : (is_large ? relay_turn++ : sequence * max_relays) % up.length;
     const relays = [...up.slice(first), ...up.slice(0, first)].slice(0, is_large ? 1 : max_relays);
     return [...direct, ...relays.map((member) => ({ member, method: 'relay.renew' as const }))];
@@ -216,17 +222,20 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   // what runs is left to the keeper, whose deadline still stands.
   const stage = (): LeaseStage => (lease.state().deadline_ms === 0 ? 'suspect' : lease.stage(env.now_ms()));
 
-  function tick(urgent: boolean): void {
+  function tick(urgent: boolean, thorough = urgent): void {
     if (stopped) return;
     cancel();
-    if (urgent) quick_looks_left = 0;
+    if (thorough) quick_looks_left = 0;
     renew(urgent).catch((error: Error) => env.log('error', 'lease renewal failed', { error: error.message }));
     interval_ms = deps.ha().renew_ms;
     cancel = env.after(deps.ha().renew_ms, () => tick(false));
     if (!urgent) deps.onRoutine?.(interval_ms);
     deps.changed();
   }
-  const off = replica.on('role', () => tick(true));
+  // The host has not changed with the leader. While nobody leads, the routine renewals look for a path.
+  const off = replica.on('role', ({ leader }) => {
+    if (leader !== 0 || !deps.isAdaptive?.()) tick(true, false);
+  });
   tick(true);
 
   return {

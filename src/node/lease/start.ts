@@ -47,14 +47,15 @@ export interface NodeLease {
 export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
   const { env, state, keeper, drivers, replica, node_uuid, propose } = deps;
   let guard: Guard | null = null;
+  const level = (): number => state.get('cluster', 'cluster')?.feature_level ?? 1;
   const lease = createLeaseLoop({
     ...deps,
     onRoutine: (interval_ms) => guard?.lookEarly(interval_ms),
     boot: keeper.boot,
     applied: () => replica.status().applied,
     ha: () => haParams(state),
-    mayOmitReport: () =>
-      levelHas(state.get('cluster', 'cluster')?.feature_level ?? 1, 'a lease renewal without a report'),
+    mayOmitReport: () => levelHas(level(), 'a lease renewal without a report'),
+    isAdaptive: () => levelHas(level(), 'adaptive timing'),
     setLease: (deadline_ms, slack_ms) => keeper.setLease(deadline_ms, slack_ms, false),
   });
   const record_deps = { env, state, keeper, node_uuid, propose, isCurrent: () => lease.mayStart() === null };

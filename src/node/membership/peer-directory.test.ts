@@ -186,3 +186,14 @@ test('before the first entry the peers are those of the file; others are answere
   ]);
   assert.deepEqual(await ask(state.index), { index: state.index, peers: null });
 });
+
+test('a joiner keeps the peers that it was told of until its state has reached its own join', () => {
+  const { deps } = fakes();
+  const remembered = [1, 2, 3, 4].map((member) => peer(member));
+  const numbersFor = (member) =>
+    createPeerDirectory({ ...deps, remembered, member })
+      .peers()
+      .map((one) => one.member);
+  assert.deepEqual(numbersFor(5), [1, 2, 3, 4]);
+  assert.deepEqual(numbersFor(3), [1, 2, 3]);
+});

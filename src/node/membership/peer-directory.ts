@@ -12,7 +12,8 @@
  */
 import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
-import { cluster_key } from '../../config/keys.ts';
+import { cluster_key, meta_key } from '../../config/keys.ts';
+import { levelHas } from '../../config/levels.ts';
 import type { Node } from '../../config/model.ts';
 import type { ReplicaStatus } from '../../consensus/api.ts';
 import type { Configuration } from '../../consensus/types.ts';
@@ -24,8 +25,10 @@ export interface PeerDirectoryDeps {
   readonly env: Pick<Env, 'after' | 'log'>;
   readonly mesh: Pick<Mesh, 'call' | 'handle' | 'setPeers' | 'setTopology' | 'isUp' | 'peer_id'>;
   readonly state: Pick<StateView, 'index' | 'list' | 'get'>;
-  /** Of `member.json`: while the state knows no nodes. */
+  /** Of `member.json`. They count while the state is from before this host joined. */
   readonly remembered: readonly MeshPeer[];
+  /** This host's number in `member.json`. */
+  readonly member: number;
   status(): Pick<ReplicaStatus, 'id' | 'faulty' | 'leader'>;
   /** This node's number, as somebody with a later state says. */
   ownNumber(member: number): void;
@@ -48,8 +51,6 @@ const polls_without_leader = 2;
 
 /** While some peer is connected, only one question in so many may cost a new connection. */
 const questions_per_dial = 30;
-/** Released agents expect a full mesh. */
-const sparse_mesh_level = 3;
 
 const asked = z.object({ index: z.number().int().nonnegative() });
 const answered = z.object({
@@ -92,7 +93,9 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   function peers(): readonly MeshPeer[] {
     if (told.index > state.index) return told.peers;
     const known = own();
-    return known.length > 0 ? known : deps.remembered;
+    // Replaying the log would otherwise close the links to all who joined later than the entry at hand.
+    const is_early = (state.get('meta', meta_key)?.next_member ?? Number.POSITIVE_INFINITY) <= deps.member;
+    return known.length === 0 || (is_early && deps.remembered.length > 0) ? deps.remembered : known;
   }
 
   mesh.handle('member.peers', (_from, params) => {
@@ -115,8 +118,9 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
 
   /** A host without any state has just joined. It learns the level from the leader, and must not dial every node first. */
   function setTopology(): void {
-    const level = state.get('cluster', cluster_key)?.feature_level ?? sparse_mesh_level;
-    mesh.setTopology(level >= sparse_mesh_level ? { kind: 'sparse', voters } : { kind: 'full' });
+    const level = state.get('cluster', cluster_key)?.feature_level;
+    const is_sparse = level === undefined || levelHas(level, 'a sparse mesh');
+    mesh.setTopology(is_sparse ? { kind: 'sparse', voters } : { kind: 'full' });
   }
 
   function nextToAsk(): MeshPeer | undefined {
