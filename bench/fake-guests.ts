@@ -17,10 +17,7 @@ import { guestSpec } from '../src/node/guests/guest-spec.ts';
 import { sleep, until } from './clock.ts';
 
 /** All replicas apply an entry at the same moment. A larger one would stall them until their leases lapse. */
-const instances_per_entry = 40;
-/** Most replicas get an entry only with the next batch. */
-const batch_interval_ms = 1_500;
-const pause_per_node_ms = 15;
+const instances_per_entry = 100;
 const timeout_ms = 120_000;
 
 const guestDir = (node: LabNode): string => join(node.run_dir, 'fake');
@@ -72,14 +69,15 @@ export async function unlessBusy<T>(ask: () => Promise<T | null>): Promise<T | n
   }
 }
 
-async function addInstances(lab: Lab, leader: LabNode, count: number): Promise<void> {
+async function addInstances(leader: LabNode, count: number): Promise<void> {
   const { nodes } = await leader.call('config.get', {});
   const all = Array.from({ length: count }, (_, at) => addition(at, nodes[at % nodes.length]!));
   for (let first = 0; first < count; first += instances_per_entry) {
     const commands = all.slice(first, first + instances_per_entry);
     const command: Command = { type: 'batch', time: Date.now() / 1000, commands };
     await leader.call('test.propose', { command }, { timeout_ms });
-    await sleep(Math.min(batch_interval_ms, pause_per_node_ms * lab.nodes.length));
+    // Most replicas get an entry only with their next heartbeat.
+    await sleep(1_000);
     await untilMachineIsCalm(timeout_ms);
   }
 }
@@ -119,7 +117,7 @@ export async function addRunningInstances(lab: Lab, leader: LabNode, count: numb
     tags: [`ganeti:watcher:pause:until:${Math.ceil(Date.now() / 1000) + 3_600}`],
   };
   await runJob(leader, { OP_ID: 'OP_TAGS_SET', ...pause });
-  await addInstances(lab, leader, count);
+  await addInstances(leader, count);
   await startGuests(lab, leader);
   await until(`${count} running instances`, timeout_ms, 1_000, async () =>
     (await runningInstances(leader)) === count ? true : null,

@@ -1,9 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Goal, Measurement } from './figure.ts';
 import { headlineTable } from './headline.ts';
 
-const measured = (name, unit, values, goal = null) => ({ name, unit, values, goal, load1: [0, 0], note: '' });
-const cells = (lines, label) => lines.find((line) => line.startsWith(label)).split(/ {2,}/);
+const measured = (
+  name: string,
+  unit: Measurement['unit'],
+  values: number[],
+  goal: Goal | null = null,
+): Measurement => ({ name, unit, values, goal, load1: [0, 0], note: '' });
+const cells = (lines: readonly string[], label: string) =>
+  lines.find((line) => line.startsWith(label))!.split(/ {2,}/);
 const cut = [
   measured('failover-cut/skein commit', 'ms', [900, 700, 800], { kind: 'below', value: 4000 }),
   measured('failover-cut/etcd put', 'ms', [1000]),
@@ -21,7 +28,7 @@ test('a row shows the peer, and is judged by its ratio', () => {
 });
 
 test('a row whose peer was not measured has no figure', () => {
-  assert.deepEqual(cells(headlineTable([cut[0], cut[2]]), "The leader's link").slice(1), ['not measured']);
+  assert.deepEqual(cells(headlineTable(cut.toSpliced(1, 1)), "The leader's link").slice(1), ['not measured']);
 });
 
 test('the rows of the large cluster name the size that was measured', () => {

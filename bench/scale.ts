@@ -7,9 +7,10 @@ import { readFileSync } from 'node:fs';
 import process from 'node:process';
 import { forEachLimited, untilMachineIsCalm } from '../cli/lab/each.ts';
 import { agentStatus, logFile } from '../cli/lab/host.ts';
-import type { Lab, LabNode } from '../cli/lab/lab.ts';
+import { crowdedLease, type Lab, type LabNode } from '../cli/lab/lab.ts';
+import { ha_profiles } from '../src/config/ha-parameters.ts';
 import { nowMs, sleep } from './clock.ts';
-import { addRunningInstances } from './fake-guests.ts';
+import { addRunningInstances, runJob } from './fake-guests.ts';
 import type { BenchContext, Figure } from './figure.ts';
 import { reportIdle } from './idle.ts';
 import { measureSeries } from './measure.ts';
@@ -80,6 +81,18 @@ async function reportConnections(context: BenchContext, { voters, others }: Role
   }
 }
 
+/** A crowded lab has longer leases, which would flatter its idle cost. */
+async function withDefaultLease(lab: Lab, node: LabNode, act: () => Promise<void>): Promise<void> {
+  const slow = crowdedLease(lab.record);
+  if (slow === null) return act();
+  await runJob(node, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ha: ha_profiles.default });
+  try {
+    await act();
+  } finally {
+    await runJob(node, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ha: slow });
+  }
+}
+
 async function measureIdle(context: BenchContext, lab: Lab): Promise<void> {
   const before = incidentsOf(lab);
   const seconds = context.quick ? 10 : 60 * context.minutes;
@@ -96,14 +109,16 @@ async function measureLarge(context: BenchContext, phase: Phase, lab: Lab, small
   const nodes = lab.nodes.length;
   const instances = instances_per_node * nodes;
   reportIncidents(context, lab, 'while joining');
+  const after_joins = incidentsOf(lab);
   const { leader, others } = await rolesOf(lab);
   const client = others.at(-1)!;
   const begun_ms = nowMs();
   await addRunningInstances(lab, leader, instances);
   context.say(`${instances} instances run after ${((nowMs() - begun_ms) / 1000).toFixed(0)} s`);
-  await phase('idle', () => measureIdle(context, lab));
+  reportIncidents(context, lab, 'while instances are added', after_joins);
   await phase('instance add', () => measureAdd(context, small, client, nodes));
   await phase('verify', () => measureVerify(context, client));
+  await phase('idle', () => withDefaultLease(lab, leader, () => measureIdle(context, lab)));
   const victims = others
     .filter((_, at) => at % (nodes_per_victim - 1) === 0)
     .slice(0, Math.ceil(nodes / nodes_per_victim));

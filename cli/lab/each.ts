@@ -20,7 +20,8 @@ export async function forEachLimited<T>(
 }
 
 const sample_every_ms = 100;
-const samples = 8;
+/** Together they span one heartbeat of the non-voters, which all wake at the same moment. */
+const samples = 15;
 const least_idle_share = 0.2;
 
 interface Load {
@@ -35,7 +36,8 @@ function readLoad(): Load {
   const ticks = text.split('\n', 1)[0]!.split(/ +/).slice(1, 9).map(Number);
   return {
     ticks: ticks.reduce((sum, count) => sum + count, 0),
-    idle_ticks: ticks[3]! + ticks[4]!,
+    // Time of programs with a low priority, idle time, and time waiting for disks.
+    idle_ticks: ticks[1]! + ticks[3]! + ticks[4]!,
     runnable: Number(/^procs_running (\d+)/m.exec(text)?.[1] ?? 0),
   };
 }

@@ -4,8 +4,10 @@
  */
 
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { default_enabled_templates, isReplicated } from '../../src/config/disk-templates.ts';
+import type { HaTiming } from '../../src/config/ha-parameters.ts';
 import type { SpecRange } from '../../src/config/model.ts';
 import { ApiCallError, type CallOptions, connectApi } from '../../src/node/api/api-client.ts';
 import type { ApiMethods, ClusterInitParams } from '../../src/node/api/api-types.ts';
@@ -209,6 +211,18 @@ const lab_bounds: SpecRange = {
   },
 };
 
+/** With more hosts than this, their routine renewals would leave the processors too little time for anything else. */
+const most_hosts_per_processor = 50;
+
+/** The lease timing of a lab that is too large for the default one on this machine. Otherwise null. */
+export function crowdedLease({
+  nodes,
+  lease,
+}: Pick<LabRecord, 'nodes' | 'lease'>): Pick<HaTiming, 'renew_ms' | 'lease_ms'> | null {
+  const is_crowded = lease === 'default' && nodes.length > most_hosts_per_processor * availableParallelism();
+  return is_crowded ? { renew_ms: 3_000, lease_ms: 30_000 } : null;
+}
+
 /** Parameters of the lab's cluster. */
 export function initParams(record: LabRecord): ClusterInitParams {
   const [first] = record.nodes;
@@ -231,7 +245,7 @@ export function initParams(record: LabRecord): ClusterInitParams {
     nicparams: record.namespaces ? { mode: 'bridged', link: 'br0' } : { mode: 'user', link: '' },
     hvparams: {},
     // A lab is there to lose hosts again and again; the scaled set drains none either.
-    ha: record.lease === 'scaled' ? { lease: 'scaled' } : { drain_after_losses: 0 },
+    ha: record.lease === 'scaled' ? { lease: 'scaled' } : { drain_after_losses: 0, ...crowdedLease(record) },
     candidate_pool_size: 5,
     ipolicy: { minmax: [lab_bounds] },
   };
@@ -322,17 +336,25 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
     if (first?.index !== 1)
       throw new CliError('n1 is off, and no host is in a cluster yet', 'skein lab power n1 on');
     log('creating the cluster on n1');
+    const slow = crowdedLease(lab.record);
+    if (slow)
+      log(`leases last ${slow.lease_ms / 1000} s, because so many hosts share this machine's processors`);
     await first.call('cluster.init', initParams(lab.record));
     member = first;
     formed = true;
   }
   const from = member;
+  const timeout_ms = isLarge(lab.record) ? 240_000 : 60_000;
   async function admit(node: LabNode): Promise<void> {
     log(`${node.name} joins`);
     const { token } = await whenLed(() =>
       from.call('token.create', { expires_s: 600, master_capable: true, vm_capable: true }),
     );
-    await node.call('cluster.join', { token, name: node.name, timeout_ms: 60_000 }, { timeout_ms: 65_000 });
+    await node.call(
+      'cluster.join',
+      { token, name: node.name, timeout_ms },
+      { timeout_ms: timeout_ms + 5_000 },
+    );
     formed = true;
   }
   const joining = status.flatMap(({ node, status }) => (status.in_cluster || node === from ? [] : [node]));

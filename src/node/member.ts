@@ -154,7 +154,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
   };
   const event_hooks = createEventHooks(hook_deps);
   const leadership: Leadership = startLeadership({ ...parts, event_hooks, placement, mesh_since_ms });
-  const { master, duties } = leadership;
+  const { master, duties, takingOver } = leadership;
 
   let closing = false;
   let ended = false;
@@ -199,7 +199,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     endWithCluster();
   });
 
-  serveLeaderMethods({ ...parts, secrets: node.secrets, name: options.name, duties });
+  serveLeaderMethods({ ...parts, secrets: node.secrets, name: options.name, duties, takingOver });
   serveNodeMethods({
     ...node,
     mesh,

@@ -49,7 +49,7 @@ export function openChoice(state: Pick<StateView, 'get'>, instance: Instance): s
   const node = state.get('nodes', contestedCopy(instance, (uuid) => state.get('disks', uuid)) ?? '');
   if (node?.offline !== false) return null;
   const { name } = instance;
-  return `a disk of instance ${name} has failed on its primary node, and the replica on node ${node.name} was in sync until the cluster was recovered; either use that replica with skein instance failover --ignore-consistency ${name}, or discard it with skein instance replace-disks -s ${name}`;
+  return `a disk of instance ${name} has failed on its primary node, and the replica on node ${node.name} was in sync until the cluster was recovered; either use that replica with skein instance failover --ignore-consistency ${name}, or discard it with skein instance replace-disks -s ${name} (if that node is gone for good, mark it offline instead)`;
 }
 
 /** Why the owner's copies are not to be read for a backup or the like; null if they can be. */

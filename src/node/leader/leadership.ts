@@ -24,6 +24,8 @@ const external_removal_ms = 1_300;
 
 /** The duties of a new leader keep its event loop busy, so they wait this long at most for the master IP to come up. */
 const address_head_start_ms = 50;
+/** For that, and for the commit of the term's first entry. */
+const takeover_ms = 500;
 
 export interface LeadershipDeps
   extends Pick<
@@ -42,6 +44,8 @@ export interface Leadership {
   readonly master: MasterRole;
   /** Null while this member does not lead. */
   duties(): LeaderDuties | null;
+  /** Resolves when this member, which was just elected, has its duties, or soon if it gets none. Otherwise null. */
+  takingOver(): Promise<void> | null;
   /** Starts or stops the duties to match the role. Call it once when all peer calls have their handlers. */
   reconcile(): void;
   /** From now on this member does not act as the leader. Takes effect with the next `reconcile`. */
@@ -56,6 +60,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
   /** When a predecessor that is cut off has removed the master IP. */
   let address_free_ms = 0;
   let head_start = { term: 0, is_over: true };
+  let takeover: { readonly done: Promise<void>; end(): void } | null = null;
 
   const master = startMasterRole(
     deps,
@@ -101,6 +106,22 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
     return !head_start.is_over;
   }
 
+  const isTakingOver = (): boolean => duties === null && !closing && replica.status().role === 'leader';
+
+  function takingOver(): Promise<void> | null {
+    if (!isTakingOver()) return null;
+    if (takeover !== null) return takeover.done;
+    const { promise: done, resolve } = Promise.withResolvers<void>();
+    const cancel = env.after(takeover_ms, end);
+    function end(): void {
+      cancel();
+      takeover = null;
+      resolve();
+    }
+    takeover = { done, end };
+    return done;
+  }
+
   /** A member that loses the lead first stops granting leases, then releases the address. */
   function reconcile(): void {
     const status = replica.status();
@@ -139,6 +160,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
         env.log('error', 'cannot create the cluster', { error: error.message }),
       );
     }
+    if (takeover !== null && !isTakingOver()) takeover.end();
   }
 
   let last_leader = 0;
@@ -154,6 +176,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
   return {
     master,
     duties: () => duties,
+    takingOver,
     reconcile,
     resign() {
       closing = true;

@@ -28,6 +28,8 @@ export interface LeaderMethodsDeps {
   readonly name: string;
   /** Null while this member does not lead. */
   duties(): LeaderDuties | null;
+  /** {@link Leadership.takingOver} */
+  takingOver(): Promise<void> | null;
 }
 
 class NotLeader extends Error {
@@ -43,10 +45,14 @@ function dutiesOf({ duties, name }: LeaderMethodsDeps): LeaderDuties {
 export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
   const { state, replica, mesh, node_uuid, duties } = deps;
   const led = () => dutiesOf(deps);
+  /** A caller that a new leader refused would back off for longer than the takeover lasts. */
+  const afterTakeover = <T>(act: () => Promise<T>): Promise<T> => deps.takingOver()?.then(act) ?? act();
 
   mesh.handle('lead.read', async (_from, { with_live }) => {
-    led();
-    const { index } = await replica.readIndex();
+    const { index } = await afterTakeover(() => {
+      led();
+      return replica.readIndex();
+    });
     return {
       index,
       live: with_live ? [...(duties()?.live() ?? [])] : null,
@@ -54,14 +60,14 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
       lags: with_live ? [...lagsOf(replica.status().commit, replica.progress())] : [],
     };
   });
-  mesh.handle('lead.propose', (_from, { command }) => led().propose(command));
+  mesh.handle('lead.propose', (_from, { command }) => afterTakeover(() => led().propose(command)));
   mesh.handle('lead.lift-brake', () => led().liftBrake());
   mesh.handle('lead.vouch', async (_from, { uuid, ...confirmation }) => {
     await led().vouch(uuid, confirmation);
     return null;
   });
-  mesh.handle('lead.submit', (_from, params) => submit(deps, params));
-  mesh.handle('lead.renew', (_from, { renewal }) => led().granter.renew(renewal));
+  mesh.handle('lead.submit', (_from, params) => afterTakeover(() => submit(deps, params)));
+  mesh.handle('lead.renew', (_from, { renewal }) => afterTakeover(() => led().granter.renew(renewal)));
   mesh.handle('relay.renew', (from, params) => {
     const status = replica.status();
     if (status.leader === 0 || status.leader === from)

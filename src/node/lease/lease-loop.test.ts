@@ -40,7 +40,7 @@ function createRig() {
     env,
     replica: {
       status: () => ({ leader: rig.leader, term: rig.term }) as ReplicaStatus,
-      on: ((_event: 'role', handler) => {
+      on: ((_event: 'role', handler: (role: object) => void) => {
         rig.roleChanged = () => handler({ leader: rig.leader });
         return () => undefined;
       }) as ReplicaApi['on'],

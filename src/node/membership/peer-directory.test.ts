@@ -42,6 +42,7 @@ function fakes(state: StateView = stateWith(...three_nodes)) {
     },
     state,
     remembered: [peer(1), peer(3)],
+    member: 3,
     status: () => seen,
     ownNumber: (member) => void numbers.push(member),
   } as PeerDirectoryDeps;
@@ -190,7 +191,7 @@ test('before the first entry the peers are those of the file; others are answere
 test('a joiner keeps the peers that it was told of until its state has reached its own join', () => {
   const { deps } = fakes();
   const remembered = [1, 2, 3, 4].map((member) => peer(member));
-  const numbersFor = (member) =>
+  const numbersFor = (member: number) =>
     createPeerDirectory({ ...deps, remembered, member })
       .peers()
       .map((one) => one.member);
