@@ -17,7 +17,7 @@ import { guestSpec } from '../src/node/guests/guest-spec.ts';
 import { sleep, until } from './clock.ts';
 
 /** All replicas apply an entry at the same moment. A larger one would stall them until their leases lapse. */
-const instances_per_entry = 100;
+const instances_per_entry = 50;
 const timeout_ms = 120_000;
 
 const guestDir = (node: LabNode): string => join(node.run_dir, 'fake');
@@ -69,16 +69,21 @@ export async function unlessBusy<T>(ask: () => Promise<T | null>): Promise<T | n
   }
 }
 
+async function untilApplied(): Promise<void> {
+  // Most replicas get an entry only with their next heartbeat.
+  await sleep(1_000);
+  await untilMachineIsCalm(timeout_ms);
+}
+
 async function addInstances(leader: LabNode, count: number): Promise<void> {
   const { nodes } = await leader.call('config.get', {});
   const all = Array.from({ length: count }, (_, at) => addition(at, nodes[at % nodes.length]!));
-  for (let first = 0; first < count; first += instances_per_entry) {
-    const commands = all.slice(first, first + instances_per_entry);
+  // The first entries are small, because no replica has compiled the code for them yet.
+  for (let size = 1; all.length > 0; size = Math.min(2 * size, instances_per_entry)) {
+    const commands = all.splice(0, size);
     const command: Command = { type: 'batch', time: Date.now() / 1000, commands };
     await leader.call('test.propose', { command }, { timeout_ms });
-    // Most replicas get an entry only with their next heartbeat.
-    await sleep(1_000);
-    await untilMachineIsCalm(timeout_ms);
+    await untilApplied();
   }
 }
 
@@ -111,12 +116,14 @@ export async function runningInstances(node: LabNode): Promise<number> {
 export async function addRunningInstances(lab: Lab, leader: LabNode, count: number): Promise<void> {
   // Every host has the few processors of this machine.
   await runJob(leader, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ipolicy: { 'vcpu-ratio': 64 } });
+  await untilApplied();
   // Meanwhile the leader must not start the instances itself.
   const pause = {
     kind: 'cluster',
     tags: [`ganeti:watcher:pause:until:${Math.ceil(Date.now() / 1000) + 3_600}`],
   };
   await runJob(leader, { OP_ID: 'OP_TAGS_SET', ...pause });
+  await untilApplied();
   await addInstances(leader, count);
   await startGuests(lab, leader);
   await until(`${count} running instances`, timeout_ms, 1_000, async () =>

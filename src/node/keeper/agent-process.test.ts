@@ -1,15 +1,17 @@
 /** A real child for an agent, with the keeper's clock in the test's hand. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { AgentProcess, agent_start_timeout_ms } from './agent-process.ts';
+import { AgentProcess, agent_start_timeout_ms, most_excused_ms } from './agent-process.ts';
 import { agent_timeout_ms } from './fence-action.ts';
+import { runQueueWaitMs } from './proc-stat.ts';
 import { until } from './testing/keeper-harness.ts';
 
 function setUp(script: string) {
-  const clock = { now_ms: 1000 };
+  const clock = { now_ms: 1000, waited_ms: 0 };
   const seen = { lines: [] as unknown[], gone: 0, logs: [] as string[], before: 0 };
   const agent = new AgentProcess({
     argv: [process.execPath, '-e', script],
@@ -17,6 +19,7 @@ function setUp(script: string) {
     now_ms: () => clock.now_ms,
     guards: () => false,
     patienceMs: () => agent_timeout_ms,
+    waitedMs: () => clock.waited_ms,
     beforeInput: () => {
       seen.before += 1;
     },
@@ -50,6 +53,38 @@ test('silent past its time: ended and started again; forgiven when the keeper it
     assert.ok(seen.logs.includes('agent sent no heartbeat; killing it'));
   } finally {
     await agent.stop(2000);
+  }
+});
+
+for (const [name, waited_ms, excused_ms] of [
+  ['time spent waiting for a processor is not silence', 7_000, 7_000],
+  ['an agent that never gets a processor is replaced in the end', 10 * most_excused_ms, most_excused_ms],
+] as const)
+  test(name, async () => {
+    const { agent, clock, seen } = setUp(`${greet} s.on('data', () => {});`);
+    try {
+      // What it waited before it was last heard excuses nothing.
+      clock.waited_ms = 5_000;
+      await until('hello', () => seen.lines.length === 1);
+      clock.waited_ms += waited_ms;
+      clock.now_ms += agent_timeout_ms + excused_ms - 1;
+      agent.check();
+      assert.equal(seen.gone, 0);
+      clock.now_ms += 1;
+      agent.check();
+      assert.equal(seen.gone, 1);
+    } finally {
+      await agent.stop(2000);
+    }
+  });
+
+test('the kernel tells how long a process has waited for a processor', async () => {
+  const cpu = /^Cpus_allowed_list:\s*(\d+)/m.exec(readFileSync('/proc/self/status', 'utf8'))![1]!;
+  const loops = [0, 1].map(() => spawn('taskset', ['-c', cpu, 'sh', '-c', 'while :; do :; done']));
+  try {
+    await until('one loop to wait for the other', () => runQueueWaitMs(loops[0]!.pid!) > 100);
+  } finally {
+    for (const loop of loops) loop.kill('SIGKILL');
   }
 });
 

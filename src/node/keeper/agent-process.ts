@@ -6,6 +6,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Duplex } from 'node:stream';
 import { encodeLine, LineReader } from './json-lines.ts';
+import { runQueueWaitMs } from './proc-stat.ts';
 import type { KeeperOutput } from './protocol-more.ts';
 import { initial_restart, mended_some_day, nextRestart, type RestartState } from './restart-policy.ts';
 
@@ -19,6 +20,8 @@ export interface AgentProcessOptions {
   readonly guards: () => boolean;
   /** For how long it may say nothing, if it was heard last then. */
   readonly patienceMs: (heard_ms: number) => number;
+  /** Tests only. Default: {@link runQueueWaitMs}. */
+  readonly waitedMs?: (pid: number) => number;
   /** Called when bytes have arrived, before any of them is looked at. */
   readonly beforeInput: () => void;
   readonly onLine: (line: Record<string, unknown>) => void;
@@ -33,6 +36,10 @@ export interface AgentProcessOptions {
 export const quiet_ms = 2_000;
 /** Until its first line: reading a large log back takes longer than a beat. */
 export const agent_start_timeout_ms = 60_000;
+/** Waiting for a processor does not count as silence, up to this limit. A new agent would wait as well, and add to the load. */
+export const most_excused_ms = 60_000;
+/** Less than this is not worth another check. */
+const least_excused_ms = 100;
 /** What may wait for an agent that does not read; then it is as good as dead. */
 const max_queued_bytes = 8_388_608;
 
@@ -41,6 +48,10 @@ interface Running {
   readonly pipe: Duplex;
   readonly started_ms: number;
   heard_ms: number | null;
+  /** How long it had waited for a processor, in all, when it was last heard. */
+  waited_ms: number;
+  /** How much of its present silence it is known to have waited. */
+  excused_ms: number;
   gone: boolean;
 }
 
@@ -69,6 +80,8 @@ export class AgentProcess {
       pipe: child.stdio[3] as Duplex,
       started_ms: this.#options.now_ms(),
       heard_ms: null,
+      waited_ms: 0,
+      excused_ms: 0,
       gone: false,
     };
     this.#running = running;
@@ -83,6 +96,8 @@ export class AgentProcess {
     });
     running.pipe.on('data', (chunk: Uint8Array) => {
       this.#options.beforeInput();
+      running.waited_ms = this.#waitedMs(running);
+      running.excused_ms = 0;
       try {
         reader.push(chunk);
       } catch (error) {
@@ -115,9 +130,10 @@ export class AgentProcess {
   silentAtMs(): number | null {
     const running = this.#running;
     if (running === null || running.gone) return null;
-    return running.heard_ms === null
-      ? running.started_ms + agent_start_timeout_ms
-      : running.heard_ms + this.#options.patienceMs(running.heard_ms);
+    const { started_ms, heard_ms, excused_ms } = running;
+    const due_ms =
+      heard_ms === null ? started_ms + agent_start_timeout_ms : heard_ms + this.#options.patienceMs(heard_ms);
+    return due_ms + excused_ms;
   }
 
   /** It is gone, or misses its beats: what is to be said it cannot be trusted to say. */
@@ -136,6 +152,11 @@ export class AgentProcess {
   check(): void {
     const silent_at_ms = this.silentAtMs();
     if (silent_at_ms === null || this.#running === null || this.#options.now_ms() < silent_at_ms) return;
+    const waited_ms = Math.min(this.#waitedMs(this.#running) - this.#running.waited_ms, most_excused_ms);
+    if (waited_ms >= this.#running.excused_ms + least_excused_ms) {
+      this.#running.excused_ms = waited_ms;
+      return;
+    }
     this.#options.log('agent sent no heartbeat; killing it', { pid: this.#running.child.pid });
     this.#cut(this.#running);
   }
@@ -162,6 +183,10 @@ export class AgentProcess {
     }, timeout_ms);
     await ended;
     clearTimeout(timer);
+  }
+
+  #waitedMs({ child }: Running): number {
+    return child.pid === undefined ? 0 : (this.#options.waitedMs ?? runQueueWaitMs)(child.pid);
   }
 
   /** Its pipe is what ties it to us: without one it is ended, whatever it still does. */

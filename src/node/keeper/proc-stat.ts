@@ -54,3 +54,12 @@ export function commandLine(pid: number): string {
     throw error;
   }
 }
+
+/** How long the main thread of a process has been runnable without a processor, in all. 0 if the kernel does not tell. */
+export function runQueueWaitMs(pid: number): number {
+  try {
+    return Number(readFileSync(`/proc/${pid}/schedstat`, 'latin1').split(' ')[1]) / 1e6 || 0;
+  } catch {
+    return 0;
+  }
+}
