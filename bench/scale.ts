@@ -8,9 +8,8 @@ import process from 'node:process';
 import { forEachLimited, untilMachineIsCalm } from '../cli/lab/each.ts';
 import { agentStatus, logFile } from '../cli/lab/host.ts';
 import { crowdedLease, type Lab, type LabNode } from '../cli/lab/lab.ts';
-import { ha_profiles } from '../src/config/ha-parameters.ts';
 import { nowMs, sleep } from './clock.ts';
-import { addRunningInstances, runJob } from './fake-guests.ts';
+import { addRunningInstances } from './fake-guests.ts';
 import type { BenchContext, Figure } from './figure.ts';
 import { reportIdle } from './idle.ts';
 import { measureSeries } from './measure.ts';
@@ -81,18 +80,6 @@ async function reportConnections(context: BenchContext, { voters, others }: Role
   }
 }
 
-/** A crowded lab has longer leases, which would flatter its idle cost. */
-async function withDefaultLease(lab: Lab, node: LabNode, act: () => Promise<void>): Promise<void> {
-  const slow = crowdedLease(lab.record);
-  if (slow === null) return act();
-  await runJob(node, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ha: ha_profiles.default });
-  try {
-    await act();
-  } finally {
-    await runJob(node, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ha: slow });
-  }
-}
-
 async function measureIdle(context: BenchContext, lab: Lab): Promise<void> {
   const before = incidentsOf(lab);
   const seconds = context.quick ? 10 : 60 * context.minutes;
@@ -117,8 +104,11 @@ async function measureLarge(context: BenchContext, phase: Phase, lab: Lab, small
   context.say(`${instances} instances run after ${((nowMs() - begun_ms) / 1000).toFixed(0)} s`);
   reportIncidents(context, lab, 'while instances are added', after_joins);
   await phase('instance add', () => measureAdd(context, small, client, nodes));
+  const least = { node: nodes, instance: instances, job: 1 };
+  await phase('lists', () => measureLists(context, client, least));
+  await phase('idle', () => measureIdle(context, lab));
+  // From here on every host has work at the same moment, which may overload the machine for good.
   await phase('verify', () => measureVerify(context, client));
-  await phase('idle', () => withDefaultLease(lab, leader, () => measureIdle(context, lab)));
   const victims = others
     .filter((_, at) => at % (nodes_per_victim - 1) === 0)
     .slice(0, Math.ceil(nodes / nodes_per_victim));
@@ -127,11 +117,6 @@ async function measureLarge(context: BenchContext, phase: Phase, lab: Lab, small
     await measurePowerLoss(context, lab, victims);
     reportIncidents(context, lab, 'during the repairs', before);
   });
-  // After the repairs, so that there are jobs to list.
-  const least = { node: nodes, instance: instances, job: 1 };
-  await phase('lists', () =>
-    measureLists(context, others.findLast((node) => !victims.includes(node))!, least),
-  );
   await phase('cold start', () => measureColdStart(context, lab));
 }
 
@@ -157,7 +142,8 @@ async function run(context: BenchContext): Promise<void> {
     const begun_ms = nowMs();
     const atLarge = (lab: Lab) => {
       lab_up.add((nowMs() - begun_ms) / 1000);
-      lab_up.emit();
+      const slow = crowdedLease(lab.record);
+      lab_up.emit(slow ? `all figures of this lab are with leases of ${slow.lease_ms / 1000} s` : '');
       return measureLarge(context, phase, lab, small);
     };
     await withLab(atLarge, 'fake', undefined, nodes);
