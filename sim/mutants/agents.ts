@@ -444,8 +444,8 @@ export const agent_mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/leader/methods.ts',
-        find: 'const { index } = await replica.readIndex();',
-        replace: 'const index = replica.status().applied;',
+        find: 'return replica.readIndex();',
+        replace: 'return Promise.resolve({ index: replica.status().applied });',
       },
     ],
   },
