@@ -20,7 +20,8 @@ for (const [seed, nodes] of [
     assert.equal(second.hash, first.hash);
     const kinds = new Set(acts.map(({ act }) => act.do));
     assert.ok(kinds.size >= 5, [...kinds].join());
-    const without = await runSeed({ ...options, play: play.filter((_, nth) => nth % 2 === 0) });
+    // An arbitrary part of the acts might switch a host off and never on again.
+    const without = await runSeed({ ...options, play: play.filter(({ act }) => act.do === 'submit') });
     assert.notEqual(without.hash, first.hash);
   });
 }

@@ -3,7 +3,7 @@
  * nothing is left over. Each answers with the first thing that is not so yet, or null.
  */
 import { limits } from '../../src/config/limits.ts';
-import type { Instance } from '../../src/config/model.ts';
+import type { Instance, Job } from '../../src/config/model.ts';
 import { archive_after_s } from '../../src/ops/engine/archiver.ts';
 import type { SimCluster } from './cluster.ts';
 import { isDrbd } from './host/drbd/driver.ts';
@@ -79,12 +79,18 @@ function wrongPlace(cluster: SimCluster, instance: Instance, owner: string): str
     : `instance ${instance.name} is ${instance.admin_state} on ${owner} and runs on [${on.join(' ')}]`;
 }
 
-/** Whether the last job that was to shut it down failed, with its disk full or its guest deaf. */
+/** A shutdown, or a failed start which warns that it could not stop the guest again. */
+function wasToStop({ input, log }: Job['ops'][number], name: string): boolean {
+  if (input['instance_name'] !== name) return false;
+  if (input.OP_ID === 'OP_INSTANCE_SHUTDOWN') return true;
+  const warns = log.some(([, , , text]) => String(text).startsWith('step "start" was not rolled back'));
+  return input.OP_ID === 'OP_INSTANCE_STARTUP' && warns;
+}
+
+/** Whether the last job that was to stop it failed, with its disk full or its guest deaf. */
 function couldNotStop(cluster: SimCluster, name: string): boolean {
   const last = [...(cluster.leader()?.member.state.list('jobs') ?? [])]
-    .filter(({ ops }) =>
-      ops.some(({ input }) => input.OP_ID === 'OP_INSTANCE_SHUTDOWN' && input['instance_name'] === name),
-    )
+    .filter(({ ops }) => ops.some((op) => wasToStop(op, name)))
     .sort((a, b) => a.id - b.id)
     .at(-1);
   return last?.status === 'error';
