@@ -125,6 +125,8 @@ export async function addRunningInstances(lab: Lab, leader: LabNode, count: numb
   await runJob(leader, { OP_ID: 'OP_TAGS_SET', ...pause });
   await untilApplied();
   await addInstances(leader, count);
+  // Jobs would have made each replica hash and store these instances long ago. Otherwise all do so at the same moment, later.
+  for (const node of lab.nodes) await node.call('test.flush', {}, { timeout_ms });
   await startGuests(lab, leader);
   await until(`${count} running instances`, timeout_ms, 1_000, async () =>
     (await runningInstances(leader)) === count ? true : null,

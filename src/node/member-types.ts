@@ -26,6 +26,8 @@ export interface Member {
   readonly replica: ReplicaApi;
   readonly leader: LeaderClient;
   readonly state: StateView;
+  /** Writes the state image, as a compaction of the log does. */
+  flush(): Promise<unknown>;
   readonly events: EventLog;
   readonly lease: LeaseLoop;
   readonly master: MasterRole;

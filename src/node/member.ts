@@ -221,6 +221,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
 
   return {
     ...{ options, env, drivers, mesh, replica, leader, state, events, master },
+    flush: () => machine.flush(),
     lease: node.lease,
     releases: node.releases,
     get file() {

@@ -334,6 +334,8 @@ export interface ApiMethods extends AlertMethods {
   'agent.stop': { params: Record<string, never>; result: null };
   /** For tests: proposes a raw command. Only when the agent was started with SKEIN_TEST=1. */
   'test.propose': { params: { command: Command }; result: unknown };
+  /** For tests: writes the state image of this agent. Only with SKEIN_TEST=1. */
+  'test.flush': { params: Record<string, never>; result: null };
   /** For tests: this agent's process dies at the job's n-th entry that it proposes (null: only counts). Answers the entries counted since the last order. */
   'test.crash': {
     params: { job: number; entry: number | null; moment: 'before' | 'during' | 'after' };

@@ -16,8 +16,10 @@ const crash_schema = z.object({
 export function testMethods(member: Member): ReadonlyMap<string, ApiHandler> {
   const { methods, on } = methodTable();
   const { crash, options } = member;
-  if (options.test_hooks)
+  if (options.test_hooks) {
     on('test.propose', propose_schema, async ({ command }) => (await propose(member, command)).value);
+    on('test.flush', z.object({}), () => member.flush().then(() => null));
+  }
   if (crash)
     on('test.crash', crash_schema, async (order) => {
       const seen = crash.seen();

@@ -193,6 +193,7 @@ const cluster_methods = [
   'raft.status',
   'raft.transfer',
   'test.propose',
+  'test.flush',
   'test.crash',
 ];
 
