@@ -9,8 +9,16 @@ import { lead_scenes } from './scenes-lead.ts';
 import { log_scenes } from './scenes-log.ts';
 import { member_scenes } from './scenes-members.ts';
 import { scale_scenes } from './scenes-scale.ts';
+import { wait_scenes } from './scenes-waits.ts';
 
-const all: Scenes = { ...lead_scenes, ...log_scenes, ...disk_scenes, ...member_scenes, ...scale_scenes };
+const all: Scenes = {
+  ...lead_scenes,
+  ...log_scenes,
+  ...disk_scenes,
+  ...member_scenes,
+  ...scale_scenes,
+  ...wait_scenes,
+};
 
 /** Plays every scene. @throws Error naming the one that went wrong */
 export async function playAll(seed: number): Promise<void> {

@@ -96,4 +96,50 @@ export const timing_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [{ file: 'src/node/lease/lease-loop.ts', find: 'leader !== 0 || !deps', replace: '!deps' }],
   },
+  {
+    name: 'new-leader-refuses-early-calls',
+    danger: 'Callers back off during a takeover, so the first commit after a failover is late.',
+    simulator: 'scenes',
+    edits: [
+      {
+        file: 'src/node/leader/leadership.ts',
+        find: 'if (!isTakingOver()) return null;',
+        replace: 'if (env) return null;',
+      },
+    ],
+  },
+  {
+    name: 'new-leader-holds-calls-too-long',
+    danger: 'Lease renewals wait at a leader that cannot commit, instead of finding its successor.',
+    simulator: 'scenes',
+    edits: [
+      { file: 'src/node/leader/leadership.ts', find: 'takeover_ms = 500', replace: 'takeover_ms = 50_000' },
+    ],
+  },
+  {
+    name: 'starved-agent-replaced',
+    danger: 'An overloaded host restarts its agent again and again, which adds to the load.',
+    simulator: 'scenes',
+    edits: [
+      { file: 'src/node/keeper/processor-wait.ts', find: '    return true;', replace: '    return false;' },
+    ],
+  },
+  {
+    name: 'earlier-waits-excuse-a-hung-agent',
+    danger: 'A hung agent is replaced too late to renew the lease, so its guests are stopped.',
+    simulator: 'scenes',
+    edits: [{ file: 'src/node/keeper/processor-wait.ts', find: ' - this.#when_heard_ms', replace: '' }],
+  },
+  {
+    name: 'starved-agent-never-replaced',
+    danger: 'An agent that spins on a busy host is never replaced.',
+    simulator: 'scenes',
+    edits: [
+      {
+        file: 'src/node/keeper/processor-wait.ts',
+        find: '#when_heard_ms, most_excused_ms)',
+        replace: '#when_heard_ms)',
+      },
+    ],
+  },
 ];

@@ -5,9 +5,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { AgentProcess, agent_start_timeout_ms, most_excused_ms } from './agent-process.ts';
+import { AgentProcess, agent_start_timeout_ms } from './agent-process.ts';
 import { agent_timeout_ms } from './fence-action.ts';
 import { runQueueWaitMs } from './proc-stat.ts';
+import { most_excused_ms } from './processor-wait.ts';
 import { until } from './testing/keeper-harness.ts';
 
 function setUp(script: string) {

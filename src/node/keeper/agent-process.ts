@@ -7,6 +7,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import type { Duplex } from 'node:stream';
 import { encodeLine, LineReader } from './json-lines.ts';
 import { runQueueWaitMs } from './proc-stat.ts';
+import { ProcessorWait } from './processor-wait.ts';
 import type { KeeperOutput } from './protocol-more.ts';
 import { initial_restart, mended_some_day, nextRestart, type RestartState } from './restart-policy.ts';
 
@@ -36,10 +37,6 @@ export interface AgentProcessOptions {
 export const quiet_ms = 2_000;
 /** Until its first line: reading a large log back takes longer than a beat. */
 export const agent_start_timeout_ms = 60_000;
-/** Waiting for a processor does not count as silence, up to this limit. A new agent would wait as well, and add to the load. */
-export const most_excused_ms = 60_000;
-/** Less than this is not worth another check. */
-const least_excused_ms = 100;
 /** What may wait for an agent that does not read; then it is as good as dead. */
 const max_queued_bytes = 8_388_608;
 
@@ -48,10 +45,7 @@ interface Running {
   readonly pipe: Duplex;
   readonly started_ms: number;
   heard_ms: number | null;
-  /** How long it had waited for a processor, in all, when it was last heard. */
-  waited_ms: number;
-  /** How much of its present silence it is known to have waited. */
-  excused_ms: number;
+  readonly wait: ProcessorWait;
   gone: boolean;
 }
 
@@ -80,8 +74,7 @@ export class AgentProcess {
       pipe: child.stdio[3] as Duplex,
       started_ms: this.#options.now_ms(),
       heard_ms: null,
-      waited_ms: 0,
-      excused_ms: 0,
+      wait: new ProcessorWait(() => this.#waitedMs(child)),
       gone: false,
     };
     this.#running = running;
@@ -96,8 +89,7 @@ export class AgentProcess {
     });
     running.pipe.on('data', (chunk: Uint8Array) => {
       this.#options.beforeInput();
-      running.waited_ms = this.#waitedMs(running);
-      running.excused_ms = 0;
+      running.wait.heard();
       try {
         reader.push(chunk);
       } catch (error) {
@@ -130,10 +122,10 @@ export class AgentProcess {
   silentAtMs(): number | null {
     const running = this.#running;
     if (running === null || running.gone) return null;
-    const { started_ms, heard_ms, excused_ms } = running;
+    const { started_ms, heard_ms, wait } = running;
     const due_ms =
       heard_ms === null ? started_ms + agent_start_timeout_ms : heard_ms + this.#options.patienceMs(heard_ms);
-    return due_ms + excused_ms;
+    return due_ms + wait.excused_ms;
   }
 
   /** It is gone, or misses its beats: what is to be said it cannot be trusted to say. */
@@ -152,11 +144,7 @@ export class AgentProcess {
   check(): void {
     const silent_at_ms = this.silentAtMs();
     if (silent_at_ms === null || this.#running === null || this.#options.now_ms() < silent_at_ms) return;
-    const waited_ms = Math.min(this.#waitedMs(this.#running) - this.#running.waited_ms, most_excused_ms);
-    if (waited_ms >= this.#running.excused_ms + least_excused_ms) {
-      this.#running.excused_ms = waited_ms;
-      return;
-    }
+    if (this.#running.wait.extend()) return;
     this.#options.log('agent sent no heartbeat; killing it', { pid: this.#running.child.pid });
     this.#cut(this.#running);
   }
@@ -185,7 +173,7 @@ export class AgentProcess {
     clearTimeout(timer);
   }
 
-  #waitedMs({ child }: Running): number {
+  #waitedMs(child: ChildProcess): number {
     return child.pid === undefined ? 0 : (this.#options.waitedMs ?? runQueueWaitMs)(child.pid);
   }
 
