@@ -31,6 +31,8 @@ export interface BenchContext {
   readonly minutes: number;
   /** The size of the cluster of `scale`, if another than the usual one was asked for. */
   readonly nodes?: number | undefined;
+  /** The running instances on each node of that cluster, likewise. */
+  readonly guests?: number | undefined;
   readonly emit: Emit;
   /** Progress, for people. */
   readonly say: (line: string) => void;

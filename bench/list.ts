@@ -12,7 +12,6 @@ import { measureSeries } from './measure.ts';
 import { settled, withLab } from './skein-lab.ts';
 
 const instances = 100;
-const limit_ms = 30_000;
 
 async function addInstances(node: LabNode, nodes: readonly LabNode[]): Promise<void> {
   const client = await connectApi(node.socket);
@@ -47,7 +46,11 @@ async function addInstances(node: LabNode, nodes: readonly LabNode[]): Promise<v
 }
 
 /** Wall time in milliseconds and standard output. Rejects unless it ends with status 0. */
-export function timed(argv: readonly string[], env: NodeJS.ProcessEnv): Promise<readonly [number, string]> {
+export function timed(
+  argv: readonly string[],
+  env: NodeJS.ProcessEnv,
+  limit_ms = 30_000,
+): Promise<readonly [number, string]> {
   const [program = '', ...args] = argv;
   return new Promise((resolve, reject) => {
     const begun_ms = nowMs();

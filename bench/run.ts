@@ -71,6 +71,7 @@ const help = `Usage: npm run bench -- [options]
   --trials N      rounds of each (20; 5 of placement)
   --minutes N     of the test that no election happens, and of the idle phase of scale (10)
   --nodes N       agents in the cluster of scale (200)
+  --guests N      running instances on each node of that cluster (20)
   --quick         few rounds: shows that it works, figures are not to be quoted
   --json FILE     appends one line of JSON for each measurement
 ${figures.map((figure) => `  ${figure.name.padEnd(15)}  ${figure.summary}`).join('\n')}
@@ -87,6 +88,7 @@ interface Options {
   readonly trials: number | null;
   readonly minutes: number;
   readonly nodes: number | undefined;
+  readonly guests: number | undefined;
   readonly quick: boolean;
   readonly json: string | null;
   readonly headline: boolean;
@@ -108,6 +110,7 @@ function readOptions(argv: readonly string[]): Options | null {
       trials: { type: 'string' },
       minutes: { type: 'string' },
       nodes: { type: 'string' },
+      guests: { type: 'string' },
       quick: { type: 'boolean', default: false },
       json: { type: 'string' },
       headline: { type: 'boolean', default: false },
@@ -129,6 +132,7 @@ function readOptions(argv: readonly string[]): Options | null {
     trials: values.trials === undefined ? null : whole(values.trials, '--trials', 1, 1_000),
     minutes: whole(values.minutes ?? (quick ? '1' : '10'), '--minutes', 1, 1_440),
     nodes: values.nodes === undefined ? undefined : whole(values.nodes, '--nodes', 8, most_nodes),
+    guests: values.guests === undefined ? undefined : whole(values.guests, '--guests', 1, 20),
     quick,
     json: values.json ?? null,
     headline,
@@ -191,10 +195,10 @@ async function main(): Promise<number> {
       say(jsonLine(measurement));
       if (options.json !== null) appendFileSync(options.json, `${jsonLine(measurement)}\n`);
     };
-    const { minutes, nodes, quick } = options;
+    const { minutes, nodes, guests, quick } = options;
     const trials = options.trials ?? (quick ? quick_trials : (figure.usual_trials ?? usual_trials));
     try {
-      await figure.run({ trials, minutes, nodes, quick, emit, say, signal: stop.signal });
+      await figure.run({ trials, minutes, nodes, guests, quick, emit, say, signal: stop.signal });
     } catch (error) {
       failures += 1;
       say(`${figure.name}: failed: ${(error as Error).stack}`);

@@ -1,6 +1,7 @@
 /** How long commands take in a large lab, as an administrator types them, including the start of the process. */
 import { join } from 'node:path';
 import process from 'node:process';
+import { untilMachineIsCalm } from '../cli/lab/each.ts';
 import { packageRoot } from '../cli/lab/host.ts';
 import type { LabNode } from '../cli/lab/lab.ts';
 import { runJob } from './fake-guests.ts';
@@ -8,9 +9,12 @@ import type { BenchContext } from './figure.ts';
 import { timed } from './list.ts';
 import { emitRatio, measureSeries } from './measure.ts';
 
+/** Work that every host does at the same moment adds up on this machine. */
+const command_limit_ms = 180_000;
+
 function skein(node: LabNode, ...args: readonly string[]): ReturnType<typeof timed> {
   const env = { PATH: process.env.PATH, HOME: process.env.HOME, SKEIN_SOCKET: node.socket };
-  return timed([join(packageRoot(), 'bin', 'skein'), ...args], env);
+  return timed([join(packageRoot(), 'bin', 'skein'), ...args], env, command_limit_ms);
 }
 
 /** @param least the number of rows that each list must have */
@@ -39,6 +43,7 @@ export async function measureVerify(context: BenchContext, node: LabNode): Promi
   const times = measureSeries(context, 'scale/skein cluster verify', 's', { kind: 'below', value: 3 });
   for (let round = 0; round < Math.min(context.trials, 5); round++) {
     context.signal.throwIfAborted();
+    await untilMachineIsCalm(command_limit_ms);
     times.add((await skein(node, 'cluster', 'verify'))[0] / 1000);
   }
   times.emit(`the first took ${times.values[0]!.toFixed(1)} s`);

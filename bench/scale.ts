@@ -94,7 +94,7 @@ type Phase = (name: string, act: () => Promise<void>) => Promise<void>;
 
 async function measureLarge(context: BenchContext, phase: Phase, lab: Lab, small: LabNode): Promise<void> {
   const nodes = lab.nodes.length;
-  const instances = instances_per_node * nodes;
+  const instances = (context.guests ?? instances_per_node) * nodes;
   reportIncidents(context, lab, 'while joining');
   const after_joins = incidentsOf(lab);
   const { leader, others } = await rolesOf(lab);
@@ -153,7 +153,7 @@ async function run(context: BenchContext): Promise<void> {
 
 export const scale: Figure = {
   name: 'scale',
-  summary: `${usual_nodes} agents (or --nodes) with ${instances_per_node} running fake instances each: idle cost, commands and power failures`,
+  summary: `${usual_nodes} agents (or --nodes) with ${instances_per_node} running fake instances each (or --guests): idle cost, commands and power failures`,
   root: true,
   needs: [],
   usual_trials: 10,

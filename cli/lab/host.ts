@@ -241,7 +241,7 @@ export function killHost(node: NodeLayout): Promise<void> {
 
 /** {@link killHost} for several hosts at the same moment. */
 export async function killHosts(nodes: readonly NodeLayout[]): Promise<void> {
-  const deadline = Date.now() + kill_timeout_ms;
+  let deadline: number | undefined;
   for (let pause_ms = 5; ; pause_ms = Math.min(200, pause_ms * 2)) {
     const each = processesOfHosts(nodes);
     const left = each.flat();
@@ -249,6 +249,8 @@ export async function killHosts(nodes: readonly NodeLayout[]): Promise<void> {
     const running = nodes.filter((_, at) => each[at]!.length > 0);
     for (const id of left) signalProcess(id, 'SIGKILL');
     running.forEach(thawGroups);
+    // On an overloaded machine, finding the processes may take longer than they need to exit.
+    deadline ??= Date.now() + kill_timeout_ms;
     if (Date.now() > deadline) {
       const pids = left.map(({ pid }) => pid).join(', ');
       throw new CliError(
