@@ -262,7 +262,14 @@ const longest_rest_ms = 60_000;
 /** Shorter, because a cluster that restarts its guests keeps the machine busy until the last one runs. */
 const longest_rest_after_start_ms = 15_000;
 /** As many as a node admits at a time. */
-const joins_at_once = 4;
+const most_joins_at_once = 4;
+/** Each join takes every member about 15 ms. All that work must be done well before the members' links time out. */
+const most_join_work_per_processor = 150;
+
+function joinsAtOnce(members: number): number {
+  const affordable = Math.floor((most_join_work_per_processor * availableParallelism()) / members);
+  return Math.max(1, Math.min(most_joins_at_once, affordable));
+}
 
 /** A list for a progress message, without its middle if it is long. */
 function listed(names: readonly string[]): string {
@@ -359,9 +366,10 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
   }
   const joining = status.flatMap(({ node, status }) => (status.in_cluster || node === from ? [] : [node]));
   // The first hosts join in turn, so that their member numbers are the same in every lab.
-  await forEachLimited(joining.slice(0, joins_in_turn), 1, admit);
-  for (let first = joins_in_turn; first < joining.length; first += joins_at_once) {
-    await forEachLimited(joining.slice(first, first + joins_at_once), joins_at_once, admit);
+  await forEachLimited(joining.splice(0, joins_in_turn), 1, admit);
+  while (joining.length > 0) {
+    const width = joinsAtOnce(on.length - joining.length);
+    await forEachLimited(joining.splice(0, width), width, admit);
     // Every member works while hosts join. Without a rest, those of a large lab would fall behind for good.
     if (isLarge(lab.record)) await untilMachineIsCalm(longest_rest_ms);
   }
