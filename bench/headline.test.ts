@@ -38,3 +38,12 @@ test('the rows of the large cluster name the size that was measured', () => {
   ]);
   assert.deepEqual(cells(lines, 'cluster verify'), ['cluster verify, 60 nodes', '2 s', '< 3 s', 'met']);
 });
+
+test('a figure of an earlier cluster does not count for a later one', () => {
+  const lines = headlineTable([
+    measured('scale/lab up, 60 nodes', 's', [100]),
+    measured('scale/skein cluster verify', 's', [2], { kind: 'below', value: 3 }),
+    measured('scale/lab up, 200 nodes', 's', [500]),
+  ]);
+  assert.deepEqual(cells(lines, 'cluster verify'), ['cluster verify, 200 nodes', 'not measured']);
+});

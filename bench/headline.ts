@@ -70,14 +70,21 @@ export const headline_figures: readonly string[] = [
   ...new Set(rowsFor(200).map(({ own }) => own.split('/')[0]!)),
 ];
 
+const lab_up = /^scale\/lab up, (\d+) nodes$/;
+
 const valueText = ({ values, unit }: Measurement): string =>
   `${digits(median(values))}${unit === 'count' ? '' : ` ${unit}`}`;
 
 /** The lines of the table. Of two measurements with one name, the later counts. A row that lacks one says so. */
 export function headlineTable(measurements: readonly Measurement[]): readonly string[] {
-  const by_name = new Map(measurements.map((measurement) => [measurement.name, measurement]));
-  const sizes = measurements.flatMap(({ name }) => /^scale\/lab up, (\d+) nodes$/.exec(name)?.[1] ?? []);
-  const rows = rowsFor(Number(sizes.at(-1) ?? 200)).map((row) => {
+  const last_lab = measurements.findLastIndex(({ name }) => lab_up.test(name));
+  // A figure that does not name its size is of the lab that came up before it.
+  const current = measurements.filter(
+    ({ name }, at) => at >= last_lab || !/^scale\/(?!.*\d nodes)/.test(name),
+  );
+  const by_name = new Map(current.map((measurement) => [measurement.name, measurement]));
+  const size = lab_up.exec(measurements[last_lab]?.name ?? '')?.[1];
+  const rows = rowsFor(Number(size ?? 200)).map((row) => {
     if (!namesOf(row).every((name) => by_name.has(name))) return [row.label, '', '', '', '', 'not measured'];
     const judged = by_name.get(row.ratio ?? row.own)!;
     return [

@@ -66,12 +66,16 @@ async function addInstance(node: LabNode): Promise<number> {
   return time_ms;
 }
 
-/** The two clusters are asked in turn, so that the load of the machine affects both. */
+/**
+ * The two clusters are asked in turn, so that the load of the machine affects both.
+ * @param rest waits until the replicas of the large cluster no longer slow down the small one
+ */
 export async function measureAdd(
   context: BenchContext,
   small: LabNode,
   large: LabNode,
   nodes: number,
+  rest?: () => Promise<void>,
 ): Promise<void> {
   const name = `scale/instance add, ${nodes} nodes`;
   const [few, many] = [
@@ -80,6 +84,7 @@ export async function measureAdd(
   ];
   for (let round = -2; round < context.trials; round++) {
     context.signal.throwIfAborted();
+    await rest?.();
     const [few_ms, many_ms] = [await addInstance(small), await addInstance(large)];
     if (round < 0) continue;
     few.add(few_ms);

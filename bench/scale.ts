@@ -103,7 +103,8 @@ async function measureLarge(context: BenchContext, phase: Phase, lab: Lab, small
   await addRunningInstances(lab, leader, instances);
   context.say(`${instances} instances run after ${((nowMs() - begun_ms) / 1000).toFixed(0)} s`);
   reportIncidents(context, lab, 'while instances are added', after_joins);
-  await phase('instance add', () => measureAdd(context, small, client, nodes));
+  const rest = crowdedLease(lab.record) ? () => untilMachineIsCalm(longest_rest_ms) : undefined;
+  await phase('instance add', () => measureAdd(context, small, client, nodes, rest));
   const least = { node: nodes, instance: instances, job: 1 };
   await phase('lists', () => measureLists(context, client, least));
   await phase('idle', () => measureIdle(context, lab));
