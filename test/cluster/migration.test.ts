@@ -3,7 +3,7 @@
  * way, it runs once, on the host that the log names.
  */
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
@@ -134,13 +134,7 @@ describe('live migration', { timeout: 480_000 }, () => {
     const [path = ''] = (await rowOf(lab, leader, 'instance', 'local1'))['disk.paths'] as string[];
     const imageOn = (node: string) => join(lab.node(node).disk_dir!, relative(join(lab.dir, 'file'), path));
     await countOnConsole(lab, leader, 'local1');
-    await cliOk(lab, leader, ['instance', 'migrate', '-f', '-n', target, 'local1'], { timeout_ms: 120_000 });
-    assert.equal((await runsOnce(lab, leader, 'local1')).node, target);
-    await countOnConsole(lab, leader, 'local1');
-    assert.ok(countedOn(lab, target, 'local1') > 0);
-    assert.deepEqual([existsSync(imageOn(home)), existsSync(imageOn(target))], [false, true]);
-
-    await cliOk(lab, leader, ['instance', 'migrate', '-f', '-n', home, 'local1'], { timeout_ms: 120_000 });
+    // This comes first, because a host that the disk has left tidies up its path after the job.
     const { pid } = await runsOnce(lab, leader, 'local1');
     mkdirSync(dirname(imageOn(target)), { recursive: true });
     writeFileSync(imageOn(target), 'somebody put this here');
@@ -148,6 +142,16 @@ describe('live migration', { timeout: 480_000 }, () => {
     assert.match(JSON.stringify(refused.ops[0]?.result), /disk 0 of local1 already exists: .*sharedfile/);
     assert.equal((await runsOnce(lab, leader, 'local1')).pid, pid);
     assert.equal(readFileSync(imageOn(target), 'utf8'), 'somebody put this here');
+    rmSync(imageOn(target));
+
+    await cliOk(lab, leader, ['instance', 'migrate', '-f', '-n', target, 'local1'], { timeout_ms: 120_000 });
+    assert.equal((await runsOnce(lab, leader, 'local1')).node, target);
+    await countOnConsole(lab, leader, 'local1');
+    assert.ok(countedOn(lab, target, 'local1') > 0);
+    assert.deepEqual([existsSync(imageOn(home)), existsSync(imageOn(target))], [false, true]);
+
+    await cliOk(lab, leader, ['instance', 'migrate', '-f', '-n', home, 'local1'], { timeout_ms: 120_000 });
+    assert.equal((await runsOnce(lab, leader, 'local1')).node, home);
     await countOnConsole(lab, leader, 'local1');
     await cliOk(lab, leader, ['instance', 'remove', '-f', '--shutdown-timeout', '1', 'local1']);
   });
