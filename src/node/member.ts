@@ -24,6 +24,7 @@ import { createLeaderReads } from './leader/leader-reads.ts';
 import type { Leadership } from './leader/leadership.ts';
 import { startLeadership } from './leader/leadership.ts';
 import { serveLeaderMethods } from './leader/methods.ts';
+import { timeoutFactor } from './lease/timeout-factor.ts';
 import type { Member } from './member-types.ts';
 import { isDestroyed } from './membership/destroyed.ts';
 import type { MemberFile } from './membership/member-file.ts';
@@ -99,6 +100,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       timing: options.timing,
       limits: options.raft_limits ?? {},
       adaptive: () => levelHas(state.get('cluster', 'cluster')?.feature_level ?? 1, 'adaptive timing'),
+      relayTimeoutFactor: () => timeoutFactor(state),
     },
     { log, machine, transport: mesh.raft, env, spool: opened.spool },
   );

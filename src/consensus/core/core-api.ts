@@ -34,6 +34,8 @@ export interface CoreOptions {
   readonly defer_commit?: boolean;
   /** See `ReplicaOptions.adaptive`. */
   readonly adaptive?: () => boolean;
+  /** See `ReplicaOptions.relayTimeoutFactor`. */
+  readonly relayTimeoutFactor?: (() => number) | undefined;
   /** Uniform in [0, 1). */
   readonly random: () => number;
 }

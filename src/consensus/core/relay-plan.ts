@@ -53,7 +53,9 @@ export function planRelays(s: CoreState): void {
   const { relays } = s.lead;
   const { fan_out } = limitsOf(s);
   relays.commits.push(s.commit);
-  if (relays.commits.length > relayed_heartbeats) relays.commits.shift();
+  // An entry waits for its batch, and the report of a relay on the second level waits for the next one.
+  const lag_heartbeats = patience(s, relayed_heartbeats, max_depth - 1) / heartbeatTicks(s);
+  while (relays.commits.length > lag_heartbeats) relays.commits.shift();
   const wanted = usesRelays(s);
   if (!wanted && relays.tree.size === 0) return;
   shunSilent(s);
@@ -115,7 +117,8 @@ export function followMembers(s: CoreState, members: ReadonlySet<MemberId>): voi
 
 /** In a quiet group, each level of the tree delays an answer by one of the learners' rare heartbeats. */
 function patience(s: CoreState, heartbeats: number, levels: number): number {
-  return heartbeats * heartbeatTicks(s) + levels * learnerDelayTicks(s);
+  const factor = s.adaptive ? (s.options.relayTimeoutFactor?.() ?? 1) : 1;
+  return Math.ceil(factor * (heartbeats * heartbeatTicks(s) + levels * learnerDelayTicks(s)));
 }
 
 function shunSilent(s: CoreState): void {
@@ -142,7 +145,11 @@ function mayBePlaced(s: CoreState, id: MemberId): boolean {
   if (s.now - own.heard_at > patience(s, direct_heartbeats, 1)) return false;
   if (relays.tree.has(id)) return true;
   const settled = s.configs.current_index <= s.commit && own.match >= s.configs.current_index;
-  return settled && own.state === 'replicate' && own.match >= (relays.commits[0] ?? 0);
+  return (
+    settled &&
+    own.state === 'replicate' &&
+    own.match >= (relays.commits.at(-relayed_heartbeats) ?? relays.commits[0] ?? 0)
+  );
 }
 
 function matchHeard(s: CoreState, id: MemberId): number {

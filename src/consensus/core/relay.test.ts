@@ -28,6 +28,8 @@ test('learners get entries in batches, and an entry that they wait for at once',
 test('another leader plants its own relays', run('leaders'));
 test('a cut between the leader and a relay takes nothing from those below it', run('cutFromLeader'));
 test('a relay that is behind loses those below it', run('behind'));
+test('a relay may lag by two batches before it is replaced', run('slowRelay', 1));
+test('with long leases, a relay may lag for longer', run('slowRelay', 3));
 test('a cut from a relay to its child: the child gets another parent', run('cutFromChild', 0));
 test('a cut from a child to its relay: the child gets another parent', run('cutFromChild', 1));
 test('a cut between a relay and its child: the child gets another parent', run('cutFromChild', 2));

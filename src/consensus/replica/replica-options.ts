@@ -19,6 +19,8 @@ export interface ReplicaOptions {
    * heartbeats, and votes report the voter's silence. It may be true only while every member's version supports it.
    */
   readonly adaptive?: () => boolean;
+  /** Multiplies the time for which a silent or lagging learner keeps its place in the relay tree. The default is 1. */
+  readonly relayTimeoutFactor?: () => number;
 }
 
 export interface ReplicaLimits {

@@ -102,6 +102,7 @@ class Replica implements ReplicaApi {
       id,
       defer_commit: true,
       adaptive: options.adaptive ?? (() => false),
+      relayTimeoutFactor: options.relayTimeoutFactor,
       random: () => env.random(),
     };
     this.#core = createCore(core_options, start.initial);

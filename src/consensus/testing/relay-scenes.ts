@@ -334,7 +334,34 @@ async function batches(say: (line: string) => void): Promise<void> {
   }
 }
 
-const scenes = { batches, cost, deaths, leaders, cutFromLeader, behind, cutFromChild, promotion, comeback };
+async function slowRelay(_say: unknown, factor: number): Promise<void> {
+  const { cluster, ids } = await groupOf(24);
+  cluster.adaptive = true;
+  cluster.relay_timeout_factor = factor;
+  await cluster.clock.run(bounded_ms);
+  await planted(cluster, ids.length);
+  const child = ids.find((id) => parentOf(cluster, id) !== 0)!;
+  const relay = parentOf(cluster, child);
+  cluster.network.filter = (_from, to, frame) => to !== relay || decodeFrame(frame).type !== 'append';
+  const { stop } = load(cluster);
+  await cluster.clock.run(factor * 9 * heartbeat_ms);
+  assert.equal(parentOf(cluster, child), relay);
+  await until(cluster, () => parentOf(cluster, child) !== relay, factor * 8 * heartbeat_ms, 'another parent');
+  stop();
+}
+
+const scenes = {
+  slowRelay,
+  batches,
+  cost,
+  deaths,
+  leaders,
+  cutFromLeader,
+  behind,
+  cutFromChild,
+  promotion,
+  comeback,
+};
 export type SceneName = keyof typeof scenes;
 
 if (!isMainThread) {

@@ -92,6 +92,7 @@ export class Cluster {
   readonly limits: Partial<ReplicaLimits>;
   readonly all: VirtualNode[] = [];
   adaptive = false;
+  relay_timeout_factor = 1;
   /** For the logs that are opened from now on. */
   store = { segment_bytes: 16_384, reserve_bytes: 0 };
 
@@ -126,7 +127,13 @@ export class Cluster {
     const log = await openLogStore(disk, { segment_bytes, reserve_bytes });
     const machine = new ListMachine(stable);
     const transport = this.network.join(id, node);
-    const options = { id, timing, limits: this.limits, adaptive: () => this.adaptive };
+    const options = {
+      id,
+      timing,
+      limits: this.limits,
+      adaptive: () => this.adaptive,
+      relayTimeoutFactor: () => this.relay_timeout_factor,
+    };
     const replica = openReplica(options, {
       log,
       machine,

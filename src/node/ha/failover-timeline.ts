@@ -58,7 +58,7 @@ export function failoverTimeline(failover: Failover): readonly TimelineEntry[] {
       time,
       kind,
       title: `${node} ${node_titles[kind]}`,
-      detail: text,
+      detail: text.replace(/^reachable again; /, ''),
       job: null,
     })),
     ...evidenceEntries(failover),

@@ -10,6 +10,7 @@
  * What it must never do: act on a list in which this host is not. Links are all that an answer changes; who votes and what
  * is committed is told by the log alone.
  */
+
 import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
 import { cluster_key, meta_key } from '../../config/keys.ts';
@@ -18,6 +19,7 @@ import type { Node } from '../../config/model.ts';
 import type { ReplicaStatus } from '../../consensus/api.ts';
 import type { Configuration } from '../../consensus/types.ts';
 import type { Env } from '../host/env.ts';
+import { timeoutFactor } from '../lease/timeout-factor.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import type { MeshPeer } from '../mesh/methods.ts';
 
@@ -120,7 +122,9 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   function setTopology(): void {
     const level = state.get('cluster', cluster_key)?.feature_level;
     const is_sparse = level === undefined || levelHas(level, 'a sparse mesh');
-    mesh.setTopology(is_sparse ? { kind: 'sparse', voters } : { kind: 'full' });
+    mesh.setTopology(
+      is_sparse ? { kind: 'sparse', voters, timeout_factor: timeoutFactor(state) } : { kind: 'full' },
+    );
   }
 
   function nextToAsk(): MeshPeer | undefined {

@@ -38,6 +38,9 @@ const max_inbound_streams: Readonly<Record<MeshProtocol, number>> = {
   [join_protocol]: mesh_limits.join_max_active,
 };
 
+/** The timeouts of libp2p cannot be changed later, so each dial also has a signal with its own deadline. */
+const longest_dial_ms = mesh_limits.dial_timeout_ms * mesh_limits.max_timeout_factor;
+
 export interface Libp2pCarrierOptions {
   readonly private_key: PrivateKey;
   /** Multiaddrs such as `/ip4/192.0.2.1/tcp/1811`. */
@@ -76,13 +79,13 @@ export async function createLibp2pCarrier(
       // Per second and remote address; a rack that comes back, or a lab on one address, is no attack.
       inboundConnectionThreshold: 1000,
       maxIncomingPendingConnections: 256,
-      inboundUpgradeTimeout: 5000,
-      inboundStreamProtocolNegotiationTimeout: mesh_limits.dial_timeout_ms,
-      outboundStreamProtocolNegotiationTimeout: mesh_limits.dial_timeout_ms,
+      inboundUpgradeTimeout: longest_dial_ms,
+      inboundStreamProtocolNegotiationTimeout: longest_dial_ms,
+      outboundStreamProtocolNegotiationTimeout: longest_dial_ms,
       maxParallelDials: 400,
       maxDialQueueLength: 1000,
-      dialTimeout: mesh_limits.dial_timeout_ms,
-      addressDialTimeout: mesh_limits.dial_timeout_ms,
+      dialTimeout: longest_dial_ms,
+      addressDialTimeout: longest_dial_ms,
       // Its own redialling gives up after half a minute for ever; ours never does.
       reconnectRetries: 0,
     },
@@ -171,7 +174,7 @@ class Libp2pCarrier implements Carrier {
       return;
     }
     // A dial given up in the very moment it succeeded leaves a connection that nobody owns.
-    const cancel = this.#env.after(mesh_limits.dial_timeout_ms, () => {
+    const cancel = this.#env.after(longest_dial_ms, () => {
       if (!wrapped.claimed) wrapped.abort('the connection is not needed');
     });
     wrapped.onClose(cancel);

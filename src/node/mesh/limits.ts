@@ -56,6 +56,8 @@ export const mesh_limits = {
   idle_ping_after_ms: 60_000,
   /** Nothing heard this long, or nothing of raft's taken: the connection is torn down and dialled again. */
   silence_ms: 6000,
+  /** With long leases, the dial, hello and silence timeouts of a non-voter's links are up to this many times longer. */
+  max_timeout_factor: 3,
   /** Connections of peers that are no members (joiners), at a time and how long each. */
   max_visitors: 32,
   visitor_ms: 15_000,

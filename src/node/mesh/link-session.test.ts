@@ -46,7 +46,7 @@ class ScriptedStream implements CarrierStream {
   }
 }
 
-async function opened() {
+async function opened(factor = 1) {
   const clock = createTestEnv();
   let paused_ms = 0;
   const env = { ...clock, now_ms: () => clock.now_ms() + paused_ms };
@@ -69,6 +69,7 @@ async function opened() {
     cluster: { own: () => first_generation, other: () => undefined },
     handlers: new Map(),
     kind: () => 'full',
+    timeoutFactor: () => factor,
     onKept: () => undefined,
     onOpen: () => undefined,
     onRaft: () => undefined,
@@ -90,7 +91,7 @@ async function opened() {
     }
   };
   const silence_s = mesh_limits.silence_ms / mesh_limits.tick_ms;
-  return { raft, session, ends, seconds, silence_s };
+  return { env, raft, session, ends, seconds, silence_s };
 }
 
 test('a raft stream that takes nothing ends the connection, though the peer answers', async () => {
@@ -102,6 +103,14 @@ test('a raft stream that takes nothing ends the connection, though the peer answ
   session.sendRaft(new Uint8Array(9));
   await seconds(2);
   assert.match(ends.join(), /^the Raft stream to the peer was blocked for 6\.\d s$/);
+});
+
+test('with long leases, a silent peer keeps its connection for longer', async () => {
+  const { env, ends } = await opened(3);
+  await env.advance(17_000);
+  assert.deepEqual(ends, []);
+  await env.advance(2_000);
+  assert.match(ends.join(), /^no heartbeat for 18\.\d s$/);
 });
 
 test('a queue that overflows is not one that moves', async () => {

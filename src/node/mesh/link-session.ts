@@ -25,6 +25,7 @@ export interface LinkSessionParts {
   readonly cluster: MeshCluster;
   readonly handlers: ReadonlyMap<string, RpcHandler>;
   readonly kind: () => LinkKind;
+  readonly timeoutFactor: () => number;
   /** The peer has refused a release, so the session can be used again. */
   readonly onKept: (session: LinkSession) => void;
   readonly onOpen: (session: LinkSession) => void;
@@ -109,7 +110,9 @@ export class LinkSession {
     raft.onClose(() => this.end('the raft stream closed'));
     rpc.onClose(() => this.end('the rpc stream closed'));
     connection.onClose((reason) => this.end(reason));
-    this.#cancelHello = parts.env.after(mesh_limits.hello_timeout_ms, () => this.end('no hello in time'));
+    this.#cancelHello = parts.env.after(mesh_limits.hello_timeout_ms * parts.timeoutFactor(), () =>
+      this.end('no hello in time'),
+    );
     this.rpc.hello(mesh_version, parts.generation, parts.cluster.own());
   }
 
@@ -197,7 +200,7 @@ export class LinkSession {
     const now_ms = this.#parts.env.now_ms();
     this.#used_ms = now_ms;
     this.#unanswered_ms ??= now_ms;
-    this.#checkBy(now_ms + mesh_limits.reply_ping_after_ms);
+    this.#checkBy(now_ms + mesh_limits.reply_ping_after_ms * this.#parts.timeoutFactor());
     return now_ms;
   }
 
@@ -244,7 +247,7 @@ export class LinkSession {
     if (queued_bytes === 0) return Infinity;
     if (own_pause || writes !== this.#raft_moved.writes) this.#raft_moved = { at_ms: now_ms, writes };
     const stuck_ms = now_ms - this.#raft_moved.at_ms;
-    if (stuck_ms >= mesh_limits.silence_ms)
+    if (stuck_ms >= mesh_limits.silence_ms * this.#parts.timeoutFactor())
       this.end(`the Raft stream to the peer was blocked for ${(stuck_ms / 1000).toFixed(1)} s`);
     return now_ms + mesh_limits.tick_ms;
   }
@@ -261,7 +264,10 @@ export class LinkSession {
   }
 
   #checkSilence(now_ms: number, own_pause: boolean): number {
-    const { ping_after_ms, reply_ping_after_ms, silence_ms, tick_ms } = mesh_limits;
+    const factor = this.#parts.timeoutFactor();
+    const ping_after_ms = mesh_limits.ping_after_ms * factor;
+    const reply_ping_after_ms = mesh_limits.reply_ping_after_ms * factor;
+    const silence_ms = mesh_limits.silence_ms * factor;
     if (own_pause) this.#give_up_ms = now_ms + silence_ms;
     if (this.#give_up_ms === null) {
       const kind = this.#parts.kind();
@@ -275,7 +281,7 @@ export class LinkSession {
     }
     if (now_ms < this.#give_up_ms) this.rpc.ping();
     else this.end(`no heartbeat for ${((now_ms - this.#heard_ms) / 1000).toFixed(1)} s`);
-    return now_ms + tick_ms;
+    return now_ms + mesh_limits.tick_ms * factor;
   }
 
   #greeted(version: number, generation: number, cluster: ClusterGeneration): void {

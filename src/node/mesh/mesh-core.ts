@@ -299,6 +299,7 @@ export class MeshCore implements RawMesh, CarrierEvents {
       handlers: this.#handlers,
       dials: this.#dials,
       isVoter: (id) => this.#voters.includes(id),
+      timeoutFactor: () => this.#timeoutFactor(member),
       spread_ms: () => this.#dialSpread_ms(),
       onRaft: (from, frame) => {
         for (const listener of this.#raft_listeners) listener(from, frame);
@@ -307,6 +308,11 @@ export class MeshCore implements RawMesh, CarrierEvents {
     });
     this.#links.set(member, link);
     return link;
+  }
+
+  #timeoutFactor(member: number): number {
+    if (this.#topology.kind === 'full' || this.#standing.get(member) === 'voters') return 1;
+    return this.#topology.timeout_factor ?? 1;
   }
 
   get #voters(): readonly number[] {

@@ -35,6 +35,7 @@ export interface PeerLinkParts {
   readonly isVoter: (member: number) => boolean;
   /** The mean delay before a `standing` link is dialled. It keeps the dials of many hosts, and of the two ends, apart. */
   readonly spread_ms: () => number;
+  readonly timeoutFactor: () => number;
   readonly onRaft: (member: number, frame: Uint8Array) => void;
   readonly onPeer: (member: number, up: boolean) => void;
 }
@@ -214,7 +215,7 @@ export class PeerLink {
     if (half.raft === null || half.rpc === null) return;
     if (this.#lower) {
       const { env } = this.#parts;
-      if (this.#outbound !== null && env.now_ms() - this.#outbound.since_ms <= mesh_limits.dial_timeout_ms) {
+      if (this.#outbound !== null && env.now_ms() - this.#outbound.since_ms <= this.#dial_timeout_ms) {
         // Both sides have dialled. The peer drops this connection when ours opens; an earlier end would fail its calls.
         connection.onClose(
           env.after(mesh_limits.knock_hold_ms, () => connection.abort('both sides dialled')),
@@ -261,6 +262,7 @@ export class PeerLink {
       cluster,
       handlers,
       kind: () => this.#kind,
+      timeoutFactor: this.#parts.timeoutFactor,
       onKept: (kept) => this.#backlog.sendOn(kept),
       onOpen: (opened) => this.#opened(opened),
       onRaft: (frame) => this.#parts.onRaft(this.member, frame),
@@ -317,6 +319,10 @@ export class PeerLink {
     this.#parts.onPeer(this.member, false);
   }
 
+  get #dial_timeout_ms(): number {
+    return mesh_limits.dial_timeout_ms * this.#parts.timeoutFactor();
+  }
+
   get #connecting(): boolean {
     return this.#dialing !== null || this.#greeting.size > 0;
   }
@@ -369,7 +375,7 @@ export class PeerLink {
     }
     const { env, carrier } = this.#parts;
     const address = this.#addresses[this.#attempts++ % Math.max(1, this.#addresses.length)];
-    const deadline = deadlineSignal(env, mesh_limits.dial_timeout_ms);
+    const deadline = deadlineSignal(env, this.#dial_timeout_ms);
     this.#dialing = { abort: deadline.abort, since_ms: env.now_ms() };
     let connection: CarrierConnection | null = null;
     const attempt = async () => {

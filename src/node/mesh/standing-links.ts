@@ -7,7 +7,12 @@ import { mesh_limits } from './limits.ts';
 /** `full`: every link is standing, as releases before feature level 3 expect. */
 export type Topology =
   | { readonly kind: 'full' }
-  | { readonly kind: 'sparse'; readonly voters: readonly number[] };
+  | {
+      readonly kind: 'sparse';
+      readonly voters: readonly number[];
+      /** Multiplies the timeouts of all links but those between voters. The default is 1. */
+      readonly timeout_factor?: number;
+    };
 
 /**
  * - `full`: a link of the full mesh. Only the lower peer ID dials it.
