@@ -10,7 +10,7 @@ import { forEachLimited, untilMachineIsCalm } from '../cli/lab/each.ts';
 import type { Lab, LabNode } from '../cli/lab/lab.ts';
 import type { Command } from '../src/config/commands.ts';
 import type { Node } from '../src/config/model.ts';
-import { createState } from '../src/config/state.ts';
+import { createState } from '../src/config/store/state.ts';
 import { createFakeDriver } from '../src/drivers/hypervisor/fake/fake-driver.ts';
 import { ApiCallError } from '../src/node/api/api-client.ts';
 import { guestSpec } from '../src/node/guests/guest-spec.ts';

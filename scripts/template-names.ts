@@ -14,7 +14,7 @@ const exceptions: readonly { readonly path: RegExp; readonly names?: readonly st
   { path: /^(src\/ganeti|cli\/ganeti|cli\/htools)\// },
   { path: /^src\/placement\/model\/(cluster|default-policy)\.ts$/ },
   // Ganeti has a data collector of this name.
-  { path: /^src\/(config\/data-collectors|node\/monitor\/mond\/collectors)\.ts$/, names: ['drbd'] },
+  { path: /^src\/(config\/cluster\/data-collectors|node\/monitor\/mond\/collectors)\.ts$/, names: ['drbd'] },
   // Placement gives the same answers as the htools, which treat these three specially.
   { path: /^src\/placement\//, names: ['drbd', 'plain', 'blockdev'] },
 ];

@@ -34,18 +34,14 @@ export const needs = {
 /** The paths of each subject, as glob patterns. A pattern that matches a directory covers everything in it. */
 export const subjects = {
   alerts: ['src/node/alerts', 'src/drivers/notify', 'cli/commands/alert'],
-  api: ['src/node/{api,rapi,users,query}'],
+  api: ['src/node/{api,rapi,access,query}'],
   backups: ['{src,cli}/**/*backup*', 'src/ops/opcodes/schedule'],
   capture: ['src/**/*capture*', 'src/drivers/nbd', 'src/drivers/storage/copy-source.ts'],
   commands: ['cli/{commands,options,output,runtime}', 'docs/guide/tutorial.md'],
   consensus: ['src/consensus', 'src/config/ha', 'src/node/{lease,keeper,ha,mesh,leader,store}'],
-  disks: [
-    'src/ops/opcodes/disk',
-    'src/drivers/storage/*.ts',
-    'src/node/actions/{disk*,leftovers.ts,live-conversion.ts}',
-  ],
+  disks: ['src/ops/opcodes/disk', 'src/drivers/storage/*.ts', 'src/node/disks'],
   drbd: ['src/**/*drbd*'],
-  exports: ['{src,cli}/**/*export*', 'src/drivers/{backup,transfer}', 'cli/ovf'],
+  exports: ['{src,cli}/**/*export*', 'src/drivers/{export,transfer}', 'cli/ovf'],
   ext: ['src/drivers/storage/{ext,blockdev}'],
   file: ['src/drivers/storage/file', 'src/drivers/health'],
   ganeti: ['src/ganeti', 'cli/ganeti', 'cli/commands/import*'],
@@ -53,7 +49,7 @@ export const subjects = {
   hooks: ['src/**/hooks*', 'src/drivers/commands'],
   images: ['{src,cli}/**/*image*'],
   instances: ['src/ops/opcodes/instance', 'src/node/guests'],
-  jobs: ['src/ops/engine'],
+  jobs: ['src/ops/engine', 'src/node/steps'],
   keeper: ['src/node/keeper'],
   kvm: ['src/drivers/hypervisor/kvm'],
   lvm: ['src/drivers/storage/lvm'],
@@ -73,7 +69,11 @@ export const subjects = {
   /** Mutants quote lines from all over the source. */
   source: ['src', 'sim/mutants'],
   ui: ['ui'],
-  upgrades: ['src/config/{levels.ts,apply}', 'src/node/keeper', 'bin/skeind'],
+  upgrades: [
+    'src/config/{levels.ts,store,*/apply-*,*/commands.ts,*/tables.ts}',
+    'src/node/keeper',
+    'bin/skeind',
+  ],
   xen: ['src/drivers/hypervisor/xen'],
 } as const satisfies Record<string, readonly string[]>;
 

@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { default_enabled_templates, isReplicated } from '../../src/config/disk-templates.ts';
-import type { HaTiming } from '../../src/config/ha-parameters.ts';
+import type { HaTiming } from '../../src/config/ha/ha-parameters.ts';
 import type { SpecRange } from '../../src/config/model.ts';
 import { ApiCallError, type CallOptions, connectApi } from '../../src/node/api/api-client.ts';
 import type { ApiMethods, ClusterInitParams } from '../../src/node/api/api-types.ts';

@@ -1,7 +1,7 @@
 /** The options for images, ISOs and cloud-init. Each stands for one of Skein's own OS parameters. */
 
 import type { Command } from 'commander';
-import { cloud_init_params, os_image_param, os_iso_param } from '../../src/config/os-parameters.ts';
+import { cloud_init_params, os_image_param, os_iso_param } from '../../src/config/instances/os-parameters.ts';
 import { filledLines } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../src/text/read-file.ts';

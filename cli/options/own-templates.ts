@@ -1,7 +1,7 @@
 /** Until a cluster enables real DRBD, `drbd` is Ganeti's name for `mirror`. */
 import { type DrbdSetting, fromGanetiTemplate } from '../../src/config/disk-templates.ts';
+import { mayUseAlias, withOwnTemplates } from '../../src/config/disks/template-aliases.ts';
 import type { OpInput } from '../../src/config/model.ts';
-import { mayUseAlias, withOwnTemplates } from '../../src/config/template-aliases.ts';
 import { usageError } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
 

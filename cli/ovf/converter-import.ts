@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { hasDisks, isTemplateName } from '../../src/config/disk-templates.ts';
 import { writeRawFile } from '../../src/drivers/image/raw-file.ts';
 import { config_file, type ExportDisk, writeExportConfig } from '../../src/ganeti/export-config.ts';
+import { bytes_per_mib } from '../../src/text/quantities.ts';
 import { parseIndexed } from '../options/key-values.ts';
 import { parseSize } from '../options/sizes.ts';
 import { usageError } from '../runtime/exit-status.ts';
@@ -19,8 +20,6 @@ export interface ConverterImport extends ConfigOptions {
   readonly vm?: string;
   readonly deploymentOption?: string;
 }
-
-const mib = 2 ** 20;
 
 function chooseMachine(machines: readonly OvfMachine[], vm: string | undefined): OvfMachine {
   const chosen = machines.filter(({ name }) => vm === undefined || name === vm);
@@ -43,7 +42,7 @@ function disksOf(
   if (given === undefined) return machine.disks;
   return parseIndexed(given, '--disk').map(({ size }, at) => {
     if (typeof size !== 'string') throw usageError(`--disk: disk ${at} has no size`, `--disk ${at}:size=10g`);
-    return { size_bytes: parseSize(size, '--disk') * mib, file: null, on_ide: false };
+    return { size_bytes: parseSize(size, '--disk') * bytes_per_mib, file: null, on_ide: false };
   });
 }
 
@@ -75,9 +74,9 @@ export async function convertPackage(
       if (file !== null) await writeRawFile(file, image, scratch, signal);
       const size_mib = Math.max(
         1,
-        Math.ceil(Math.max((await stat(image)).size, wanted[at]!.size_bytes ?? 0) / mib),
+        Math.ceil(Math.max((await stat(image)).size, wanted[at]!.size_bytes ?? 0) / bytes_per_mib),
       );
-      await truncate(image, size_mib * mib);
+      await truncate(image, size_mib * bytes_per_mib);
       disks.push({ dump, size_mib, name: null });
     }
     await writeFile(join(fresh, config_file), writeExportConfig({ ...config, disks }), { flush: true });

@@ -1,5 +1,6 @@
 /** Reads the virtual machines of an OVF descriptor, in versions 0.9, 1.x and 2.0. Pure. */
 
+import { bytes_per_mib } from '../../src/text/quantities.ts';
 import { attribute, children, childText, descendants, type Element, OvfError, parseXml } from './xml.ts';
 
 export interface OvfFile {
@@ -36,8 +37,12 @@ export interface OvfMachine {
 
 /** The values of `ResourceType`, from CIM. */
 const resource = { cpu: 3, memory: 4, ide: 5, nic: 10, cd: 15, dvd: 16, disk: 17, logical_disk: 31 } as const;
-const mib = 2 ** 20;
-const named_units: Readonly<Record<string, number>> = { k: 2 ** 10, m: mib, g: 2 ** 30, t: 2 ** 40 };
+const named_units: Readonly<Record<string, number>> = {
+  k: 2 ** 10,
+  m: bytes_per_mib,
+  g: 2 ** 30,
+  t: 2 ** 40,
+};
 
 /** The bytes in a unit such as `byte * 2^20` or `MegaBytes`. */
 function unitBytes(unit: string | undefined, fallback: number): number {
@@ -154,12 +159,12 @@ class Descriptor {
     const memory_bytes = amount(
       'the memory size',
       memory?.('VirtualQuantity'),
-      unitBytes(memory?.('AllocationUnits'), mib),
+      unitBytes(memory?.('AllocationUnits'), bytes_per_mib),
     );
     return {
       name: childText(system, 'Name') ?? attribute(system, 'id') ?? '',
       vcpus: vcpusOf(ofType(items, resource.cpu)),
-      memory_mib: Math.ceil(memory_bytes / mib),
+      memory_mib: Math.ceil(memory_bytes / bytes_per_mib),
       firmware: firmwareOf(system),
       is_windows: isWindows(system),
       disks: this.#disksOf(items, is_only),

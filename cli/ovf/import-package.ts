@@ -8,6 +8,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { hasDisks, template_names } from '../../src/config/disk-templates.ts';
 import { TextError } from '../../src/text/decode.ts';
+import { bytes_per_mib } from '../../src/text/quantities.ts';
 import { imageAddOp } from '../commands/image.ts';
 import { type InstanceAddOptions, instanceCreateOp } from '../commands/instance/instance-add.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
@@ -28,8 +29,6 @@ interface Planned {
   readonly name: string;
   readonly machine: OvfMachine;
 }
-
-const mib = 2 ** 20;
 
 function plan(
   machines: readonly OvfMachine[],
@@ -53,7 +52,8 @@ function describe({ name, machine }: Planned): readonly string[] {
   return [
     `${name} (from "${machine.name}"): vCPUs ${vcpus}, memory ${memory_mib} MiB, firmware ${firmware}`,
     ...disks.map(({ size_bytes, file }, at) => {
-      const size = size_bytes === null ? 'the size of its image' : `${Math.ceil(size_bytes / mib)} MiB`;
+      const size =
+        size_bytes === null ? 'the size of its image' : `${Math.ceil(size_bytes / bytes_per_mib)} MiB`;
       return `  disk ${at}: ${size}, ${file === null ? 'empty' : `from ${file.href}`}`;
     }),
     ...nics.map(
@@ -64,7 +64,9 @@ function describe({ name, machine }: Planned): readonly string[] {
 
 /** The opcode, before the sizes of the images are known. A NIC joins the cluster's network of the same name, if there is one. */
 function createOp({ name, machine }: Planned, networks: readonly unknown[], options: ImportOptions) {
-  const disks = machine.disks.map(({ size_bytes }) => ({ size: Math.ceil((size_bytes ?? 1) / mib) }));
+  const disks = machine.disks.map(({ size_bytes }) => ({
+    size: Math.ceil((size_bytes ?? 1) / bytes_per_mib),
+  }));
   const shape =
     disks.length === 0 ? { diskTemplate: template_names.find((each) => !hasDisks(each))! } : { osSize: '1' };
   const given = instanceCreateOp(name, { ...options, ...shape, install: false });

@@ -1,5 +1,5 @@
 /** Who runs this command, for the reason trail of its jobs. */
-import { local_source } from '../../src/config/reason-trail.ts';
+import { local_source } from '../../src/config/jobs/reason-trail.ts';
 import type { Terminal } from './terminal.ts';
 
 /** The name comes from the environment, so it informs and proves nothing. Whoever can reach the agent's socket may do everything. */

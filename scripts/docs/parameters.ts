@@ -2,8 +2,8 @@
 import { Option } from 'commander';
 import { allowedValues, durationText } from '../../cli/commands/cluster/list-parameters.ts';
 import { defaultText } from '../../cli/commands/cluster/parameter-options.ts';
-import { cluster_parameter_list } from '../../src/config/cluster-parameters.ts';
-import { ha_parameter_list } from '../../src/config/ha-parameters.ts';
+import { cluster_parameter_list } from '../../src/config/cluster/cluster-parameters.ts';
+import { ha_parameter_list } from '../../src/config/ha/ha-parameters.ts';
 import { hypervisors } from '../../src/config/hypervisors/index.ts';
 import { code, page, prose, sentence, table } from './markdown.ts';
 

@@ -3,9 +3,9 @@
  * client is on some host and speaks to that host's agent; when that agent dies the client knows nothing, as in life.
  */
 
+import { loose_ipolicy } from '../../src/config/cluster/ipolicy.ts';
 import { default_ha, scaled_ha } from '../../src/config/defaults.ts';
 import { postcopy_capability } from '../../src/config/hypervisors/common-parameters.ts';
-import { loose_ipolicy } from '../../src/config/ipolicy.ts';
 import type { Member } from '../../src/node/member-types.ts';
 import { Knobs } from '../kit/knobs.ts';
 import { Marks } from '../kit/marks.ts';

@@ -3,10 +3,10 @@
  * nothing is left over. Each answers with the first thing that is not so yet, or null.
  */
 
+import { stoppedSyncObstacle } from '../../src/config/disks/stopped-sync.ts';
 import { limits } from '../../src/config/limits.ts';
 import type { Instance, Job } from '../../src/config/model.ts';
-import { isOnSharedStorage, nodesWith } from '../../src/config/snapshots.ts';
-import { stoppedSyncObstacle } from '../../src/config/stopped-sync.ts';
+import { isOnSharedStorage, nodesWith } from '../../src/config/snapshots/snapshots.ts';
 import { archive_after_s } from '../../src/ops/engine/archiver.ts';
 import type { SimCluster } from './cluster.ts';
 import { isDrbd } from './host/drbd/driver.ts';

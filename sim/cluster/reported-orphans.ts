@@ -3,7 +3,7 @@
  * them to the administrator (src/ops/opcodes/disk/former-disks.ts). O12 accepts exactly those files on that node.
  */
 import type { StateView } from '../../src/config/api.ts';
-import type { NodeVerbs } from '../../src/ops/node-verbs.ts';
+import type { NodeVerbs } from '../../src/ops/verbs/node-verbs.ts';
 
 export class ReportedOrphans {
   readonly #files = new Set<string>();

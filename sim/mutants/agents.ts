@@ -66,12 +66,12 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'power-of-an-earlier-boot',
     edits: [
       {
-        file: 'src/node/ha/power-watch.ts',
+        file: 'src/node/ha/power/power-watch.ts',
         find: 'asked = next;',
         replace: 'asked = new Map([...asked, ...next]);',
       },
       {
-        file: 'src/node/ha/power-watch.ts',
+        file: 'src/node/ha/power/power-watch.ts',
         find: 'known?.node.boot === node.boot && known.node.program === node.program',
         replace: 'known !== undefined',
       },
@@ -89,12 +89,12 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'cut-switch-switches-nobody-off',
     edits: [
       {
-        file: 'src/node/ha/power-off.ts',
+        file: 'src/node/ha/power/power-off.ts',
         find: "if (world.cluster.ha.power_off !== 'yes' || world.memory?.storm.on !== false) return [];",
         replace: "if (world.cluster.ha.power_off !== 'yes') return [];",
       },
       {
-        file: 'src/node/ha/power-off.ts',
+        file: 'src/node/ha/power/power-off.ts',
         find: 'if (unproven.length > stormThreshold(counted.length)) return [];',
         replace: 'if (unproven.length > counted.length) return [];',
       },
@@ -107,7 +107,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'board-says-yes-and-does-nothing',
     edits: [
       {
-        file: 'src/node/ha/power-watch.ts',
+        file: 'src/node/ha/power/power-watch.ts',
         find: 'one.next_at_ms = 0;\n    },',
         replace:
           "one.next_at_ms = 0;\n      one.proof = { boot: one.node.boot, text: 'it was switched off' };\n    },",
@@ -173,7 +173,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/config/apply/apply-instance.ts',
+        file: 'src/config/instances/apply-instance.ts',
         find: 'return Math.max(owner.epoch, last_epoch ?? 0) + 1;',
         replace: 'return Math.max(owner.epoch, last_epoch ?? 0);',
       },
@@ -204,7 +204,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/config/apply/apply-instance.ts',
+        file: 'src/config/instances/apply-instance.ts',
         find: 'return Math.max(owner.epoch, last_epoch ?? 0) + 1;',
         replace: 'return owner.epoch + 1;',
       },
@@ -369,7 +369,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/config/apply/apply-job.ts',
+        file: 'src/config/jobs/apply-job.ts',
         find: 'if (known !== undefined) return known.jobs;',
         replace: '',
       },
@@ -421,7 +421,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     scenario: 'agent-frozen-while-installing',
     edits: [
-      { file: 'src/node/actions/fence-program.ts', find: 'return world.adopt(pid);', replace: 'return;' },
+      { file: 'src/node/steps/fence-program.ts', find: 'return world.adopt(pid);', replace: 'return;' },
     ],
   },
   {

@@ -18,7 +18,7 @@ export const ceph_mutants: readonly Mutant[] = [
     scenario: 'rbd-host-lost',
     edits: [
       {
-        file: 'src/node/actions/migration.ts',
+        file: 'src/node/guests/migration.ts',
         find: 'await clientRecorder(world, opened)?.();',
         replace: ';',
       },

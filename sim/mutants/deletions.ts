@@ -42,7 +42,9 @@ export const deletion_mutants: readonly Mutant[] = [
     danger: 'A host deletes a stale DRBD replica although the log says that it is kept.',
     simulator: 'scenarios',
     scenario: 'drbd-kept-replica-recovered',
-    edits: [{ file: 'src/config/kept-replicas.ts', find: ' && !isKeptOn(mirror, node);', replace: ';' }],
+    edits: [
+      { file: 'src/config/disks/kept-replicas.ts', find: ' && !isKeptOn(mirror, node);', replace: ';' },
+    ],
   },
   {
     name: 'kept-replica-dropped-at-the-next-change',
@@ -51,7 +53,7 @@ export const deletion_mutants: readonly Mutant[] = [
     scenario: 'mirror-kept-replica-recovered',
     edits: [
       {
-        file: 'src/config/apply/apply-kept.ts',
+        file: 'src/config/disks/apply-kept.ts',
         find: 'keep === undefined ? [] : (mirror.kept ?? [])',
         replace: '(mirror.kept ?? []).slice(0, 0)',
       },
@@ -69,7 +71,7 @@ export const deletion_mutants: readonly Mutant[] = [
         replace: '[[...mirror.in_sync, ...(mirror.kept ?? []).map(({ node }) => node)]]',
       },
       {
-        file: 'src/config/apply/apply-instance.ts',
+        file: 'src/config/instances/apply-instance.ts',
         find: 'if (command.from_kept === true)',
         replace: "if (draft.get('disks', before.disks[0] ?? '')?.mirror?.stale?.includes(node.uuid))",
       },

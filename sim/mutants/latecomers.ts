@@ -53,7 +53,7 @@ export const latecomer_mutants: readonly Mutant[] = [
         replace: 'if (word === true) {',
       },
       {
-        file: 'src/config/apply/apply-recover.ts',
+        file: 'src/config/cluster/apply-recover.ts',
         find: "if (evidence.kind === 'power' || evidence.kind === 'word') return;",
         replace: 'return;',
       },
@@ -66,7 +66,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     scenario: 'late-call',
     edits: [
       {
-        file: 'src/node/actions/index.ts',
+        file: 'src/node/steps/step-server.ts',
         find: '    if (!recorded) return `job',
         replace:
           "    if (!call.key.undo && recorded?.status !== 'open') return null;\n    if (!recorded) return `job",

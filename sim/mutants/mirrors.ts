@@ -37,7 +37,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-fails-over-and-back',
     edits: [
       {
-        file: 'src/config/apply/apply-mirror.ts',
+        file: 'src/config/disks/apply-mirror.ts',
         find: 'if (mirror.in_sync.includes(node.uuid)) continue;',
         replace: 'if (mirror.nodes.includes(node.uuid)) continue;',
       },
@@ -86,7 +86,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-agent-killed-alone',
     edits: [
       {
-        file: 'src/config/apply/apply-mirror.ts',
+        file: 'src/config/disks/apply-mirror.ts',
         find: '{ ...known, epoch: known.epoch + 1, in_sync: [node] }',
         replace: '{ ...known, in_sync: [node] }',
       },
@@ -119,7 +119,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-migrates',
     edits: [
       {
-        file: 'src/node/actions/migration.ts',
+        file: 'src/node/guests/migration.ts',
         find: '    proveDrained(world, instance, driver),',
         replace: '    false,',
       },
@@ -146,7 +146,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-leader-killed-at-switch',
     edits: [
       {
-        file: 'src/node/actions/migration.ts',
+        file: 'src/node/guests/migration.ts',
         find: '    proveDrained(world, instance, driver),',
         replace: '    proveDrained(world, instance, driver).finally(() => driver.resume(instance.name)),',
       },
@@ -159,7 +159,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-evacuated',
     edits: [
       {
-        file: 'src/config/apply/apply-mirror.ts',
+        file: 'src/config/disks/apply-mirror.ts',
         find: '{ nodes, epoch, in_sync: [owner.node], since: epoch }',
         replace: '{ nodes, epoch, in_sync: nodes, since: epoch }',
       },
@@ -172,7 +172,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-stopped-clean',
     edits: [
       {
-        file: 'src/config/apply/apply-mirror.ts',
+        file: 'src/config/disks/apply-mirror.ts',
         find: 'const { even: _over, doubted: _decided, ...known } = disk.mirror;',
         replace: 'const known = disk.mirror;',
       },
@@ -238,7 +238,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-own-copy-fails-unrepaired',
     edits: [
       {
-        file: 'src/config/apply/apply-mirror.ts',
+        file: 'src/config/disks/apply-mirror.ts',
         find: 'if (sound === null) return;',
         replace: 'if (sound === null || !sound.offline) return;',
       },
@@ -284,7 +284,11 @@ export const mirror_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     scenario: 'mirror-recovered-from-a-stale-log',
     edits: [
-      { file: 'src/config/apply/apply-recover.ts', find: 'recoverMirrors(draft, node, time);', replace: '' },
+      {
+        file: 'src/config/cluster/apply-recover.ts',
+        find: 'recoverMirrors(draft, node, time);',
+        replace: '',
+      },
     ],
   },
   {

@@ -25,8 +25,8 @@
  */
 
 import type { StateView } from '../../src/config/api.ts';
+import { keptReplicas } from '../../src/config/disks/kept-replicas.ts';
 import { timeOnlyReason } from '../../src/config/ha/fencing.ts';
-import { keptReplicas } from '../../src/config/kept-replicas.ts';
 import type { Job } from '../../src/config/model.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import { notConverged } from '../cluster/convergence.ts';

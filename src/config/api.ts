@@ -3,8 +3,8 @@
  */
 
 import type { ApplyResult, Command } from './commands.ts';
-import type { Indexed, Term } from './index-keys.ts';
 import type { TableName, Tables } from './model.ts';
+import type { Indexed, Term } from './store/index-keys.ts';
 
 export interface Change<T extends TableName = TableName> {
   readonly table: T;

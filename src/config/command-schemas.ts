@@ -5,15 +5,15 @@
  */
 
 import * as z from 'zod';
-import * as alerts from './alert-schemas.ts';
-import { refuse, shown } from './apply/refused.ts';
-import { backupSchedule } from './backup-schedule.ts';
-import { backupSuccess, backupTarget, backupTargetChanges } from './backups.ts';
+import { user_commands } from './access/user-schemas.ts';
+import * as alerts from './alerts/alert-schemas.ts';
+import { backupSchedule } from './backups/backup-schedule.ts';
+import { backupSuccess, backupTarget, backupTargetChanges } from './backups/backups.ts';
 import { limits } from './limits.ts';
 import * as is from './object-schemas.ts';
-import { consistency, copyStatus, newSnapshot } from './snapshot-schemas.ts';
+import { consistency, copyStatus, newSnapshot } from './snapshots/snapshot-schemas.ts';
+import { refuse, shown } from './store/refused.ts';
 import type { Immutable } from './table-schema.ts';
-import { user_commands } from './user-schemas.ts';
 
 const maybe = z.exactOptional;
 

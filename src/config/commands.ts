@@ -1,6 +1,7 @@
 /** The types of commands and of their results. command-schemas.ts describes each command. */
-import type { Refusal } from './apply/refused.ts';
+
 import type { Command } from './command-schemas.ts';
+import type { Refusal } from './store/refused.ts';
 
 export type { Command, Refusal };
 

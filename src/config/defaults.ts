@@ -3,9 +3,9 @@
  */
 
 import { template_names, templateOf } from './disk-templates.ts';
-import { type HaValues, ha_parameter_list } from './ha-parameters.ts';
+import { type HaValues, ha_parameter_list } from './ha/ha-parameters.ts';
 import type { Balancing, HaParams, Params } from './model.ts';
-import type { RateParams } from './nic-rates.ts';
+import type { RateParams } from './networks/nic-rates.ts';
 
 export interface BeParams {
   /** MiB */

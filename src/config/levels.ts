@@ -7,20 +7,20 @@
  * Whoever adds a command, or a field that replicas act on, after a release: a new level, and its row in each table here.
  */
 
-import { namesConsole } from './api-token.ts';
-import type { Draft } from './apply/draft.ts';
-import { refuse } from './apply/refused.ts';
-import { setsBallooning } from './balloon-parameters.ts';
-import { cluster_parameter_list } from './cluster-parameters.ts';
+import { namesConsole } from './access/api-token.ts';
+import { cluster_parameter_list } from './cluster/cluster-parameters.ts';
 import type { Command } from './commands.ts';
-import { setsLimits } from './disk-limits.ts';
 import { templateOf } from './disk-templates.ts';
-import { failover_history_level } from './failovers.ts';
+import { setsLimits } from './disks/disk-limits.ts';
+import { failover_history_level } from './ha/failovers.ts';
 import { wantsCommonCpu } from './hypervisors/common-cpu.ts';
 import { hypervisorTraits } from './hypervisors/index.ts';
 import type { Cluster, Instance, TableName } from './model.ts';
-import { namesRates } from './nic-rates.ts';
-import { hasLinkLocalGateway } from './pool.ts';
+import { namesRates } from './networks/nic-rates.ts';
+import { hasLinkLocalGateway } from './networks/pool.ts';
+import { setsBallooning } from './nodes/balloon-parameters.ts';
+import type { Draft } from './store/draft.ts';
+import { refuse } from './store/refused.ts';
 
 export interface KnownLevels {
   readonly oldest: number;

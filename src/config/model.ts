@@ -5,18 +5,18 @@
  * Fields that a command can carry are described in object-schemas.ts. Fields that only `apply` writes are added here.
  */
 
-import type { Alert, AlertTarget } from './alert-schemas.ts';
-import type { BackupSchedule } from './backup-schedule.ts';
-import type { BackupStatus, BackupTarget } from './backups.ts';
-import type { Failover } from './failovers.ts';
+import type { Session, User } from './access/user-schemas.ts';
+import type { Alert, AlertTarget } from './alerts/alert-schemas.ts';
+import type { BackupSchedule } from './backups/backup-schedule.ts';
+import type { BackupStatus, BackupTarget } from './backups/backups.ts';
+import type { Failover } from './ha/failovers.ts';
+import type { ReasonTrail } from './jobs/reason-trail.ts';
 import type * as is from './object-schemas.ts';
-import type { ReasonTrail } from './reason-trail.ts';
-import type { CopyStatus, consistency, newSnapshot } from './snapshot-schemas.ts';
+import type { CopyStatus, consistency, newSnapshot } from './snapshots/snapshot-schemas.ts';
 import type { Infer } from './table-schema.ts';
-import type { Session, User } from './user-schemas.ts';
 import type { Params } from './value-types.ts';
 
-export type { GroupIPolicy, InstanceSpec, IPolicy, SpecRange } from './ipolicy.ts';
+export type { GroupIPolicy, InstanceSpec, IPolicy, SpecRange } from './cluster/ipolicy.ts';
 export type { Params };
 
 type Stamps = Pick<Cluster, 'serial_no' | 'ctime' | 'mtime'>;

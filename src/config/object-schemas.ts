@@ -4,14 +4,14 @@
  */
 
 import * as z from 'zod';
-import { address_wishes } from './addresses.ts';
-import { type ClusterParameterWith, cluster_parameters } from './cluster-parameters.ts';
-import { ha_parameters } from './ha-parameters.ts';
-import { checkIPolicyParts, type GroupIPolicy, type IPolicy } from './ipolicy.ts';
-import { compileJobFilter } from './job-filter.ts';
+import { type ClusterParameterWith, cluster_parameters } from './cluster/cluster-parameters.ts';
+import { checkIPolicyParts, type GroupIPolicy, type IPolicy } from './cluster/ipolicy.ts';
+import { checkVolumePattern } from './disks/reserved-volumes.ts';
+import { disk_roles } from './disks/state-disks.ts';
+import { ha_parameters } from './ha/ha-parameters.ts';
+import { compileJobFilter } from './jobs/job-filter.ts';
 import { limits } from './limits.ts';
-import { checkVolumePattern } from './reserved-volumes.ts';
-import { disk_roles } from './state-disks.ts';
+import { address_wishes } from './networks/addresses.ts';
 import { shapeOf } from './table-schema.ts';
 import {
   checkDirectory,

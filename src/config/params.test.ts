@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { canonical, sameData } from './canonical.ts';
 import { default_ha, scaled_ha } from './defaults.ts';
 import { horizonMs } from './ha/failover-timeout.ts';
 import { autorepairPolicy, isProtected } from './ha/protected.ts';
 import { default_hvparams } from './hypervisors/index.ts';
 import { jobKey, stepKey } from './keys.ts';
 import { fillBeParams, fillHvParams, fillNdParams, fillNicParams, fillOsParams } from './params.ts';
+import { canonical, sameData } from './store/canonical.ts';
 import { cluster as empty, group, node } from './testing/fixtures.ts';
 import { checkDirectory, checkHostName, checkIp, checkMac, checkTag } from './validate.ts';
 

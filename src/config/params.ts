@@ -10,10 +10,10 @@ import {
   default_nicparams,
   type NicParams,
 } from './defaults.ts';
+import { disk_roles } from './disks/state-disks.ts';
 import { default_hvparams } from './hypervisors/index.ts';
 import { cluster_key } from './keys.ts';
 import type { Cluster, Disk, Instance, Nic, Node, NodeGroup, Params } from './model.ts';
-import { disk_roles } from './state-disks.ts';
 
 /** `debian+minimal` is variant `minimal` of the OS `debian`. */
 export function osBase(os: string): string {

@@ -4,8 +4,8 @@
  */
 
 import { isIP } from 'node:net';
-import { shown } from './apply/refused.ts';
 import { limits } from './limits.ts';
+import { shown } from './store/refused.ts';
 
 export type Verdict = string | null;
 

@@ -1,14 +1,14 @@
 /** What of a Ganeti cluster's own settings is to be set here: only what differs. */
 
-import { sameData } from '../config/canonical.ts';
-import { cluster_parameter_list, clusterParameter } from '../config/cluster-parameters.ts';
-import { ganetiCollectors } from '../config/data-collectors.ts';
+import { cluster_parameter_list, clusterParameter } from '../config/cluster/cluster-parameters.ts';
+import { ganetiCollectors } from '../config/cluster/data-collectors.ts';
+import { checkIPolicy, checkIPolicyParts, fillIPolicy } from '../config/cluster/ipolicy.ts';
 import { default_beparams, default_nicparams } from '../config/defaults.ts';
 import { isTakenInPlace } from '../config/disk-templates.ts';
 import { hypervisor_names } from '../config/hypervisors/index.ts';
-import { checkIPolicy, checkIPolicyParts, fillIPolicy } from '../config/ipolicy.ts';
 import type { Cluster, GroupIPolicy, IPolicy, Params } from '../config/model.ts';
 import { fillHvParams } from '../config/params.ts';
+import { sameData } from '../config/store/canonical.ts';
 import { templateHere } from './disks.ts';
 import type { GanetiDocument } from './document.ts';
 import type { Notes } from './notes.ts';

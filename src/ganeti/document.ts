@@ -4,7 +4,7 @@
  * wrong is told with its path in the document, its value and what was expected.
  */
 import * as z from 'zod';
-import { max_interval_us } from '../config/data-collectors.ts';
+import { max_interval_us } from '../config/cluster/data-collectors.ts';
 import { parseJson } from '../text/decode.ts';
 
 /** What is wrong with a document. `problems` is never empty; the message has the first of them. */

@@ -3,15 +3,14 @@
  * put the nearest way, and said.
  */
 
-import { countOf, parseRange, prefixRange, type Range } from '../config/addresses.ts';
-import { withoutBallooning } from '../config/balloon-parameters.ts';
-import { ganetiParameters } from '../config/cluster-parameters.ts';
-import { ganetiCollectors } from '../config/data-collectors.ts';
+import { ganetiParameters } from '../config/cluster/cluster-parameters.ts';
+import { ganetiCollectors } from '../config/cluster/data-collectors.ts';
+import { fillIPolicy } from '../config/cluster/ipolicy.ts';
 import { default_ndparams } from '../config/defaults.ts';
-import { isLimitName } from '../config/disk-limits.ts';
 import { templateOf, volumeTemplate } from '../config/disk-templates.ts';
+import { isLimitName } from '../config/disks/disk-limits.ts';
+import { dataDisks, stateDisks } from '../config/disks/state-disks.ts';
 import { hypervisorTraits } from '../config/hypervisors/index.ts';
-import { fillIPolicy } from '../config/ipolicy.ts';
 import type {
   Disk,
   GroupIPolicy,
@@ -22,10 +21,11 @@ import type {
   NodeGroup,
   Params,
 } from '../config/model.ts';
-import { ratesIn, withoutRates } from '../config/nic-rates.ts';
+import { countOf, parseRange, prefixRange, type Range } from '../config/networks/addresses.ts';
+import { ratesIn, withoutRates } from '../config/networks/nic-rates.ts';
+import { addressesInUse, prefixesOf, reservedRanges } from '../config/networks/pool.ts';
+import { withoutBallooning } from '../config/nodes/balloon-parameters.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../config/params.ts';
-import { addressesInUse, prefixesOf, reservedRanges } from '../config/pool.ts';
-import { dataDisks, stateDisks } from '../config/state-disks.ts';
 import { createNotes, type Note, type Notes } from './notes.ts';
 import { stateThere } from './static-state.ts';
 import type { Present } from './trial.ts';

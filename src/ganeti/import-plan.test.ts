@@ -1,7 +1,7 @@
 /** A cluster of Ganeti's is planned, entered by the engine of jobs, interrupted, and planned again. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { withoutSecrets } from '../config/secrets.ts';
+import { withoutSecrets } from '../config/jobs/secrets.ts';
 import { createFakeWorld, type FakeWorld } from '../ops/testing/fake-world.ts';
 import { ended, lead, settle } from '../ops/testing/harness.ts';
 import { parseDocument } from './document.ts';

@@ -5,8 +5,8 @@
  * A job that is done leaves its traces in the state, and the next plan is without it: whoever was interrupted begins again.
  */
 
+import { withoutSecrets } from '../config/jobs/secrets.ts';
 import type { Node, OpInput } from '../config/model.ts';
-import { withoutSecrets } from '../config/secrets.ts';
 import { counted } from '../text/quantities.ts';
 import { clusterParameters, enabledToo, settled } from './cluster-parameters.ts';
 import { default_extent_mib } from './disks.ts';

@@ -1,7 +1,7 @@
 /** The cluster parameters that disks need if they stay where they are. Pure. */
-import { clusterParameter } from '../config/cluster-parameters.ts';
+import { clusterParameter } from '../config/cluster/cluster-parameters.ts';
 import { isTakenInPlace, templateOf } from '../config/disk-templates.ts';
-import { drbd_ports } from '../config/drbd.ts';
+import { drbd_ports } from '../config/disks/drbd.ts';
 import type { Cluster, Params } from '../config/model.ts';
 import { fillDiskParams } from '../config/params.ts';
 import type { GanetiDocument } from './document.ts';

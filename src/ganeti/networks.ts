@@ -2,9 +2,17 @@
  * Ganeti keeps two bits for each address of a network: given to an instance, and nobody's to give. Here the first is told
  * by the instances alone. All of both are reserved until the instances are here; then those go that they have.
  */
-import { countOf, parseRange, prefixRange, type Range, rangeText, without } from '../config/addresses.ts';
+
 import type { Instance, Network } from '../config/model.ts';
-import { addressesInUse, reservedRanges } from '../config/pool.ts';
+import {
+  countOf,
+  parseRange,
+  prefixRange,
+  type Range,
+  rangeText,
+  without,
+} from '../config/networks/addresses.ts';
+import { addressesInUse, reservedRanges } from '../config/networks/pool.ts';
 import type { GanetiNetwork } from './document.ts';
 
 export type NewNetwork = Omit<Network, 'serial_no' | 'ctime' | 'mtime'>;

@@ -3,10 +3,10 @@
 import { default_beparams, default_ndparams, default_nicparams } from '../config/defaults.ts';
 import { default_hvparams, hypervisorTraits } from '../config/hypervisors/index.ts';
 import { kvm_parameters } from '../config/hypervisors/kvm-parameters.ts';
+import { redacted } from '../config/jobs/secrets.ts';
 import { most_secret_bytes } from '../config/limits.ts';
 import type { Instance, Params } from '../config/model.ts';
 import { fillHvParams } from '../config/params.ts';
-import { redacted } from '../config/secrets.ts';
 import type { GanetiCluster } from './document.ts';
 import type { Notes } from './notes.ts';
 

@@ -4,7 +4,7 @@
 import type { Command } from '../config/commands.ts';
 import { cluster_key } from '../config/keys.ts';
 import type { Cluster, Disk, Instance, JobFilter, Network, Node, NodeGroup } from '../config/model.ts';
-import { createState } from '../config/state.ts';
+import { createState } from '../config/store/state.ts';
 import { DocumentError } from './document.ts';
 
 /** The configuration as it is. */

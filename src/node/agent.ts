@@ -7,9 +7,9 @@ import { type Alerting, startAlerting } from './alerts/alerting.ts';
 import { agentStatus, haNotice, startStatusPage } from './api/agent-status.ts';
 import { memberMethods } from './api/api-methods.ts';
 import { type ApiHandler, startApiServer } from './api/api-server.ts';
-import { hostCheckMethod } from './api/host-methods.ts';
-import { logMethod } from './api/log-methods.ts';
-import { membershipMethods, withoutCluster } from './api/membership-methods.ts';
+import { hostCheckMethod } from './api/methods/host-methods.ts';
+import { logMethod } from './api/methods/log-methods.ts';
+import { membershipMethods, withoutCluster } from './api/methods/membership-methods.ts';
 import { keepSsconf, removeSsconf } from './hooks/ssconf-files.ts';
 import type { CrashPoint } from './host/crash-point.ts';
 import type { Env } from './host/env.ts';
@@ -23,8 +23,8 @@ import type { Member } from './member-types.ts';
 import { endGuests } from './membership/end-guests.ts';
 import { type MemberFile, readMemberFile, removeMemberFile } from './membership/member-file.ts';
 import { type Monitor, startMonitor } from './monitor/monitor.ts';
-import { keepAuthority } from './rapi/member-authority.ts';
 import { type Rapi, runRapi } from './rapi/rapi.ts';
+import { keepAuthority } from './rapi/tls/member-authority.ts';
 import {
   onSuperseded,
   type RecoverApiDeps,

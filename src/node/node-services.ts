@@ -2,13 +2,9 @@
 
 import type { Command } from '../config/commands.ts';
 import type { ReplicaApi } from '../consensus/api.ts';
-import type { StepServer } from './actions/index.ts';
-import { createStepServer } from './actions/index.ts';
-import type { Journal } from './actions/journal.ts';
-import { createOpenCaptures } from './actions/open-captures.ts';
-import type { ActionWorld } from './actions/types.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { EventLog } from './api/events.ts';
+import { createOpenCaptures } from './disks/open-captures.ts';
 import { createDrbdLoop } from './drbd/loop.ts';
 import { createCpuRecord } from './guests/cpu-record.ts';
 import { createEndedGuests } from './guests/ended-guests.ts';
@@ -31,6 +27,10 @@ import { createStoppedLoop } from './mirror/stopped-loop.ts';
 import type { ClusterKey } from './secrets/cluster-key.ts';
 import { createClusterKey } from './secrets/cluster-key.ts';
 import { createStaleCopyRemover } from './snapshots/stale-copies.ts';
+import type { Journal } from './steps/journal.ts';
+import type { StepServer } from './steps/step-server.ts';
+import { createStepServer } from './steps/step-server.ts';
+import type { ActionWorld } from './steps/types.ts';
 import type { Machine } from './store/machine.ts';
 
 /** For a call to another node during a job step. */

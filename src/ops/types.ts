@@ -4,14 +4,14 @@
  * again when another leader runs the function from the top.
  */
 
+import type { RightKind, RightVerb } from '../config/access/api-token.ts';
 import type { StateView } from '../config/api.ts';
-import type { RightKind, RightVerb } from '../config/api-token.ts';
 import type { Command } from '../config/commands.ts';
 import type { KnownLevels } from '../config/levels.ts';
 import type { LockRequest, OpInput, OpLogLine } from '../config/model.ts';
 import type { LockWish } from './engine/locks.ts';
 import type { HookSpec } from './hooks/hook-spec.ts';
-import type { ImportOffer, NodeVerbs, VerbName } from './node-verbs.ts';
+import type { ImportOffer, NodeVerbs, VerbName } from './verbs/node-verbs.ts';
 
 /** Identifies one step for ever: the node joins a second call with the same key to the first. */
 export interface StepKey {
@@ -53,7 +53,10 @@ export interface OpsPorts {
     signal: AbortSignal,
   ): Promise<unknown>;
   /** Asks a node for its report like {@link OpsPorts.call}, but without a step in the Raft log. It needs feature level 3. */
-  verifyNode(node_uuid: string, signal: AbortSignal): Promise<import('./node-verbs.ts').NodeVerifyReport>;
+  verifyNode(
+    node_uuid: string,
+    signal: AbortSignal,
+  ): Promise<import('./verbs/node-verbs.ts').NodeVerifyReport>;
   /** Where instances go. */
   readonly placement: import('./planning/placement-queue.ts').PlacementQueue;
   /** The number of CPUs that each instance keeps busy, by UUID. Absent in tests. @throws OpError */

@@ -1,20 +1,19 @@
 /** The largest inputs that Skein reads, in bytes. docs/reference/limits.md lists them for users. */
-
-const mib = 1024 * 1024;
+import { bytes_per_mib } from './quantities.ts';
 
 export const input_limits = {
   /** One request to an agent, over its socket or the remote API. */
-  request: mib,
+  request: bytes_per_mib,
   /** Secrets, certificates, lists of tags, and the lists of an OS definition. */
-  small_file: mib,
+  small_file: bytes_per_mib,
   /** The users of the remote API. */
-  users_file: 16 * mib,
+  users_file: 16 * bytes_per_mib,
   /** JSON that becomes a request. Indentation makes the file larger than the request. */
-  job_file: 16 * mib,
+  job_file: 16 * bytes_per_mib,
   /** Some hold a license text and icons. */
-  ovf_descriptor: 16 * mib,
+  ovf_descriptor: 16 * bytes_per_mib,
   /** A whole cluster: Ganeti's config.data, and what the htools read. */
-  cluster_file: 256 * mib,
+  cluster_file: 256 * bytes_per_mib,
 } as const;
 
 /** Levels of JSON. Code that walks through a value needs a stack frame for each. */
@@ -23,5 +22,5 @@ export const max_json_depth = 128;
 /** The reason for a refusal. @param bytes null if the size is unknown, as with a pipe */
 export function tooLarge(bytes: number | null, max_bytes: number): string {
   const found = bytes === null ? 'it is too large' : `it is too large (${bytes} bytes)`;
-  return `${found}: expected ${max_bytes / mib} MiB at most`;
+  return `${found}: expected ${max_bytes / bytes_per_mib} MiB at most`;
 }

@@ -1,5 +1,7 @@
 /** Numbers with their units, for messages. */
 
+export const bytes_per_mib = 1 << 20;
+
 /** `1 disk`, `2 disks`. The noun must form its plural with an s. */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;

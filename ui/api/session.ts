@@ -1,6 +1,6 @@
 /** Who is logged in, and with which rights. The server checks every request; the page only hides what would be refused. */
 import { signal } from '@preact/signals';
-import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../src/config/api-token.ts';
+import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../src/config/access/api-token.ts';
 import { ApiError, credentials, get, send } from './client.ts';
 import { forgetResources } from './resource.ts';
 

@@ -1,6 +1,6 @@
 /** Turns the form for a new instance into its job and its command. Pure. */
 import { hasDisks } from '../../src/config/disk-templates.ts';
-import { cloud_init_params, os_image_param, os_iso_param } from '../../src/config/os-parameters.ts';
+import { cloud_init_params, os_image_param, os_iso_param } from '../../src/config/instances/os-parameters.ts';
 import { type Action, keyValues, positional, sizeArgument } from '../actions/action.ts';
 import { nicParams } from '../instances/hardware-actions.ts';
 

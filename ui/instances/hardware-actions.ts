@@ -1,5 +1,5 @@
 /** The actions that change the hardware of an instance. Pure. */
-import { os_iso_param } from '../../src/config/os-parameters.ts';
+import { os_iso_param } from '../../src/config/instances/os-parameters.ts';
 import { type Action, keyValues, sizeArgument } from '../actions/action.ts';
 import { mib } from '../format.ts';
 

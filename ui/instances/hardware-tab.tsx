@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { os_iso_param } from '../../src/config/os-parameters.ts';
+import { os_iso_param } from '../../src/config/instances/os-parameters.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { may } from '../api/session.ts';
 import { Button } from '../components/button.tsx';

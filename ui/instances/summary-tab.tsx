@@ -1,4 +1,4 @@
-import { os_image_param } from '../../src/config/os-parameters.ts';
+import { os_image_param } from '../../src/config/instances/os-parameters.ts';
 import { get, path } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { Badge, Tags } from '../components/badge.tsx';

@@ -3,7 +3,7 @@ import {
   type ClusterParameterName,
   cluster_parameter_list,
   clusterParameter,
-} from '../../../src/config/cluster-parameters.ts';
+} from '../../../src/config/cluster/cluster-parameters.ts';
 import { dumpLines } from '../../output/dump.ts';
 import { formatTime, type Row } from '../../output/fields.ts';
 import { durationText } from './list-parameters.ts';

@@ -5,8 +5,8 @@ import {
   type ClusterParameterName,
   type ClusterParameterWith,
   cluster_parameter_list,
-} from '../../../src/config/cluster-parameters.ts';
-import { ha_profiles } from '../../../src/config/ha-parameters.ts';
+} from '../../../src/config/cluster/cluster-parameters.ts';
+import { ha_profiles } from '../../../src/config/ha/ha-parameters.ts';
 import { collect } from '../../options/collect.ts';
 import { parseCollectorIntervals, parseEnabledCollectors } from '../../options/data-collectors.ts';
 import { parseKeyValues, parseWhole, parseYesNo } from '../../options/key-values.ts';

@@ -2,20 +2,20 @@
  * Stand-ins for the verbs that move the data of backups, exports, snapshots and images. They take time, and they claim disks,
  * open captures and create volumes through the agent's own code, but they copy no bytes.
  */
-import { identityOf } from '../../../src/config/backup-owner.ts';
+import { identityOf } from '../../../src/config/backups/backup-owner.ts';
 import type { BackupEntry } from '../../../src/drivers/backup-store/types.ts';
-import { backupOf } from '../../../src/node/actions/backup.ts';
-import { resumeInCapture } from '../../../src/node/actions/instance.ts';
-import { withOverwrittenDisks } from '../../../src/node/actions/overwrite.ts';
+import { withOverwrittenDisks } from '../../../src/node/disks/overwrite.ts';
+import { backupOf } from '../../../src/node/exports/backup.ts';
+import { resumeInCapture } from '../../../src/node/guests/instance.ts';
+import { hostVolumes, snapshotOf, writeOrRemove } from '../../../src/node/snapshots/volumes.ts';
 import {
   type ActionContext,
   type Actions,
   type ActionWorld,
   instanceOf,
-} from '../../../src/node/actions/types.ts';
-import { hostVolumes, snapshotOf, writeOrRemove } from '../../../src/node/snapshots/volumes.ts';
-import type { SeriesRef } from '../../../src/ops/backup-verbs.ts';
-import type { InstanceBackup } from '../../../src/ops/node-verbs.ts';
+} from '../../../src/node/steps/types.ts';
+import type { SeriesRef } from '../../../src/ops/verbs/backup-verbs.ts';
+import type { InstanceBackup } from '../../../src/ops/verbs/node-verbs.ts';
 import type { World } from '../world.ts';
 import type { SimProcess } from './sim-process.ts';
 import { type SlowVerb, slow_verbs } from './slow-steps.ts';

@@ -2,7 +2,7 @@
  * Commands that some replica of this process has read before. All of them read the same log, some of it again at each
  * start; what comes out of reading is frozen, so that they can share it.
  */
-import { type Decoded, tryDecodeCommand } from '../../../src/config/codec.ts';
+import { type Decoded, tryDecodeCommand } from '../../../src/config/store/codec.ts';
 import { readSnapshot } from '../../../src/node/store/snapshot-stream.ts';
 
 const most = 10_000;

@@ -1,7 +1,7 @@
 /** The drivers of one agent's life on a simulated host; as make-drivers.ts, with simulated ones. */
 
 import type { StateView } from '../../../src/config/api.ts';
-import type { BackupDriver } from '../../../src/drivers/backup/types.ts';
+import type { BackupDriver } from '../../../src/drivers/export/types.ts';
 import type { OsDriver, OsRun } from '../../../src/drivers/os/types.ts';
 import type { OobPayload } from '../../../src/drivers/power/types.ts';
 import { createDisklessDriver } from '../../../src/drivers/storage/diskless.ts';

@@ -4,7 +4,7 @@
  * is read back is what was written: two lives of an agent share nothing but objects that nobody can change.
  */
 import type { Change } from '../../../src/config/api.ts';
-import { deepFreeze } from '../../../src/config/plain-data.ts';
+import { deepFreeze } from '../../../src/config/store/plain-data.ts';
 import { diskError } from '../../../src/consensus/testing/memory-disk.ts';
 import type { Records } from '../../../src/node/host/host.ts';
 import { type Image, ImageError, type ImageMeta } from '../../../src/node/store/image.ts';

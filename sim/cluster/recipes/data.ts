@@ -1,5 +1,5 @@
 /** Recipes for backups, schedules, exports, snapshots, clones and images. */
-import { snapshotsOf } from '../../../src/config/snapshots.ts';
+import { snapshotsOf } from '../../../src/config/snapshots/snapshots.ts';
 import { needing, onInstance, type Recipe, recipe, type Subject, whileStopped } from './recipe.ts';
 
 /** The backup target that the workload adds at its start. */

@@ -1,8 +1,8 @@
 /** Mirrored disks whose owner's copy has failed: where the better one is (docs/internals/mirror.md, "Disk errors"). Pure. */
 
 import type { StateView } from '../api.ts';
+import { halfWritten } from '../disks/overwrite.ts';
 import type { Disk, Instance, Node } from '../model.ts';
-import { halfWritten } from '../overwrite.ts';
 
 /**
  * The node that has all of a disk whose owner's copy may not; null: there is none, or it was marked offline, which gives up

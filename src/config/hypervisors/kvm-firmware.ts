@@ -1,6 +1,6 @@
 /** The parameters for UEFI, Secure Boot and the TPM, and what they cannot be combined with. */
 import { hasDisks, templateOf } from '../disk-templates.ts';
-import { type DiskRole, disk_roles } from '../state-disks.ts';
+import { type DiskRole, disk_roles } from '../disks/state-disks.ts';
 import type { Params } from '../value-types.ts';
 import { bool, type ParameterTable, parameterSince } from './parameter.ts';
 import type { Conflict } from './traits.ts';

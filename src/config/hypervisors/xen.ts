@@ -1,6 +1,7 @@
 /** The hypervisors `xen-pvm` and `xen-hvm`: their features, and what cannot be combined. */
-import { limitsIn } from '../disk-limits.ts';
+
 import { usesDiskGate } from '../disk-templates.ts';
+import { limitsIn } from '../disks/disk-limits.ts';
 import type { Params } from '../model.ts';
 import type { Conflict, GuestDevices, HypervisorTraits } from './traits.ts';
 import { xen_hvm_parameters, xen_pvm_parameters } from './xen-parameters.ts';

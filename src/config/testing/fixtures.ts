@@ -7,7 +7,7 @@ import type { ApplyResult, Command } from '../commands.ts';
 import { default_ha } from '../defaults.ts';
 import { known_levels } from '../levels.ts';
 import type { Cluster, Node, NodeGroup } from '../model.ts';
-import { createState } from '../state.ts';
+import { createState } from '../store/state.ts';
 
 export const now = 1_700_000_000;
 export const secret_hash = 'ab'.repeat(32);

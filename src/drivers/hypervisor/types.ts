@@ -1,6 +1,6 @@
 /** The driver interface for hypervisors: a small required part, and features that a hypervisor may lack. */
 
-import type { DiskLimits } from '../../config/disk-limits.ts';
+import type { DiskLimits } from '../../config/disks/disk-limits.ts';
 import type { DiskRole } from '../../config/hypervisors/kvm-firmware.ts';
 import type { CpuSupport } from '../../config/model.ts';
 import type { MirrorJob } from '../mirror/types.ts';

@@ -3,12 +3,12 @@
  * release, matches the text of these errors (src/node/mirror/write-problem.ts), so it must not change.
  */
 import { constants } from 'node:fs';
+import { bytes_per_mib } from '../../text/quantities.ts';
 import { filesFor } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
 
-const mib = 1 << 20;
 /** With less, each attempt would hold up the guest for next to nothing. */
-const least_bytes = 16 * mib;
+const least_bytes = 16 * bytes_per_mib;
 
 /** @throws DriverError when its file system is read-only, or has no room for what the file has no blocks for yet */
 export async function checkFreeSpace(path: string): Promise<void> {
@@ -23,7 +23,7 @@ export async function checkFreeSpace(path: string): Promise<void> {
   if (free < Math.min(missing, least_bytes))
     throw new DriverError(
       'no-space',
-      `no room for "${path}": ${Math.floor(free / mib)} MiB are free`,
+      `no room for "${path}": ${Math.floor(free / bytes_per_mib)} MiB are free`,
       'free some space',
     );
 }

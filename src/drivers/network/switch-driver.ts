@@ -1,5 +1,5 @@
 /** Creates this host's Open vSwitch bridge and its uplink. switch-plan.ts decides what is safe. */
-import type { NodeSwitch } from '../../config/node-switch.ts';
+import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
 import { DriverError } from '../types.ts';
 import { listed, run } from './host-commands.ts';
 import { type HostInterface, planSwitch, type SwitchPort, uplink_mark } from './switch-plan.ts';

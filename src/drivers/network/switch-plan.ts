@@ -3,7 +3,7 @@
  * It never takes an interface that the host uses, never changes the uplink of a switch on which the host has an address,
  * and only removes ports that Skein has added.
  */
-import type { NodeSwitch } from '../../config/node-switch.ts';
+import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
 import { DriverError } from '../types.ts';
 
 /** A port of any switch. A switch has a port of its own name. */

@@ -1,7 +1,7 @@
 /** The driver interface for guests' NICs. */
 
-import type { NicRates } from '../../config/nic-rates.ts';
-import type { NodeSwitch } from '../../config/node-switch.ts';
+import type { NicRates } from '../../config/networks/nic-rates.ts';
+import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
 import type { Capabilities } from '../types.ts';
 
 export type { NicRates };

@@ -5,7 +5,7 @@
 import { constants } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { own_os_params } from '../../config/os-parameters.ts';
+import { own_os_params } from '../../config/instances/os-parameters.ts';
 import { decodeFile, undecodable } from '../../text/decode.ts';
 import { input_limits } from '../../text/input-limits.ts';
 import { type FileStats, filesFor, filesIn } from '../storage/storage-files.ts';

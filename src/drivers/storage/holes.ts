@@ -3,10 +3,10 @@
  * time, so its memory use does not grow with the disk. Whatever is not known to be a hole counts as data.
  */
 
+import { bytes_per_mib } from '../../text/quantities.ts';
 import { runCommand } from '../process/run-command.ts';
 import type { DiskAccess } from './types.ts';
 
-const mib = 1 << 20;
 const window_mib = 1024;
 const timeout_ms = 60_000;
 /** A window with more extents than fit in this counts as data. */
@@ -27,7 +27,10 @@ export function readHoles(access: DiskAccess, signal?: AbortSignal): WindowReade
   return async (window) => {
     const holes = new Uint8Array(window_mib);
     if (access.kind !== 'file') return holes;
-    const range = [`--start-offset=${window * window_mib * mib}`, `--max-length=${window_mib * mib}`];
+    const range = [
+      `--start-offset=${window * window_mib * bytes_per_mib}`,
+      `--max-length=${window_mib * bytes_per_mib}`,
+    ];
     const argv = ['qemu-img', 'map', '--force-share', '--output=json', '-f', 'raw', ...range, access.path];
     const extents: readonly Extent[] = await runCommand(argv, {
       timeout_ms,
@@ -37,8 +40,8 @@ export function readHoles(access: DiskAccess, signal?: AbortSignal): WindowReade
       .then(({ stdout }) => JSON.parse(stdout))
       .catch(() => []);
     for (const { start, length, zero } of extents) {
-      const from = start / mib - window * window_mib;
-      if (zero && from >= 0) holes.fill(1, Math.ceil(from), Math.floor(from + length / mib));
+      const from = start / bytes_per_mib - window * window_mib;
+      if (zero && from >= 0) holes.fill(1, Math.ceil(from), Math.floor(from + length / bytes_per_mib));
     }
     return holes;
   };
@@ -48,7 +51,7 @@ export function readHoles(access: DiskAccess, signal?: AbortSignal): WindowReade
 export function holesBy(readWindow: WindowReader): IsHole {
   const windows = new Map<number, Promise<Uint8Array>>();
   return async (offset, length) => {
-    for (let at = Math.floor(offset / mib); at * mib < offset + length; at++) {
+    for (let at = Math.floor(offset / bytes_per_mib); at * bytes_per_mib < offset + length; at++) {
       const window = Math.floor(at / window_mib);
       const holes = windows.get(window) ?? readWindow(window);
       windows.set(window, holes).delete(window - 2);

@@ -1,11 +1,11 @@
 /** Keeps optional data, such as snapshots and scratch files, from filling a file system that guests or the Raft log need. */
 
 import { dirname } from 'node:path';
+import { bytes_per_mib } from '../../text/quantities.ts';
 import { DriverError } from '../types.ts';
 import { filesFor } from './storage-files.ts';
 
-const mib = 1 << 20;
-const most_reserve_bytes = 2_048 * mib;
+const most_reserve_bytes = 2_048 * bytes_per_mib;
 
 /** A small file system keeps a tenth of its size free. */
 export const reserveOf = (total_bytes: number): number => Math.min(most_reserve_bytes, total_bytes / 10);
@@ -18,7 +18,7 @@ export async function needReserve(path: string, bytes: number): Promise<void> {
   if (bavail * bsize - bytes >= reserve_bytes) return;
   throw new DriverError(
     'no-space',
-    `the copy was stopped, because it would leave less than ${Math.ceil(reserve_bytes / mib)} MiB free for the guests in "${directory}"`,
+    `the copy was stopped, because it would leave less than ${Math.ceil(reserve_bytes / bytes_per_mib)} MiB free for the guests in "${directory}"`,
     'free some space there',
   );
 }

@@ -7,6 +7,7 @@
  */
 import { Readable, type Transform, Writable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
+import { bytes_per_mib } from '../../text/quantities.ts';
 import { DriverError } from '../types.ts';
 import type { TransferDisk } from './types.ts';
 
@@ -16,7 +17,6 @@ export const idle_timeout_ms = 120_000;
 export const receipt = 'received\n';
 
 const chunk_bytes = 1 << 20;
-const bytes_per_mib = 1 << 20;
 /** What is not on the disk yet when the last byte comes is at most so much; of Ganeti's little more than is on its way. */
 const sync_every_bytes = 256 * bytes_per_mib;
 const tail_bytes = 16 * bytes_per_mib;

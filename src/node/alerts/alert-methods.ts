@@ -1,6 +1,6 @@
 /** The methods of the local API behind `skein alert`. */
 import * as z from 'zod';
-import { type AlertTarget, severity } from '../../config/alert-schemas.ts';
+import { type AlertTarget, severity } from '../../config/alerts/alert-schemas.ts';
 import { most_secret_bytes } from '../../config/limits.ts';
 import type { Message } from '../../drivers/notify/types.ts';
 import { ApiFailure, type ApiHandler } from '../api/api-server.ts';

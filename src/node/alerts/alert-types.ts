@@ -1,5 +1,5 @@
 /** The methods of the local API for alerts. */
-import type { AlertTarget } from '../../config/alert-schemas.ts';
+import type { AlertTarget } from '../../config/alerts/alert-schemas.ts';
 import type { NotifySettings } from '../../drivers/notify/types.ts';
 import type { Health, Severity } from '../health/health-types.ts';
 

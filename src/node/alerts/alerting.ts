@@ -2,7 +2,7 @@
  * Starts the health report and alerting of a member. Both run beside the HA loop and share nothing with it, so a slow
  * target cannot delay a failover. While there is no target, no timer runs here.
  */
-import type { AlertTarget } from '../../config/alert-schemas.ts';
+import type { AlertTarget } from '../../config/alerts/alert-schemas.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Message, Notify, NotifySettings } from '../../drivers/notify/types.ts';
 import type { ApiHandler } from '../api/api-server.ts';

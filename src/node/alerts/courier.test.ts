@@ -1,10 +1,10 @@
 /** The courier together with the real replicated state. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Alert, NewAlert } from '../../config/alert-schemas.ts';
+import type { Alert, NewAlert } from '../../config/alerts/alert-schemas.ts';
 import type { Command } from '../../config/commands.ts';
 import { limits } from '../../config/limits.ts';
-import { createState } from '../../config/state.ts';
+import { createState } from '../../config/store/state.ts';
 import { apply, cluster, group, node, now } from '../../config/testing/fixtures.ts';
 import { createTestEnv } from '../testing/env.ts';
 import { Courier } from './courier.ts';

@@ -2,7 +2,7 @@
  * Delivers alerts at least once. Each target has at most one message under way and its own backoff, so a dead target
  * delays no other. There is no queue of messages: each attempt is made from the alerts that the target is still owed.
  */
-import type { Alert, AlertTarget } from '../../config/alert-schemas.ts';
+import type { Alert, AlertTarget } from '../../config/alerts/alert-schemas.ts';
 import type { Env } from '../host/env.ts';
 import type { DeliveryFailure } from './alert-types.ts';
 import { owedTo } from './message.ts';

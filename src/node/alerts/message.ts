@@ -1,5 +1,5 @@
 /** Puts any number of alerts into one message of bounded size. Pure. */
-import type { Alert, AlertTarget } from '../../config/alert-schemas.ts';
+import type { Alert, AlertTarget } from '../../config/alerts/alert-schemas.ts';
 import type { Message } from '../../drivers/notify/types.ts';
 import { oneLine, printable } from '../../text/escape.ts';
 import { counted } from '../../text/quantities.ts';

@@ -1,6 +1,6 @@
 /** Reports a lost quorum. The alert cannot go into the Raft log, so the node keeps it in a file that outlasts its agent. */
 import { join } from 'node:path';
-import type { Alert } from '../../config/alert-schemas.ts';
+import type { Alert } from '../../config/alerts/alert-schemas.ts';
 import { readJson, writeDurableJson } from '../../drivers/process/durable-file.ts';
 import type { FactCollector } from '../health/collect-facts.ts';
 import { timeScale } from '../health/facts.ts';

@@ -1,5 +1,5 @@
 /** Decides which node reports a lost quorum, and when. Without a leader nothing can be agreed, so each node decides alone. Pure. */
-import type { Alert } from '../../config/alert-schemas.ts';
+import type { Alert } from '../../config/alerts/alert-schemas.ts';
 import type { Node } from '../../config/model.ts';
 import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import { quorumProblem } from '../health/cluster-problems.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Alert } from '../../config/alert-schemas.ts';
+import type { Alert } from '../../config/alerts/alert-schemas.ts';
 import { limits } from '../../config/limits.ts';
 import { anInstance } from '../../ops/testing/placement-state.ts';
 import type { Finding } from '../health/facts.ts';

@@ -1,5 +1,5 @@
 /** Decides which problems become alerts, and which alerts are resolved. Pure: (memory, view) → (memory, changes). */
-import type { Alert, NewAlert } from '../../config/alert-schemas.ts';
+import type { Alert, NewAlert } from '../../config/alerts/alert-schemas.ts';
 import { limits } from '../../config/limits.ts';
 import type { Finding } from '../health/facts.ts';
 import { toProblem } from '../health/find-problems.ts';

@@ -1,5 +1,5 @@
 /** A problem that cannot be seen is not gone: a full pool is not resolved by the death of its node. Pure. */
-import type { Alert } from '../../config/alert-schemas.ts';
+import type { Alert } from '../../config/alerts/alert-schemas.ts';
 import { jobInTheWay } from '../ha/delayed-repairs.ts';
 import { type Facts, instanceState, reportOf } from '../health/facts.ts';
 

@@ -8,18 +8,18 @@ import { backupMethods } from '../backups/methods.ts';
 import type { Member } from '../member-types.ts';
 import { queryMethods } from '../query/methods.ts';
 import type { ApiHandler } from './api-server.ts';
-import { consoleMethods } from './console-methods.ts';
-import { testMethods } from './debug-methods.ts';
-import { haMethods } from './ha-methods.ts';
-import { instanceMethods } from './instance-methods.ts';
-import { jobMethods } from './job-methods.ts';
-import { queueMethods } from './queue-methods.ts';
-import { raftMethods } from './raft-methods.ts';
-import { remoteMethods } from './remote-methods.ts';
-import { reportMethods } from './report-methods.ts';
-import { storageMethods } from './storage-methods.ts';
-import { tokenMethods } from './token-methods.ts';
-import { userMethods } from './user-methods.ts';
+import { consoleMethods } from './methods/console-methods.ts';
+import { testMethods } from './methods/debug-methods.ts';
+import { haMethods } from './methods/ha-methods.ts';
+import { instanceMethods } from './methods/instance-methods.ts';
+import { jobMethods } from './methods/job-methods.ts';
+import { queueMethods } from './methods/queue-methods.ts';
+import { raftMethods } from './methods/raft-methods.ts';
+import { remoteMethods } from './methods/remote-methods.ts';
+import { reportMethods } from './methods/report-methods.ts';
+import { storageMethods } from './methods/storage-methods.ts';
+import { tokenMethods } from './methods/token-methods.ts';
+import { userMethods } from './methods/user-methods.ts';
 
 const subjects = [
   queryMethods,

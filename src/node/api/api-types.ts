@@ -4,8 +4,8 @@
  * The CLI is its first user; names of fields are Ganeti's where Ganeti has the thing.
  */
 
-import type { BackupTargetKind } from '../../config/backups.ts';
-import { cluster_parameters } from '../../config/cluster-parameters.ts';
+import type { BackupTargetKind } from '../../config/backups/backups.ts';
+import { cluster_parameters } from '../../config/cluster/cluster-parameters.ts';
 import type { Command } from '../../config/commands.ts';
 import type { ApiToken, Evidence, IPolicy, Job, JobFilter, OpInput } from '../../config/model.ts';
 import type { BackupEntry } from '../../drivers/backup-store/types.ts';

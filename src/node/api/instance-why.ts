@@ -5,9 +5,11 @@
  */
 
 import type { StateView } from '../../config/api.ts';
-import { doubtedCopy } from '../../config/apply/apply-mirror.ts';
-import { unseenNodes } from '../../config/apply/apply-recover.ts';
+import { unseenNodes } from '../../config/cluster/apply-recover.ts';
 import { isLocal, usesDiskGate } from '../../config/disk-templates.ts';
+import { doubtedCopy } from '../../config/disks/apply-mirror.ts';
+import { keptReplicas } from '../../config/disks/kept-replicas.ts';
+import { stoppedSyncObstacle } from '../../config/disks/stopped-sync.ts';
 import { openChoice } from '../../config/ha/good-replica.ts';
 import {
   type AutorepairPolicy,
@@ -23,10 +25,8 @@ import {
 import { remakeProblem, remakeView } from '../../config/ha/recreate.ts';
 import { waitsForHost } from '../../config/ha/waits-for-host.ts';
 import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
-import { keptReplicas } from '../../config/kept-replicas.ts';
 import { cluster_key, meta_key } from '../../config/keys.ts';
 import type { Cluster, Disk, Instance, Job, JobOp, Node } from '../../config/model.ts';
-import { stoppedSyncObstacle } from '../../config/stopped-sync.ts';
 import { jobInTheWay } from '../ha/delayed-repairs.ts';
 import { instanceJobs } from '../ha/job-watch.ts';
 import { copyPatienceMs } from '../ha/secondary-replicas.ts';

@@ -1,7 +1,8 @@
 /** Follows one job for a client until it ends. */
+
+import { shownJob } from '../../config/jobs/secrets.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Job } from '../../config/model.ts';
-import { shownJob } from '../../config/secrets.ts';
 import type { Member } from '../member-types.ts';
 import { endWithCluster, isDestroyed } from '../membership/destroyed.ts';
 import { ApiFailure } from './api-server.ts';

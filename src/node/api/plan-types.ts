@@ -1,5 +1,5 @@
 /** Answers about plans, failures and pools. The web interface uses these types too. */
-import type { Failover, NodeEvent } from '../../config/failovers.ts';
+import type { Failover, NodeEvent } from '../../config/ha/failovers.ts';
 
 export type StepKind =
   | 'migrate'

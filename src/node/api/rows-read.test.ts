@@ -6,15 +6,15 @@ import { default_ha } from '../../config/defaults.ts';
 import { jobKey } from '../../config/keys.ts';
 import { limits } from '../../config/limits.ts';
 import type { OpInput } from '../../config/model.ts';
-import { Table } from '../../config/table.ts';
+import { Table } from '../../config/store/table.ts';
 import { accept, init, stateWith, submit } from '../../config/testing/fixtures.ts';
 import { createFakeWorld, node_uuid } from '../../ops/testing/fake-world.ts';
 import { ended, lead, runOp, settle } from '../../ops/testing/harness.ts';
-import { isKnownDisk } from '../actions/leftovers.ts';
+import { type Bearer, permitOp } from '../access/token-ops.ts';
+import { isKnownDisk } from '../disks/leftovers.ts';
 import { createHaLoop } from '../ha/ha-loop.ts';
 import { resources } from '../query/resources.ts';
 import type { QueryFilter, QueryKind } from '../query/types.ts';
-import { type Bearer, permitOp } from '../rapi/token-ops.ts';
 import { createTestEnv, settled } from '../testing/env.ts';
 
 let count = 0;

@@ -1,6 +1,6 @@
 /** The storage pools of the enabled disk templates, with the space that the nodes last reported, and the backup targets. Pure. */
 import type { StateView } from '../../config/api.ts';
-import { lastBackupFailed } from '../../config/backups.ts';
+import { lastBackupFailed } from '../../config/backups/backups.ts';
 import {
   isPoolEnabled,
   poolLocation,

@@ -1,6 +1,6 @@
 /** What an instance's folder in a target holds, and what follows from that: the listing, the next backup's base, and garbage. */
 
-import { isOfAnother, otherInstanceRefusal } from '../../config/backup-owner.ts';
+import { isOfAnother, otherInstanceRefusal } from '../../config/backups/backup-owner.ts';
 import type { BackupEntry, Series, StoredFile, Verification } from '../../drivers/backup-store/types.ts';
 import {
   idOfFile,

@@ -1,14 +1,15 @@
 /** Writes a backup of an instance of this node to a target. A call that is repeated after a crash begins a new backup. */
 
-import { clusterParameter } from '../../config/cluster-parameters.ts';
+import { clusterParameter } from '../../config/cluster/cluster-parameters.ts';
 import { templateOf, usesDrbd } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Instance } from '../../config/model.ts';
 import { paramsOfDisk } from '../../config/params.ts';
 import type { Layer } from '../../drivers/backup-store/types.ts';
-import { backupOf } from '../actions/backup.ts';
-import { type Capture, disksOfGuest, withCapture } from '../actions/capture.ts';
-import { type Actions, type ActionWorld, instanceOf } from '../actions/types.ts';
+import { bytes_per_mib } from '../../text/quantities.ts';
+import { type Capture, disksOfGuest, withCapture } from '../disks/capture.ts';
+import { backupOf } from '../exports/backup.ts';
+import { type Actions, type ActionWorld, instanceOf } from '../steps/types.ts';
 import { chainProblem, chooseBase, garbageOf, readCatalog, sizesByName } from './catalog.ts';
 import {
   diskFileName,
@@ -22,8 +23,6 @@ import {
 import { type OpenSeries, openSeries } from './series.ts';
 import { openStore, storeDriver } from './stores.ts';
 import { claimTarget, needWritable } from './target-owner.ts';
-
-const bytes_per_mib = 1 << 20;
 
 /** Returns the chain of each disk. */
 async function saveDisks(

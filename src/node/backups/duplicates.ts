@@ -1,7 +1,7 @@
 /** Finds another target that has the same files, also behind a link, a second mount or another name of the S3 server. */
 
-import { type BackupTarget, duplicatesOf } from '../../config/backups.ts';
-import type { ActionWorld } from '../actions/types.ts';
+import { type BackupTarget, duplicatesOf } from '../../config/backups/backups.ts';
+import type { ActionWorld } from '../steps/types.ts';
 import { marker_name } from './marker.ts';
 import { openStore } from './stores.ts';
 

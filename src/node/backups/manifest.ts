@@ -4,16 +4,16 @@
  */
 
 import * as z from 'zod';
+import { disk_roles } from '../../config/disks/state-disks.ts';
 import * as is from '../../config/object-schemas.ts';
-import { disk_roles } from '../../config/state-disks.ts';
 import type { Verification } from '../../drivers/backup-store/types.ts';
-import type { InstanceBackup } from '../../ops/node-verbs.ts';
+import type { InstanceBackup } from '../../ops/verbs/node-verbs.ts';
+import { bytes_per_mib } from '../../text/quantities.ts';
 
 /** A longer chain would make restores slow, and would put many backups at the mercy of one file. */
 export const max_incrementals = 30;
 export const max_manifest_bytes = 1 << 20;
 const max_disk_mib = 64 << 20;
-const bytes_per_mib = 1 << 20;
 
 const file_name = /^(\d{8}T\d{6}Z-[0-9a-f]{6})\.(.+)$/;
 

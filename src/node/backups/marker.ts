@@ -1,6 +1,6 @@
 /** The file that marks a directory or bucket as a backup target. It tells a target from the mount point of a share that is not mounted. */
 
-import type { BackupTarget } from '../../config/backups.ts';
+import type { BackupTarget } from '../../config/backups/backups.ts';
 import type { BackupStore } from '../../drivers/backup-store/types.ts';
 
 /** No instance has a name that begins with an underscore. */

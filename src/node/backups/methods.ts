@@ -2,8 +2,8 @@
 
 import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
-import { findByIdentity, identityOf, isOfAnother, ownerOf } from '../../config/backup-owner.ts';
-import { type BackupTarget, duplicatesOf, duplicateWarning } from '../../config/backups.ts';
+import { findByIdentity, identityOf, isOfAnother, ownerOf } from '../../config/backups/backup-owner.ts';
+import { type BackupTarget, duplicatesOf, duplicateWarning } from '../../config/backups/backups.ts';
 import type { Instance } from '../../config/model.ts';
 import { checkInstanceName } from '../../config/validate.ts';
 import type { BackupEntry } from '../../drivers/backup-store/types.ts';

@@ -4,9 +4,9 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, write
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { type BackupTarget, duplicatesOf } from '../../config/backups.ts';
+import { type BackupTarget, duplicatesOf } from '../../config/backups/backups.ts';
 import { backup_store_driver } from '../../drivers/backup-store/store-driver.ts';
-import type { ActionContext, ActionWorld } from '../actions/types.ts';
+import type { ActionContext, ActionWorld } from '../steps/types.ts';
 import { diskFileName, manifestName, newBackupId } from './manifest.ts';
 import { probeTarget } from './probe.ts';
 import { findBackup } from './restore.ts';

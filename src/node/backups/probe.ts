@@ -1,7 +1,7 @@
 /** Tries a target that is being added, or that gets a new key. */
 
-import { duplicateRefusal } from '../../config/backups.ts';
-import type { Actions } from '../actions/types.ts';
+import { duplicateRefusal } from '../../config/backups/backups.ts';
+import type { Actions } from '../steps/types.ts';
 import { findDuplicate } from './duplicates.ts';
 import { marker_name, markerText } from './marker.ts';
 import { openStore, storeDriver } from './stores.ts';

@@ -1,24 +1,24 @@
 /** Reads backups: describes one, checks it, writes it to an instance's disks, and watches a restored copy boot. */
 
-import { ownerOf } from '../../config/backup-owner.ts';
+import { ownerOf } from '../../config/backups/backup-owner.ts';
 import { isLocal } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Instance } from '../../config/model.ts';
 import type { Verification } from '../../drivers/backup-store/types.ts';
 import { matchDisks } from '../../ops/opcodes/backup/restore-checks.ts';
-import { clientRecorder, placedDisks } from '../actions/disk-clients.ts';
-import { fenceProgram } from '../actions/fence-program.ts';
-import { claimDisks } from '../actions/overwrite.ts';
-import { type Actions, type ActionWorld, instanceOf } from '../actions/types.ts';
+import { bytes_per_mib } from '../../text/quantities.ts';
+import { clientRecorder, placedDisks } from '../disks/disk-clients.ts';
+import { claimDisks } from '../disks/overwrite.ts';
 import { withActiveDisks } from '../guests/disk-activation.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
+import { fenceProgram } from '../steps/fence-program.ts';
+import { type Actions, type ActionWorld, instanceOf } from '../steps/types.ts';
 import { needBackup, readCatalog } from './catalog.ts';
 import { disksOf, verificationName } from './manifest.ts';
 import { type OpenSeries, openSeries } from './series.ts';
 import { storeDriver } from './stores.ts';
 import { needWritable } from './target-owner.ts';
 
-const bytes_per_mib = 1 << 20;
 const boot_poll_ms = 1_000;
 
 export const findBackup: Actions['backup.find'] = async (world, args, ctx) => {

@@ -1,9 +1,9 @@
 /** What the verbs on an instance's backups in one target have in common. */
 
-import type { BackupTarget } from '../../config/backups.ts';
+import type { BackupTarget } from '../../config/backups/backups.ts';
 import type { Series, TransferTask } from '../../drivers/backup-store/types.ts';
-import type { SeriesRef } from '../../ops/backup-verbs.ts';
-import type { ActionContext, ActionWorld } from '../actions/types.ts';
+import type { SeriesRef } from '../../ops/verbs/backup-verbs.ts';
+import type { ActionContext, ActionWorld } from '../steps/types.ts';
 import { needMounted } from './marker.ts';
 import { needTarget, openStore } from './stores.ts';
 

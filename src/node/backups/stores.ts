@@ -1,15 +1,15 @@
 /** Opens a backup target from this node, and serves this node's own targets to the others. */
 
 import type { StateView } from '../../config/api.ts';
-import type { BackupTarget } from '../../config/backups.ts';
+import type { BackupTarget } from '../../config/backups/backups.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { BackupStore, BackupStoreDriver, RemoteDirectory } from '../../drivers/backup-store/types.ts';
 import { DriverError } from '../../drivers/types.ts';
-import { catchUpToJudge } from '../actions/disk-copy.ts';
-import type { ActionWorld } from '../actions/types.ts';
+import { catchUpToJudge } from '../disks/disk-copy.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import type { DirectoryCall } from '../mesh/methods.ts';
+import type { ActionWorld } from '../steps/types.ts';
 import { ownerFileName } from './marker.ts';
 
 export type StoreWorld = Pick<ActionWorld, 'state' | 'drivers' | 'node_uuid' | 'unseal' | 'ask'>;

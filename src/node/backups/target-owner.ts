@@ -7,7 +7,7 @@ import { cluster_key } from '../../config/keys.ts';
 import { levelHas } from '../../config/levels.ts';
 import type { Cluster } from '../../config/model.ts';
 import type { BackupStore } from '../../drivers/backup-store/types.ts';
-import type { Actions, ActionWorld } from '../actions/types.ts';
+import type { Actions, ActionWorld } from '../steps/types.ts';
 import type { Catalog } from './catalog.ts';
 import { needMounted, owner_prefix, ownerFileName } from './marker.ts';
 import type { OpenSeries } from './series.ts';

@@ -1,9 +1,9 @@
 /** The verbs that list and delete backups. */
 
-import { isOfAnother, otherInstanceRefusal, ownerOf } from '../../config/backup-owner.ts';
-import { duplicateWarning } from '../../config/backups.ts';
+import { isOfAnother, otherInstanceRefusal, ownerOf } from '../../config/backups/backup-owner.ts';
+import { duplicateWarning } from '../../config/backups/backups.ts';
 import type { BackupEntry } from '../../drivers/backup-store/types.ts';
-import type { Actions } from '../actions/types.ts';
+import type { Actions } from '../steps/types.ts';
 import { entriesOf, garbageOf, readCatalog } from './catalog.ts';
 import { findDuplicate } from './duplicates.ts';
 import { manifestName } from './manifest.ts';

@@ -1,9 +1,9 @@
 /** Keeps one DRBD device in line with the Raft log. Everything that changes the device takes turns. */
 
 import { default_ha } from '../../config/defaults.ts';
-import { failed_volume } from '../../config/drbd.ts';
-import { isKeptOn } from '../../config/kept-replicas.ts';
-import { volumeSpec } from '../../config/volume.ts';
+import { failed_volume } from '../../config/disks/drbd.ts';
+import { isKeptOn } from '../../config/disks/kept-replicas.ts';
+import { volumeSpec } from '../../config/disks/volume.ts';
 import type { ReplicationStatus } from '../../drivers/storage/replication.ts';
 import type { DiskSpec, DiskUse } from '../../drivers/storage/types.ts';
 import { copyPatienceMs } from '../ha/secondary-replicas.ts';

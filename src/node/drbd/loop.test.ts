@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { Command } from '../../config/commands.ts';
-import { volumeSpec } from '../../config/volume.ts';
+import { volumeSpec } from '../../config/disks/volume.ts';
 import type { Replication, ReplicationStatus } from '../../drivers/storage/replication.ts';
 import type { StorageDriver } from '../../drivers/storage/types.ts';
 import { createFakeWorld, node_uuid } from '../../ops/testing/fake-world.ts';

@@ -1,7 +1,7 @@
 /** Keeps this host's DRBD devices in line with the Raft log, whether or not their guests run (docs/internals/drbd.md). */
 
 import { templatesWhere, usesDrbd } from '../../config/disk-templates.ts';
-import { isKeptOn } from '../../config/kept-replicas.ts';
+import { isKeptOn } from '../../config/disks/kept-replicas.ts';
 import type { Disk } from '../../config/model.ts';
 import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import type { MirrorLeft } from '../mirror/disk-memory.ts';

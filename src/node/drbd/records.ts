@@ -1,9 +1,9 @@
 /** What the applied state says about this host's replica of a DRBD disk. */
 
 import type { StateView } from '../../config/api.ts';
-import { readDrbdId, withReplicaOn } from '../../config/drbd.ts';
+import { readDrbdId, withReplicaOn } from '../../config/disks/drbd.ts';
+import { volumeSpec } from '../../config/disks/volume.ts';
 import type { Disk, DiskMirror, Instance } from '../../config/model.ts';
-import { volumeSpec } from '../../config/volume.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import type { ReplicaRecord } from './decide.ts';
 

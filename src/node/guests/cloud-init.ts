@@ -1,9 +1,9 @@
 /** The files of a guest's NoCloud volume. Pure. They are written as JSON, which is YAML that no value can break out of. */
 
 import { isIPv6 } from 'node:net';
-import { addressValue, contains, prefixRange } from '../../config/addresses.ts';
+import { cloud_init_params, wordsIn } from '../../config/instances/os-parameters.ts';
 import type { Params } from '../../config/model.ts';
-import { cloud_init_params, wordsIn } from '../../config/os-parameters.ts';
+import { addressValue, contains, prefixRange } from '../../config/networks/addresses.ts';
 import { communication_link, type NicSpec } from '../../drivers/network/types.ts';
 
 type Subnet = { readonly type: string; readonly address?: string; readonly gateway?: string };

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { instanceAdd, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
-import { cleanupInstance, createOs, startInstance, stopInstance } from '../actions/instance.ts';
-import { unreceiveInstance } from '../actions/migration.ts';
-import { createOpenCaptures } from '../actions/open-captures.ts';
-import type { ActionWorld } from '../actions/types.ts';
+import { createOpenCaptures } from '../disks/open-captures.ts';
 import { ballooning_off } from '../memory/testing/off.ts';
+import type { ActionWorld } from '../steps/types.ts';
 import { deactivateIfElsewhere } from './disk-activation.ts';
+import { cleanupInstance, createOs, startInstance, stopInstance } from './instance.ts';
+import { unreceiveInstance } from './migration.ts';
 
 const context = { signal: new AbortController().signal, progress: () => undefined };
 const instance = 'instance-web1';

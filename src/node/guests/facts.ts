@@ -2,8 +2,8 @@
  * What this host is and has. The guests are listed for every lease renewal, so that must be cheap.
  */
 
-import { sameData } from '../../config/canonical.ts';
-import type { BackupDriver } from '../../drivers/backup/types.ts';
+import { sameData } from '../../config/store/canonical.ts';
+import type { BackupDriver } from '../../drivers/export/types.ts';
 import type { GuestInfo, HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { OsDefinition, OsDriver } from '../../drivers/os/types.ts';
 import type { LiveNode } from '../../ops/types.ts';

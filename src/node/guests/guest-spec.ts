@@ -3,13 +3,13 @@
  */
 
 import type { StateView } from '../../config/api.ts';
-import { type DiskLimits, limitsIn } from '../../config/disk-limits.ts';
 import { isShared, usesDrbd } from '../../config/disk-templates.ts';
+import { type DiskLimits, limitsIn } from '../../config/disks/disk-limits.ts';
+import { volumeSpec } from '../../config/disks/volume.ts';
 import { wantsCommonCpu } from '../../config/hypervisors/common-cpu.ts';
 import type { CpuSupport, Instance, Network } from '../../config/model.ts';
-import { ratesIn } from '../../config/nic-rates.ts';
+import { ratesIn } from '../../config/networks/nic-rates.ts';
 import { fillBeParams, fillHvParams, fillNicParams, paramsOfDisk } from '../../config/params.ts';
-import { volumeSpec } from '../../config/volume.ts';
 import type { GuestMirror, GuestSpec } from '../../drivers/hypervisor/types.ts';
 import type { NicNetwork, NicSpec } from '../../drivers/network/types.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';

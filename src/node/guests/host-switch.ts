@@ -3,7 +3,7 @@
  * a reboot, and changes that were made while the node was away.
  */
 import type { StateView } from '../../config/api.ts';
-import { type NodeSwitch, switchOfNode } from '../../config/node-switch.ts';
+import { type NodeSwitch, switchOfNode } from '../../config/nodes/node-switch.ts';
 import { DriverError } from '../../drivers/types.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';

@@ -1,8 +1,8 @@
 /** What this node reports to the leader with each lease renewal: resources, guests, health and storage problems. */
 
 import type { StateView } from '../../config/api.ts';
+import { storageDirsOf } from '../../config/cluster/storage-dirs.ts';
 import { known_levels } from '../../config/levels.ts';
-import { storageDirsOf } from '../../config/storage-dirs.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import type { EventLog } from '../api/events.ts';
 import type { LeaseRenewal } from '../ha/ha-types.ts';

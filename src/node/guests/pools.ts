@@ -1,8 +1,8 @@
 /** Finds the storage driver that reports on a pool. Templates that share a pool report the same. */
 import type { StateView } from '../../config/api.ts';
+import { volumeGroupOf } from '../../config/cluster/storage-dirs.ts';
 import { poolLocation, poolOf, templateOf, templatesWhere } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
-import { volumeGroupOf } from '../../config/storage-dirs.ts';
 import type { VolumeManager } from '../../drivers/storage/lvm/types.ts';
 import type { PoolUsage, StorageDriver } from '../../drivers/storage/types.ts';
 import type { DiskSpace, LiveNode } from '../../ops/types.ts';

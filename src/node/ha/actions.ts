@@ -1,7 +1,7 @@
 /** Carries out the actions of the decider (decide.ts), as conditional entries and as jobs. */
 
 import type { Command } from '../../config/commands.ts';
-import { failover_history_level } from '../../config/failovers.ts';
+import { failover_history_level } from '../../config/ha/failovers.ts';
 import type { LeaseGranter } from '../lease/lease-granter.ts';
 import { type HaPorts, instanceName } from './ha-ports.ts';
 import type { HaAction } from './ha-types.ts';

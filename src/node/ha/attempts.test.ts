@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../config/defaults.ts';
 import type { Disk, Instance, Job, Node } from '../../config/model.ts';
-import { createState } from '../../config/state.ts';
+import { createState } from '../../config/store/state.ts';
 import { init, instanceAdd, node } from '../../config/testing/fixtures.ts';
 import { type Attempt, type AttemptsView, failuresOf, stable_ms, updateAttempts } from './attempts.ts';
 

@@ -1,5 +1,5 @@
 /** The record of a node failure as a timeline. Pure. */
-import type { Failover, FailoverInstance, NodeEvent } from '../../config/failovers.ts';
+import type { Failover, FailoverInstance, NodeEvent } from '../../config/ha/failovers.ts';
 import type { TimelineEntry } from '../api/plan-types.ts';
 
 const node_titles: Readonly<Record<NodeEvent['kind'], string>> = {

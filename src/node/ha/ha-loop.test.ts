@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../../config/commands.ts';
 import { jobKey } from '../../config/keys.ts';
-import { createState } from '../../config/state.ts';
+import { createState } from '../../config/store/state.ts';
 import { init, instanceAdd, nodeJoin, tokenAdd } from '../../config/testing/fixtures.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { CommandRefused } from '../leader/command-refused.ts';

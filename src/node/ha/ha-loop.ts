@@ -34,8 +34,8 @@ import {
   createReturnHandler,
 } from './node-duties.ts';
 import { createNodeNotes } from './node-notes.ts';
-import { createPowerOff, unfreeable } from './power-off.ts';
-import { createPowerWatch } from './power-watch.ts';
+import { createPowerOff, unfreeable } from './power/power-off.ts';
+import { createPowerWatch } from './power/power-watch.ts';
 import { createRepairJobs } from './repair-jobs.ts';
 
 export interface HaLoop {

@@ -4,7 +4,7 @@
  */
 import type { HaParams, Instance, Node } from '../../config/model.ts';
 import type { LiveNode } from '../../ops/types.ts';
-import type { PowerProof } from './power-watch.ts';
+import type { PowerProof } from './power/power-watch.ts';
 
 /** Node to leader, every `renew_ms`. */
 export interface LeaseRenewal {

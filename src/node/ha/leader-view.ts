@@ -1,6 +1,6 @@
 /** Collects what the leader knows at this moment into the views that the pure deciders take. It proposes nothing. */
 import type { StateView } from '../../config/api.ts';
-import { unseenNodes } from '../../config/apply/apply-recover.ts';
+import { unseenNodes } from '../../config/cluster/apply-recover.ts';
 import { jobKey, meta_key } from '../../config/keys.ts';
 import type { Cluster } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
@@ -11,7 +11,7 @@ import type { LeaseGranter } from '../lease/lease-granter.ts';
 import type { AttemptsView } from './attempts.ts';
 import { type EvidenceView, evidenceOn, isSuspect } from './evidence.ts';
 import { createJobWatch } from './job-watch.ts';
-import type { SilentNode } from './power-watch.ts';
+import type { SilentNode } from './power/power-watch.ts';
 import { createRepairCandidates } from './repair-candidates.ts';
 import type { HaWorld } from './world.ts';
 

@@ -2,7 +2,7 @@
  * The steps of the HA loop that concern nodes and need no evidence. Each factory returns a step, to be run once in each
  * pass of the loop, and owns what that step remembers during the term.
  */
-import { unseenNodes } from '../../config/apply/apply-recover.ts';
+import { unseenNodes } from '../../config/cluster/apply-recover.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { Node } from '../../config/model.ts';
 import { backHome, backSince } from './back-home.ts';

@@ -7,9 +7,9 @@
  */
 import { byUuid } from '../../config/by-uuid.ts';
 import { default_ha } from '../../config/defaults.ts';
+import { isReusable } from '../../config/disks/kept-replicas.ts';
 import { contestedCopy, soundNode } from '../../config/ha/good-replica.ts';
 import { autorepairPolicy, permitsFixStorage } from '../../config/ha/protected.ts';
-import { isReusable } from '../../config/kept-replicas.ts';
 import type { DiskMirror, Instance, Job, Node } from '../../config/model.ts';
 import { lastingProblem } from '../../ops/opcodes/disk/disk-problems.ts';
 import { retryDelayMs, runsNot } from './attempts.ts';

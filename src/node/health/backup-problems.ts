@@ -1,6 +1,6 @@
 /** Instances whose last backup failed, or is overdue. Pure. */
-import { overdueBackups } from '../../config/backup-coverage.ts';
-import { backupStatusKey, lastBackupFailed } from '../../config/backups.ts';
+import { overdueBackups } from '../../config/backups/backup-coverage.ts';
+import { backupStatusKey, lastBackupFailed } from '../../config/backups/backups.ts';
 import { type Facts, type Finding, sentence } from './facts.ts';
 
 function failed({ state }: Facts): readonly Finding[] {

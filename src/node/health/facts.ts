@@ -1,9 +1,9 @@
 /** What the health of a cluster is judged by, and the basic questions about it. Pure. */
 import type { StateView } from '../../config/api.ts';
 import type { Cluster, Instance, Node } from '../../config/model.ts';
-import type { CertificateReport } from '../../ops/node-verbs.ts';
 import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import type { LiveNode, SharedPoolSpace } from '../../ops/types.ts';
+import type { CertificateReport } from '../../ops/verbs/node-verbs.ts';
 import type { Stranded } from '../../placement/redundancy/stranded.ts';
 import type { InstanceJobs } from '../ha/job-watch.ts';
 import { pause_at } from '../lease/node-lease.ts';

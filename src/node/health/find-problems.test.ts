@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { BackupStatus } from '../../config/backups.ts';
+import type { BackupStatus } from '../../config/backups/backups.ts';
 import type { Job, Tables } from '../../config/model.ts';
-import type { CertificateReport } from '../../ops/node-verbs.ts';
 import { aDisk, anInstance, aPlanning, aReport, stateOf } from '../../ops/testing/placement-state.ts';
 import type { LiveNode } from '../../ops/types.ts';
+import type { CertificateReport } from '../../ops/verbs/node-verbs.ts';
 import { backupProblems } from './backup-problems.ts';
 import { findProblems } from './find-problems.ts';
 import { everything, summarize } from './summarize.ts';

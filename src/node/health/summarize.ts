@@ -1,5 +1,5 @@
 /** The health of a cluster, as far as a caller may see it. Pure. */
-import { isAmong } from '../../config/api-token.ts';
+import { isAmong } from '../../config/access/api-token.ts';
 import type { Node } from '../../config/model.ts';
 import { essentialVoters } from './cluster-problems.ts';
 import { type Facts, instanceState, isReachable, neededVoters, reportOf } from './facts.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createState } from '../../config/state.ts';
+import { createState } from '../../config/store/state.ts';
 import { init, instanceAdd, nodeJoin, stateWith, tokenAdd } from '../../config/testing/fixtures.ts';
 import { ssconfOf } from './ssconf.ts';
 

@@ -2,9 +2,9 @@
  * The drivers of this host, by name: what the rest of node/ asks for an implementation.
  */
 
-import type { BackupDriver } from '../../drivers/backup/types.ts';
 import type { BackupStoreDriver } from '../../drivers/backup-store/types.ts';
 import type { CommandDriver } from '../../drivers/commands/types.ts';
+import type { BackupDriver } from '../../drivers/export/types.ts';
 import type { HealthDriver } from '../../drivers/health/types.ts';
 import type { HookDriver } from '../../drivers/hooks/types.ts';
 import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';

@@ -4,9 +4,9 @@
 
 import { join } from 'node:path';
 import type { StateView } from '../../config/api.ts';
-import { createBackupDriver } from '../../drivers/backup/backup-driver.ts';
 import { backup_store_driver } from '../../drivers/backup-store/store-driver.ts';
 import { createCommandDriver } from '../../drivers/commands/command-driver.ts';
+import { createBackupDriver } from '../../drivers/export/export-driver.ts';
 import { createHealthDriver } from '../../drivers/health/health-driver.ts';
 import { createHookDriver } from '../../drivers/hooks/hook-driver.ts';
 import { createHypervisorDrivers } from '../../drivers/hypervisor/registry.ts';
@@ -25,12 +25,12 @@ import { createPowerDriver } from '../../drivers/power/power-driver.ts';
 import { createStorageDrivers } from '../../drivers/storage/registry.ts';
 import { createTakeover } from '../../drivers/storage/takeover/takeover.ts';
 import { createTransferDriver } from '../../drivers/transfer/transfer-driver.ts';
-import type { Actions } from '../actions/types.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import { ssconfDir } from '../hooks/ssconf-files.ts';
 import type { KeeperClient } from '../keeper/keeper-client.ts';
 import { guardedKeeper } from '../lease/guarded-keeper.ts';
 import { mirror_patience_ms } from '../mirror/decide.ts';
+import type { Actions } from '../steps/types.ts';
 import type { Drivers } from './drivers.ts';
 import type { Env } from './env.ts';
 import { storageHost } from './storage-host.ts';

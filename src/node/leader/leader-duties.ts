@@ -4,14 +4,14 @@
  * one but what is in the log.
  */
 
-import { Refused } from '../../config/apply/refused.ts';
 import { checkCommand } from '../../config/command-schemas.ts';
 import type { Command } from '../../config/commands.ts';
 import { default_ha } from '../../config/defaults.ts';
 import { loggedLease } from '../../config/ha/fencing.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { Evidence } from '../../config/model.ts';
-import { plainData } from '../../config/plain-data.ts';
+import { plainData } from '../../config/store/plain-data.ts';
+import { Refused } from '../../config/store/refused.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import { startArchiver } from '../../ops/engine/archiver.ts';
 import { createJobEngine } from '../../ops/engine/engine.ts';

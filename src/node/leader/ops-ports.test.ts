@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Evidence } from '../../config/model.ts';
-import { createState } from '../../config/state.ts';
+import { createState } from '../../config/store/state.ts';
 import { init } from '../../config/testing/fixtures.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import { direct_placement } from '../../ops/planning/placement-queue.ts';

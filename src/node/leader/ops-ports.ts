@@ -3,19 +3,19 @@
  */
 
 import type { State } from '../../config/api.ts';
-import { encodeCommand } from '../../config/codec.ts';
 import type { ApplyResult, Command } from '../../config/commands.ts';
 import type { Evidence } from '../../config/model.ts';
+import { encodeCommand } from '../../config/store/codec.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
-import type { VerbName } from '../../ops/node-verbs.ts';
 import { createPlacementQueue, type PlacementEngine } from '../../ops/planning/placement-queue.ts';
 import { type LiveNode, NodeCallError, type OpsPorts } from '../../ops/types.ts';
+import type { VerbName } from '../../ops/verbs/node-verbs.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { measuredLoad } from '../monitor/measured-load.ts';
+import { surveyProviders } from '../query/fields/provider-fields.ts';
 import { answerJob } from '../query/for-jobs.ts';
 import { surveyOs } from '../query/os-survey.ts';
-import { surveyProviders } from '../query/provider-fields.ts';
 import { CommandRefused } from './command-refused.ts';
 
 /** Proposes, waits until applied here, and turns a refusal into an error. */
@@ -114,7 +114,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       try {
         return await send(node.member, {
           timeout_ms: attempt_timeout_ms[verb] ?? default_attempt_timeout_ms,
-          // The act itself belongs to its step in the log (actions/index.ts): this ends the wait for it.
+          // The act itself belongs to its step in the log (steps/step-server.ts): this ends the wait for it.
           signal: AbortSignal.any([signal, found_lost.signal]),
         });
       } catch (error) {

@@ -5,9 +5,9 @@
  * term's memory only (7, 9); a renewal of an older boot counts for nothing (8). Every refusal says why.
  */
 
-import { sameData } from '../../config/canonical.ts';
 import { horizonMs } from '../../config/ha/failover-timeout.ts';
 import type { HaParams } from '../../config/model.ts';
+import { sameData } from '../../config/store/canonical.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import type { HeardNode, LeaseGrant, LeaseRenewal } from '../ha/ha-types.ts';
 

@@ -1,7 +1,7 @@
 /** What the configuration says about a guest process on this host. Each answer is read from the state at the time of the call. */
 import type { StateView } from '../../config/api.ts';
 import { isReplicated } from '../../config/disk-templates.ts';
-import { isFinal } from '../../config/job-status.ts';
+import { isFinal } from '../../config/jobs/job-status.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Instance } from '../../config/model.ts';
 import type { GuestInfo } from '../../drivers/hypervisor/types.ts';

@@ -2,8 +2,9 @@
  * The node's side of the lease: renews every H, directly or through any peer that still reaches the leader, tells the
  * keeper each new deadline, and answers whether a guest may start now.
  */
-import { sameData } from '../../config/canonical.ts';
+
 import type { HaParams } from '../../config/model.ts';
+import { sameData } from '../../config/store/canonical.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import type { LeaseGrant, LeaseRenewal, LeaseStage, SentRenewal } from '../ha/ha-types.ts';
 import type { Env } from '../host/env.ts';

@@ -5,8 +5,8 @@
 
 import * as z from 'zod';
 import type { IPolicy } from '../../config/model.ts';
-import { switchOf } from '../../config/node-switch.ts';
-import { createState } from '../../config/state.ts';
+import { switchOf } from '../../config/nodes/node-switch.ts';
+import { createState } from '../../config/store/state.ts';
 import { normalizeName } from '../../config/validate.ts';
 import { bootstrapLog } from '../../consensus/index.ts';
 import type { AgentOptions } from '../agent-options.ts';

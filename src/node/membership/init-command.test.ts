@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Command } from '../../config/commands.ts';
 import { default_ha, scaled_ha } from '../../config/defaults.ts';
 import { default_hvparams } from '../../config/hypervisors/index.ts';
-import { createState } from '../../config/state.ts';
+import { createState } from '../../config/store/state.ts';
 import { accept, nodeJoin, stateWith, tokenAdd } from '../../config/testing/fixtures.ts';
 import { ApiFailure } from '../api/api-server.ts';
 import { joinSettings } from './first-settings.ts';

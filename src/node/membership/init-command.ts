@@ -3,7 +3,7 @@
  */
 
 import { isIP } from 'node:net';
-import { initialParameters } from '../../config/cluster-parameters.ts';
+import { initialParameters } from '../../config/cluster/cluster-parameters.ts';
 import type { Command } from '../../config/commands.ts';
 import { default_ha, scaled_ha } from '../../config/defaults.ts';
 import { template_names } from '../../config/disk-templates.ts';

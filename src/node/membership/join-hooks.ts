@@ -4,7 +4,7 @@
  */
 import { hash } from 'node:crypto';
 import type { Command } from '../../config/commands.ts';
-import { isFinal } from '../../config/job-status.ts';
+import { isFinal } from '../../config/jobs/job-status.ts';
 import { cluster_key, jobKey } from '../../config/keys.ts';
 import type { Job } from '../../config/model.ts';
 import { newNodeEnvironment } from '../../ops/hooks/hook-environment.ts';

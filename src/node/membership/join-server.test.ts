@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../../config/commands.ts';
 import { known_levels } from '../../config/levels.ts';
-import { createState } from '../../config/state.ts';
+import { createState } from '../../config/store/state.ts';
 import { init, now, tokenAdd } from '../../config/testing/fixtures.ts';
 import type { LeaderClient } from '../leader/leader-client.ts';
 import { createTestEnv } from '../testing/env.ts';

@@ -2,7 +2,7 @@
  * The member's side of joining: any member takes a joiner's request on the join-only protocol and has it committed.
  * The token is consumed by one conditional entry bound to the joiner's PeerId, so that its retry works and nobody
  * else's does. Whether a host that is a node already is let in anew is decided by that entry too
- * (src/config/apply/apply-join.ts).
+ * (src/config/nodes/apply-join.ts).
  */
 import { isIP } from 'node:net';
 import * as z from 'zod';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Job } from '../../config/model.ts';
-import { createState } from '../../config/state.ts';
+import { createState } from '../../config/store/state.ts';
 import { init } from '../../config/testing/fixtures.ts';
 import { checkLocalConsole } from '../guests/console.ts';
 import { RpcError } from '../mesh/mesh-types.ts';

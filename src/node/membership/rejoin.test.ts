@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createState } from '../../config/state.ts';
+import { createState } from '../../config/store/state.ts';
 import { init } from '../../config/testing/fixtures.ts';
 import { bootstrapLog, configurationOf, openLogStore, setLogAside } from '../../consensus/index.ts';
 import { MemoryDisk } from '../../consensus/testing/memory-disk.ts';

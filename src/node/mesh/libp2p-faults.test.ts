@@ -13,7 +13,7 @@ import { createLibp2pCarrier } from './libp2p-carrier.ts';
 import { createMesh } from './libp2p-mesh.ts';
 import { mesh_limits, raft_protocol, rpc_protocol } from './limits.ts';
 import type { RawMesh } from './mesh-types.ts';
-import { encodeRpcFrame, first_generation } from './rpc-frame.ts';
+import { encodeRpcFrame, first_generation } from './rpc/rpc-frame.ts';
 import { connectAll, peerOf, testEnv, until } from './testing/env.ts';
 
 const any_port = '/ip4/127.0.0.1/tcp/0';

@@ -6,7 +6,7 @@ import type { CarrierConnection, CarrierStream } from './carrier.ts';
 import { joinFrames } from './frame-reader.ts';
 import { mesh_limits, mesh_version } from './limits.ts';
 import { LinkSession } from './link-session.ts';
-import { encodeRpcFrame, first_generation } from './rpc-frame.ts';
+import { encodeRpcFrame, first_generation } from './rpc/rpc-frame.ts';
 
 class ScriptedStream implements CarrierStream {
   writable = true;

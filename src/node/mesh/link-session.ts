@@ -13,8 +13,8 @@ import type { CarrierConnection, CarrierStream, MeshEnv } from './carrier.ts';
 import { FrameChannel } from './frame-channel.ts';
 import { mesh_limits, mesh_version } from './limits.ts';
 import type { ClusterGeneration, MeshCluster, RpcHandler } from './mesh-types.ts';
-import { encodeRpcFrame } from './rpc-frame.ts';
-import { RpcSession } from './rpc-session.ts';
+import { encodeRpcFrame } from './rpc/rpc-frame.ts';
+import { RpcSession } from './rpc/rpc-session.ts';
 import type { LinkKind } from './standing-links.ts';
 
 export interface LinkSessionParts {

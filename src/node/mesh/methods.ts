@@ -14,16 +14,16 @@ import type { GuestDetails, MigrationEndpoint, SpiceEndpoint } from '../../drive
 import type { MirrorPeer } from '../../drivers/mirror/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
-import type { CertificateReport, NodeVerifyReport, VerbName } from '../../ops/node-verbs.ts';
 import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
+import type { CertificateReport, NodeVerifyReport, VerbName } from '../../ops/verbs/node-verbs.ts';
+import type { LoginEvent } from '../access/login-limits.ts';
 import type { DeliveryFailure } from '../alerts/alert-types.ts';
 import type { RaftStatus } from '../api/api-types.ts';
 import type { LeaseGrant, SentRenewal } from '../ha/ha-types.ts';
 import type { Grid } from '../monitor/history.ts';
 import type { InstanceUsage, LoadPart, NodeUsage, Series } from '../monitor/usage-types.ts';
 import type { QueryFilter } from '../query/types.ts';
-import type { PemPair } from '../rapi/make-certificate.ts';
-import type { LoginEvent } from '../users/login-limits.ts';
+import type { PemPair } from '../rapi/tls/make-certificate.ts';
 
 type None = Record<string, never>;
 /** `instance` is a UUID. */

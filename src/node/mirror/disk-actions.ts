@@ -2,6 +2,7 @@
 
 import { featureOf } from '../../drivers/hypervisor/features.ts';
 import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
+import { bytes_per_mib } from '../../text/quantities.ts';
 import { storageOf } from '../host/drivers.ts';
 import type { FollowAsk } from '../mesh/methods.ts';
 import type { MirrorAct } from './decide.ts';
@@ -15,8 +16,6 @@ import {
 import { type MirroredDisk, mirrorSpec, otherNode, resyncRate } from './disks.ts';
 import { follow_method } from './follow.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
-
-const bytes_per_mib = 1 << 20;
 
 /** One disk of a guest that runs here. */
 export interface MirrorTarget {

@@ -2,6 +2,7 @@
 
 import type { Disk } from '../../config/model.ts';
 import type { MirrorJob, MirrorPeer } from '../../drivers/mirror/types.ts';
+import { bytes_per_mib } from '../../text/quantities.ts';
 import type { MirroredDisk } from './disks.ts';
 import { type Failing, failedAgain, keepsFailing } from './failing.ts';
 
@@ -10,7 +11,6 @@ export const ask_again_max_ms = 4_000;
 /** Each attempt to write a replica that returns errors can hold up the guest for a whole write timeout. */
 export const rest_min_ms = 2_000;
 export const rest_max_ms = 300_000;
-const bytes_per_mib = 1 << 20;
 
 export interface DiskMemory {
   /** The secondary that agreed to follow, and under which epoch. */

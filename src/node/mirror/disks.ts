@@ -9,9 +9,8 @@ import type { Disk, DiskMirror, Instance } from '../../config/model.ts';
 import { paramsOfDisk } from '../../config/params.ts';
 import type { MirrorJob, MirrorSpec } from '../../drivers/mirror/types.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
+import { bytes_per_mib } from '../../text/quantities.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
-
-const bytes_per_mib = 1024 * 1024;
 
 export interface MirroredDisk {
   readonly instance: Instance;

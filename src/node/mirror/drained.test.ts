@@ -6,7 +6,7 @@ import type { Command } from '../../config/commands.ts';
 import { instanceAdd, now, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
 import type { GuestMirroring } from '../../drivers/hypervisor/types.ts';
 import type { MirrorJob } from '../../drivers/mirror/types.ts';
-import type { ActionWorld } from '../actions/types.ts';
+import type { ActionWorld } from '../steps/types.ts';
 import { proveDrained } from './drained.ts';
 
 const even: MirrorJob = { disk: 'disk-web1', state: 'in-sync', left_bytes: 0, since: 1 };

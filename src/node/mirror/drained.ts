@@ -7,7 +7,7 @@
 import type { Instance } from '../../config/model.ts';
 import { mirrorJobs } from '../../drivers/hypervisor/features.ts';
 import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
-import type { ActionWorld } from '../actions/types.ts';
+import type { ActionWorld } from '../steps/types.ts';
 import { mirroredDisks } from './disks.ts';
 
 /** What waits longer for its replica may go on waiting. */

@@ -5,8 +5,8 @@
  */
 import type { GuestInfo } from '../../drivers/hypervisor/types.ts';
 import type { MirrorJob } from '../../drivers/mirror/types.ts';
-import type { ActionWorld } from '../actions/types.ts';
 import { within } from '../host/within.ts';
+import type { ActionWorld } from '../steps/types.ts';
 import { mirroredDisks } from './disks.ts';
 
 const propose_timeout_ms = 5_000;

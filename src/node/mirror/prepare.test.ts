@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Command } from '../../config/commands.ts';
 import { accept, instanceAdd, now, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
-import type { ActionWorld } from '../actions/types.ts';
+import type { ActionWorld } from '../steps/types.ts';
 import { prepareMirrors } from './prepare.ts';
 
 const disk = 'disk-web1';

@@ -7,8 +7,8 @@ import type { Command } from '../../config/commands.ts';
 import { openChoice } from '../../config/ha/good-replica.ts';
 import type { Instance } from '../../config/model.ts';
 import type { GuestMirror } from '../../drivers/hypervisor/types.ts';
-import type { ActionWorld } from '../actions/types.ts';
 import { storageOf } from '../host/drivers.ts';
+import type { ActionWorld } from '../steps/types.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
 
 const attempts = 10;

@@ -1,6 +1,6 @@
 /** Removes this host's replicas that were replaced by replicas on another host, and are not kept any more. */
 
-import { isReleasedOn } from '../../config/kept-replicas.ts';
+import { isReleasedOn } from '../../config/disks/kept-replicas.ts';
 import type { Disk } from '../../config/model.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { within } from '../host/within.ts';

@@ -4,9 +4,10 @@
  */
 
 import type { StateView } from '../../config/api.ts';
+import { stoppedSyncObstacle } from '../../config/disks/stopped-sync.ts';
 import type { Instance } from '../../config/model.ts';
-import { stoppedSyncObstacle } from '../../config/stopped-sync.ts';
 import { instanceAwaitSync } from '../../ops/opcodes/disk/instance-await-sync.ts';
+import { bytes_per_mib } from '../../text/quantities.ts';
 import type { MirrorLeft } from './disk-memory.ts';
 import { type MirroredDisk, mirroredDisks } from './disks.ts';
 import { hasGuest } from './follow.ts';
@@ -17,7 +18,6 @@ import { type CopyPosition, copyToSecondary } from './stopped-copy.ts';
 /** An instance that is only stopped between two jobs is left alone. */
 const tick_ms = 2_000;
 const retry_max_ms = 60_000;
-const bytes_per_mib = 1 << 20;
 
 /** The copy of a disk under one epoch. */
 interface Attempt extends CopyPosition {

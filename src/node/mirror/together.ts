@@ -4,10 +4,10 @@
  * guest that is started, with this host's copies alone (prepare.ts).
  */
 import type { GuestMirror } from '../../drivers/hypervisor/types.ts';
-import type { ActionWorld } from '../actions/types.ts';
 import { storageOf } from '../host/drivers.ts';
 import { within } from '../host/within.ts';
 import type { FollowAsk } from '../mesh/methods.ts';
+import type { ActionWorld } from '../steps/types.ts';
 import { mirror_patience_ms } from './decide.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec, otherNode } from './disks.ts';
 import { follow_method } from './follow.ts';

@@ -1,14 +1,14 @@
 /** The space in this node's storage pools. Most of it is taken from the last lease report, so no command runs for it. */
+
+import { storageDirsOf, volumeGroupOf } from '../../config/cluster/storage-dirs.ts';
 import { templateOf } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
-import { storageDirsOf, volumeGroupOf } from '../../config/storage-dirs.ts';
 import type { DiskSpace } from '../../ops/types.ts';
+import { bytes_per_mib } from '../../text/quantities.ts';
 import { spaceOfPool } from '../guests/pools.ts';
 import type { Member } from '../member-types.ts';
 import { guardCollector } from './collector.ts';
 import type { PoolFigures } from './usage-types.ts';
-
-const bytes_per_mib = 1024 * 1024;
 
 /** A pool that cannot be read has the size 0, and is left out. */
 function pool(type: string, name = '', total_mib = 0, free_mib = 0): readonly PoolFigures[] {

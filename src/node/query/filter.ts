@@ -4,7 +4,7 @@
  * A comparison does not hold where the object has no value to compare; `!=` does, as it is the opposite of `==`.
  * Ganeti lets such an object pass every comparison.
  */
-import { canonical } from '../../config/addresses.ts';
+import { canonical } from '../../config/networks/addresses.ts';
 import { normalizeName } from '../../config/validate.ts';
 import { type Field, offline } from './field.ts';
 import { compilePattern } from './pattern.ts';

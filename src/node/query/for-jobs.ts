@@ -3,7 +3,7 @@ import { cluster_key } from '../../config/keys.ts';
 import { shorten, wrongInput } from '../../ops/params.ts';
 import type { Question } from '../../ops/types.ts';
 import { version } from '../host/version.ts';
-import { clusterInfo } from '../rapi/cluster-info.ts';
+import { clusterInfo } from '../rapi/routes/cluster-info.ts';
 import { fieldsOf, runQuery } from './query.ts';
 import { QueryError, type QueryWorld } from './types.ts';
 

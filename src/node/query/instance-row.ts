@@ -2,17 +2,17 @@
  * An instance as queries see it: configuration joined with what the nodes reported last. What takes time is worked out
  * when a field needs it, once.
  */
+
+import { keptReplicas } from '../../config/disks/kept-replicas.ts';
+import { dataDisks } from '../../config/disks/state-disks.ts';
 import { hypervisorHas } from '../../config/hypervisors/index.ts';
-import { keptReplicas } from '../../config/kept-replicas.ts';
 import type { Disk, Instance, Node, Params } from '../../config/model.ts';
 import { fillBeParams, fillNicParams } from '../../config/params.ts';
-import { dataDisks } from '../../config/state-disks.ts';
 import { consoleData } from '../../ops/opcodes/instance/console-data.ts';
 import type { LiveNode } from '../../ops/types.ts';
+import { bytes_per_mib } from '../../text/quantities.ts';
 import { type LiveGuest, type QueryContext, secondNodes } from './context.ts';
 import { offline } from './field.ts';
-
-const bytes_per_mib = 1 << 20;
 
 export class InstanceRow {
   readonly context: QueryContext;

@@ -1,11 +1,11 @@
 /** Who waits for which lock, as any replica can tell it. The order in which they get it is the leader's: `skein job why`. */
 import type { StateView } from '../../config/api.ts';
-import { isPending } from '../../config/job-status.ts';
+import { isPending } from '../../config/jobs/job-status.ts';
 import type { Job, LockRequest } from '../../config/model.ts';
 import { dependencyGate, jobLocks } from '../../ops/engine/job-gate.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { OpError } from '../../ops/types.ts';
-import { heldLocks, type LockRow } from './job-fields.ts';
+import { heldLocks, type LockRow } from './fields/job-fields.ts';
 
 function wanted(state: StateView, job: Job): readonly LockRequest[] {
   if (!isPending(job.status) || dependencyGate(state, job).type !== 'open') return [];

@@ -8,13 +8,13 @@ import { methodTable, no_params } from '../api/method-table.ts';
 import { readState } from '../api/read-state.ts';
 import { version } from '../host/version.ts';
 import type { Member } from '../member-types.ts';
-import { clusterInfo } from '../rapi/cluster-info.ts';
+import { clusterInfo } from '../rapi/routes/cluster-info.ts';
 import { withArchived } from '../store/archived-jobs.ts';
 import { createContext } from './context.ts';
+import { surveyProviders } from './fields/provider-fields.ts';
 import { parseFilter } from './filter-text.ts';
 import { surveyGuests } from './guest-details.ts';
 import { surveyOs } from './os-survey.ts';
-import { surveyProviders } from './provider-fields.ts';
 import { fieldsOf, plainRows, prepareQuery } from './query.ts';
 import { resources } from './resources.ts';
 import {

@@ -1,4 +1,7 @@
 /** A network as queries show it. What is in use is counted from the instances' NICs. Pure. */
+
+import type { StateView } from '../../config/api.ts';
+import type { Network } from '../../config/model.ts';
 import {
   addressText,
   contains,
@@ -8,11 +11,9 @@ import {
   prefixRange,
   type Range,
   rangeText,
-} from '../../config/addresses.ts';
-import type { StateView } from '../../config/api.ts';
-import type { Network } from '../../config/model.ts';
+} from '../../config/networks/addresses.ts';
+import { addressesInUse, poolCounts, reservedRanges } from '../../config/networks/pool.ts';
 import { fillNicParams } from '../../config/params.ts';
-import { addressesInUse, poolCounts, reservedRanges } from '../../config/pool.ts';
 
 /** Ganeti's largest pool, a /16: up to it every address is shown by itself, as Ganeti does. */
 const most_shown = 65_536n;

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../../config/commands.ts';
 import type { Instance, Node } from '../../config/model.ts';
-import { createState } from '../../config/state.ts';
+import { createState } from '../../config/store/state.ts';
 import { init, instanceAdd, node, nodeJoin, submit, tokenAdd } from '../../config/testing/fixtures.ts';
 import type { LiveNode } from '../../ops/types.ts';
+import { nodeRole } from './fields/node-fields.ts';
 import { instanceStatus } from './instance-row.ts';
-import { nodeRole } from './node-fields.ts';
 import { fieldsOf, plainRows, prepareQuery, runQuery } from './query.ts';
 import { type QueryKind, type QueryWorld, query_kinds, UnknownNames } from './types.ts';
 

@@ -7,7 +7,7 @@ import { params, paramsByName } from '../../ops/params.ts';
 import { resources } from '../query/resources.ts';
 import type { FieldKind, QueryKind } from '../query/types.ts';
 import { objectOf } from './body-schema.ts';
-import { clusterInfo } from './cluster-info.ts';
+import { clusterInfo } from './routes/cluster-info.ts';
 
 /** null: a definition does not say more. */
 const types: Readonly<Record<FieldKind, string | null>> = {

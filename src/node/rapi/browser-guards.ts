@@ -1,7 +1,7 @@
 /** The session cookie, and the checks that keep other sites from using it. Pure. */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import { csrfTokenOf, session_lifetime_s } from '../users/sessions.ts';
+import { csrfTokenOf, session_lifetime_s } from '../access/sessions.ts';
 import { HttpError } from './http-error.ts';
 
 export type RequestHead = Pick<IncomingMessage, 'method' | 'headers'>;

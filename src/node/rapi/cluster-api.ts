@@ -3,8 +3,8 @@
  * same on whichever way it comes.
  */
 import type { DrbdSetting } from '../../config/disk-templates.ts';
+import { mayUseAlias, withOwnTemplates } from '../../config/disks/template-aliases.ts';
 import type { OpInput, OpStatus } from '../../config/model.ts';
-import { mayUseAlias, withOwnTemplates } from '../../config/template-aliases.ts';
 import { ApiFailure, type ApiHandler, toApiError } from '../api/api-server.ts';
 import type { ApiError, ApiMethods } from '../api/api-types.ts';
 import type { Env } from '../host/env.ts';

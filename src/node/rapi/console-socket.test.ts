@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { openLocalConsole } from '../guests/console.ts';
 import { settled } from '../testing/env.ts';
-import { mayUseConsole } from './console-routes.ts';
+import { mayUseConsole } from './routes/console-routes.ts';
 import type { ConsoleSocket } from './testing/browser.ts';
 import { sessionServer } from './testing/session-server.ts';
 

@@ -5,15 +5,15 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
-import type { ConsoleKind } from '../api/console-methods.ts';
+import { type WatchDeps, watchAccess } from '../access/watch-access.ts';
+import type { ConsoleKind } from '../api/methods/console-methods.ts';
 import type { Env } from '../host/env.ts';
 import { type FlowStream, pipeStreams } from '../mesh/flow.ts';
 import { type AuthorizeDeps, authorize, type Client } from './authorize.ts';
 import { refuseForeignOrigin } from './browser-guards.ts';
 import { toHttpError } from './cluster-api.ts';
-import { needConsole } from './console-routes.ts';
 import { HttpError } from './http-error.ts';
-import { type WatchDeps, watchAccess } from './watch-access.ts';
+import { needConsole } from './routes/console-routes.ts';
 
 export interface ConsoleDeps extends AuthorizeDeps, WatchDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'wall_s'>;

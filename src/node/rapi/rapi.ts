@@ -3,17 +3,17 @@
  * server may still have the port), and neither is a reason for the agent not to do its work.
  */
 import { join } from 'node:path';
-import type { CertificateReport } from '../../ops/node-verbs.ts';
+import type { CertificateReport } from '../../ops/verbs/node-verbs.ts';
+import { accountDeps } from '../access/account-deps.ts';
+import { Sessions } from '../access/sessions.ts';
 import type { RapiOptions } from '../agent-options.ts';
 import type { ApiHandler } from '../api/api-server.ts';
-import { type ConsoleKind, openConsoleStream } from '../api/console-methods.ts';
+import { type ConsoleKind, openConsoleStream } from '../api/methods/console-methods.ts';
 import { readState } from '../api/read-state.ts';
 import type { Member } from '../member-types.ts';
-import { accountDeps } from '../users/account-deps.ts';
-import { Sessions } from '../users/sessions.ts';
-import { certificateReport, createCertificates } from './certificates.ts';
 import { createClusterApi } from './cluster-api.ts';
 import { type RapiServer, startRapiServer } from './server.ts';
+import { certificateReport, createCertificates } from './tls/certificates.ts';
 import { openUsersFile } from './users-file.ts';
 
 /** Then certificates are looked at again. */

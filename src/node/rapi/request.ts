@@ -1,6 +1,7 @@
 /** A request as resources see it, and Ganeti's rules for its arguments. */
-import type { Sessions } from '../users/sessions.ts';
-import type { Caller } from './caller.ts';
+
+import type { Caller } from '../access/caller.ts';
+import type { Sessions } from '../access/sessions.ts';
 import { HttpError } from './http-error.ts';
 
 export type Dict = Readonly<Record<string, unknown>>;

@@ -1,27 +1,27 @@
 /** The whole table, and how a request finds its row. */
 
-import { backup_resources } from './backups.ts';
-import { cluster_resources } from './cluster.ts';
-import { console_resources } from './console-routes.ts';
-import { explanation_resources } from './explanations.ts';
-import { failure_resources } from './failures.ts';
-import { filter_resources } from './filters.ts';
-import { group_resources, network_resources } from './groups-networks.ts';
-import { health_resource } from './health.ts';
 import { HttpError } from './http-error.ts';
-import { instance_resources } from './instances.ts';
-import { job_resources } from './jobs.ts';
-import { metrics_resources } from './metrics.ts';
-import { node_resources } from './nodes.ts';
 import { describeApi } from './openapi.ts';
-import { plan_resources } from './plans.ts';
-import { query_resources } from './queries.ts';
 import { get, type Resource } from './resource.ts';
-import { session_resources } from './session-routes.ts';
-import { own_resources } from './skein-v1.ts';
-import { storage_resource } from './storage.ts';
-import { submit_job } from './submit-job.ts';
-import { usage_resources } from './usage.ts';
+import { backup_resources } from './routes/backups.ts';
+import { cluster_resources } from './routes/cluster.ts';
+import { console_resources } from './routes/console-routes.ts';
+import { explanation_resources } from './routes/explanations.ts';
+import { failure_resources } from './routes/failures.ts';
+import { filter_resources } from './routes/filters.ts';
+import { group_resources, network_resources } from './routes/groups-networks.ts';
+import { health_resource } from './routes/health.ts';
+import { instance_resources } from './routes/instances.ts';
+import { job_resources } from './routes/jobs.ts';
+import { metrics_resources } from './routes/metrics.ts';
+import { node_resources } from './routes/nodes.ts';
+import { plan_resources } from './routes/plans.ts';
+import { query_resources } from './routes/queries.ts';
+import { session_resources } from './routes/session-routes.ts';
+import { own_resources } from './routes/skein-v1.ts';
+import { storage_resource } from './routes/storage.ts';
+import { submit_job } from './routes/submit-job.ts';
+import { usage_resources } from './routes/usage.ts';
 
 export const resources: readonly Resource[] = [
   ...cluster_resources,

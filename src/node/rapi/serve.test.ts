@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { createState } from '../../config/state.ts';
+import { createState } from '../../config/store/state.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { savedForms } from '../../text/testing/variants.ts';
 import { ApiFailure, type ApiHandler } from '../api/api-server.ts';

@@ -5,6 +5,8 @@ import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { checkSize, decodeStream, parseJson, TextError } from '../../text/decode.ts';
 import { input_limits } from '../../text/input-limits.ts';
+import { bearerOf } from '../access/tokens.ts';
+import { type WatchDeps, watchAccess } from '../access/watch-access.ts';
 import type { Env } from '../host/env.ts';
 import { openEvents, sendJson } from './answer.ts';
 import { type AuthorizeDeps, authorize, type Client } from './authorize.ts';
@@ -14,9 +16,7 @@ import { errorBody, HttpError } from './http-error.ts';
 import { QueryArgs, type RapiRequest } from './request.ts';
 import type { SendEvent } from './resource.ts';
 import { route } from './resources.ts';
-import { bearerOf } from './tokens.ts';
 import { realm } from './users.ts';
-import { type WatchDeps, watchAccess } from './watch-access.ts';
 
 export interface ServeDeps extends AuthorizeDeps, WatchDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'uuid' | 'wall_s'>;

@@ -5,8 +5,8 @@ import type { Socket } from 'node:net';
 import { sendJson } from './answer.ts';
 import { type ConsoleDeps, serveConsoleSockets, wantsConsole } from './console-socket.ts';
 import { errorBody, HttpError } from './http-error.ts';
-import type { PemPair } from './make-certificate.ts';
 import { type ServeDeps, serve } from './serve.ts';
+import type { PemPair } from './tls/make-certificate.ts';
 import { isWebUiRequest, serveWebUi } from './web-ui.ts';
 
 const max_connections = 512;

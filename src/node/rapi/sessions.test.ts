@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TOTP } from 'otpauth';
-import { submitterOf } from '../../config/reason-trail.ts';
+import { submitterOf } from '../../config/jobs/reason-trail.ts';
 import { accept } from '../../config/testing/fixtures.ts';
-import { session_lifetime_s } from '../users/sessions.ts';
+import { session_lifetime_s } from '../access/sessions.ts';
+import { makeToken } from '../access/tokens.ts';
 import { resources } from './resources.ts';
 import { password, sessionServer } from './testing/session-server.ts';
-import { makeToken } from './tokens.ts';
 
 const session = '/skein/v1/session';
 const stop = 'PUT /2/instances/web.shop/shutdown';

@@ -6,7 +6,7 @@
  */
 import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
-import { unseenNodes } from '../../config/apply/apply-recover.ts';
+import { unseenNodes } from '../../config/cluster/apply-recover.ts';
 import { meta_key } from '../../config/keys.ts';
 import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
 import type { Env } from '../host/env.ts';

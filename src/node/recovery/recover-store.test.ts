@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decodeCommand } from '../../config/codec.ts';
+import { decodeCommand } from '../../config/store/codec.ts';
 import { bootstrapLog, configurationOf, encodeConfiguration, openLogStore } from '../../consensus/index.ts';
 import { configurationIn } from '../../consensus/log/recover-log.ts';
 import { MemoryDisk } from '../../consensus/testing/memory-disk.ts';

@@ -3,7 +3,7 @@
  * carries out what is ordered there before anything else and clears it. Hence a crash at any moment leaves either the
  * old member, untouched, or the recovered one, perhaps with a start still to come. The replica must be closed.
  */
-import { encodeCommand } from '../../config/codec.ts';
+import { encodeCommand } from '../../config/store/codec.ts';
 import { bootstrapLog, openLogStore } from '../../consensus/index.ts';
 import { planLogRecovery, recoverLogTo } from '../../consensus/log/recover-log.ts';
 import type { Host } from '../host/host.ts';

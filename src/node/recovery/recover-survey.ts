@@ -4,7 +4,7 @@
  */
 import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
-import { unseenNodes } from '../../config/apply/apply-recover.ts';
+import { unseenNodes } from '../../config/cluster/apply-recover.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import type { RecoverLook } from '../api/api-types.ts';

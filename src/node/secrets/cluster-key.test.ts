@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import type { Command } from '../../config/commands.ts';
-import { redacted, withoutSecrets } from '../../config/secrets.ts';
+import { redacted, withoutSecrets } from '../../config/jobs/secrets.ts';
 import {
   accept,
   init,

@@ -10,10 +10,10 @@
 import { createHash } from 'node:crypto';
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
+import { mapSecrets } from '../../config/jobs/secrets.ts';
 import { cluster_key } from '../../config/keys.ts';
 import { limits, most_secret_bytes } from '../../config/limits.ts';
 import type { Node, OpInput } from '../../config/model.ts';
-import { mapSecrets } from '../../config/secrets.ts';
 import type { Env } from '../host/env.ts';
 import type { Sealer } from '../host/host.ts';
 

@@ -1,9 +1,9 @@
 /** Fills the disks of a stopped instance from a snapshot, or from the disks of another instance. */
 
 import type { DiskSpec } from '../../drivers/storage/types.ts';
-import { withCapture } from '../actions/capture.ts';
-import { overwriteDisk, withOverwrittenDisks, zeroBeyond } from '../actions/overwrite.ts';
-import { type Actions, instanceOf } from '../actions/types.ts';
+import { withCapture } from '../disks/capture.ts';
+import { overwriteDisk, withOverwrittenDisks, zeroBeyond } from '../disks/overwrite.ts';
+import { type Actions, instanceOf } from '../steps/types.ts';
 import { fetchVolume, yieldingToFailover } from './transfer.ts';
 import { hostVolumes, snapshotOf, withOpenVolume } from './volumes.ts';
 

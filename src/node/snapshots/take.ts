@@ -2,15 +2,15 @@
 
 import type { Instance, Snapshot } from '../../config/model.ts';
 import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
-import type { NodeVerbs } from '../../ops/node-verbs.ts';
-import { withCapture } from '../actions/capture.ts';
-import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '../actions/types.ts';
+import type { NodeVerbs } from '../../ops/verbs/node-verbs.ts';
+import { bytes_per_mib } from '../../text/quantities.ts';
+import { withCapture } from '../disks/capture.ts';
 import { hypervisorOf } from '../host/drivers.ts';
+import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '../steps/types.ts';
 import { hostVolumes, removeVolumes, snapshotOf, writeOrRemove } from './volumes.ts';
 
 type Taken = NodeVerbs['snapshot.take']['result'];
 
-const bytes_per_mib = 1 << 20;
 const freeze_limit_ms = 60_000;
 /** After this time the guest continues, and the snapshot fails. */
 const pause_limit_ms = 10_000;

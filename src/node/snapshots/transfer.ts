@@ -6,10 +6,11 @@ import { holesBy, readHoles } from '../../drivers/storage/holes.ts';
 import { needReserve } from '../../drivers/storage/space-reserve.ts';
 import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { isReachable, nodeName } from '../../ops/opcodes/snapshot/snapshot-lookup.ts';
-import { copying } from '../actions/disk.ts';
-import { catchUpToJudge, copyDiskHere, readRange } from '../actions/disk-copy.ts';
-import type { ActionContext, Actions, ActionWorld } from '../actions/types.ts';
+import { bytes_per_mib } from '../../text/quantities.ts';
+import { copying } from '../disks/disk.ts';
+import { catchUpToJudge, copyDiskHere, readRange } from '../disks/disk-copy.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
+import type { ActionContext, Actions, ActionWorld } from '../steps/types.ts';
 import {
   type HostVolume,
   hostVolumes,
@@ -21,7 +22,6 @@ import {
 
 const read_method = 'snapshot.read';
 const holes_method = 'snapshot.holes';
-const bytes_per_mib = 1 << 20;
 
 /**
  * A context whose next report of progress fails the step if the primary node of the snapshot's instance goes down. The job

@@ -1,9 +1,9 @@
 /** Opens and deletes the volumes of a snapshot on this host, whether they are copies or the storage's own snapshots. */
 
 import type { StateView } from '../../config/api.ts';
+import { volumeSpec } from '../../config/disks/volume.ts';
 import type { Snapshot } from '../../config/model.ts';
-import type { SnapshotVolume } from '../../config/snapshot-schemas.ts';
-import { volumeSpec } from '../../config/volume.ts';
+import type { SnapshotVolume } from '../../config/snapshots/snapshot-schemas.ts';
 import type { DiskAccess, DiskSpec, SnapshotPair, StorageDriver } from '../../drivers/storage/types.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { VolumeGuard } from '../host/volume-guard.ts';

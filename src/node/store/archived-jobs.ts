@@ -2,7 +2,7 @@
 import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
 import { isDestroyed } from '../membership/destroyed.ts';
-import type { JobRow } from '../query/job-fields.ts';
+import type { JobRow } from '../query/fields/job-fields.ts';
 import type { QueryFilter } from '../query/types.ts';
 import type { JobArchive } from './job-archive.ts';
 import type { ChangesHandler } from './machine.ts';

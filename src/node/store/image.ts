@@ -13,9 +13,9 @@ import { setImmediate } from 'node:timers/promises';
 import { Level } from 'level';
 import { Packr } from 'msgpackr';
 import type { Change } from '../../config/api.ts';
-import { table_names } from '../../config/apply/draft.ts';
-import { canonical } from '../../config/canonical.ts';
 import type { TableName, Tables } from '../../config/model.ts';
+import { canonical } from '../../config/store/canonical.ts';
+import { table_names } from '../../config/store/draft.ts';
 import type { Configuration } from '../../consensus/types.ts';
 
 export const image_version = 1;

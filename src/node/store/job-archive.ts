@@ -6,6 +6,7 @@
 import { appendFile, mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Job } from '../../config/model.ts';
+import { bytes_per_mib } from '../../text/quantities.ts';
 import { ApiFailure } from '../api/api-server.ts';
 import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
@@ -19,15 +20,14 @@ export interface JobArchive {
   close(): Promise<void>;
 }
 
-const mib = 1 << 20;
 const default_limits = {
   /** Ganeti's. */
   keep_s: 21 * 86_400,
-  total_bytes: 256 * mib,
+  total_bytes: 256 * bytes_per_mib,
   /** The last room is for the log. */
-  spare_bytes: 256 * mib,
-  job_chars: mib,
-  answer_chars: 16 * mib,
+  spare_bytes: 256 * bytes_per_mib,
+  job_chars: bytes_per_mib,
+  answer_chars: 16 * bytes_per_mib,
   unwritten_jobs: 5_000,
   waiting_reads: 256,
 };
@@ -100,7 +100,7 @@ export function openJobArchive(
       // The break comes first: it ends a line that a crash has torn.
       const line = `\n${lineOf(job, limits.job_chars)}`;
       room_bytes -= Buffer.byteLength(line);
-      if (room_bytes < 0) throw new Error(`less than ${limits.spare_bytes / mib} MiB are free`);
+      if (room_bytes < 0) throw new Error(`less than ${limits.spare_bytes / bytes_per_mib} MiB are free`);
       await appendFile(pathOf(fileOf(job.id)), line, { mode: 0o600 });
       unpruned_chars += line.length;
       if (unpruned_chars > limits.total_bytes / 32) await prune();

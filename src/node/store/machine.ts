@@ -6,11 +6,11 @@
  * one batch; a snapshot that does not hash to what it says replaces nothing.
  */
 import type { Change, State } from '../../config/api.ts';
-import { tryDecodeCommand } from '../../config/codec.ts';
 import { cluster_key } from '../../config/keys.ts';
 import { type KnownLevels, needKnownLevel } from '../../config/levels.ts';
 import type { Cluster } from '../../config/model.ts';
-import { createState } from '../../config/state.ts';
+import { tryDecodeCommand } from '../../config/store/codec.ts';
+import { createState } from '../../config/store/state.ts';
 import type { Configuration, Entry, ReplicaEnv, SnapshotMeta, StateMachine } from '../../consensus/types.ts';
 import { type Image, ImageError, type ImageMeta, image_version } from './image.ts';
 import { readSnapshot, writeSnapshot } from './snapshot-stream.ts';

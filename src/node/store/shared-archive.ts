@@ -9,8 +9,8 @@ import { ApiFailure } from '../api/api-server.ts';
 import type { Env } from '../host/env.ts';
 import { type Mesh, RpcError } from '../mesh/mesh-types.ts';
 import type { PeerParams, PeerResult } from '../mesh/methods.ts';
+import { job_fields } from '../query/fields/job-fields.ts';
 import { compileFilter } from '../query/filter.ts';
-import { job_fields } from '../query/job-fields.ts';
 import type { QueryFilter } from '../query/types.ts';
 import type { JobArchive } from './job-archive.ts';
 

@@ -4,8 +4,8 @@
  */
 import { Packr } from 'msgpackr';
 import type { Change } from '../../config/api.ts';
-import { table_names } from '../../config/apply/draft.ts';
 import type { TableName, Tables } from '../../config/model.ts';
+import { table_names } from '../../config/store/draft.ts';
 
 const snapshot_version = 1;
 const length_bytes = 4;

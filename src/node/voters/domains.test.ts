@@ -1,7 +1,7 @@
 // Ganeti's location tags, and what stands in for them.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createState } from '../../config/state.ts';
+import { createState } from '../../config/store/state.ts';
 import { init } from '../../config/testing/fixtures.ts';
 import { failureDomains } from './domains.ts';
 import { voterNodes } from './voter-nodes.ts';

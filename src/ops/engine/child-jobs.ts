@@ -4,10 +4,10 @@
  * They take their own locks and are jobs like all others: seen, waited for, canceled. Only an op that counts not against
  * the number of running jobs (`waits_for_jobs`) may wait for them, or it might wait for ever.
  */
-import { isFinal } from '../../config/job-status.ts';
+import { isFinal } from '../../config/jobs/job-status.ts';
+import { opcodeReasons } from '../../config/jobs/reason-trail.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { JobOp, OpInput } from '../../config/model.ts';
-import { opcodeReasons } from '../../config/reason-trail.ts';
 import type { RunContext } from './op-context.ts';
 
 export interface ChildEnd {

@@ -3,8 +3,8 @@
 import type { StateView } from '../../config/api.ts';
 import { stepKey } from '../../config/keys.ts';
 import type { Job, JobOp } from '../../config/model.ts';
-import type { NodeVerbs } from '../node-verbs.ts';
 import type { GuestEffect, Opcode } from '../types.ts';
+import type { NodeVerbs } from '../verbs/node-verbs.ts';
 
 type Opcodes = ReadonlyMap<string, Opcode<unknown>>;
 

@@ -5,10 +5,10 @@
  * Costs two entries for a job whose op records nothing: begin (job and op) and end (op and job).
  */
 import type { Command } from '../../config/commands.ts';
+import { packLocks } from '../../config/jobs/packed-locks.ts';
 import { cluster_key, jobKey } from '../../config/keys.ts';
 import { levelHas } from '../../config/levels.ts';
 import type { Job, LockRequest, Step } from '../../config/model.ts';
-import { packLocks } from '../../config/packed-locks.ts';
 import { runHooked } from '../hooks/run-hooked.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { toPlain } from './args-hash.ts';

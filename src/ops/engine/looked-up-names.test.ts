@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { token_source, user_source } from '../../config/jobs/reason-trail.ts';
 import type { OpInput } from '../../config/model.ts';
-import { token_source, user_source } from '../../config/reason-trail.ts';
 import { readNic } from '../opcodes/instance/instance-spec.ts';
 import { withLookedUpNames } from './looked-up-names.ts';
 

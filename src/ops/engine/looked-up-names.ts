@@ -2,8 +2,9 @@
  * What `name_check` gives an instance: its full name, and its address for `ip=auto`. They are put into the opcodes before a job is
  * taken in, because the name is what it locks. Whatever is wrong with a name is for the job to say (opcodes/name-check.ts).
  */
+
+import { hasLimitedSubmitter } from '../../config/jobs/reason-trail.ts';
 import type { OpInput } from '../../config/model.ts';
-import { hasLimitedSubmitter } from '../../config/reason-trail.ts';
 import { checkInstanceName, normalizeName } from '../../config/validate.ts';
 import { isOwnName } from '../opcodes/common/name-check.ts';
 import { isObject } from '../params.ts';

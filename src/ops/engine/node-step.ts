@@ -1,7 +1,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { Step } from '../../config/model.ts';
-import type { NodeVerbs, VerbName } from '../node-verbs.ts';
 import { NodeCallError, OpError, type Progress, type StepKey, type StepOptions } from '../types.ts';
+import type { NodeVerbs, VerbName } from '../verbs/node-verbs.ts';
 import { toPlain } from './args-hash.ts';
 import { CommandRefused, EngineStopped, opErrorOfRefusal, ReplayMismatch } from './op-result.ts';
 import { messageOf, type Session } from './session.ts';

@@ -7,7 +7,7 @@
  * Nor are jobs limited that wait for jobs of their own, which might be counted with them.
  */
 import type { StateView } from '../../config/api.ts';
-import { compileJobFilter } from '../../config/job-filter.ts';
+import { compileJobFilter } from '../../config/jobs/job-filter.ts';
 import type { Job, JobFilter } from '../../config/model.ts';
 
 export type Passage =

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createState } from '../../config/state.ts';
+import { createState } from '../../config/store/state.ts';
 import { init } from '../../config/testing/fixtures.ts';
 import { CommandRefused } from './op-result.ts';
 import { createSharedEntries, most_shared_commands } from './shared-entries.ts';

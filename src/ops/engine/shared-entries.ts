@@ -2,8 +2,9 @@
  * Lets independent commands share an entry of the Raft log, because every entry wakes every node and costs it a sync. The
  * entry is a `batch`, which all releases apply. Each command keeps its own result.
  */
-import { encodeCommand } from '../../config/codec.ts';
+
 import type { Command } from '../../config/commands.ts';
+import { encodeCommand } from '../../config/store/codec.ts';
 import { type Applied, isRefusal } from './session.ts';
 
 /** A node applies an entry in one turn of its event loop, and renews no lease meanwhile. */

@@ -3,8 +3,8 @@
  * must end. Which step it is for, and what is recorded of it, is the caller's.
  */
 
-import type { VerbName } from '../node-verbs.ts';
 import { NodeCallError, type StepKey } from '../types.ts';
+import type { VerbName } from '../verbs/node-verbs.ts';
 import { EngineStopped } from './op-result.ts';
 import { messageOf, type Session } from './session.ts';
 

@@ -8,8 +8,8 @@
  */
 import type { Command } from '../../config/commands.ts';
 import type { Step } from '../../config/model.ts';
-import type { VerbName } from '../node-verbs.ts';
 import { canUndoElsewhere, removeElsewhere } from '../opcodes/disk/remove-elsewhere.ts';
+import type { VerbName } from '../verbs/node-verbs.ts';
 import { argsHash, toPlain } from './args-hash.ts';
 import { nodeName } from './node-step.ts';
 import { CommandRefused, type Failure } from './op-result.ts';

@@ -1,7 +1,7 @@
 /** Tells those who watch a job what it waits for, once the wait has lasted some seconds. Nothing of it is recorded. */
 
-import type { NodeVerbs, VerbName } from '../node-verbs.ts';
 import type { OpsPorts, Progress } from '../types.ts';
+import type { NodeVerbs, VerbName } from '../verbs/node-verbs.ts';
 
 /** Repeated, because a watcher may come at any time. */
 export const tell_wait_every_ms = 5_000;

@@ -3,10 +3,11 @@
  * any, the leader draws them with the plan, and keeps them from its other jobs. That is in its memory only: what lets no two
  * instances have one address is still the entry.
  */
-import { addressText, parseRange } from '../../config/addresses.ts';
+
 import { jobKey } from '../../config/keys.ts';
 import type { Nic } from '../../config/model.ts';
-import { addressesOf, isWish, nextFree, withAddresses } from '../../config/pool.ts';
+import { addressText, parseRange } from '../../config/networks/addresses.ts';
+import { addressesOf, isWish, nextFree, withAddresses } from '../../config/networks/pool.ts';
 import type { RunContext } from '../engine/op-context.ts';
 
 type Key = `address ${string}`;

@@ -5,11 +5,11 @@
 
 import type { StateView } from '../../config/api.ts';
 import { poolOf, usesDrbd, volumeTemplate } from '../../config/disk-templates.ts';
-import { readDrbdId } from '../../config/drbd.ts';
+import { readDrbdId } from '../../config/disks/drbd.ts';
+import { dataDisks } from '../../config/disks/state-disks.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Cluster, Disk, Instance, Network, Nic, Node, NodeGroup } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
-import { dataDisks } from '../../config/state-disks.ts';
 
 export type Environment = Readonly<Record<string, string>>;
 

@@ -7,7 +7,7 @@
  */
 import type { StateView } from '../../config/api.ts';
 import type { OpInput } from '../../config/model.ts';
-import { isWish } from '../../config/pool.ts';
+import { isWish } from '../../config/networks/pool.ts';
 import { submitChildren } from '../engine/child-jobs.ts';
 import type { OpRun, RunContext } from '../engine/op-context.ts';
 import { OpError } from '../types.ts';

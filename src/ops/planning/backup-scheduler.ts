@@ -1,7 +1,7 @@
 /** The leader's clock for the schedules of backups. Without schedules it sets no timer. */
 
-import type { BackupSchedule } from '../../config/backup-schedule.ts';
-import { isFinal } from '../../config/job-status.ts';
+import type { BackupSchedule } from '../../config/backups/backup-schedule.ts';
+import { isFinal } from '../../config/jobs/job-status.ts';
 import { jobKey } from '../../config/keys.ts';
 import { nextRun } from '../opcodes/schedule/calendar.ts';
 import type { OpsPorts } from '../types.ts';

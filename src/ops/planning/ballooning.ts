@@ -1,10 +1,10 @@
 /** What automatic ballooning may do on a node and to an instance. Placement, jobs and the nodes all decide it here. */
 
 import type { StateView } from '../../config/api.ts';
-import { default_balloon_params } from '../../config/balloon-parameters.ts';
 import { hypervisorHas } from '../../config/hypervisors/index.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Instance } from '../../config/model.ts';
+import { default_balloon_params } from '../../config/nodes/balloon-parameters.ts';
 import { fillBeParams, fillHvParams, fillNdParams } from '../../config/params.ts';
 import type { LiveNode } from '../types.ts';
 import { exclusiveOn } from './exclusive.ts';

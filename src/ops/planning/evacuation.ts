@@ -8,7 +8,7 @@ import { isLocal } from '../../config/disk-templates.ts';
 import { nodesInSync, outlivesItsHost } from '../../config/ha/protected.ts';
 import { levelHas } from '../../config/levels.ts';
 import type { Node } from '../../config/model.ts';
-import { movesSnapshots, snapshotsOf } from '../../config/snapshots.ts';
+import { movesSnapshots, snapshotsOf } from '../../config/snapshots/snapshots.ts';
 import type { EvacuationMove, EvacuationPlan } from '../../placement/allocate/evacuation-plan.ts';
 import type { Named } from '../../placement/maintenance/maintenance-plan.ts';
 import { clusterOf, needNode } from '../opcodes/common/lookup.ts';

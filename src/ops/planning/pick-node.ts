@@ -3,7 +3,7 @@
  * where somebody wants it.
  */
 
-import { clusterParameter } from '../../config/cluster-parameters.ts';
+import { clusterParameter } from '../../config/cluster/cluster-parameters.ts';
 import { isReplicated } from '../../config/disk-templates.ts';
 import { nodesInSync } from '../../config/ha/protected.ts';
 import type { Cluster, Disk, Instance, Node } from '../../config/model.ts';

@@ -1,5 +1,5 @@
 /** The instance policy of a group as the engine has it. */
-import { fillIPolicy } from '../../config/ipolicy.ts';
+import { fillIPolicy } from '../../config/cluster/ipolicy.ts';
 import type { Cluster, InstanceSpec, NodeGroup } from '../../config/model.ts';
 import type { DiskTemplate, InstancePolicy, Spec } from '../../placement/model/cluster.ts';
 

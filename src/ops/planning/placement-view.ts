@@ -12,13 +12,13 @@
 
 import type { StateView } from '../../config/api.ts';
 import { usesNodeSpace } from '../../config/disk-templates.ts';
+import { dataDisks } from '../../config/disks/state-disks.ts';
 import { ailingNodes } from '../../config/ha/degraded.ts';
 import { cpuKind, wantsHostCpu } from '../../config/hypervisors/common-cpu.ts';
 import { cluster_key } from '../../config/keys.ts';
 import { type Kept, keep } from '../../config/memoize.ts';
 import type { Cluster, Instance, Node, NodeGroup } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNdParams } from '../../config/params.ts';
-import { dataDisks } from '../../config/state-disks.ts';
 import type {
   DiskTemplate,
   PlacementGroup,

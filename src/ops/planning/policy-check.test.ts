@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { default_ipolicy } from '../../config/ipolicy.ts';
+import { default_ipolicy } from '../../config/cluster/ipolicy.ts';
 import type { GroupIPolicy, InstanceSpec, OpInput } from '../../config/model.ts';
 import { createFakeWorld, type FakeWorld, leftovers } from '../testing/fake-world.ts';
 import { ended, lead, settle } from '../testing/harness.ts';

@@ -8,12 +8,12 @@
  */
 
 import type { StateView } from '../../config/api.ts';
+import { fillIPolicy, ownerText } from '../../config/cluster/ipolicy.ts';
 import type { BeParams } from '../../config/defaults.ts';
 import { hasDisks } from '../../config/disk-templates.ts';
-import { fillIPolicy, ownerText } from '../../config/ipolicy.ts';
+import { dataDisks } from '../../config/disks/state-disks.ts';
 import type { Cluster, Instance, InstanceSpec, IPolicy, NodeGroup, SpecRange } from '../../config/model.ts';
 import { fillBeParams } from '../../config/params.ts';
-import { dataDisks } from '../../config/state-disks.ts';
 import { limitBroken } from '../../placement/model/policy.ts';
 import { OpError } from '../types.ts';
 

@@ -1,6 +1,6 @@
 /** Jobs on backup targets, for the test that interrupts each opcode everywhere. */
 import assert from 'node:assert/strict';
-import { backupStatusKey } from '../../config/backups.ts';
+import { backupStatusKey } from '../../config/backups/backups.ts';
 import type { Scenario } from './config-scenarios.ts';
 import { fake_backup_id } from './fake-backups.ts';
 import type { FakeWorld } from './fake-world.ts';

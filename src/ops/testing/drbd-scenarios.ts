@@ -1,6 +1,6 @@
 /** Jobs on instances with DRBD disks, for the test that kills the leader at each step. */
 import assert from 'node:assert/strict';
-import { readDrbdId } from '../../config/drbd.ts';
+import { readDrbdId } from '../../config/disks/drbd.ts';
 import type { Scenario } from './config-scenarios.ts';
 import { enableDrbd, type FakeWorld, node_uuid } from './fake-world.ts';
 

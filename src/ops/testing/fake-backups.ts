@@ -1,7 +1,7 @@
 /** What fake nodes answer to the verbs on backup targets. Every instance has one backup. */
 
-import type { BackupVerbs } from '../backup-verbs.ts';
-import type { NodeVerbs } from '../node-verbs.ts';
+import type { BackupVerbs } from '../verbs/backup-verbs.ts';
+import type { NodeVerbs } from '../verbs/node-verbs.ts';
 
 type BackupVerb = keyof BackupVerbs | 'backup.find';
 

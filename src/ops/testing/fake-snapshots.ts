@@ -1,7 +1,7 @@
 /** The snapshot verbs of the pretended nodes in fake-world.ts. A node has a snapshot's volumes among its `disks`. */
 
 import type { State } from '../../config/api.ts';
-import { isOnSharedStorage } from '../../config/snapshots.ts';
+import { isOnSharedStorage } from '../../config/snapshots/snapshots.ts';
 import type { SnapshotVerbs } from '../opcodes/snapshot/snapshot-verbs.ts';
 import { NodeCallError } from '../types.ts';
 

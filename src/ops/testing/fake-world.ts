@@ -5,20 +5,20 @@
  */
 
 import type { State } from '../../config/api.ts';
-import { sameData } from '../../config/canonical.ts';
+import { loose_ipolicy } from '../../config/cluster/ipolicy.ts';
 import type { Command } from '../../config/commands.ts';
 import { default_ha } from '../../config/defaults.ts';
 import { isReplicated, usesDrbd } from '../../config/disk-templates.ts';
 import { postcopy_capability } from '../../config/hypervisors/common-parameters.ts';
-import { loose_ipolicy } from '../../config/ipolicy.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
 import { known_levels } from '../../config/levels.ts';
 import type { Cluster, Evidence, Job, Node, NodeGroup, OpInput } from '../../config/model.ts';
-import { createState } from '../../config/state.ts';
+import { sameData } from '../../config/store/canonical.ts';
+import { createState } from '../../config/store/state.ts';
 import type { MigrationLimits } from '../../drivers/hypervisor/types.ts';
-import type { InstanceBackup, NodeVerbs, VerbName } from '../node-verbs.ts';
 import { createPlacementQueue, direct_placement, type PlacementEngine } from '../planning/placement-queue.ts';
 import { type LiveNode, NodeCallError, type OpsPorts, type StepKey } from '../types.ts';
+import type { InstanceBackup, NodeVerbs, VerbName } from '../verbs/node-verbs.ts';
 import { fakeBackupAnswer } from './fake-backups.ts';
 import { actOnSnapshot, removeStaleSnapshots, snapshotVolumesOn } from './fake-snapshots.ts';
 import { pretendedReport } from './pretended-plan.ts';

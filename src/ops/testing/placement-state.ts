@@ -1,7 +1,6 @@
 /** States for tests of placement: nodes, instances and what the nodes reported, each said in a line. */
 
 import type { StateView } from '../../config/api.ts';
-import { terms_of } from '../../config/index-keys.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
 import type {
   Cluster,
@@ -14,6 +13,7 @@ import type {
   TableName,
   Tables,
 } from '../../config/model.ts';
+import { terms_of } from '../../config/store/index-keys.ts';
 import {
   cluster as cluster_template,
   group as group_template,

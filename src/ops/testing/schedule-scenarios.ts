@@ -1,6 +1,6 @@
 /** Jobs of backup schedules, for the test that interrupts each opcode everywhere. */
 import assert from 'node:assert/strict';
-import type { ScheduleSettings } from '../../config/backup-schedule.ts';
+import type { ScheduleSettings } from '../../config/backups/backup-schedule.ts';
 import { addVault } from './backup-scenarios.ts';
 import type { Scenario } from './config-scenarios.ts';
 import type { FakeWorld } from './fake-world.ts';

@@ -1,6 +1,6 @@
 /** Jobs on snapshots and clones, for the test that interrupts each opcode everywhere. */
 import assert from 'node:assert/strict';
-import { planSnapshotVolume } from '../../config/snapshots.ts';
+import { planSnapshotVolume } from '../../config/snapshots/snapshots.ts';
 import type { Scenario } from './config-scenarios.ts';
 import type { FakeWorld } from './fake-world.ts';
 

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { json } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
-import type { Alert } from '../../../src/config/alert-schemas.ts';
+import type { Alert } from '../../../src/config/alerts/alert-schemas.ts';
 import type { MailSettings } from '../../../src/drivers/notify/types.ts';
 
 export interface Mail {

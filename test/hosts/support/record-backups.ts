@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { CreatedBackup } from '../../../src/ops/backup-verbs.ts';
+import type { CreatedBackup } from '../../../src/ops/verbs/backup-verbs.ts';
 import { cliOk, type Lab, submitAndWait, waitUntil } from '../../cluster/support.ts';
 import { consoleLog, runsOnce } from '../../cluster/support-guest.ts';
 import { imagesOf } from '../../long/add-record-guest.ts';

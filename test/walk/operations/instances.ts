@@ -1,7 +1,7 @@
 /** Installing, renaming and removing instances, and the image catalog. */
 import { join } from 'node:path';
+import { os_image_param, os_iso_param } from '../../../src/config/instances/os-parameters.ts';
 import type { OpInput } from '../../../src/config/model.ts';
-import { os_image_param, os_iso_param } from '../../../src/config/os-parameters.ts';
 import { checkInstance } from '../checks/disks.ts';
 import { blank, type Content, fresh, installed, sizeOf } from '../content.ts';
 import { type ImageName, image_names, os_name } from '../media.ts';

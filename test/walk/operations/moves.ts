@@ -1,7 +1,7 @@
 /** Moving instances and replicas between nodes. None of it may change what a disk holds. */
 import assert from 'node:assert/strict';
 import { isReplicated } from '../../../src/config/disk-templates.ts';
-import { movesSnapshots } from '../../../src/config/snapshots.ts';
+import { movesSnapshots } from '../../../src/config/snapshots/snapshots.ts';
 import { volumeOf } from '../checks/disks.ts';
 import type { Instance } from '../model.ts';
 import type { Operation, Walk } from '../walk.ts';

@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Readable, Writable } from 'node:stream';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { rcloneSaid, retryPauses } from '../rclone-failures.ts';
 import type { RcloneEndpoint } from '../types.ts';
 import { openTunnel } from './upload-tunnel.ts';
@@ -14,7 +15,6 @@ export interface Channel {
   readonly ended: Promise<Error | null>;
 }
 
-const mib = 1 << 20;
 /** S3 allows 10,000 parts in an upload. */
 const most_parts = 9_900;
 const least_part_mib = 8;
@@ -42,7 +42,7 @@ function start({ program, env }: RcloneEndpoint, args: readonly string[]): Chann
 }
 
 export function partsFor(size_bytes: number): { readonly part_mib: number; readonly in_flight: number } {
-  const part_mib = Math.max(least_part_mib, Math.ceil(size_bytes / most_parts / mib));
+  const part_mib = Math.max(least_part_mib, Math.ceil(size_bytes / most_parts / bytes_per_mib));
   return {
     part_mib,
     in_flight: Math.max(1, Math.min(most_parts_in_flight, Math.floor(buffer_mib / part_mib))),

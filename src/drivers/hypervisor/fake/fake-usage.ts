@@ -1,9 +1,8 @@
 /** Invented counters for fake guests, so that a lab without QEMU has graphs. Each guest has its own load, which varies slowly. */
 import { crc32 } from 'node:zlib';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { GuestSpec } from '../types.ts';
 import type { GuestCounters } from '../usage-types.ts';
-
-const bytes_per_mib = 1024 * 1024;
 
 /** The integral of a rate that swings between 10 % and 190 % of `mean`. It never decreases. */
 function total(mean: number, time_s: number, seed: number): number {

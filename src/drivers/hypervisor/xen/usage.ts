@@ -1,12 +1,12 @@
 /** What Xen guests use: CPU time and memory from `xl list`, and traffic from their interfaces in dom0. */
+
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { guestTraffic, parseInterfaces, readProc } from '../../host/host-counters.ts';
 import type { GuestCounters } from '../usage-types.ts';
 import { readRecord } from './guest-files.ts';
 import { interfacesOf } from './nics.ts';
 import type { XenGuests } from './xen-guests.ts';
 import { parseDomainTimes, xl } from './xl.ts';
-
-const bytes_per_mib = 1024 * 1024;
 
 export async function xenUsage(guests: XenGuests): Promise<readonly GuestCounters[]> {
   const listed = await guests.list();

@@ -2,6 +2,7 @@
 
 import { constants } from 'node:fs';
 import { normalize } from 'node:path';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { DriverError } from '../../types.ts';
 import { deviceNode, withBlockDevice } from '../block-device.ts';
 import { isOpenInProcess } from '../open-devices.ts';
@@ -9,8 +10,6 @@ import { filesFor } from '../storage-files.ts';
 import type { DiskSpec, StorageDriver } from '../types.ts';
 import { createVolumeIo, withFencedWrites } from '../volume-io.ts';
 import { deviceBytes } from './device-size.ts';
-
-const mib = 1 << 20;
 
 function refuse(what: string): Promise<never> {
   return Promise.reject(new DriverError('unsupported', `Skein cannot ${what} a disk of template blockdev`));
@@ -51,7 +50,7 @@ export function createAdoptedDeviceDriver(directory = '/dev/disk'): StorageDrive
       const node = await deviceNode(path).catch(unlessMissing);
       return {
         exists: node !== null,
-        size: node === null ? 0 : Math.floor((await deviceBytes(node)) / mib),
+        size: node === null ? 0 : Math.floor((await deviceBytes(node)) / bytes_per_mib),
         path,
       };
     },
@@ -83,7 +82,7 @@ export function createAdoptedDeviceDriver(directory = '/dev/disk'): StorageDrive
             `block device ${name} is in use`,
             'unmount it, or stop what has it open',
           );
-        return Math.floor((await deviceBytes(node)) / mib);
+        return Math.floor((await deviceBytes(node)) / bytes_per_mib);
       },
       take: () => Promise.resolve(),
       giveBack: () => Promise.resolve(),

@@ -2,6 +2,7 @@
 
 import { join } from 'node:path';
 import { volumePath } from '../../../config/disk-templates.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { copyToDevice, withBlockDevice, zeroRange } from '../block-device.ts';
@@ -30,7 +31,6 @@ interface Opened {
   readonly at_ms: number;
 }
 
-const mib = 1 << 20;
 /** A copy activates its source for every block. After this time the scripts run again, because the device may have changed. */
 const opened_max_age_ms = 10_000;
 /** After a look-up has timed out, those of other volumes fail at once for this long, instead of waiting one after the other. */
@@ -150,7 +150,7 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
         const unfinished = (await unzeroedFrom(found, volume.name)) !== null;
         return {
           exists: true,
-          size: Math.floor(found.size_bytes / mib),
+          size: Math.floor(found.size_bytes / bytes_per_mib),
           path: found.path,
           ...(unfinished && { unfinished }),
         };
@@ -160,8 +160,8 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
 
     copy: (disk, source, options) =>
       create(disk, async ({ node }, zeroed) => {
-        await copyToDevice(node, source, disk.size * mib, { ...options, zeroed });
-        return disk.size * mib;
+        await copyToDevice(node, source, disk.size * bytes_per_mib, { ...options, zeroed });
+        return disk.size * bytes_per_mib;
       }),
 
     grow: (disk, fence = no_fence) =>

@@ -1,13 +1,12 @@
 /** Creates and grows the volumes of a provider, so that a guest never sees earlier data in them. */
 
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { DriverError } from '../../types.ts';
 import type { WriteFence } from '../types.ts';
 import { unzeroedFrom, zeroNewSpace } from './new-space.ts';
 import type { Records } from './records.ts';
 import { isOwnParam, spaceOf } from './scripts.ts';
 import type { Attachment, Volume } from './volume.ts';
-
-const mib = 1 << 20;
 
 async function checkSpace({ provider, params }: Volume, more_mib: number): Promise<void> {
   const space = await spaceOf(provider, params);
@@ -33,10 +32,10 @@ export async function checkNewVolume(volume: Volume, size_mib: number): Promise<
 }
 
 function needSize({ provider, name }: Volume, { size_bytes }: Attachment, size_mib: number): void {
-  if (size_bytes < size_mib * mib)
+  if (size_bytes < size_mib * bytes_per_mib)
     throw new DriverError(
       'failed',
-      `storage provider ${provider.name}: volume ${name} has ${Math.floor(size_bytes / mib)} MiB, expected ${size_mib}`,
+      `storage provider ${provider.name}: volume ${name} has ${Math.floor(size_bytes / bytes_per_mib)} MiB, expected ${size_mib}`,
     );
 }
 
@@ -51,10 +50,10 @@ export async function createVolume(
   const exists = typeof found !== 'string';
   if (exists && (await records.get(volume.name, 'new')) === null) {
     // A provider may round the size up.
-    if (found.size_bytes >= size_mib * mib) return;
+    if (found.size_bytes >= size_mib * bytes_per_mib) return;
     throw new DriverError(
       'exists',
-      `volume ${volume.name} already exists with ${found.size_bytes / mib} MiB, not ${size_mib}`,
+      `volume ${volume.name} already exists with ${found.size_bytes / bytes_per_mib} MiB, not ${size_mib}`,
       'check what the volume contains before you remove it',
     );
   }
@@ -78,7 +77,7 @@ export async function growVolume(volume: Volume, size_mib: number, fence: WriteF
   const before = await volume.attach();
   const from = await unzeroedFrom(before, volume.name);
   if (from !== null) await zeroNewSpace(before, volume.name, from, fence);
-  const had_mib = Math.floor(before.size_bytes / mib);
+  const had_mib = Math.floor(before.size_bytes / bytes_per_mib);
   if (had_mib >= size_mib) return;
   await checkSpace(volume, size_mib - had_mib);
   // A script that fails may have enlarged the volume all the same.

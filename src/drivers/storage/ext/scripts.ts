@@ -1,7 +1,7 @@
 /** Runs the scripts of a provider with Ganeti's environment, and with a time limit, which Ganeti does not have. */
 
 import { join } from 'node:path';
-import { isLimitName } from '../../../config/disk-limits.ts';
+import { isLimitName } from '../../../config/disks/disk-limits.ts';
 import type { Params } from '../../../config/model.ts';
 import { default_path } from '../../process/program-path.ts';
 import { runCommand } from '../../process/run-command.ts';

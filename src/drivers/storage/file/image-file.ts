@@ -2,6 +2,7 @@
 
 import { constants } from 'node:fs';
 import { isLocal, type PoolName, type TemplateName, templateOf } from '../../../config/disk-templates.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { type Capabilities, DriverError } from '../../types.ts';
 import { filesIn, isHanging, type OpenFile } from '../storage-files.ts';
 import type { DiskSpec, PoolUsage, StorageDriver } from '../types.ts';
@@ -15,8 +16,6 @@ export interface ImageFileOptions {
   /** The directories that may contain disks. It is called each time, because the configuration can change. */
   readonly allowedDirs: () => readonly string[];
 }
-
-const mib = 1 << 20;
 
 export async function withImageFile<T>(
   where: ImagePath,
@@ -45,7 +44,7 @@ export function createImageFileDriver(
     async info(disk) {
       const where = pathOf(disk);
       const size_bytes = await imageSize(where);
-      return { exists: size_bytes !== null, size: (size_bytes ?? 0) / mib, path: where.path };
+      return { exists: size_bytes !== null, size: (size_bytes ?? 0) / bytes_per_mib, path: where.path };
     },
 
     async create(disk) {
@@ -68,7 +67,7 @@ export function createImageFileDriver(
 
     grow: (disk) =>
       withImage(disk, constants.O_WRONLY, async (file) => {
-        await file.grow(disk.size * mib);
+        await file.grow(disk.size * bytes_per_mib);
         await file.sync();
       }),
 
@@ -88,7 +87,7 @@ export function createImageStore(directory: string): StorageDriver {
 async function usageOf(pool: PoolName, location: string): Promise<PoolUsage> {
   try {
     const { blocks, bavail, bsize } = await filesIn(location).statfs(location);
-    const toMib = (count: number): number => Math.floor((count * bsize) / mib);
+    const toMib = (count: number): number => Math.floor((count * bsize) / bytes_per_mib);
     return { pool, location, total_mib: toMib(blocks), free_mib: toMib(bavail) };
   } catch (error) {
     const problem = codeOf(error) !== 'ENOENT' && { problem: (error as Error).message };
@@ -103,7 +102,7 @@ async function capabilitiesOf(dirs: readonly string[], label: string): Promise<C
     try {
       await filesIn(dir).access(dir, constants.W_OK | constants.X_OK);
       const { bavail, bsize } = await filesIn(dir).statfs(dir);
-      free_mib[dir] = Math.floor((bavail * bsize) / mib);
+      free_mib[dir] = Math.floor((bavail * bsize) / bytes_per_mib);
     } catch (error) {
       const reason = `${label} "${dir}": ${(error as Error).message}${isHanging(error) ? '' : '; create or mount it'}`;
       return { available: false, reason, details: { free_mib } };

@@ -1,6 +1,7 @@
 /** Creates and removes image files. A file gets its name only when it is complete and synced; a failure leaves nothing. */
 
 import { basename, dirname, join } from 'node:path';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { DriverError } from '../../types.ts';
 import {
   codeOf,
@@ -11,7 +12,6 @@ import {
   removeDirectoryIfEmpty,
 } from './image-path.ts';
 
-const mib = 1 << 20;
 const max_size_mib = 64 << 20;
 
 export const temporaryPath = ({ directory, path }: ImagePath): string =>
@@ -24,7 +24,7 @@ export async function checkFreeSpace(where: ImagePath, size_bytes: number): Prom
   if (size_bytes > free) {
     throw new DriverError(
       'no-space',
-      `not enough space for a disk of ${size_bytes / mib} MiB: only ${Math.floor(free / mib)} MiB are free in "${directory}"`,
+      `not enough space for a disk of ${size_bytes / bytes_per_mib} MiB: only ${Math.floor(free / bytes_per_mib)} MiB are free in "${directory}"`,
       'free some space, choose another node, or use a smaller disk',
     );
   }
@@ -42,7 +42,7 @@ export async function createImage(
       `invalid disk size ${size_mib} MiB: expected a whole number from 1 to ${max_size_mib}`,
     );
   }
-  const size_bytes = size_mib * mib;
+  const size_bytes = size_mib * bytes_per_mib;
   const present = await imageSize(where);
   if (present === size_bytes) return;
   if (present !== null) {

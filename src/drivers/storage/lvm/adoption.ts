@@ -1,11 +1,11 @@
 /** Adopts an existing logical volume. As in Ganeti, it is renamed, so that its name is unique in the cluster. */
 
 import type { LogicalId } from '../../../config/value-types.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { DriverError } from '../../types.ts';
 import type { Adoption } from '../types.ts';
 import { createLvm } from './lvm-command.ts';
 
-const mib = 1 << 20;
 const valid_name = /^(?!\.\.?$)[\w+.][\w+.-]*$/;
 /** The first letter of `lv_attr` for linear, thin, RAID, mirrored and cached volumes. */
 const ordinary_types = '-VrRmMC';
@@ -36,7 +36,7 @@ export function createVolumeAdoption(): Adoption {
       throw new DriverError('invalid', `${what} is a pool or a snapshot, or has snapshots`);
     if (found.lv_attr[5] === 'o')
       throw new DriverError('failed', `${what} is in use`, 'unmount it, or stop what has it open');
-    return Math.floor(Number(found.lv_size) / mib);
+    return Math.floor(Number(found.lv_size) / bytes_per_mib);
   }
 
   const rename = (from: LogicalId, to: LogicalId): Promise<void> =>

@@ -6,6 +6,7 @@
  */
 
 import type { Params } from '../../../config/model.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { copyToDevice, withBlockDevice, zeroRange } from '../block-device.ts';
@@ -42,7 +43,6 @@ interface Volume {
   readonly tags: readonly string[];
 }
 
-const mib = 1 << 20;
 /** LVM's rules, which also keep a name from being read as an option or a path. */
 const valid_name = /^(?!\.\.?$)[\w+.][\w+.-]*$/;
 const growing_tag = 'skein_zero_from+';
@@ -109,7 +109,7 @@ export function createLogicalVolumeDriver(
     const rows = await lvm.report('lvs', group, ['lv_name', 'lv_size', 'lv_tags', 'lv_attr']);
     return new Map(
       rows.map(({ lv_name, lv_size, lv_tags, lv_attr }) => {
-        const size_mib = Number(lv_size) / mib;
+        const size_mib = Number(lv_size) / bytes_per_mib;
         const tags = lv_tags.split(',');
         const tag = tags.find((each) => each.startsWith(growing_tag));
         const usable_mib = tag === undefined ? size_mib : Number(tag.slice(growing_tag.length));
@@ -186,7 +186,7 @@ export function createLogicalVolumeDriver(
     const { active, growing, usable_mib, size_mib } = found;
     if (!active) await lvm.change('lvchange', '--activate', 'y', idOf(volume));
     if (growing) {
-      await zeroRange(pathOf(volume), usable_mib * mib, (size_mib - usable_mib) * mib);
+      await zeroRange(pathOf(volume), usable_mib * bytes_per_mib, (size_mib - usable_mib) * bytes_per_mib);
       await lvm.change('lvchange', '--deltag', `${growing_tag}${usable_mib}`, idOf(volume));
     }
     return found;
@@ -296,11 +296,13 @@ export function createLogicalVolumeDriver(
 
     create: (disk) =>
       create(disk, async (path, zeroed) => {
-        if (!zeroed) await zeroRange(path, 0, disk.size * mib);
+        if (!zeroed) await zeroRange(path, 0, disk.size * bytes_per_mib);
       }),
 
     copy: (disk, source, options) =>
-      create(disk, (path, zeroed) => copyToDevice(path, source, disk.size * mib, { ...options, zeroed })),
+      create(disk, (path, zeroed) =>
+        copyToDevice(path, source, disk.size * bytes_per_mib, { ...options, zeroed }),
+      ),
 
     grow: (disk) =>
       changing(disk, async (volume) => {

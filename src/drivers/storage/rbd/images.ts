@@ -1,12 +1,12 @@
 /** Creates, grows and removes RBD images. The caller keeps two changes of one image from overlapping. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { DriverError } from '../../types.ts';
 import { no_such_object, runCeph } from './ceph-command.ts';
 import { type Image, imageSpec } from './image-name.ts';
 import { checkFreeSpace } from './pool-usage.ts';
 
-const mib = 1 << 20;
 /** Ceph forgets a killed client after 30 s, and keeps its image and its lock until then. */
 const dead_client_ms = 60_000;
 const retry_ms = 1_000;
@@ -20,7 +20,7 @@ export const temporaryOf = (image: Image): Image => ({ ...image, name: `${image.
 export async function sizeOf(image: Image): Promise<number | null> {
   const args = ['info', '--format', 'json', imageSpec(image)];
   const text = await runCeph('rbd', image, args, { tolerate: no_such_object });
-  return text === '' ? null : JSON.parse(text).size / mib;
+  return text === '' ? null : JSON.parse(text).size / bytes_per_mib;
 }
 
 /** @param fill writes the image before it gets its name */

@@ -1,5 +1,6 @@
 /** The space of a Ceph pool, as its users can fill it: after replication, and within its quota. */
 
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { DriverError } from '../../types.ts';
 import type { PoolUsage } from '../types.ts';
 import { runCeph } from './ceph-command.ts';
@@ -10,8 +11,6 @@ interface PoolStats {
   readonly stats: { readonly stored: number; readonly max_avail: number; readonly quota_bytes?: number };
 }
 
-const mib = 1 << 20;
-
 /** null: Ceph has no figures for the pool, because it is missing or new, or because no Ceph manager runs. */
 async function spaceOf(where: CephPool): Promise<Pick<PoolUsage, 'total_mib' | 'free_mib'> | null> {
   const { pools }: { pools: readonly PoolStats[] } = JSON.parse(
@@ -21,8 +20,8 @@ async function spaceOf(where: CephPool): Promise<Pick<PoolUsage, 'total_mib' | '
   if (stats === undefined) return null;
   const total = Math.min(stats.stored + stats.max_avail, stats.quota_bytes || Infinity);
   return {
-    total_mib: Math.floor(total / mib),
-    free_mib: Math.max(0, Math.floor((total - stats.stored) / mib)),
+    total_mib: Math.floor(total / bytes_per_mib),
+    free_mib: Math.max(0, Math.floor((total - stats.stored) / bytes_per_mib)),
   };
 }
 

@@ -3,6 +3,7 @@
  * kernel. The agent's own reads and writes always go through QEMU's tools.
  */
 
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { createTurns } from '../../process/turns.ts';
 import { type Capabilities, DriverError } from '../../types.ts';
 import type { DiskSpec, PoolUsage, StorageDriver, StorageHost } from '../types.ts';
@@ -15,7 +16,6 @@ import { createImage, growImage, removeImage, sizeOf, temporaryOf } from './imag
 import { isOwnClient, mapImage, unmapImage } from './kernel-mapping.ts';
 import { usageOf } from './pool-usage.ts';
 
-const mib = 1 << 20;
 /** Every node asks, and the `ceph` command takes a quarter of a second of CPU time. */
 const usage_max_age_ms = 30_000;
 
@@ -90,7 +90,7 @@ export function createRbdDriver(host: StorageHost): StorageDriver {
     copy: (disk, source, options) =>
       inTurn(disk, (image) =>
         createImage(image, disk.size, (temporary) =>
-          copyToUri(imageUri(temporary), source, disk.size * mib, { ...options, zeroed: true }),
+          copyToUri(imageUri(temporary), source, disk.size * bytes_per_mib, { ...options, zeroed: true }),
         ),
       ),
 

@@ -1,5 +1,6 @@
 /** Looks at the two logical volumes of a DRBD replica whose device is down. */
 
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { DriverError } from '../../types.ts';
 import { zeroRange } from '../block-device.ts';
 import { readStatus } from '../drbd/proc-status.ts';
@@ -9,7 +10,6 @@ import { filesFor } from '../storage-files.ts';
 import type { DiskSpec, StorageHost } from '../types.ts';
 import type { FoundVolume, ReplicaMetadata } from './types.ts';
 
-const mib = 1 << 20;
 /** The second one marks metadata whose activity log has not been applied yet. */
 const v08_magic = [0x8374_026b, 0x8374_026c];
 /** "Consistent" and "was up to date". */
@@ -56,5 +56,9 @@ export async function clearEnd(host: StorageHost, disk: DiskSpec): Promise<void>
   const { size_mib, replica } = await measureReplica(host, disk);
   const from_mib = Math.max(disk.size, replica.device_mib);
   if (size_mib > from_mib)
-    await zeroRange(volumePathOf(disk, 'data'), from_mib * mib, (size_mib - from_mib) * mib);
+    await zeroRange(
+      volumePathOf(disk, 'data'),
+      from_mib * bytes_per_mib,
+      (size_mib - from_mib) * bytes_per_mib,
+    );
 }

@@ -1,5 +1,5 @@
 /** Alerts and targets for tests. */
-import type { Alert, AlertTarget, NewAlert } from '../../../config/alert-schemas.ts';
+import type { Alert, AlertTarget, NewAlert } from '../../../config/alerts/alert-schemas.ts';
 
 export const aNewAlert = (name: string): NewAlert => ({
   ...{ id: `node-down/${name}`, kind: 'node-lost', severity: 'critical', subject: { type: 'node', name } },

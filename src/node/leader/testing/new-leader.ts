@@ -1,5 +1,5 @@
 /** A call to a member that was just elected, and whose first entry is not committed yet. */
-import { createState } from '../../../config/state.ts';
+import { createState } from '../../../config/store/state.ts';
 import { createTestEnv, type TestEnv } from '../../testing/env.ts';
 import { type Leadership, type LeadershipDeps, startLeadership } from '../leadership.ts';
 import { type LeaderMethodsDeps, serveLeaderMethods } from '../methods.ts';

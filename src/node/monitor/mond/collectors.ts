@@ -1,5 +1,5 @@
 /** The data collectors of Ganeti's monitoring agent, in Ganeti's order. */
-import { type CollectorName, collectorSetting } from '../../../config/data-collectors.ts';
+import { type CollectorName, collectorSetting } from '../../../config/cluster/data-collectors.ts';
 import { usesDrbd, volumePath } from '../../../config/disk-templates.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Disk, Instance } from '../../../config/model.ts';

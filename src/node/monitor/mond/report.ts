@@ -1,5 +1,5 @@
 /** The form that Ganeti's monitoring agent gives all reports. Pure. */
-import type { CollectorName } from '../../../config/data-collectors.ts';
+import type { CollectorName } from '../../../config/cluster/data-collectors.ts';
 
 export const status_codes = { good: 0, repairing: 1, unknown: 2, failed: 4 } as const;
 

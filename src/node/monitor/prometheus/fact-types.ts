@@ -1,5 +1,5 @@
 /** What one node knows about itself and its instances, for `/skein/v1/metrics/node`. */
-import type { BackupStatus } from '../../../config/backups.ts';
+import type { BackupStatus } from '../../../config/backups/backups.ts';
 import type { HostCounters } from '../../../drivers/host/host-counters.ts';
 import type { GuestCounters } from '../../../drivers/hypervisor/usage-types.ts';
 import type { PoolFigures } from '../usage-types.ts';

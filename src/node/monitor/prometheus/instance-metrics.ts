@@ -1,5 +1,5 @@
 /** The metrics of the instances that a node is the primary of: their guests, replicas and backups. Pure. */
-import { type BackupStatus, lastBackupFailed } from '../../../config/backups.ts';
+import { type BackupStatus, lastBackupFailed } from '../../../config/backups/backups.ts';
 import type {
   DiskCounters,
   GuestCounters,

@@ -1,6 +1,6 @@
 /** Gathers the figures of this node and its instances for Prometheus. It needs no leader. */
-import { covers, overdueBackups } from '../../../config/backup-coverage.ts';
-import { backupStatusKey } from '../../../config/backups.ts';
+import { covers, overdueBackups } from '../../../config/backups/backup-coverage.ts';
+import { backupStatusKey } from '../../../config/backups/backups.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { Member } from '../../member-types.ts';
 import type { Sample } from '../sampler.ts';

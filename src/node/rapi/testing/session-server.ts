@@ -1,14 +1,14 @@
 /** The remote API with sessions, on a real socket and a real state. The leader, the clock and the guests are the test's. */
 import type { TestContext } from 'node:test';
-import { expandPresets } from '../../../config/api-token.ts';
+import { expandPresets } from '../../../config/access/api-token.ts';
 import type { Command } from '../../../config/commands.ts';
 import { accept, apply, init, instanceAdd, stateWith } from '../../../config/testing/fixtures.ts';
+import { LoginLimits } from '../../access/login-limits.ts';
+import { Sessions } from '../../access/sessions.ts';
 import { ApiFailure, type ApiHandler } from '../../api/api-server.ts';
 import type { ApiMethods, InstanceConsoles } from '../../api/api-types.ts';
 import type { FlowStream } from '../../mesh/flow.ts';
 import { createTestEnv } from '../../testing/env.ts';
-import { LoginLimits } from '../../users/login-limits.ts';
-import { Sessions } from '../../users/sessions.ts';
 import { createClusterApi } from '../cluster-api.ts';
 import { startRapiServer } from '../server.ts';
 import { parseUsers } from '../users.ts';

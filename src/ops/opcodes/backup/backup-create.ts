@@ -1,13 +1,13 @@
 /** Backs up an instance to a target without stopping it, and records how that ended, whatever ends it. */
 
-import { duplicateWarning } from '../../../config/backups.ts';
+import { duplicateWarning } from '../../../config/backups/backups.ts';
 import type { Command } from '../../../config/commands.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
-import type { CreatedBackup } from '../../backup-verbs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
+import type { CreatedBackup } from '../../verbs/backup-verbs.ts';
 import { instanceFacts, instanceLocks, needInstance } from '../common/lookup.ts';
 import { duplicateTargets, mebibytes, needSeriesLock, needTarget, seriesLocks } from './target-lookup.ts';
 

@@ -1,6 +1,6 @@
 /** Deletes backups from a target. Files that other backups build on stay until those are deleted too. */
 
-import { otherInstanceRefusal, ownerOf } from '../../../config/backup-owner.ts';
+import { otherInstanceRefusal, ownerOf } from '../../../config/backups/backup-owner.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { listOf, name, parser, wrongInput } from '../../params.ts';

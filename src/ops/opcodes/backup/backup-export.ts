@@ -6,7 +6,6 @@
 import { checkInstanceName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv, targetName } from '../../hooks/declare-hooks.ts';
-import type { ExportTarget } from '../../node-verbs.ts';
 import {
   flag,
   integer,
@@ -21,6 +20,7 @@ import {
 } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
+import type { ExportTarget } from '../../verbs/node-verbs.ts';
 import { findNode, instance_ref, instanceLocks, nodeLock, refOf } from '../common/lookup.ts';
 import { sendElsewhere } from './backup-send.ts';
 import { dump_choices } from './export-plan.ts';

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';
-import type { InstanceBackup } from '../../node-verbs.ts';
 import { addVault } from '../../testing/backup-scenarios.ts';
 import {
   createFakeWorld,
@@ -12,6 +11,7 @@ import {
 } from '../../testing/fake-world.ts';
 import { ended, lead, settle } from '../../testing/harness.ts';
 import { NodeCallError } from '../../types.ts';
+import type { InstanceBackup } from '../../verbs/node-verbs.ts';
 import { hostSettings, matchDisks } from './restore-checks.ts';
 
 const of_web = { instance_name: 'web', target: 'vault' };

@@ -1,7 +1,7 @@
 /** Restores a backup: over the disks of its stopped instance, or, with `new_name`, as a new instance. */
 
 import type { StateView } from '../../../config/api.ts';
-import { identityOf, otherInstanceRefusal } from '../../../config/backup-owner.ts';
+import { identityOf, otherInstanceRefusal } from '../../../config/backups/backup-owner.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -10,7 +10,7 @@ import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { diskLocks, findInstance, instanceFacts, needInstance } from '../common/lookup.ts';
 import { overwriteDisks } from '../disk/overwrite.ts';
-import type { CreateParams } from '../instance/create-params.ts';
+import type { CreateParams } from '../instance/create/create-params.ts';
 import { awaitDown, refuseUnlessDown } from '../instance/need-down.ts';
 import { matchDisks } from './restore-checks.ts';
 import { copy_params, copyLocks, copyRequest, createFromBackup } from './restore-new.ts';

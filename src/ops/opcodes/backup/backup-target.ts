@@ -7,7 +7,7 @@ import {
   checkTargetName,
   duplicateRefusal,
   duplicatesOf,
-} from '../../../config/backups.ts';
+} from '../../../config/backups/backups.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { integer, name, nullable, oneOf, optional, parser, text, wrongInput } from '../../params.ts';

@@ -6,7 +6,7 @@ import { flag, integer, name, nullable, optional, parser } from '../../params.ts
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { instanceFacts } from '../common/lookup.ts';
-import type { CreateParams } from '../instance/create-params.ts';
+import type { CreateParams } from '../instance/create/create-params.ts';
 import { removeStopped } from '../instance/instance-remove.ts';
 import { setAdminState } from '../instance/instance-steps.ts';
 import { withoutMedia } from './restore-media.ts';

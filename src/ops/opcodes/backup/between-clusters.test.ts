@@ -1,11 +1,11 @@
 /** Which of two clusters has an instance when something fails on its way. Leader deaths are in resume.test.ts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { VerbName } from '../../node-verbs.ts';
 import { createFakeWorld, type FakeWorld } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 import { NodeCallError } from '../../types.ts';
-import { instanceCreate } from '../instance/instance-create.ts';
+import type { VerbName } from '../../verbs/node-verbs.ts';
+import { instanceCreate } from '../instance/create/instance-create.ts';
 
 const sending = {
   ...{ OP_ID: 'OP_BACKUP_EXPORT', instance_name: 'web', mode: 'remote', remove_instance: true },

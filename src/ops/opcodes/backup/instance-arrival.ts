@@ -4,8 +4,8 @@
  */
 import type { Disk, Instance } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import type { ImportOffer } from '../../node-verbs.ts';
 import { wrongInput } from '../../params.ts';
+import type { ImportOffer } from '../../verbs/node-verbs.ts';
 import { runRenameScript } from '../instance/instance-rename.ts';
 
 export interface Sender {

@@ -1,10 +1,10 @@
 /** Making an instance from a backup: what was not asked for otherwise is as it was, and its disks hold what they held. */
 
-import { dataDisks } from '../../../config/state-disks.ts';
+import { dataDisks } from '../../../config/disks/state-disks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import type { InstanceBackup } from '../../node-verbs.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
+import type { InstanceBackup } from '../../verbs/node-verbs.ts';
 import { findNetwork, needNode } from '../common/lookup.ts';
 import { restoredParams } from '../disk/own-params.ts';
 import { stateDiskRequest } from '../disk/state-disks.ts';

@@ -1,11 +1,11 @@
 /** Whether a backup fits the disks that it is to be written to, and whether its settings can be trusted. Pure. */
 
+import type { DiskRole } from '../../../config/disks/state-disks.ts';
 import { hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import type { Params } from '../../../config/model.ts';
-import type { DiskRole } from '../../../config/state-disks.ts';
 import { counted } from '../../../text/quantities.ts';
-import type { InstanceBackup } from '../../node-verbs.ts';
 import { wrongInput } from '../../params.ts';
+import type { InstanceBackup } from '../../verbs/node-verbs.ts';
 
 type Sized = readonly {
   readonly uuid?: string;

@@ -1,12 +1,12 @@
 /** The disks of an instance that is created from a backup, with the parameters that they had. Pure. */
 
 import type { StateView } from '../../../config/api.ts';
-import { clusterParameter } from '../../../config/cluster-parameters.ts';
+import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
 import { templateOf } from '../../../config/disk-templates.ts';
 import type { Instance, Params } from '../../../config/model.ts';
 import { fillDiskParams } from '../../../config/params.ts';
-import type { StoredBackup } from '../../node-verbs.ts';
 import { shorten, wrongInput } from '../../params.ts';
+import type { StoredBackup } from '../../verbs/node-verbs.ts';
 import { clusterOf } from '../common/lookup.ts';
 import { carriedParams, selectsStorage } from '../disk/own-params.ts';
 import type { DiskRequest } from '../instance/instance-spec.ts';

@@ -1,8 +1,8 @@
 /** CD-ROM images are not in a backup, so a restore must not depend on them. Pure. */
 
 import { cdrom_images } from '../../../config/hypervisors/kvm-values.ts';
-import { os_iso_param } from '../../../config/os-parameters.ts';
-import type { InstanceBackup } from '../../node-verbs.ts';
+import { os_iso_param } from '../../../config/instances/os-parameters.ts';
+import type { InstanceBackup } from '../../verbs/node-verbs.ts';
 
 /** The parameters that put an image into a drive, with their values. */
 export function mediaOf({ hvparams, osparams }: InstanceBackup): readonly (readonly [string, string])[] {

@@ -1,19 +1,19 @@
 /** Creates an instance from a backup in a target, with the settings that it had. */
 
 import type { StateView } from '../../../config/api.ts';
-import { findByIdentity } from '../../../config/backup-owner.ts';
+import { findByIdentity } from '../../../config/backups/backup-owner.ts';
 import { isReplicated, template_names } from '../../../config/disk-templates.ts';
+import { os_iso_param } from '../../../config/instances/os-parameters.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, OpInput } from '../../../config/model.ts';
-import { os_iso_param } from '../../../config/os-parameters.ts';
 import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import type { InstanceBackup } from '../../node-verbs.ts';
 import { flag, name, nullable, oneOf, optional, type Parsed, shorten, wrongInput } from '../../params.ts';
+import type { InstanceBackup } from '../../verbs/node-verbs.ts';
 import { clusterOf, findInstance } from '../common/lookup.ts';
-import { type CreateParams, parseCreate } from '../instance/create-params.ts';
-import type { Plan } from '../instance/create-plan.ts';
-import { createInstance, instanceCreate, withBackupDefaults } from '../instance/instance-create.ts';
+import { type CreateParams, parseCreate } from '../instance/create/create-params.ts';
+import type { Plan } from '../instance/create/create-plan.ts';
+import { createInstance, instanceCreate, withBackupDefaults } from '../instance/create/instance-create.ts';
 import { hostSettings } from './restore-checks.ts';
 import { restoredDisks, type Trust } from './restore-disks.ts';
 import { mediaOf, withoutMedia } from './restore-media.ts';

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput, Params } from '../../../config/model.ts';
-import type { InstanceBackup, StoredBackup } from '../../node-verbs.ts';
 import { addVault } from '../../testing/backup-scenarios.ts';
 import { fake_backup_id, fakeBackupAnswer } from '../../testing/fake-backups.ts';
 import { createFakeWorld, type FakeWorld } from '../../testing/fake-world.ts';
 import { ended, lead, settle } from '../../testing/harness.ts';
+import type { InstanceBackup, StoredBackup } from '../../verbs/node-verbs.ts';
 import { matchDisks } from './restore-checks.ts';
 import { restoredDisks, type Trust } from './restore-disks.ts';
 

@@ -1,16 +1,16 @@
 /** What the opcodes on backups share: finding a target, a node that can use it, and a backup in it. */
 
 import type { StateView } from '../../../config/api.ts';
-import { identityOf } from '../../../config/backup-owner.ts';
-import { type BackupTarget, duplicatesOf } from '../../../config/backups.ts';
+import { identityOf } from '../../../config/backups/backup-owner.ts';
+import { type BackupTarget, duplicatesOf } from '../../../config/backups/backups.ts';
 import { jobKey } from '../../../config/keys.ts';
 import type { LockRequest, Node } from '../../../config/model.ts';
 import { checkInstanceName } from '../../../config/validate.ts';
-import type { BackupRef, SeriesRef } from '../../backup-verbs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import type { StoredBackup } from '../../node-verbs.ts';
 import { flag, name, nullable, optional, type Param, shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
+import type { BackupRef, SeriesRef } from '../../verbs/backup-verbs.ts';
+import type { StoredBackup } from '../../verbs/node-verbs.ts';
 import { cluster_shared, findInstance, unavailableText } from '../common/lookup.ts';
 
 const id_pattern = /^\d{8}T\d{6}Z-[0-9a-f]{6}$/;

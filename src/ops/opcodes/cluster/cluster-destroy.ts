@@ -1,6 +1,6 @@
 /** Ends the cluster: only when it has no instances and only one node. The job that does it goes with it. */
 
-import { detachedInTheWay } from '../../../config/apply/apply-detached.ts';
+import { detachedInTheWay } from '../../../config/disks/apply-detached.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { clusterHooks } from '../../hooks/declare-hooks.ts';

@@ -5,11 +5,11 @@
  * All of it is one entry. What is there already, by its UUID, is left as it is, so that the same job may come again.
  */
 import type { StateView } from '../../../config/api.ts';
-import { Refused } from '../../../config/apply/refused.ts';
 import { checkCommand } from '../../../config/command-schemas.ts';
 import type { Command } from '../../../config/commands.ts';
 import { isTakenInPlace } from '../../../config/disk-templates.ts';
 import { fillBeParams } from '../../../config/params.ts';
+import { Refused } from '../../../config/store/refused.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { isObject, listOf, nullable, type Param, paramsByName, parser, wrongInput } from '../../params.ts';
 import { policySubject, violationsIn } from '../../planning/policy-check.ts';

@@ -1,17 +1,17 @@
 /** Changes parameters of the cluster. Parameter sets are merged; the value `default` takes one setting back. */
 
 import type { StateView } from '../../../config/api.ts';
-import { detachedInTheWay } from '../../../config/apply/apply-detached.ts';
-import { sameData } from '../../../config/canonical.ts';
-import { cluster_parameter_list, clusterParameter } from '../../../config/cluster-parameters.ts';
+import { cluster_parameter_list, clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
 import type { Command } from '../../../config/commands.ts';
 import { poolOf, template_names, templatesWhere, volumeTemplate } from '../../../config/disk-templates.ts';
+import { detachedInTheWay } from '../../../config/disks/apply-detached.ts';
 import { shrinking } from '../../../config/ha/failover-timeout.ts';
 import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import { least_domain_secret_chars } from '../../../config/limits.ts';
 import type { Cluster, Params } from '../../../config/model.ts';
-import { namesSwitch } from '../../../config/node-switch.ts';
+import { namesSwitch } from '../../../config/nodes/node-switch.ts';
 import { fillHvParams } from '../../../config/params.ts';
+import { sameData } from '../../../config/store/canonical.ts';
 import { checkDirectory } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { clusterHooks, paramEnv } from '../../hooks/declare-hooks.ts';

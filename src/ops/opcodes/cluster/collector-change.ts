@@ -1,12 +1,13 @@
 /** The parameters of OP_CLUSTER_SET_PARAMS that configure the data collectors. */
-import { sameData } from '../../../config/canonical.ts';
+
 import {
   changedSettings,
   collector_names,
   default_interval_us,
   max_interval_us,
-} from '../../../config/data-collectors.ts';
+} from '../../../config/cluster/data-collectors.ts';
 import type { Cluster } from '../../../config/model.ts';
+import { sameData } from '../../../config/store/canonical.ts';
 import { flag, integer, isObject, nullable, type Param } from '../../params.ts';
 
 type ByCollector<T> = Readonly<Record<string, T>>;

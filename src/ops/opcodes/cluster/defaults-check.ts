@@ -2,12 +2,12 @@
 
 import { template_without_disks } from '../../../config/disk-templates.ts';
 import type { Cluster, Params } from '../../../config/model.ts';
-import { ratesIn } from '../../../config/nic-rates.ts';
+import { ratesIn } from '../../../config/networks/nic-rates.ts';
 import { fillHvParams, fillNicParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import type { NodeVerbs } from '../../node-verbs.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
+import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 import { clusterOf, isLost } from '../common/lookup.ts';
 
 type Defaults = Pick<Cluster, 'hvparams' | 'os_hvp' | 'nicparams' | 'enabled_hypervisors'>;

@@ -3,8 +3,8 @@ import {
   type ClusterParameterName,
   type ClusterParameterWith,
   cluster_parameter_list,
-} from '../../../config/cluster-parameters.ts';
-import { ha_parameter_list } from '../../../config/ha-parameters.ts';
+} from '../../../config/cluster/cluster-parameters.ts';
+import { ha_parameter_list } from '../../../config/ha/ha-parameters.ts';
 import type { Cluster, Params } from '../../../config/model.ts';
 import type { ValueType } from '../../../config/value-types.ts';
 import {

@@ -2,7 +2,12 @@
  * The `ipolicy` parameter of opcodes: a change of an instance policy in Ganeti's form. Each key replaces what was there;
  * `default` (or null) takes it back, so that it is inherited again; `std` may name some of its amounts only.
  */
-import { checkIPolicyParts, default_ipolicy, ipolicyNames, spec_names } from '../../../config/ipolicy.ts';
+import {
+  checkIPolicyParts,
+  default_ipolicy,
+  ipolicyNames,
+  spec_names,
+} from '../../../config/cluster/ipolicy.ts';
 import type { GroupIPolicy, IPolicy } from '../../../config/model.ts';
 import { isObject, type Param, wrongInput } from '../../params.ts';
 

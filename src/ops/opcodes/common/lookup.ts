@@ -3,6 +3,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { volumeSpec } from '../../../config/disks/volume.ts';
 import { isToBeGuarded } from '../../../config/ha/protected.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type {
@@ -14,8 +15,7 @@ import type {
   NodeGroup,
   Owner,
 } from '../../../config/model.ts';
-import { snapshotsOf } from '../../../config/snapshots.ts';
-import { volumeSpec } from '../../../config/volume.ts';
+import { snapshotsOf } from '../../../config/snapshots/snapshots.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import { shellWord } from '../../../text/escape.ts';
 import { name, nullable, optional, shorten, wrongInput } from '../../params.ts';

@@ -4,14 +4,12 @@
  * yes and no.
  */
 
-import { default_balloon_params } from '../../../config/balloon-parameters.ts';
 import {
   default_beparams,
   default_diskparams,
   default_ndparams,
   default_nicparams,
 } from '../../../config/defaults.ts';
-import { isLimitName, isLimitValue, largest_limit, no_limits } from '../../../config/disk-limits.ts';
 import {
   type DrbdSetting,
   fromGanetiTemplate,
@@ -20,14 +18,16 @@ import {
   toGanetiTemplate,
   usesDrbd,
 } from '../../../config/disk-templates.ts';
+import { isLimitName, isLimitValue, largest_limit, no_limits } from '../../../config/disks/disk-limits.ts';
 import { wantsCommonCpu } from '../../../config/hypervisors/common-cpu.ts';
 import { cpu_mask_grammar, cpuMaskProblem, parseCpuMask } from '../../../config/hypervisors/cpu-mask.ts';
 import { hypervisor_names, hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import { type ParameterTable, valueProblem } from '../../../config/hypervisors/parameter.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Cluster, Instance, Params } from '../../../config/model.ts';
-import { onlyRates, parseRate, rate_grammar } from '../../../config/nic-rates.ts';
-import { switchParamsProblem } from '../../../config/node-switch.ts';
+import { onlyRates, parseRate, rate_grammar } from '../../../config/networks/nic-rates.ts';
+import { default_balloon_params } from '../../../config/nodes/balloon-parameters.ts';
+import { switchParamsProblem } from '../../../config/nodes/node-switch.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
 import { checkVolumeGroupName } from '../../../config/validate.ts';
 import { parseVlans, vlan_grammar } from '../../../drivers/vlan.ts';

@@ -7,13 +7,13 @@ import type { StateView } from '../../../config/api.ts';
 import { listTemplates, poolLocation, templateOf } from '../../../config/disk-templates.ts';
 import type { LogicalId } from '../../../config/value-types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import type { PlacedDisk } from '../../node-verbs.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
+import type { PlacedDisk } from '../../verbs/node-verbs.ts';
 import { clusterOf, needInstance, needNode } from '../common/lookup.ts';
-import type { CreateParams } from '../instance/create-params.ts';
-import type { DeviceChange } from '../instance/device-changes.ts';
+import type { CreateParams } from '../instance/create/create-params.ts';
 import { type DiskRequest, readDisk } from '../instance/instance-spec.ts';
+import type { DeviceChange } from '../instance/modify/device-changes.ts';
 
 interface Source {
   readonly node: string;

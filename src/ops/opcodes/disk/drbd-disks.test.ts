@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { toGanetiTemplate } from '../../../config/disk-templates.ts';
-import { readDrbdId, shownLogicalId, withReplicaOn } from '../../../config/drbd.ts';
+import { readDrbdId, shownLogicalId, withReplicaOn } from '../../../config/disks/drbd.ts';
+import { withOwnTemplates } from '../../../config/disks/template-aliases.ts';
 import { isProtected } from '../../../config/ha/protected.ts';
 import type { OpInput } from '../../../config/model.ts';
-import { withOwnTemplates } from '../../../config/template-aliases.ts';
 import { createFakeWorld, enableDrbd, type FakeWorld } from '../../testing/fake-world.ts';
 import { ended, lead, settle } from '../../testing/harness.ts';
 import { checkDrbdParams } from './drbd-disks.ts';

@@ -1,7 +1,7 @@
 /** What a job chooses for a new DRBD disk, and the checks of DRBD's disk parameters. */
 
 import type { StateView } from '../../../config/api.ts';
-import { drbd_ports, drbdLogicalId } from '../../../config/drbd.ts';
+import { drbd_ports, drbdLogicalId } from '../../../config/disks/drbd.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Disk, Params } from '../../../config/model.ts';
 import { shorten, wrongInput } from '../../params.ts';

@@ -4,7 +4,7 @@
  */
 
 import { usesDiskGate, usesDrbd } from '../../../config/disk-templates.ts';
-import { drbdDevicePath } from '../../../config/drbd.ts';
+import { drbdDevicePath } from '../../../config/disks/drbd.ts';
 import { openChoice, soundNodeIn } from '../../../config/ha/good-replica.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { RunContext } from '../../engine/op-context.ts';

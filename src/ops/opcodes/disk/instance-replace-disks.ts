@@ -5,8 +5,8 @@
  */
 
 import { isReplicated, listTemplates } from '../../../config/disk-templates.ts';
-import { failed_volume } from '../../../config/drbd.ts';
-import { isKeptOn, isReusable } from '../../../config/kept-replicas.ts';
+import { failed_volume } from '../../../config/disks/drbd.ts';
+import { isKeptOn, isReusable } from '../../../config/disks/kept-replicas.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';

@@ -7,11 +7,11 @@
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
+import { volumeSpec } from '../../../config/disks/volume.ts';
 import type { Disk, Instance, Params } from '../../../config/model.ts';
-import { volumeSpec } from '../../../config/volume.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import type { PlacedDisk } from '../../node-verbs.ts';
 import { OpError } from '../../types.ts';
+import type { PlacedDisk } from '../../verbs/node-verbs.ts';
 import { type InstanceFacts, needNode } from '../common/lookup.ts';
 import { type DiskRequest, planDisks } from '../instance/instance-spec.ts';
 import { carriedParams } from './own-params.ts';

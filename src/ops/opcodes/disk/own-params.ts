@@ -1,7 +1,7 @@
 /** The parameters that a disk stores itself. They override those of its node group and of the cluster. */
 
-import { isLimitName, no_limits, setsLimits } from '../../../config/disk-limits.ts';
 import { storageParam, template_names, templateOf, usesDrbd } from '../../../config/disk-templates.ts';
+import { isLimitName, no_limits, setsLimits } from '../../../config/disks/disk-limits.ts';
 import type { Cluster, Disk, Params } from '../../../config/model.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';

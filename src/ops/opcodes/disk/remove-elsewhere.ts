@@ -21,7 +21,7 @@ import { nodeName } from '../../engine/node-step.ts';
 import { CommandRefused } from '../../engine/op-result.ts';
 import type { Session } from '../../engine/session.ts';
 import { callUndo } from '../../engine/undo-call.ts';
-import type { NodeVerbs, VerbName } from '../../node-verbs.ts';
+import type { NodeVerbs, VerbName } from '../../verbs/node-verbs.ts';
 
 /** Nodes that are asked before it is given up. */
 const nodes_tried = 3;

@@ -1,8 +1,8 @@
 /** Second copies of mirrored disks that are being made: when they count. */
 import { isReplicated, usesDiskGate, usesDrbd } from '../../../config/disk-templates.ts';
+import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import { nodesInSync } from '../../../config/ha/protected.ts';
 import type { Disk, Instance } from '../../../config/model.ts';
-import { stoppedSyncObstacle } from '../../../config/stopped-sync.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { untilOrStuck } from '../../engine/progress-timeout.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';

@@ -1,21 +1,21 @@
-/** Plans the state disks that an instance's hypervisor parameters need (src/config/state-disks.ts). Pure. */
+/** Plans the state disks that an instance's hypervisor parameters need (src/config/disks/state-disks.ts). Pure. */
 
 import type { StateView } from '../../../config/api.ts';
-import { isLimitName } from '../../../config/disk-limits.ts';
-import { holdsState, rolesInUse } from '../../../config/hypervisors/kvm-firmware.ts';
-import { limits } from '../../../config/limits.ts';
-import type { Cluster, Disk, Instance, Params } from '../../../config/model.ts';
-import { inheritedHvParams } from '../../../config/params.ts';
+import { isLimitName } from '../../../config/disks/disk-limits.ts';
 import {
   type DiskRole,
   dataDisks,
   disk_roles,
   state_disk_mib,
   state_disk_names,
-} from '../../../config/state-disks.ts';
+} from '../../../config/disks/state-disks.ts';
+import { holdsState, rolesInUse } from '../../../config/hypervisors/kvm-firmware.ts';
+import { limits } from '../../../config/limits.ts';
+import type { Cluster, Disk, Instance, Params } from '../../../config/model.ts';
+import { inheritedHvParams } from '../../../config/params.ts';
 import { wrongInput } from '../../params.ts';
-import type { DeviceChange } from '../instance/device-changes.ts';
 import type { DiskRequest } from '../instance/instance-spec.ts';
+import type { DeviceChange } from '../instance/modify/device-changes.ts';
 
 /** The own parameters of a new instance, with the inherited values of `uefi`, `secure_boot` and `tpm`. */
 export function withFirmwareDefaults(

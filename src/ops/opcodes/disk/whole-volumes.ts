@@ -1,11 +1,11 @@
 /** A guest uses all of a block device, but a copy takes only the recorded size of its disk. */
 
 import { templateOf, usesBlockDevices, volumeTemplate } from '../../../config/disk-templates.ts';
+import { volumeSpec } from '../../../config/disks/volume.ts';
 import type { Disk } from '../../../config/model.ts';
-import { volumeSpec } from '../../../config/volume.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import type { PlacedDisk } from '../../node-verbs.ts';
 import { OpError } from '../../types.ts';
+import type { PlacedDisk } from '../../verbs/node-verbs.ts';
 import { type InstanceFacts, needNode } from '../common/lookup.ts';
 import { cannotTake } from '../move/target-check.ts';
 

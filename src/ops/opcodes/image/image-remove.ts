@@ -1,6 +1,6 @@
 /** Removes an image from the catalog, and its files from every node that answers. Disks that were made from it are copies. */
 
-import { os_image_param, os_iso_param } from '../../../config/os-parameters.ts';
+import { os_image_param, os_iso_param } from '../../../config/instances/os-parameters.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';

@@ -3,21 +3,21 @@
 import { isIP } from 'node:net';
 import type { StateView } from '../../../config/api.ts';
 import { hypervisorHas, hypervisorsWith } from '../../../config/hypervisors/index.ts';
-import type { Image, Instance } from '../../../config/model.ts';
 import {
   cloud_init_params,
   os_image_param,
   os_iso_param,
   usesCloudInit,
   wordsIn,
-} from '../../../config/os-parameters.ts';
+} from '../../../config/instances/os-parameters.ts';
+import type { Image, Instance } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf } from '../common/lookup.ts';
 import { isImageLocation } from '../instance/os-image.ts';
 
-const bytes_per_mib = 1 << 20;
 const media_level = 3;
 
 export function needImage(state: StateView, name: string): Image {

@@ -8,8 +8,8 @@ import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, findNetwork } from '../common/lookup.ts';
 import { checkNetworkName } from '../network/network-spec.ts';
-import type { DeviceChange } from './device-changes.ts';
 import { max_nics, type NicRequest, readNic } from './instance-spec.ts';
+import type { DeviceChange } from './modify/device-changes.ts';
 
 const prefix = 'ganeti:communication:';
 

@@ -10,8 +10,8 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { clusterOf } from '../common/lookup.ts';
 import { communicates } from './communication.ts';
-import type { HelperTimeouts } from './create-params.ts';
-import type { Plan } from './create-plan.ts';
+import type { HelperTimeouts } from './create/create-params.ts';
+import type { Plan } from './create/create-plan.ts';
 import { sealedOsParams } from './os-check.ts';
 import { checkHelperImage } from './os-image.ts';
 

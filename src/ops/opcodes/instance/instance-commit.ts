@@ -5,17 +5,17 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { StateView } from '../../../config/api.ts';
+import { dataDisks, stateDisks } from '../../../config/disks/state-disks.ts';
 import type { Instance, Params } from '../../../config/model.ts';
+import { addressesOf, isWish } from '../../../config/networks/pool.ts';
 import { fillBeParams, fillHvParams, fillNicParams, withoutMemoryAlias } from '../../../config/params.ts';
-import { addressesOf, isWish } from '../../../config/pool.ts';
-import { dataDisks, stateDisks } from '../../../config/state-disks.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import type { InstanceBackup } from '../../node-verbs.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { leastMemory } from '../../planning/ballooning.ts';
 import { admitReserved, needUsableNode } from '../../planning/pick-node.ts';
 import { OpError } from '../../types.ts';
+import type { InstanceBackup } from '../../verbs/node-verbs.ts';
 import { disksOf } from '../backup/instance-import.ts';
 import {
   clusterOf,
@@ -32,8 +32,8 @@ import { type NewDisk, planNewDisks } from '../disk/new-disks.ts';
 import { checkOwnParams } from '../disk/own-params.ts';
 import { diskHomeOf } from '../disk/sub-directory.ts';
 import { communicates } from './communication.ts';
-import type { CreateParams } from './create-params.ts';
-import type { Plan } from './create-plan.ts';
+import type { CreateParams } from './create/create-params.ts';
+import type { Plan } from './create/create-plan.ts';
 import { osParamTexts } from './os-check.ts';
 import { osImageIn } from './os-image.ts';
 

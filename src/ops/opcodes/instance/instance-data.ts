@@ -5,16 +5,16 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { volumePath } from '../../../config/disk-templates.ts';
-import { shownLogicalId } from '../../../config/drbd.ts';
+import { shownLogicalId } from '../../../config/disks/drbd.ts';
+import { dataDisks } from '../../../config/disks/state-disks.ts';
 import type { Cluster, Disk, Instance, Nic, NodeGroup } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams, fillOsParams } from '../../../config/params.ts';
-import { dataDisks } from '../../../config/state-disks.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { spindlesOf } from '../../planning/pool-space.ts';
 import type { LiveNode } from '../../types.ts';
 
 /** Ganeti's `LDS_OKAY`. */
 const disk_is_well = 1;
-const bytes_per_mib = 1024 * 1024;
 
 /** @param live what a node said last; null: only the configuration is asked for */
 export function instanceData(

@@ -5,20 +5,20 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Attached, Detached } from '../../../config/apply/apply-detached.ts';
 import type { Command } from '../../../config/commands.ts';
 import { detachedTemplate, hasDisks, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
+import type { Attached, Detached } from '../../../config/disks/apply-detached.ts';
+import { dataDisks, stateDisks } from '../../../config/disks/state-disks.ts';
 import type { Disk, Instance, Nic, Params } from '../../../config/model.ts';
-import { namesRates, onlyRates, withoutRates } from '../../../config/nic-rates.ts';
+import { namesRates, onlyRates, withoutRates } from '../../../config/networks/nic-rates.ts';
+import { addressesOf } from '../../../config/networks/pool.ts';
 import { fillNicParams } from '../../../config/params.ts';
-import { addressesOf } from '../../../config/pool.ts';
-import { dataDisks, stateDisks } from '../../../config/state-disks.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
-import type { PlacedDisk } from '../../node-verbs.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
+import type { PlacedDisk } from '../../verbs/node-verbs.ts';
 import { checkDevices } from '../common/device-check.ts';
 import {
   clusterOf,
@@ -37,8 +37,6 @@ import { inDiskOrder, missingStateDisks, needsStateDisk, stateDiskChanges } from
 import { diskHomeOf } from '../disk/sub-directory.ts';
 import { fitNewDisks } from '../disk/whole-volumes.ts';
 import { refuseSnapshots } from '../snapshot/snapshot-lookup.ts';
-import { changeDevices, type DeviceChange, deviceChanges } from './device-changes.ts';
-import { keepsDevices, type Plugging, plug, unplug } from './device-plug.ts';
 import {
   type DiskRequest,
   deviceSchema,
@@ -51,6 +49,8 @@ import {
   readDisk,
   readNic,
 } from './instance-spec.ts';
+import { changeDevices, type DeviceChange, deviceChanges } from './modify/device-changes.ts';
+import { keepsDevices, type Plugging, plug, unplug } from './modify/device-plug.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
 import { checkNicRates, checkNics } from './nic-check.ts';
 

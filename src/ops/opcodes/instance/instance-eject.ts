@@ -1,8 +1,8 @@
 /** Empties an instance's first CD-ROM drive, at once and for later starts. */
 
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
+import { os_iso_param } from '../../../config/instances/os-parameters.ts';
 import { levelHas } from '../../../config/levels.ts';
-import { os_iso_param } from '../../../config/os-parameters.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser, wrongInput } from '../../params.ts';

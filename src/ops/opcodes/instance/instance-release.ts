@@ -3,7 +3,7 @@
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import { isTakenInPlace, listTemplates } from '../../../config/disk-templates.ts';
-import { addressesOf } from '../../../config/pool.ts';
+import { addressesOf } from '../../../config/networks/pool.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { integer, name, nullable, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';

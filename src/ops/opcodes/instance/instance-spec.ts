@@ -5,12 +5,12 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { poolLocation, poolOf, templateOf, usesDrbd } from '../../../config/disk-templates.ts';
+import type { DiskRole } from '../../../config/disks/state-disks.ts';
 import { limits } from '../../../config/limits.ts';
 import type { Disk, Nic, Params } from '../../../config/model.ts';
-import { withoutRates } from '../../../config/nic-rates.ts';
+import { withoutRates } from '../../../config/networks/nic-rates.ts';
+import { isWish, withAddresses } from '../../../config/networks/pool.ts';
 import { fillDiskParams } from '../../../config/params.ts';
-import { isWish, withAddresses } from '../../../config/pool.ts';
-import type { DiskRole } from '../../../config/state-disks.ts';
 import { checkIp, checkMac, checkNewName } from '../../../config/validate.ts';
 import { isObject, type Param, shorten, wrongInput } from '../../params.ts';
 import { clusterOf, groupOfNode, needNetwork } from '../common/lookup.ts';

@@ -1,7 +1,7 @@
 /** Starts an instance on the node that owns it. Running already: fine. */
 
+import { halfWritten } from '../../../config/disks/overwrite.ts';
 import type { Params } from '../../../config/model.ts';
-import { halfWritten } from '../../../config/overwrite.ts';
 import { fillBeParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';

@@ -4,7 +4,7 @@
  */
 
 import { isTakenInPlace, usesDrbd } from '../../../config/disk-templates.ts';
-import { drbdLogicalId, readDrbdId } from '../../../config/drbd.ts';
+import { drbdLogicalId, readDrbdId } from '../../../config/disks/drbd.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import {
   flag,

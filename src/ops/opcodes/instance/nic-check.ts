@@ -1,12 +1,12 @@
 /** What speaks against the networks and addresses of an instance's NICs, before anything is changed. */
 
-import { parseRange } from '../../../config/addresses.ts';
 import type { StateView } from '../../../config/api.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import type { Cluster, Nic, NodeGroup } from '../../../config/model.ts';
-import { namesRates, ratesIn } from '../../../config/nic-rates.ts';
+import { parseRange } from '../../../config/networks/addresses.ts';
+import { namesRates, ratesIn } from '../../../config/networks/nic-rates.ts';
+import { addressesOf, isInNetwork, isWish, reservedRanges } from '../../../config/networks/pool.ts';
 import { fillNicParams } from '../../../config/params.ts';
-import { addressesOf, isInNetwork, isWish, reservedRanges } from '../../../config/pool.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, groupOfNode, needNetwork } from '../common/lookup.ts';

@@ -1,11 +1,11 @@
 /** An instance's own OS parameter `os-image`: an image that is written to its first disk. */
 import { changesRoot } from '../../../config/hypervisors/kvm-values.ts';
+import { os_image_param, own_os_params } from '../../../config/instances/os-parameters.ts';
 import type { Params } from '../../../config/model.ts';
-import { os_image_param, own_os_params } from '../../../config/os-parameters.ts';
 import { checkDirectory, checkImageName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import type { NodeVerbs } from '../../node-verbs.ts';
 import { type Param, shorten, wrongInput } from '../../params.ts';
+import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 
 /** Without a password: whoever may read the configuration reads it. */
 const isUrl = (text: string): boolean => /^https?:\/\/[^\s/@]+(\/\S*)?$/.test(text) && URL.canParse(text);

@@ -1,6 +1,6 @@
 /**
  * Frees the disks and NICs that were taken from an instance for its next start, once no guest uses them
- * (src/config/apply/apply-retired.ts). An instance without any costs no step.
+ * (src/config/instances/apply-retired.ts). An instance without any costs no step.
  */
 import type { Nic } from '../../../config/model.ts';
 import type { NicSpec } from '../../../drivers/network/types.ts';

@@ -1,7 +1,7 @@
 /** The checks of `failover --from-kept-replica` (docs/runbooks/kept-replica.md). Automatic repair never asks for it. */
 
 import type { StateView } from '../../../config/api.ts';
-import { isKeptOn, keptReplicas } from '../../../config/kept-replicas.ts';
+import { isKeptOn, keptReplicas } from '../../../config/disks/kept-replicas.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';

@@ -4,8 +4,8 @@
  */
 
 import { isLocal, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
+import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import type { Instance, Node, NodeGroup, OpInput } from '../../../config/model.ts';
-import { stoppedSyncObstacle } from '../../../config/stopped-sync.ts';
 import type { HowItMoves } from '../../../placement/model/cluster.ts';
 import { explainRefusals } from '../../../placement/placement-ask.ts';
 import { submitChildren } from '../../engine/child-jobs.ts';

@@ -8,9 +8,9 @@
  * Evidence of an earlier leader does not count: the node may have come back to life under the new one.
  */
 
-import { doubtedCopy } from '../../../config/apply/apply-mirror.ts';
-import { unseenNodes } from '../../../config/apply/apply-recover.ts';
+import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
 import type { Command } from '../../../config/commands.ts';
+import { doubtedCopy } from '../../../config/disks/apply-mirror.ts';
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
 import { loggedLease } from '../../../config/ha/fencing.ts';
 import { openChoice } from '../../../config/ha/good-replica.ts';

@@ -16,8 +16,8 @@ import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import { postcopy_capability } from '../../../config/hypervisors/common-parameters.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import type { Migration, Owner, Params } from '../../../config/model.ts';
+import { heldNics } from '../../../config/networks/pool.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
-import { heldNics } from '../../../config/pool.ts';
 import type { GuestSpec, MigrationLimits } from '../../../drivers/hypervisor/types.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import { seconds } from '../../../text/quantities.ts';
@@ -25,12 +25,12 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, moveEnv } from '../../hooks/declare-hooks.ts';
 import { named } from '../../hooks/hook-environment.ts';
 import { copyBehind } from '../../maintenance/trouble.ts';
-import type { NodeVerbs, PlacedDisk } from '../../node-verbs.ts';
 import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
 import { canMigrate } from '../../planning/can-migrate.ts';
 import { built_in_allocator, pickTarget, pickTargetWithDisks } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
+import type { NodeVerbs, PlacedDisk } from '../../verbs/node-verbs.ts';
 import {
   chosenLocks,
   clusterOf,

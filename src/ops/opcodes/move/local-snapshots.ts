@@ -6,7 +6,7 @@
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import { levelHas } from '../../../config/levels.ts';
-import { movesSnapshots, snapshotsOf } from '../../../config/snapshots.ts';
+import { movesSnapshots, snapshotsOf } from '../../../config/snapshots/snapshots.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { clusterOf, type InstanceFacts } from '../common/lookup.ts';
 import { awaitDeletion, copyIfMissing, setCopy } from '../snapshot/snapshot-copies.ts';

@@ -6,10 +6,10 @@
 import type { StateView } from '../../../config/api.ts';
 import { fillHvParams, fillNicParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import type { NodeVerbs } from '../../node-verbs.ts';
 import { leastMemory } from '../../planning/ballooning.ts';
 import { replanStep } from '../../planning/choices.ts';
 import { OpError } from '../../types.ts';
+import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 import { clusterOf, groupOfNode, type InstanceFacts, needInstance } from '../common/lookup.ts';
 
 export interface Target {

@@ -1,9 +1,9 @@
 /** Creates a network. Unlike Ganeti's it may have IPv6 alone, and an IPv4 prefix of any length. */
 
-import { parseRange } from '../../../config/addresses.ts';
 import type { Command } from '../../../config/commands.ts';
 import { limits } from '../../../config/limits.ts';
-import { checkNetwork, checkRanges, isInNetwork } from '../../../config/pool.ts';
+import { parseRange } from '../../../config/networks/addresses.ts';
+import { checkNetwork, checkRanges, isInNetwork } from '../../../config/networks/pool.ts';
 import { checkTag } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { networkHooks } from '../../hooks/declare-hooks.ts';

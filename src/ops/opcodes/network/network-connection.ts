@@ -1,10 +1,10 @@
 /** Connects a network to a node group, with the mode, link and VLAN that its NICs have there; and disconnects it. */
 
-import { parseRange } from '../../../config/addresses.ts';
 import type { StateView } from '../../../config/api.ts';
 import type { LockRequest, Network, NodeGroup, Params } from '../../../config/model.ts';
-import { namesRates, onlyRates } from '../../../config/nic-rates.ts';
-import { addressesOf, isInNetwork, prefixesOf } from '../../../config/pool.ts';
+import { parseRange } from '../../../config/networks/addresses.ts';
+import { namesRates, onlyRates } from '../../../config/networks/nic-rates.ts';
+import { addressesOf, isInNetwork, prefixesOf } from '../../../config/networks/pool.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { networkHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { connection } from '../../hooks/hook-subjects.ts';

@@ -1,10 +1,10 @@
 /** Changes a network: gateways, its IPv6 prefix, its MAC prefix, reserved addresses. The IPv4 prefix stays. */
 
-import { canonical } from '../../../config/addresses.ts';
 import type { Command } from '../../../config/commands.ts';
 import { limits } from '../../../config/limits.ts';
 import type { Network } from '../../../config/model.ts';
-import { changedReserved, checkNetwork, checkRanges } from '../../../config/pool.ts';
+import { canonical } from '../../../config/networks/addresses.ts';
+import { changedReserved, checkNetwork, checkRanges } from '../../../config/networks/pool.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { networkHooks } from '../../hooks/declare-hooks.ts';
 import { networkEnvironment } from '../../hooks/hook-environment.ts';

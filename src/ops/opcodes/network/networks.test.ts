@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { addressesOf } from '../../../config/pool.ts';
+import { addressesOf } from '../../../config/networks/pool.ts';
 import { createFakeWorld, type FakeWorld, leftovers } from '../../testing/fake-world.ts';
 import { ended, lead, settle } from '../../testing/harness.ts';
 import type { OpInput } from '../../types.ts';

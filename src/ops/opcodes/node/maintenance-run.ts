@@ -6,7 +6,7 @@
  * and drained in the group at hand.
  */
 
-import { isActive } from '../../../config/job-status.ts';
+import { isActive } from '../../../config/jobs/job-status.ts';
 import type { MaintenanceStep, Named } from '../../../placement/maintenance/maintenance-plan.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';

@@ -3,7 +3,7 @@
  * that the mesh lets it in no more. Never while it owns an instance, and never a silent node before it is proven lost.
  */
 
-import { detachedInTheWay } from '../../../config/apply/apply-detached.ts';
+import { detachedInTheWay } from '../../../config/disks/apply-detached.ts';
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
 import { loggedLease } from '../../../config/ha/fencing.ts';
 import { counted } from '../../../text/quantities.ts';

@@ -3,8 +3,8 @@
  * migrated. One that cannot come stays where it is, and is named; the next undraining tries it again.
  */
 
+import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import type { Instance } from '../../../config/model.ts';
-import { stoppedSyncObstacle } from '../../../config/stopped-sync.ts';
 import type { Named } from '../../../placement/maintenance/maintenance-plan.ts';
 import { counted } from '../../../text/quantities.ts';
 import { runChild } from '../../engine/child-jobs.ts';

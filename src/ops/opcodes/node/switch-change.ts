@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { StateView } from '../../../config/api.ts';
 import type { Cluster, Node, NodeGroup } from '../../../config/model.ts';
-import { type NodeSwitch, switchOf, switchOfNode } from '../../../config/node-switch.ts';
+import { type NodeSwitch, switchOf, switchOfNode } from '../../../config/nodes/node-switch.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';

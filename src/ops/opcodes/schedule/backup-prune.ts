@@ -1,16 +1,16 @@
 /** Deletes the backups of an instance that retention does not keep. */
 
-import { keepsAll } from '../../../config/backup-coverage.ts';
-import { ownerOf } from '../../../config/backup-owner.ts';
-import type { Retention } from '../../../config/backup-schedule.ts';
-import { duplicateWarning } from '../../../config/backups.ts';
+import { keepsAll } from '../../../config/backups/backup-coverage.ts';
+import { ownerOf } from '../../../config/backups/backup-owner.ts';
+import type { Retention } from '../../../config/backups/backup-schedule.ts';
+import { duplicateWarning } from '../../../config/backups/backups.ts';
 import type { BackupEntry } from '../../../drivers/backup-store/types.ts';
 import { counted } from '../../../text/quantities.ts';
-import type { SeriesRef } from '../../backup-verbs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, name, nullable, optional, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
+import type { SeriesRef } from '../../verbs/backup-verbs.ts';
 import { duplicateTargets, mebibytes, placeSeries, seriesLocks } from '../backup/target-lookup.ts';
 import { findInstance } from '../common/lookup.ts';
 import { checkTimezone } from './calendar.ts';

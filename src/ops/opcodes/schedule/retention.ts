@@ -1,7 +1,7 @@
 /** Chooses the backups that retention deletes. Pure. */
 
-import { keepsAll } from '../../../config/backup-coverage.ts';
-import { type Retention, retention_rules } from '../../../config/backup-schedule.ts';
+import { keepsAll } from '../../../config/backups/backup-coverage.ts';
+import { type Retention, retention_rules } from '../../../config/backups/backup-schedule.ts';
 
 export interface DatedBackup {
   readonly id: string;

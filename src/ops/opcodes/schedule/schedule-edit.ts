@@ -1,9 +1,9 @@
 /** Adds, changes and removes schedules of backups. */
 
 import type { StateView } from '../../../config/api.ts';
-import { covers } from '../../../config/backup-coverage.ts';
-import type { BackupSchedule, ScheduleSettings } from '../../../config/backup-schedule.ts';
-import { checkTargetName } from '../../../config/backups.ts';
+import { covers } from '../../../config/backups/backup-coverage.ts';
+import type { BackupSchedule, ScheduleSettings } from '../../../config/backups/backup-schedule.ts';
+import { checkTargetName } from '../../../config/backups/backups.ts';
 import { checkTag } from '../../../config/validate.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { LockWish } from '../../engine/locks.ts';

@@ -1,8 +1,8 @@
 /** One run of a schedule. Each instance gets a job of its own, which backs it up and then applies the retention. */
 
 import type { StateView } from '../../../config/api.ts';
-import { covers, retentionOf } from '../../../config/backup-coverage.ts';
-import type { BackupSchedule } from '../../../config/backup-schedule.ts';
+import { covers, retentionOf } from '../../../config/backups/backup-coverage.ts';
+import type { BackupSchedule } from '../../../config/backups/backup-schedule.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, OpInput } from '../../../config/model.ts';
 import { counted } from '../../../text/quantities.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { overdueBackups, retentionOf } from '../../../config/backup-coverage.ts';
+import { overdueBackups, retentionOf } from '../../../config/backups/backup-coverage.ts';
 import { createBackupScheduler } from '../../planning/backup-scheduler.ts';
 import { addVault } from '../../testing/backup-scenarios.ts';
 import { createFakeWorld, type FakeWorld } from '../../testing/fake-world.ts';

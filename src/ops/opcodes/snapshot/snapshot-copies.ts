@@ -3,8 +3,8 @@
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import type { Instance } from '../../../config/model.ts';
-import type { CopyStatus } from '../../../config/snapshot-schemas.ts';
-import { nodesWith, snapshotsOf } from '../../../config/snapshots.ts';
+import type { CopyStatus } from '../../../config/snapshots/snapshot-schemas.ts';
+import { nodesWith, snapshotsOf } from '../../../config/snapshots/snapshots.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, instanceFacts } from '../common/lookup.ts';

@@ -2,7 +2,7 @@
 
 import { templateOf } from '../../../config/disk-templates.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
-import { checkSnapshotName, planSnapshotVolume, snapshotsOf } from '../../../config/snapshots.ts';
+import { checkSnapshotName, planSnapshotVolume, snapshotsOf } from '../../../config/snapshots/snapshots.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, optional, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';

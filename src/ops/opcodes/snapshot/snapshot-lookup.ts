@@ -9,7 +9,7 @@ import {
   nodesWith,
   snapshotsForbid,
   snapshotsOf,
-} from '../../../config/snapshots.ts';
+} from '../../../config/snapshots/snapshots.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { shorten } from '../../params.ts';
 import { OpError } from '../../types.ts';

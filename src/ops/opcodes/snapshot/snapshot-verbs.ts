@@ -1,7 +1,7 @@
 /** What nodes do for snapshots and clones. It is implemented in src/node/snapshots. */
 
 import type { Snapshot } from '../../../config/model.ts';
-import type { SnapshotVolume } from '../../../config/snapshot-schemas.ts';
+import type { SnapshotVolume } from '../../../config/snapshots/snapshot-schemas.ts';
 
 export interface SnapshotVerbs {
   /** Whether the storage can take its own snapshots of all of these disks at one instant. It changes nothing. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { mayBeDamaged } from '../../../config/snapshots.ts';
+import { mayBeDamaged } from '../../../config/snapshots/snapshots.ts';
 import { createFakeWorld, leftovers } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 import { addSnapshot } from '../../testing/snapshot-scenarios.ts';

@@ -9,9 +9,9 @@ import { ignoredRepairTags, tooFewHosts } from '../../../config/ha/protected.ts'
 import { first_level } from '../../../config/levels.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { Stranded } from '../../../placement/redundancy/stranded.ts';
-import type { NodeVerifyReport } from '../../node-verbs.ts';
 import { violators } from '../../planning/policy-check.ts';
 import type { LiveNode } from '../../types.ts';
+import type { NodeVerifyReport } from '../../verbs/node-verbs.ts';
 import { clusterOf, guardWouldChange, isLost } from '../common/lookup.ts';
 import { diskProblems } from '../disk/disk-problems.ts';
 import type { Finding } from './finding.ts';

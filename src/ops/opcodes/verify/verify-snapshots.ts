@@ -2,7 +2,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
-import { snapshotsOf } from '../../../config/snapshots.ts';
+import { snapshotsOf } from '../../../config/snapshots/snapshots.ts';
 import type { Finding } from './finding.ts';
 
 export function verifySnapshots(state: StateView, { uuid, name, disks }: Instance): readonly Finding[] {

@@ -1,12 +1,12 @@
 /** What `cluster verify` reports about storage directories and the second copies of mirrored disks. Pure. */
 
 import type { StateView } from '../../../config/api.ts';
+import { sharedPoolKey, storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
 import { template_names, usesDiskGate } from '../../../config/disk-templates.ts';
+import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import type { Instance } from '../../../config/model.ts';
-import { stoppedSyncObstacle } from '../../../config/stopped-sync.ts';
-import { sharedPoolKey, storageDirsOf } from '../../../config/storage-dirs.ts';
-import type { NodeVerifyReport } from '../../node-verbs.ts';
 import type { LiveNode } from '../../types.ts';
+import type { NodeVerifyReport } from '../../verbs/node-verbs.ts';
 import type { Finding } from './finding.ts';
 
 /** Of a directory for disks: images take their room only as they are written. */

@@ -1,10 +1,10 @@
 /** What `cluster verify` reports about volume groups, thin pools and exclusive storage. Pure. */
 
 import type { StateView } from '../../../config/api.ts';
+import { volumeGroupOf } from '../../../config/cluster/storage-dirs.ts';
 import { templateOf, usesNodeSpace } from '../../../config/disk-templates.ts';
 import { fillNdParams } from '../../../config/params.ts';
-import { volumeGroupOf } from '../../../config/storage-dirs.ts';
-import type { NodeVerifyReport, StorageReport } from '../../node-verbs.ts';
+import type { NodeVerifyReport, StorageReport } from '../../verbs/node-verbs.ts';
 import { clusterOf, groupOfNode } from '../common/lookup.ts';
 import type { Finding } from './finding.ts';
 

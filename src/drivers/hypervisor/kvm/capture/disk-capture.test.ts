@@ -4,9 +4,9 @@ import { mkdtemp, readdir, readFile, rm, statfs, truncate, writeFile } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
-import type { DiskRole } from '../../../../config/state-disks.ts';
-import { withChunks } from '../../../backup/data-chunks.ts';
+import type { DiskRole } from '../../../../config/disks/state-disks.ts';
 import { backup_store_driver } from '../../../backup-store/store-driver.ts';
+import { withChunks } from '../../../export/data-chunks.ts';
 import { findProgram } from '../../../process/program-path.ts';
 import { runCommand } from '../../../process/run-command.ts';
 import { createLocalProcessKeeper } from '../../../process/testing/local-process-keeper.ts';

@@ -5,6 +5,7 @@
  * memory comes as modules, which the copy gets with the same names and addresses.
  */
 
+import { bytes_per_mib } from '../../../../text/quantities.ts';
 import type { GuestSpec, MemoryModule } from '../../types.ts';
 import { str } from './guest-devices.ts';
 
@@ -16,7 +17,6 @@ const most_queues = 16;
 
 /** Linux ignores a module that is not made of whole memory blocks. */
 export const module_step_mib = 128;
-export const bytes_per_mib = 1024 * 1024;
 
 const modulesOf = (guest: GuestSpec): readonly MemoryModule[] => guest.memory_modules ?? [];
 

@@ -5,6 +5,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { bytes_per_mib } from '../../../../text/quantities.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestSpec, MayAdd, MemoryModule, Resize, Resized } from '../../types.ts';
 import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
@@ -14,7 +15,6 @@ import type { QmpClient } from '../qmp.ts';
 import {
   backendId,
   bootMemoryMib,
-  bytes_per_mib,
   freeModuleSlot,
   memoryProblem,
   module_step_mib,

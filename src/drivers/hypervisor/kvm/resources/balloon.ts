@@ -3,6 +3,7 @@
  * written first, and {@link AutomaticBalloon.inspect} repeats a request that an agent did not live to send.
  */
 
+import { bytes_per_mib } from '../../../../text/quantities.ts';
 import { readProc } from '../../../host/host-counters.ts';
 import { DriverError } from '../../../types.ts';
 import { notRunning } from '../../errors.ts';
@@ -12,7 +13,6 @@ import { command_timeout_ms, pause } from '../guest-monitor.ts';
 import type { GuestProcesses } from '../guest-processes.ts';
 import type { QmpClient } from '../qmp.ts';
 
-const bytes_per_mib = 1024 * 1024;
 const follow_timeout_ms = 5_000;
 const poll_ms = 100;
 /** A pause for fencing may be waiting for the monitor. */

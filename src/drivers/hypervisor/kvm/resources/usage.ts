@@ -1,5 +1,6 @@
 /** What QEMU guests use, from /proc and from their statistics monitors. It never takes a guest's turn. */
 import { existsSync, readdirSync, statSync } from 'node:fs';
+import { bytes_per_mib } from '../../../../text/quantities.ts';
 import { guestTraffic, parseInterfaces, readProc, ticks_per_s } from '../../../host/host-counters.ts';
 import { tapName } from '../../../network/tap.ts';
 import type { GuestSpec } from '../../types.ts';
@@ -8,8 +9,6 @@ import { type GuestFiles, type GuestRecord, readGuestRecord } from '../guest-dir
 import { type GuestProcesses, guestName } from '../guest-processes.ts';
 import { residentMib } from './balloon.ts';
 import { diskCounters, StatsMonitor } from './block-stats.ts';
-
-const bytes_per_mib = 1024 * 1024;
 
 /** QEMU names them `CPU 0/KVM`, or `ALL CPUs/TCG` if one thread emulates all. */
 function vcpuThreads(pid: number): readonly string[] {

@@ -1,0 +1,75 @@
+/**
+ * Commands on alerts and their targets. The table of alerts is also the queue of every target: a target is owed the
+ * alerts whose serial is above its own. A resolved alert stays until all targets have been told.
+ */
+import type { Command } from '../commands.ts';
+import { limits } from '../limits.ts';
+import type { Draft } from '../store/draft.ts';
+import { refuse, shown } from '../store/refused.ts';
+
+type Of<T extends Command['type']> = Extract<Command, { type: T }>;
+
+/** Without a target, active alerts go too, because nobody would resolve them. */
+function dropDelivered(draft: Draft): void {
+  const positions = [...draft.values('alert_targets')].map(({ delivered }) => delivered);
+  for (const { id, serial, resolved_at } of [...draft.values('alerts')])
+    if (positions.length === 0 || (resolved_at !== null && serial <= Math.min(...positions)))
+      draft.delete('alerts', id);
+}
+
+/** Value: null. A new target is told of all alerts that the table holds. */
+export function applyAlertTargetAdd(draft: Draft, { target }: Of<'alert-target-add'>): null {
+  draft.cluster();
+  if (draft.get('alert_targets', target.name) !== undefined)
+    refuse('exists', `alert target ${target.name} already exists`);
+  if (draft.count('alert_targets') >= limits.alert_targets)
+    refuse('full', `the limit of ${limits.alert_targets} alert targets is reached; remove some first`);
+  draft.put('alert_targets', target.name, { ...target, delivered: 0, sent_at: null });
+  return null;
+}
+
+/** Value: null. */
+export function applyAlertTargetRemove(draft: Draft, { name }: Of<'alert-target-remove'>): null {
+  if (draft.get('alert_targets', name) === undefined)
+    refuse('not-found', `there is no alert target ${shown(name)}`);
+  draft.delete('alert_targets', name);
+  dropDelivered(draft);
+  return null;
+}
+
+/** Value: null. If the table overflows, the resolved alerts that have waited longest are dropped. */
+export function applyAlertsChange(draft: Draft, { raised, resolved, time }: Of<'alerts-change'>): null {
+  if (draft.count('alert_targets') === 0) refuse('not-found', 'there is no alert target');
+  const used = [
+    ...[...draft.values('alerts')].map((alert) => alert.serial),
+    ...[...draft.values('alert_targets')].map((target) => target.delivered),
+  ];
+  const serial = Math.max(...used) + 1;
+  for (const id of resolved) {
+    const alert = draft.get('alerts', id);
+    if (alert?.resolved_at === null) draft.put('alerts', id, { ...alert, serial, resolved_at: time });
+  }
+  for (const alert of raised) draft.put('alerts', alert.id, { ...alert, serial, resolved_at: null });
+  const excess = draft.count('alerts') - limits.alerts;
+  if (excess <= 0) return null;
+  const ended = [...draft.values('alerts')]
+    .filter(({ resolved_at }) => resolved_at !== null)
+    .sort((a, b) => a.serial - b.serial || (a.id < b.id ? -1 : 1));
+  if (ended.length < excess) refuse('full', `the limit of ${limits.alerts} active alerts is reached`);
+  for (const { id } of ended.slice(0, excess)) draft.delete('alerts', id);
+  return null;
+}
+
+/** Value: null. It changes nothing if the target has been removed, or is further already. */
+export function applyAlertsDelivered(draft: Draft, command: Of<'alerts-delivered'>): null {
+  const { uuid, serial, sent, time } = command;
+  const target = [...draft.values('alert_targets')].find((each) => each.uuid === uuid);
+  if (target === undefined || serial <= target.delivered) return null;
+  draft.put('alert_targets', target.name, {
+    ...target,
+    delivered: serial,
+    sent_at: sent ? time : target.sent_at,
+  });
+  dropDelivered(draft);
+  return null;
+}

@@ -1,0 +1,58 @@
+/** Which instances the schedules cover, what they keep, and which backups are overdue. */
+
+import type { StateView } from '../api.ts';
+import type { Instance } from '../model.ts';
+import { type Retention, retention_rules, type ScheduleSettings } from './backup-schedule.ts';
+import { backupStatusKey } from './backups.ts';
+
+type State = Pick<StateView, 'get' | 'list'>;
+
+export function covers(state: State, { tags, groups }: ScheduleSettings, instance: Instance): boolean {
+  if (instance.disks.length === 0 || instance.forthcoming) return false;
+  if (tags.length + groups.length === 0) return true;
+  const group = state.get('nodes', instance.owner.node)?.group ?? '';
+  return groups.includes(group) || tags.some((tag) => instance.tags.includes(tag));
+}
+
+export const keepsAll = (keep: Retention): boolean => retention_rules.every((rule) => keep[rule] === 0);
+
+/** Schedules with one target share an instance's backups, so none may delete what another one keeps. Null: keep all. */
+export function retentionOf(state: State, instance: Instance, target: string): Retention | null {
+  const all = state
+    .list('backup_schedules')
+    .filter((schedule) => schedule.target === target && covers(state, schedule, instance))
+    .map(({ keep }) => keep);
+  if (all.length === 0 || all.some(keepsAll)) return null;
+  const most = (rule: keyof Retention): number => Math.max(...all.map((keep) => keep[rule]));
+  return { last: most('last'), daily: most('daily'), weekly: most('weekly'), monthly: most('monthly') };
+}
+
+export interface OverdueBackup {
+  readonly instance: Instance;
+  readonly schedule: string;
+  readonly target: string;
+  /** Null if it has never been backed up to that target. */
+  readonly last_success: number | null;
+  /** When it became overdue. */
+  readonly since: number;
+}
+
+/** The time that a run gets: half of the period, but between 15 minutes and 12 hours. */
+const graceOf = (period_s: number): number => Math.min(Math.max(period_s / 2, 900), 43_200);
+
+/** The instances whose last successful backup is older than their schedule allows. Times are in seconds. */
+export function overdueBackups(state: State, now_s: number): readonly OverdueBackup[] {
+  return state.list('backup_schedules').flatMap((schedule) => {
+    const { name, target, paused, period_s, mtime } = schedule;
+    if (paused) return [];
+    return state.list('instances').flatMap((instance): readonly OverdueBackup[] => {
+      if (!covers(state, schedule, instance)) return [];
+      const status = state.get('backup_status', backupStatusKey(instance.uuid, target));
+      const last_success = status?.success?.time ?? null;
+      // An instance without any attempt may have got its tag only with its last change.
+      const covered_since = Math.max(mtime, status === undefined ? instance.mtime : instance.ctime);
+      const since = Math.max(last_success ?? 0, covered_since) + period_s + graceOf(period_s);
+      return now_s > since ? [{ instance, schedule: name, target, last_success, since }] : [];
+    });
+  });
+}

@@ -1,0 +1,98 @@
+/**
+ * Where backups go, and how the last ones ended. Which backups exist is not in the state: the target itself says that, so
+ * that it can be read without this cluster.
+ */
+
+import * as z from 'zod';
+import { limits } from '../limits.ts';
+import * as is from '../object-schemas.ts';
+import { checkDirectory, type Verdict } from '../validate.ts';
+
+export const backup_target_kinds = ['local', 'shared', 's3'] as const;
+export type BackupTargetKind = (typeof backup_target_kinds)[number];
+
+/** The name is also part of the names of dirty bitmaps. */
+export function checkTargetName(text: string): Verdict {
+  if (/^[A-Za-z0-9][\w-]{0,62}$/.test(text)) return null;
+  return `invalid target name ${JSON.stringify(text.slice(0, 100))}: expected at most 63 letters, digits, _ and -, beginning with a letter or digit`;
+}
+
+const s3_url = /^https?:\/\/([\w.-]+|\[[\da-fA-F:]+\])(:\d{1,5})?\/[a-z0-9][a-z0-9.-]{1,62}(\/\w[\w.-]*)*$/;
+
+export function checkTargetLocation(kind: BackupTargetKind, location: string): Verdict {
+  if (kind !== 's3') return location === '' ? 'the directory must not be empty' : checkDirectory(location);
+  // The text is not repeated, because it may contain a password.
+  return s3_url.test(location)
+    ? null
+    : 'invalid S3 URL: expected http(s)://HOST[:PORT]/BUCKET[/PREFIX], without credentials or a trailing slash';
+}
+
+export const backupTarget = z.strictObject({
+  name: z.string().refine((name) => checkTargetName(name) === null),
+  /** `local`: a directory of one node. `shared`: a directory that is the same on all nodes. */
+  kind: z.enum(backup_target_kinds),
+  /** The directory, or the URL of the bucket. */
+  location: is.text,
+  /** The uuid of the node that has a `local` directory. */
+  node: z.nullable(is.id),
+  /** `secret_key` is sealed. */
+  s3: z.exactOptional(
+    z.strictObject({ region: is.name, access_key: is.name, secret_key: z.string().max(limits.sealed_chars) }),
+  ),
+  /** A transfer fails when it has made no progress for this long. */
+  timeout_s: is.ordinal,
+});
+
+export const backupTargetChanges = backupTarget.pick({ s3: true, timeout_s: true });
+
+type Place = Pick<BackupTarget, 'name' | 'kind' | 'location' | 'node'>;
+
+function isSameLocation(a: Place, b: Place): boolean {
+  if (a.kind === 's3' || b.kind === 's3')
+    return a.kind === b.kind && s3Address(a.location) === s3Address(b.location);
+  return a.location === b.location && (a.node === null || b.node === null || a.node === b.node);
+}
+
+const s3Address = (url: string): string =>
+  url.replace(/^https?:\/\/([^/]*?)(?::80|:443)?\//, (_all, host: string) => `${host.toLowerCase()}/`);
+
+/** The names of the other targets with the same location. Earlier releases accepted such duplicates. */
+export function duplicatesOf(target: Place, all: readonly Place[]): readonly string[] {
+  return all.flatMap((other) =>
+    other.name !== target.name && isSameLocation(target, other) ? other.name : [],
+  );
+}
+
+export const duplicateWarning = (name: string, duplicate: string): string =>
+  `the backup targets ${name} and ${duplicate} have the same location, so their backups are not pruned; remove one with skein backup target remove, which keeps the files`;
+
+export const duplicateRefusal = (duplicate: string): string =>
+  `the backup target ${duplicate} already has this location; use another directory or prefix, or change its key with skein backup target modify`;
+
+export const backupSuccess = z.strictObject({
+  time: is.time,
+  job: is.jobId,
+  id: is.id,
+  kind: z.enum(['full', 'incremental']),
+  size_bytes: is.count,
+});
+
+export interface BackupTarget extends Readonly<z.infer<typeof backupTarget>> {
+  readonly ctime: number;
+}
+
+/** The last success and the last failure of an instance's backups to one target. Times are in seconds. */
+export interface BackupStatus {
+  /** Its uuid. */
+  readonly instance: string;
+  readonly target: string;
+  readonly success: Readonly<z.infer<typeof backupSuccess>> | null;
+  readonly failure: { readonly time: number; readonly job: number; readonly error: string } | null;
+  /** Which of the two came last. Their times are from the clocks of different hosts. */
+  readonly last: 'success' | 'failure';
+}
+
+export const backupStatusKey = (instance_uuid: string, target: string): string =>
+  `${instance_uuid}/${target}`;
+
+export const lastBackupFailed = ({ last }: BackupStatus): boolean => last === 'failure';

@@ -1,0 +1,128 @@
+/**
+ * Disks that no instance has (docs/reference/instance-operations.md). They stay in the table, so that nothing takes their files for leftovers,
+ * until `disk-remove`.
+ *
+ * None is mirrored. Data leaves a mirrored instance, and comes to one, as in a conversion: linked or copied to a disk of another uuid and
+ * path, so that nothing that any host has or remembers of the former one can be taken for the new one's.
+ */
+
+import { unseenNodes } from '../cluster/apply-recover.ts';
+import type { Command } from '../commands.ts';
+import { detachedTemplate, isShared } from '../disk-templates.ts';
+import { checkLevel } from '../levels.ts';
+import type { Disk, Instance } from '../model.ts';
+import { type Draft, touched } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+
+type DisksSet = Required<Extract<Command, { type: 'disks-set' }>>;
+/** A disk that an instance gets with its data. */
+export type Attached = DisksSet['attach'][number];
+/** A disk whose data is kept when its instance loses it. */
+export type Detached = DisksSet['detach'][number];
+
+/** How messages call it. */
+export const diskLabel = ({ name, uuid }: Pick<Disk, 'name' | 'uuid'>): string =>
+  name === null ? uuid : `${name} (${uuid})`;
+
+/** For messages about one that is in the way. */
+export const detachedInTheWay = (disk: Disk): string =>
+  `the detached disk ${diskLabel(disk)}; attach it to an instance, or delete it and its data: skein disk remove ${disk.uuid}`;
+
+/** Changes the disk alone: the instance's list is the caller's. */
+export function detachDisk(
+  draft: Draft,
+  instance: Instance,
+  { uuid, name, mode, copy }: Detached,
+  time: number,
+): void {
+  checkLevel('a detached disk', draft.cluster().feature_level);
+  const disk = draft.get('disks', uuid);
+  if (disk?.instance !== instance.uuid)
+    refuse('invalid', `instance ${instance.name} has no disk ${uuid} to detach`);
+  checkCopy(draft, instance, copy?.uuid);
+  const detached = { node: isShared(disk.dev_type) ? null : instance.owner.node, from: instance.uuid };
+  const { mirror: _ends, ...kept } = { ...disk, name, mode, instance: '', iv_name: '', detached };
+  if (copy === undefined) draft.put('disks', uuid, touched(kept, time));
+  else
+    draft.put('disks', copy.uuid, {
+      ...kept,
+      ...copy,
+      dev_type: detachedTemplate(disk.dev_type),
+      serial_no: 1,
+      ctime: time,
+      mtime: time,
+    });
+}
+
+/** Refuses unless just a mirrored instance has a `copy`, and there can be nothing newer or better than what its owner has. */
+function checkCopy(draft: Draft, instance: Instance, copy: string | undefined): void {
+  const { name, disk_template } = instance;
+  if ((copy !== undefined) !== (detachedTemplate(disk_template) !== disk_template))
+    refuse(
+      'invalid',
+      `instance ${name} has disk template ${disk_template}: a disk is copied when it is attached or detached if, and only if, the template is replicated`,
+    );
+  if (copy === undefined) return;
+  if (draft.get('disks', copy) !== undefined)
+    refuse('exists', `the UUID ${copy} is already used by another disk`);
+  if (instance.admin_state === 'up')
+    refuse(
+      'invalid',
+      `instance ${name} has mirrored disks and must be stopped first: skein instance shutdown ${name}`,
+    );
+  // Of all its disks, since the choice between its two nodes goes by all. The owner's copies are always in `in_sync`.
+  for (const { mirror, iv_name } of instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? [])) {
+    if (!mirror?.own_failed && !mirror?.doubted) continue;
+    const what = mirror.own_failed
+      ? 'has failed on its node'
+      : 'may be out of date since the cluster was recovered';
+    refuse(
+      'denied',
+      `${iv_name} of instance ${name} ${what}, but a good replica is needed on the primary node; see skein instance why ${name}`,
+    );
+  }
+}
+
+type Seen = Pick<Extract<Command, { type: 'disk-remove' }>, 'uuid' | 'if_serial'>;
+
+/** As {@link detachDisk}. */
+export function attachDisk(draft: Draft, instance: Instance, seen: Attached): void {
+  const { detached, ...disk } = unusedDisk(draft, seen);
+  checkCopy(draft, instance, seen.copy);
+  if (disk.dev_type !== detachedTemplate(instance.disk_template))
+    refuse(
+      'invalid',
+      `disk ${diskLabel(disk)} has template ${disk.dev_type}, but the disks of instance ${instance.name} have ${instance.disk_template}; convert them first: skein instance modify -t ${disk.dev_type} ${instance.name}`,
+    );
+  if (detached?.node && detached.node !== instance.owner.node) {
+    const { name } = draft.node(detached.node);
+    refuse(
+      'invalid',
+      `disk ${diskLabel(disk)} is on node ${name}; move instance ${instance.name} there first: skein instance move -n ${name} ${instance.name}`,
+    );
+  }
+  if (seen.copy === undefined) draft.put('disks', disk.uuid, { ...disk, instance: instance.uuid });
+}
+
+/** Value: null. */
+export function applyDiskRemove(draft: Draft, seen: Seen): null {
+  draft.delete('disks', unusedDisk(draft, seen).uuid);
+  return null;
+}
+
+function unusedDisk(draft: Draft, { uuid, if_serial }: Seen): Disk {
+  const disk = draft.get('disks', uuid) ?? refuse('not-found', `there is no disk ${uuid}`);
+  if (disk.detached === undefined || disk.serial_no !== if_serial)
+    refuse('in-use', `disk ${diskLabel(disk)} has been attached in the meantime; see skein disk list`);
+  if (disk.detached.node !== null) return disk;
+  // The entry that gave it to a guest there may be among those that were lost.
+  for (const [node, is_off] of unseenNodes(draft.meta().recovery)) {
+    if (is_off) continue;
+    const { name } = draft.node(node);
+    refuse(
+      'in-use',
+      `disk ${diskLabel(disk)} may be in use on node ${name}, which has been unreachable since the cluster was recovered; if the node is powered off: skein cluster recover --off ${name}`,
+    );
+  }
+  return disk;
+}

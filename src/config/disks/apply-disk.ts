@@ -1,0 +1,49 @@
+/**
+ * A disk grows, and never shrinks. The log is first: each host brings its copy up to the size that the log says whenever it
+ * uses it, so that no file is ever larger than its disk, nor one that is used smaller.
+ */
+
+import type { Command } from '../commands.ts';
+import { usesDrbd } from '../disk-templates.ts';
+import { limits } from '../limits.ts';
+import type { DiskMirror } from '../model.ts';
+import { type Draft, touched } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+import { keepSoundCopy } from './apply-mirror.ts';
+
+/** Value: null. */
+export function applyDiskGrow(draft: Draft, command: Extract<Command, { type: 'disk-grow' }>): null {
+  const { if_epoch, size, time } = command;
+  const instance = draft.instance(command.uuid);
+  const { name, owner, disks } = instance;
+  if (owner.epoch !== if_epoch)
+    refuse('stale', `instance ${name} is in epoch ${owner.epoch}: expected ${if_epoch}`);
+  const disk = disks.includes(command.disk) ? draft.get('disks', command.disk) : undefined;
+  if (disk === undefined) return refuse('not-found', `instance ${name} has no disk ${command.disk}`);
+  if (size <= disk.size || size > limits.disk_mib)
+    refuse(
+      'invalid',
+      `${disk.iv_name} of ${name} cannot grow to ${size} MiB: expected more than its current ${disk.size} MiB, and at most ${limits.disk_mib} MiB`,
+    );
+  keepSoundCopy(draft, instance);
+  const mirror = disk.mirror && grown(disk.mirror, owner.node, disk.dev_type);
+  draft.put(
+    'disks',
+    disk.uuid,
+    touched({ ...disk, size, ...(mirror === undefined ? {} : { mirror }) }, time),
+  );
+  return null;
+}
+
+/**
+ * Two copies that are the same grow alike: both get zeros. Otherwise the guest may run, and its hypervisor cannot go on
+ * with a mirror of another size: it begins anew.
+ */
+function grown(mirror: DiskMirror, owner: string, template: string): DiskMirror {
+  const epoch = mirror.epoch + 1;
+  // DRBD keeps its connection, and resyncs only the new part.
+  if (usesDrbd(template)) return { ...mirror, epoch, in_sync: [owner] };
+  return mirror.even === undefined
+    ? { ...mirror, epoch, in_sync: [owner], since: epoch }
+    : { ...mirror, epoch };
+}

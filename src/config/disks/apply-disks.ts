@@ -1,0 +1,85 @@
+/** Which disks an instance has. A disk belongs to one instance at most, and is entered before anything of it is made. */
+
+import type { Command } from '../commands.ts';
+import { hasDisks, isReplicated } from '../disk-templates.ts';
+import { checkNewDisks } from '../instances/apply-instance.ts';
+import { checkEpoch } from '../instances/epoch.ts';
+import { checkLevel } from '../levels.ts';
+import type { Disk } from '../model.ts';
+import { refuseWithSnapshots } from '../snapshots/apply-snapshot.ts';
+import { type Draft, touched } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+import { attachDisk, detachDisk } from './apply-detached.ts';
+import { releaseIfInSync } from './apply-kept.ts';
+import { keepSoundCopy } from './apply-mirror.ts';
+
+/** Value: null. */
+export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'disks-set' }>): null {
+  const { uuid, if_epoch, disks, attach = [], detach = [], time } = command;
+  const instance = draft.instance(uuid);
+  const { name, disk_template } = instance;
+  checkEpoch(instance, if_epoch);
+  if (instance.migration !== undefined) refuse('in-use', `instance ${name} is being migrated`);
+  if (disks.length === 0 && hasDisks(disk_template))
+    refuse(
+      'invalid',
+      `instance ${name} would have no disks, but disk template ${disk_template} needs at least one`,
+    );
+  const uuids = disks.map((disk) => disk.uuid);
+  if (new Set(uuids).size !== uuids.length) refuse('exists', `two disks of ${name} have the same UUID`);
+  refuseWithSnapshots(
+    draft,
+    instance,
+    'lose a disk',
+    instance.disks.filter((disk) => !uuids.includes(disk)),
+  );
+  const handed = [...attach, ...detach];
+  if (
+    attach.some((disk) => !uuids.includes(disk.copy ?? disk.uuid)) ||
+    detach.some((disk) => uuids.includes(disk.uuid))
+  )
+    refuse('invalid', `the new disk list of ${name} must include every attached disk and no detached one`);
+  if (new Set(handed.map((disk) => disk.uuid)).size !== handed.length)
+    refuse('invalid', `a disk of ${name} is attached or detached more than once`);
+  const kept = handed.filter(({ copy }) => copy === undefined).map((disk) => disk.uuid);
+  for (const seen of attach) attachDisk(draft, instance, seen);
+  for (const disk of detach) detachDisk(draft, instance, disk, time);
+  const added = disks.filter((disk) => !instance.disks.includes(disk.uuid) && !kept.includes(disk.uuid));
+  // The other node would lack the new disk, and its better copies be of no use.
+  if (added.length > 0) keepSoundCopy(draft, instance);
+  checkNewDisks(draft, { instance: { ...instance, disks: added.map((disk) => disk.uuid) }, disks: added });
+  for (const [index, given] of disks.entries()) {
+    const disk = { ...given, iv_name: `disk/${index}` };
+    const had = draft.get('disks', disk.uuid);
+    if (had !== undefined) changeDisk(draft, had, disk, time);
+    else draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
+  }
+  for (const gone of [...instance.disks, ...attach.map((disk) => disk.uuid)])
+    if (!uuids.includes(gone) && !kept.includes(gone)) draft.delete('disks', gone);
+  draft.put('instances', uuid, touched({ ...instance, disks: uuids }, time));
+  // The only disk that was out of sync may be gone now.
+  releaseIfInSync(draft, draft.instance(uuid), time);
+  return null;
+}
+
+function changeDisk(
+  draft: Draft,
+  had: Disk,
+  { name, mode, size, iv_name, params }: Pick<Disk, 'name' | 'mode' | 'size' | 'iv_name' | 'params'>,
+  time: number,
+): void {
+  const { params: former, ...rest } = had;
+  const same = had.name === name && had.mode === mode && had.size === size && had.iv_name === iv_name;
+  // The order of keys may differ between replicas.
+  const keys = Object.keys({ ...former, ...params });
+  if (same && keys.every((key) => former?.[key] === params?.[key])) return;
+  if (params) checkLevel('a disk with its own parameters', draft.cluster().feature_level);
+  // Both hosts would have to agree on it, which growing sees to.
+  if (isReplicated(had.dev_type) && had.size !== size)
+    refuse('invalid', `disk ${had.uuid} is mirrored, so this change must keep its size of ${had.size} MiB`);
+  draft.put(
+    'disks',
+    had.uuid,
+    touched({ ...rest, name, mode, size, iv_name, ...(params && { params }) }, time),
+  );
+}

@@ -1,0 +1,87 @@
+/** Keeps and releases replaced replicas. A kept replica is also listed in `stale`, so releasing it only drops it from `kept`. */
+
+import { usesDrbd } from '../disk-templates.ts';
+import { checkLevel } from '../levels.ts';
+import { limits } from '../limits.ts';
+import type { Disk, DiskMirror, Instance, KeptReplica, Node } from '../model.ts';
+import { type Draft, touched } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+import { checkDrbdDisks } from './apply-drbd.ts';
+import { withReplicaOn } from './drbd.ts';
+import { isKeptOn, isReleasedOn } from './kept-replicas.ts';
+
+/** `all`: those that leave now, and those that were kept before. `earlier`: only the latter. Absent: none. */
+export type Keep = 'all' | 'earlier' | undefined;
+
+/** The lists `stale` and `kept` of a disk whose replicas are on `nodes` from now on. Empty lists are left out. */
+export function formerReplicas(
+  { iv_name, mirror }: Pick<Disk, 'iv_name'> & { readonly mirror: DiskMirror },
+  instance_name: string,
+  nodes: readonly string[],
+  keep: Keep,
+  time: number,
+): Pick<DiskMirror, 'stale' | 'kept'> {
+  const stale = [...(mirror.stale ?? []), ...mirror.nodes].filter((uuid) => !nodes.includes(uuid));
+  if (stale.length > limits.stale_copies)
+    refuse(
+      'full',
+      `${iv_name} of ${instance_name} already has old replicas on ${stale.length - 1} nodes that have not removed them yet`,
+    );
+  const earlier = keep === undefined ? [] : (mirror.kept ?? []);
+  const leaving = (keep === 'all' ? mirror.nodes : []).map(
+    (node): KeptReplica => ({ node, time, in_sync: mirror.in_sync.includes(node) }),
+  );
+  const kept = [...earlier, ...leaving].filter(({ node }) => stale.includes(node));
+  return { ...(stale.length > 0 && { stale }), ...(kept.length > 0 && { kept }) };
+}
+
+const disksOf = (draft: Draft, { disks }: Instance): readonly Disk[] =>
+  disks.flatMap((uuid) => draft.get('disks', uuid) ?? []);
+
+/** Releases the kept replicas once every disk has two good ones. A part of an instance's disks would be of no use for a recovery. */
+export function releaseIfInSync(draft: Draft, instance: Instance, time: number): void {
+  const disks = disksOf(draft, instance);
+  if (!disks.every(({ mirror }) => mirror?.in_sync.length === 2 && mirror.own_failed !== true)) return;
+  for (const disk of disks) {
+    const { kept, ...mirror } = disk.mirror!;
+    if (kept !== undefined) draft.put('disks', disk.uuid, touched({ ...disk, mirror }, time));
+  }
+}
+
+/**
+ * Makes the replicas that `node` has kept the only current ones. All others are kept in turn, so that a wrong choice can be
+ * corrected. A disk that was added after the replacement must have been created on that node.
+ */
+export function promoteKept(draft: Draft, instance: Instance, node: Node, time: number): void {
+  checkLevel('a kept replica', draft.cluster().feature_level);
+  const disks = disksOf(draft, instance);
+  const has_none = !disks.some(({ mirror }) => isKeptOn(mirror, node.uuid));
+  if (has_none || disks.some(({ mirror }) => isReleasedOn(mirror, node.uuid)))
+    refuse('invalid', `node ${node.name} has no kept replica of instance ${instance.name}`);
+  const nodes = [node.uuid];
+  for (const disk of disks) {
+    const epoch = disk.mirror!.epoch + 1;
+    const former = formerReplicas({ ...disk, mirror: disk.mirror! }, instance.name, nodes, 'all', time);
+    const logical_id = usesDrbd(disk.dev_type) ? withReplicaOn(disk.logical_id, node.uuid) : disk.logical_id;
+    const after = { ...disk, logical_id, mirror: { nodes, epoch, in_sync: nodes, since: epoch, ...former } };
+    checkDrbdDisks(draft, [after]);
+    draft.put('disks', disk.uuid, touched(after, time));
+  }
+}
+
+/** For a node that leaves the cluster. @throws a refusal if it keeps a replica and has not been given up */
+export function forgetKeptReplicas(draft: Draft, node: Node, time: number): void {
+  for (const disk of draft.find('disks', `stale ${node.uuid}`)) {
+    if (!isKeptOn(disk.mirror, node.uuid)) continue;
+    if (!node.offline && node.health === 'member')
+      refuse(
+        'in-use',
+        `node ${node.name} cannot be removed: it keeps a replica of instance ${draft.instance(disk.instance).name} until the new one is in sync; wait for that, or mark the node offline`,
+      );
+    const { stale: all_stale = [], kept: all_kept = [], ...rest } = disk.mirror!;
+    const stale = all_stale.filter((uuid) => uuid !== node.uuid);
+    const kept = all_kept.filter((replica) => replica.node !== node.uuid);
+    const mirror = { ...rest, ...(stale.length > 0 && { stale }), ...(kept.length > 0 && { kept }) };
+    draft.put('disks', disk.uuid, touched({ ...disk, mirror }, time));
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * An instance gets other disks in the place of those that it has: after a conversion, or because its data is lost for good.
+ * One entry, so that at any index it has the former ones or the new ones, all of them.
+ */
+
+import { refuseUnseen } from '../cluster/apply-recover.ts';
+import type { Command } from '../commands.ts';
+import { isReplicated } from '../disk-templates.ts';
+import { isDataLost } from '../ha/protected.ts';
+import { checkNewDisks, giveTo, ownerNode } from '../instances/apply-instance.ts';
+import { checkEpoch } from '../instances/epoch.ts';
+import { checkLevel } from '../levels.ts';
+import type { Evidence, Instance, Owner } from '../model.ts';
+import { followNewDisks, refuseWithSnapshots } from '../snapshots/apply-snapshot.ts';
+import { type Draft, touched } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+
+/** Value: the {@link Owner}. */
+export function applyInstanceDisks(
+  draft: Draft,
+  command: Extract<Command, { type: 'instance-disks' }>,
+): Owner {
+  const { disks, disk_template, owner, time } = command;
+  const before = draft.instance(command.uuid);
+  checkEpoch(before, command.if_epoch);
+  if (command.live) checkLevel('converting a running instance', draft.cluster().feature_level);
+  const live = command.live && !before.migration && ![before.disk_template, disk_template].some(isReplicated);
+  if (owner === undefined && before.admin_state === 'up' && !live)
+    refuse('invalid', `instance ${before.name} must be stopped before its disks are replaced`);
+  const primary_node = owner?.node ?? before.owner.node;
+  const after: Instance = { ...before, disk_template, disks: disks.map(({ uuid }) => uuid) };
+  checkNewDisks(draft, { instance: { ...after, primary_node }, disks });
+  if (owner !== undefined) {
+    refuseUnseen(draft, before.owner.node, owner.evidence);
+    checkLost(draft, before, owner.evidence);
+  }
+  if (owner === undefined) refuseWithSnapshots(draft, before, 'be converted');
+  else followNewDisks(draft, before, disks);
+  for (const uuid of before.disks) draft.delete('disks', uuid);
+  for (const disk of disks)
+    draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
+  if (owner === undefined) {
+    draft.put('instances', before.uuid, touched(after, time));
+    return before.owner;
+  }
+  const { overwritten_by: _of_the_lost_disks, ...remade } = after;
+  return giveTo(
+    draft,
+    remade,
+    ownerNode(draft, owner.node, owner.boot, before),
+    { time, evidence: owner.evidence },
+    null,
+  );
+}
+
+/** @throws a refusal if a host that has any of the data may come back with it */
+function checkLost(draft: Draft, instance: Instance, { kind }: Evidence): void {
+  const disks = instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? []);
+  // Evidence by a higher boot: it is back already, though that is not recorded yet.
+  if (kind !== 'boot' && isDataLost(instance, disks, (uuid) => draft.get('nodes', uuid))) return;
+  refuse(
+    'invalid',
+    `the data of instance ${instance.name} may still exist: every node that has its disks must be marked offline and confirmed to be powered off`,
+  );
+}

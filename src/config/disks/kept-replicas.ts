@@ -1,0 +1,34 @@
+/** Replaced replicas that are kept until their successor is in sync (docs/internals/deletion.md). Pure. */
+
+import type { StateView } from '../api.ts';
+import { usesDiskGate } from '../disk-templates.ts';
+import type { Disk, DiskMirror, Instance, KeptReplica } from '../model.ts';
+
+export function isKeptOn(mirror: DiskMirror | undefined, node: string): boolean {
+  return mirror?.kept?.some((replica) => replica.node === node) === true;
+}
+
+/** Whether this node is to delete its replica. */
+export function isReleasedOn(mirror: DiskMirror | undefined, node: string): boolean {
+  return mirror?.stale?.includes(node) === true && !isKeptOn(mirror, node);
+}
+
+/** One entry for each node, the oldest first. It is `in_sync` if all disks were. */
+export function keptReplicas(
+  state: Pick<StateView, 'get'>,
+  { disks }: Pick<Instance, 'disks'>,
+): readonly KeptReplica[] {
+  const all = disks.flatMap((uuid) => state.get('disks', uuid)?.mirror?.kept ?? []);
+  return [...Map.groupBy(all, ({ node }) => node).values()].map((replicas) => ({
+    ...replicas[0]!,
+    in_sync: replicas.every(({ in_sync }) => in_sync),
+  }));
+}
+
+/**
+ * Whether a kept replica can become the secondary again without being deleted first. DRBD refuses a peer whose generation it has
+ * forgotten, so its replica is always re-created.
+ */
+export function isReusable({ dev_type, mirror }: Pick<Disk, 'dev_type' | 'mirror'>, node: string): boolean {
+  return usesDiskGate(dev_type) && isKeptOn(mirror, node);
+}

@@ -1,0 +1,24 @@
+/** When the mirrored disks of a stopped instance are synchronized (docs/internals/mirror.md, "Stopped instances"). Pure. */
+
+import type { StateView } from '../api.ts';
+import { cluster_key } from '../keys.ts';
+import { levelHas } from '../levels.ts';
+import type { Instance } from '../model.ts';
+
+/** Why they are not, as a clause that follows "because"; null if they are. */
+export function stoppedSyncObstacle(state: Pick<StateView, 'get'>, instance: Instance): string | null {
+  if (!levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'syncing a stopped instance'))
+    return 'the cluster has not been upgraded (skein cluster upgrade)';
+  if (instance.forthcoming) return 'it has no disks yet';
+  if (instance.overwritten_by !== undefined) return 'a rollback or restore of its disks has not finished';
+  for (const uuid of instance.disks) {
+    const { nodes = [], activated, own_failed, doubted } = state.get('disks', uuid)?.mirror ?? {};
+    if (activated) return `its disks are activated (skein instance deactivate-disks ${instance.name})`;
+    if (own_failed || doubted) return 'its primary replica may be damaged or out of date';
+    const away = nodes
+      .map((node) => state.get('nodes', node))
+      .find((node) => node?.offline || node?.health === 'lost' || node?.health === 'fenced');
+    if (away !== undefined) return `node ${away.name} is down or offline`;
+  }
+  return null;
+}

@@ -1,0 +1,130 @@
+/**
+ * The parameters of leases, fencing and repair (`skein cluster modify --ha`), each described once. Their type, schema,
+ * defaults and listing are derived from this table.
+ */
+import { choice, integer, number, type ValueOf, type ValueType } from '../value-types.ts';
+
+export interface HaParameter {
+  readonly type: Extract<ValueType, { kind: 'integer' | 'number' | 'choice' }>;
+  readonly unit?: 'ms' | 'fraction';
+  /** The value that a new cluster gets. */
+  readonly default: number | string;
+  /** Clusters that an early version created may not have it. */
+  readonly optional?: true;
+  readonly help: string;
+}
+
+const day_ms = 86_400_000;
+/** Half of what a keeper accepts (`max_ahead_ms`). If it rejected a lease, it would keep the last one and stop every guest with it. */
+const longest_lease_ms = 300_000;
+
+export const ha_parameters = {
+  renew_ms: {
+    type: integer(1, day_ms),
+    unit: 'ms',
+    default: 1_000,
+    help: 'Heartbeat interval: how often each node renews its lease.',
+  },
+  lease_ms: {
+    type: integer(1, longest_lease_ms),
+    unit: 'ms',
+    default: 10_000,
+    help: 'How long a lease is valid; at least three times renew_ms. A node that cannot renew its lease pauses its HA-managed instances before the lease expires.',
+  },
+  guard_slack_ms: {
+    type: integer(1, day_ms),
+    unit: 'ms',
+    default: 2_000,
+    help: 'Time that the keeper has to freeze or kill HA-managed instances after the lease expires. If it fails, the watchdog resets the host.',
+  },
+  kill_ms: {
+    type: integer(1, day_ms),
+    unit: 'ms',
+    default: 5_000,
+    help: 'Time allowed for killing the instances of a node. If the watchdog of the node has a longer timeout, that is used instead.',
+  },
+  margin_ms: {
+    type: integer(0, day_ms),
+    unit: 'ms',
+    default: 3_000,
+    help: 'Safety margin in the failover timeout, which is (lease_ms + guard_slack_ms + 2 * kill_ms) * (1 + 2 * drift) + margin_ms.',
+  },
+  drift: {
+    type: number(0, 0.1),
+    unit: 'fraction',
+    default: 0.01,
+    help: 'Largest expected difference between the clock rates of two hosts; 0.01 is 1 %.',
+  },
+  autorepair: {
+    type: choice('off', 'fix-storage', 'migrate', 'failover', 'reinstall'),
+    default: 'failover',
+    help: 'Most invasive repair that the cluster does automatically; each value includes the ones before it. Tags can override it for a group or an instance.',
+  },
+  power_off: {
+    type: choice('no', 'yes'),
+    default: 'no',
+    optional: true,
+    help: 'Power off an unreachable node with its out-of-band script when a repair is waiting for it to be fenced.',
+  },
+  power_off_after_ms: {
+    type: integer(0, day_ms),
+    unit: 'ms',
+    default: 0,
+    optional: true,
+    help: 'How long a node must be unreachable before it is powered off. The cluster always waits at least the failover timeout.',
+  },
+  max_repairs: {
+    type: integer(1, 1_000),
+    default: 64,
+    optional: true,
+    help: 'Maximum number of repair jobs that run at the same time.',
+  },
+  host_shutdown: {
+    type: choice('migrate', 'failover', 'stop'),
+    default: 'migrate',
+    optional: true,
+    help: 'What happens to instances when their host is shut down. migrate: live-migrate them, and stop those that cannot be migrated. failover: also restart those on another node, where possible. stop: stop all of them. Stopped instances start again when the host is back.',
+  },
+  host_shutdown_ms: {
+    type: integer(1, day_ms),
+    unit: 'ms',
+    default: 300_000,
+    optional: true,
+    help: 'Time limit for moving instances off a host that is shutting down.',
+  },
+  fix_storage_after_ms: {
+    type: integer(0, day_ms),
+    unit: 'ms',
+    default: 600_000,
+    optional: true,
+    help: 'How long a secondary replica may be unreachable or failing before it is replaced by one on another node.',
+  },
+  drain_after_losses: {
+    type: integer(0, 100),
+    default: 3,
+    optional: true,
+    help: 'Drain a node that goes down this many times within one hour; 0 means never.',
+  },
+} as const satisfies Readonly<Record<string, HaParameter>>;
+
+type Table = typeof ha_parameters;
+
+const timing_parameters = ['renew_ms', 'lease_ms', 'guard_slack_ms', 'kill_ms', 'margin_ms'] as const;
+
+export type HaTiming = Readonly<Record<(typeof timing_parameters)[number], number>>;
+
+/** Named sets of the timing parameters, for `--ha profile=NAME`. Only their values are stored. */
+export const ha_profiles: Readonly<Record<'default' | 'fast', HaTiming>> = {
+  default: Object.fromEntries(
+    timing_parameters.map((name) => [name, ha_parameters[name].default]),
+  ) as HaTiming,
+  fast: { renew_ms: 500, lease_ms: 3_500, guard_slack_ms: 500, kill_ms: 2_000, margin_ms: 500 },
+};
+
+/** A value for every HA parameter. */
+export type HaValues = { readonly [K in keyof Table]: ValueOf<Table[K]['type']> };
+
+export const ha_parameter_list = Object.entries<HaParameter>(ha_parameters) as readonly (readonly [
+  keyof Table,
+  HaParameter,
+])[];

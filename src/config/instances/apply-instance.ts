@@ -1,0 +1,378 @@
+/**
+ * Commands on instances. The rule of this file: an instance has one owner at any index, and every change of owner
+ * raises the epoch and is conditional on the old one (docs/internals/fencing.md).
+ */
+
+import { forgetBackupStatus } from '../backups/apply-backup.ts';
+import { refuseUnseen } from '../cluster/apply-recover.ts';
+import type { Command } from '../commands.ts';
+import { hasDisks, isLocal, isShared } from '../disk-templates.ts';
+import { checkDrbdDisks } from '../disks/apply-drbd.ts';
+import { promoteKept } from '../disks/apply-kept.ts';
+import { checkCopies, checkNewMirror, promoteDoubted, promoteMirrors } from '../disks/apply-mirror.ts';
+import { halfWritten } from '../disks/overwrite.ts';
+import { recordOwner } from '../ha/apply-failovers.ts';
+import { isToBeGuarded } from '../ha/protected.ts';
+import { isActive } from '../jobs/job-status.ts';
+import { jobKey } from '../keys.ts';
+import { checkHypervisorLevels, checkLevel, checkRateLevel, levelHas } from '../levels.ts';
+import { limits } from '../limits.ts';
+import type { Instance, Migration, Nic, Node, Owner, OwnerChange } from '../model.ts';
+import { refuseUnreached, withGivenAddresses } from '../networks/apply-network.ts';
+import { fillBeParams, withoutMemoryAlias } from '../params.ts';
+import { needSnapshotsOn, removeSnapshotsOf } from '../snapshots/apply-snapshot.ts';
+import { born, type Draft, touched } from '../store/draft.ts';
+import { refuse, shown } from '../store/refused.ts';
+import { detachRetired } from './apply-retired.ts';
+import { checkEpoch } from './epoch.ts';
+
+type Of<T extends Command['type']> = Extract<Command, { type: T }>;
+
+/** Creates instance and disks, owned under epoch 1. Value: the {@link Owner}. */
+export function applyInstanceAdd(draft: Draft, command: Of<'instance-add'>): Owner {
+  const { instance, disks, time } = command;
+  const cluster = draft.cluster();
+  if (!cluster.enabled_hypervisors.includes(instance.hypervisor)) {
+    refuse(
+      'invalid',
+      `hypervisor ${shown(instance.hypervisor)} is not enabled: expected ${cluster.enabled_hypervisors.join(' or ')}`,
+    );
+  }
+  const beparams = withoutMemoryAlias(instance.beparams);
+  checkBeParams(fillBeParams(cluster, { beparams }));
+  checkNewNames(draft, instance);
+  checkNewDisks(draft, command);
+
+  if (instance.name.includes('_')) checkLevel('an underscore in an instance name', cluster.feature_level);
+  checkHypervisorLevels([instance], cluster.feature_level);
+  checkRateLevel(instance.nics, cluster.feature_level);
+  if (instance.original_uuid) checkLevel('the original UUID of an instance', cluster.feature_level);
+  if (instance.forthcoming) checkLevel('a forthcoming instance', cluster.feature_level);
+  // Nothing runs under a reservation's epoch, and it must come back when its making fails because the host restarts.
+  const boot = instance.forthcoming ? draft.node(instance.primary_node).boot : command.boot;
+  const node = ownerNode(draft, instance.primary_node, boot, instance);
+  const owner: Owner = { node: node.uuid, boot: node.boot, epoch: 1 };
+  const first: OwnerChange = {
+    ...owner,
+    time,
+    from: null,
+    evidence: {
+      kind: 'create',
+      // These texts are part of the replicated state. Every version must write exactly the same ones.
+      text: command.kept === undefined ? 'created here' : 'taken over from another cluster',
+    },
+  };
+  for (const disk of disks) draft.put('disks', disk.uuid, { ...disk, ...born(command, disk.uuid) });
+  draft.put('instances', instance.uuid, {
+    ...instance,
+    ...born(command, instance.uuid),
+    nics: withGivenAddresses(draft, instance),
+    tags: [...new Set(instance.tags)].sort(),
+    beparams,
+    owner,
+    guarded: isGuarded(draft, instance, node, time),
+    owner_log: [first],
+  });
+  return owner;
+}
+
+/** Parameter sets given replace the instance's own as a whole; `memory` stands for maxmem and minmem. Value: null. */
+export function applyInstanceSet(draft: Draft, command: Of<'instance-set'>): null {
+  const before = draft.instance(command.uuid);
+  checkEpoch(before, command.if_epoch);
+  const { home: had, ...rest } = before;
+  const { home = had ?? null, ...changes } = command.changes;
+  const after: Instance = { ...rest, ...changes, ...(home === null ? {} : { home }) };
+  const beparams = withoutMemoryAlias(after.beparams);
+  if (command.changes.beparams !== undefined) checkBeParams(fillBeParams(draft.cluster(), { beparams }));
+  checkHypervisorLevels([after], draft.cluster().feature_level);
+  if (after.forthcoming && after.admin_state !== 'down')
+    refuse('invalid', `instance ${before.name} is only a reservation (forthcoming) and cannot be started`);
+  const incomplete = halfWritten(after);
+  if (incomplete !== null && after.admin_state === 'up') refuse('invalid', incomplete);
+  if (after.admin_state === 'offline' && before.admin_state === 'up') {
+    refuse('invalid', `instance ${before.name} must be stopped before it is marked offline`);
+  }
+  draft.put('instances', before.uuid, touched({ ...after, beparams }, command.time));
+  return null;
+}
+
+/** Value: the NICs as they are now. */
+export function applyInstanceNics(draft: Draft, command: Of<'instance-nics'>): readonly Nic[] {
+  const before = draft.instance(command.uuid);
+  const after = { ...before, nics: command.nics };
+  checkRateLevel(command.nics, draft.cluster().feature_level);
+  refuseTakenMacs(draft, after);
+  const group = draft.group(draft.node(before.owner.node).group);
+  refuseUnreached(draft, after, group);
+  const nics = withGivenAddresses(draft, after);
+  draft.put('instances', before.uuid, touched({ ...after, nics }, command.time));
+  return nics;
+}
+
+/** Value: the new {@link Owner}. */
+export function applyInstanceOwner(draft: Draft, command: Of<'instance-owner'>): Owner {
+  const before = draft.instance(command.uuid);
+  checkEpoch(before, command.if_epoch);
+  refuseUnseen(draft, before.owner.node, command.evidence);
+  if (command.evidence.kind === 'horizon' && !before.guarded) {
+    refuse(
+      'invalid',
+      `instance ${before.name} is not HA-managed and may still be running on its unreachable node; the node must be fenced before a failover`,
+    );
+  }
+  const node = ownerNode(draft, command.node, command.boot, before);
+  const { kind } = command.evidence;
+  if (node.uuid !== before.owner.node && kind !== 'migrated' && isLocal(before.disk_template)) {
+    refuse(
+      'invalid',
+      `instance ${before.name} cannot run on another node: its ${before.disk_template} disks are local to its node`,
+    );
+  }
+  if (command.from_kept === true) promoteKept(draft, before, node, command.time);
+  else if (command.doubted === true) promoteDoubted(draft, before, node, command.time);
+  else promoteMirrors(draft, before, node, kind === 'migrated' && command.alone !== true, command.time);
+  const switched = kind === 'migrated' ? migrationTo(before, node) : null;
+  const owner = giveTo(draft, before, node, command, switched);
+  if (switched !== null && command.postcopy === true) {
+    const memory_from = { ...before.owner, job: switched.job };
+    draft.put('instances', before.uuid, { ...draft.instance(before.uuid), memory_from });
+  }
+  return owner;
+}
+
+/** From here on the instance is that node's, under an epoch of its own, and no migration is under way. */
+export function giveTo(
+  draft: Draft,
+  before: Instance,
+  node: Node,
+  { time, evidence }: Pick<Of<'instance-owner'>, 'time' | 'evidence'>,
+  switched: Migration | null,
+): Owner {
+  recordOwner(draft, before, node, time, evidence);
+  const { migration: _over, released: _former, memory_from: _gone, ...rest } = before;
+  const owner: Owner = { node: node.uuid, boot: node.boot, epoch: switched?.epoch ?? nextEpoch(before) };
+  const change: OwnerChange = { ...owner, time, evidence, from: before.owner };
+  const owner_log = [...before.owner_log, change].slice(-limits.owner_log);
+  const guarded = switched?.guarded ?? isGuarded(draft, before, node, time);
+  const after = { ...rest, primary_node: node.uuid, owner, guarded, owner_log };
+  draft.put('instances', before.uuid, touched(after, time));
+  return owner;
+}
+
+/** The epoch of the next owner: no copy was ever started under it. */
+function nextEpoch({ owner, last_epoch }: Pick<Instance, 'owner' | 'last_epoch'>): number {
+  return Math.max(owner.epoch, last_epoch ?? 0) + 1;
+}
+
+/** @throws a refusal unless the instance is being sent to this boot of this node */
+function migrationTo({ name, migration }: Instance, node: Node): Migration {
+  if (migration?.node === node.uuid && migration.boot === node.boot) return migration;
+  return refuse('stale', `instance ${name} is not being migrated to node ${node.name} in boot ${node.boot}`);
+}
+
+/** Value: the {@link Migration}; once more by the same job to the same place: the same. */
+export function applyMigrationBegin(draft: Draft, command: Of<'migration-begin'>): Migration {
+  const before = draft.instance(command.uuid);
+  checkEpoch(before, command.if_epoch);
+  const node = ownerNode(draft, command.node, command.boot, before);
+  const { migration, memory_from: _over, ...rest } = before;
+  const under_way = migration ?? before.memory_from;
+  if (under_way !== undefined) {
+    if (migration?.job === command.job && migration.node === node.uuid && migration.boot === node.boot)
+      return migration;
+    const job = draft.get('jobs', jobKey(under_way.job));
+    if (job !== undefined && isActive(job.status))
+      refuse('in-use', `instance ${before.name} is being migrated by job ${under_way.job}`);
+  }
+  if (node.uuid === before.owner.node)
+    refuse('invalid', `instance ${before.name} is already on node ${node.name}`);
+  if (isLocal(before.disk_template)) needSnapshotsOn(draft, before, node);
+  checkCopies(draft, before, node);
+  const begun: Migration = {
+    job: command.job,
+    node: node.uuid,
+    boot: node.boot,
+    epoch: nextEpoch(before),
+    guarded: isGuarded(draft, before, node, command.time),
+  };
+  draft.put(
+    'instances',
+    before.uuid,
+    touched({ ...rest, migration: begun, last_epoch: begun.epoch }, command.time),
+  );
+  return begun;
+}
+
+/** Value: null. */
+export function applyMigrationEnd(draft: Draft, command: Of<'migration-end'>): null {
+  const { migration, memory_from, ...rest } = draft.instance(command.uuid);
+  // There is never more than one of the two.
+  if ((migration ?? memory_from)?.job === command.job)
+    draft.put('instances', rest.uuid, touched(rest, command.time));
+  return null;
+}
+
+/** Value: null. */
+export function applyInstanceRename(draft: Draft, command: Of<'instance-rename'>): null {
+  const { uuid, name, time } = command;
+  const before = draft.instance(uuid);
+  checkEpoch(before, command.if_epoch);
+  // Both hosts know its copies by the former name.
+  if (before.migration !== undefined) refuse('in-use', `instance ${before.name} is being migrated`);
+  if ((draft.holder('instances', `name ${name}`)?.uuid ?? uuid) !== uuid)
+    refuse('exists', `instance ${name} already exists`);
+  if (name.includes('_')) checkLevel('an underscore in an instance name', draft.cluster().feature_level);
+  // Its backups stay where they are, under the old name. A reservation has none, and `instance-add` must accept it again.
+  const remembers =
+    !before.forthcoming &&
+    levelHas(draft.cluster().feature_level, 'the former names of an instance') &&
+    (draft.count('backup_targets') > 0 || before.former_names !== undefined);
+  const former_names = [...(before.former_names ?? []), before.name]
+    .filter((each) => each !== name)
+    .slice(-limits.former_names);
+  draft.put('instances', uuid, touched({ ...before, name, ...(remembers && { former_names }) }, time));
+  return null;
+}
+
+/** The instance and its disks. Value: null. */
+export function applyInstanceRemove(draft: Draft, command: Of<'instance-remove'>): null {
+  const instance = draft.instance(command.uuid);
+  checkEpoch(instance, command.if_epoch);
+  removeSnapshotsOf(draft, instance);
+  for (const disk of instance.disks) draft.delete('disks', disk);
+  // Only where its node is lost are there any left: the log keeps track of their files.
+  for (const { uuid } of instance.retired?.disks ?? []) detachRetired(draft, instance, uuid, command.time);
+  forgetBackupStatus(draft, instance.uuid);
+  draft.delete('instances', instance.uuid);
+  return null;
+}
+
+/** A node that may own an instance, in that very boot: an epoch is good for one boot. */
+function isGuarded(
+  draft: Draft,
+  instance: Pick<Instance, 'tags' | 'disk_template' | 'disks' | 'hypervisor'>,
+  node: Node,
+  time: number,
+): boolean {
+  const disks = instance.disks.map((uuid) => draft.get('disks', uuid)).filter((disk) => disk !== undefined);
+  const group = draft.get('groups', node.group) ?? null;
+  return isToBeGuarded(draft.cluster(), instance, disks, group, draft.values('nodes'), time, node);
+}
+
+export function ownerNode(
+  draft: Draft,
+  uuid: string,
+  boot: number,
+  instance: Pick<Instance, 'name' | 'nics' | 'retired'>,
+): Node {
+  const node = draft.node(uuid);
+  if (node.offline) refuse('denied', `node ${node.name} is offline`);
+  if (!node.vm_capable) refuse('denied', `node ${node.name} is not vm_capable`);
+  if (node.boot !== boot) refuse('stale', `node ${node.name} is in boot ${node.boot}: expected ${boot}`);
+  refuseUnreached(draft, instance, draft.group(node.group));
+  return node;
+}
+
+function checkBeParams(filled: ReturnType<typeof fillBeParams>): void {
+  const { maxmem, minmem, vcpus, ...rest } = filled;
+  for (const [name, value] of Object.entries({ maxmem, minmem, vcpus, spindle_use: rest.spindle_use })) {
+    if (!Number.isSafeInteger(value) || value < 1) {
+      refuse('invalid', `backend parameter ${name} is ${shown(value)}: expected a whole number of 1 or more`);
+    }
+  }
+  if (minmem > maxmem)
+    refuse('invalid', `backend parameter minmem is ${minmem} MiB: expected at most maxmem (${maxmem} MiB)`);
+  for (const name of ['auto_balance', 'always_failover'] as const) {
+    if (typeof rest[name] !== 'boolean')
+      refuse('invalid', `backend parameter ${name} is ${shown(rest[name])}: expected true or false`);
+  }
+  const known = ['auto_balance', 'always_failover', 'spindle_use'];
+  for (const name of Object.keys(rest)) {
+    if (!known.includes(name)) {
+      refuse(
+        'invalid',
+        `unknown backend parameter ${shown(name)}: expected maxmem, minmem, memory, vcpus, ${known.join(', ')}`,
+      );
+    }
+  }
+}
+
+function checkNewNames(draft: Draft, instance: Of<'instance-add'>['instance']): void {
+  if (draft.holder('instances', `name ${instance.name}`) !== undefined)
+    refuse('exists', `instance ${instance.name} already exists`);
+  const other = draft.get('instances', instance.uuid);
+  if (other !== undefined)
+    refuse('exists', `the UUID ${instance.uuid} is already used by instance ${other.name}`);
+  refuseTakenMacs(draft, instance);
+}
+
+function refuseTakenMacs(draft: Draft, instance: Pick<Instance, 'uuid' | 'name' | 'nics'>): void {
+  const macs = new Set(instance.nics.map((nic) => nic.mac));
+  if (macs.size !== instance.nics.length)
+    refuse('exists', `two NICs of ${instance.name} have the same MAC address`);
+  for (const mac of macs) {
+    const owner = draft.holder('instances', `mac ${mac}`);
+    if (owner !== undefined && owner.uuid !== instance.uuid)
+      refuse('exists', `the MAC address ${mac} is already used by instance ${owner.name}`);
+  }
+}
+
+/** @throws a refusal unless these can be the disks of that instance, and of no other */
+export function checkNewDisks(
+  draft: Draft,
+  {
+    instance,
+    disks,
+  }: Pick<Of<'instance-add'>, 'disks'> & {
+    readonly instance: Pick<Instance, 'uuid' | 'name' | 'disks' | 'disk_template' | 'primary_node'>;
+  },
+): void {
+  const enabled = draft.cluster().enabled_disk_templates;
+  if (!enabled.includes(instance.disk_template)) {
+    refuse(
+      'invalid',
+      `disk template ${shown(instance.disk_template)} is not enabled: expected ${enabled.join(' or ')}`,
+    );
+  }
+  const listed = disks.map((disk) => disk.uuid);
+  if (listed.length !== instance.disks.length || listed.some((uuid, at) => uuid !== instance.disks[at])) {
+    refuse(
+      'invalid',
+      `instance.disks is ${shown(instance.disks)}: expected the uuids of the disks given, ${shown(listed)}`,
+    );
+  }
+  if (new Set(listed).size !== listed.length)
+    refuse('exists', `two disks of ${instance.name} have the same UUID`);
+  if (!hasDisks(instance.disk_template) && disks.length > 0) {
+    refuse('invalid', `instance ${instance.name} has disk template diskless and cannot have disks`);
+  }
+  const places = new Set<string>();
+  for (const disk of disks) {
+    if (disk.instance !== instance.uuid)
+      refuse('invalid', `disk ${disk.uuid} names the instance ${disk.instance}: expected ${instance.uuid}`);
+    if (disk.dev_type !== instance.disk_template) {
+      refuse(
+        'invalid',
+        `disk ${disk.uuid} is of type ${shown(disk.dev_type)}: expected ${instance.disk_template}`,
+      );
+    }
+    if (draft.get('disks', disk.uuid) !== undefined)
+      refuse('exists', `the UUID ${disk.uuid} is already used by another disk`);
+    checkNewMirror(draft, disk, instance.primary_node);
+    if (disk.params) checkLevel('a disk with its own parameters', draft.cluster().feature_level);
+    if (disk.role) checkLevel('a state disk', draft.cluster().feature_level);
+    if (disk.logical_id.length === 0) refuse('invalid', `disk ${disk.uuid} has an empty logical_id`);
+    places.add(JSON.stringify(disk.logical_id));
+  }
+  checkDrbdDisks(draft, disks);
+  if (places.size !== disks.length)
+    refuse('exists', `two disks of ${instance.name} have the same logical_id`);
+  // A file on two nodes' own file systems may well have one path; shared ones may not.
+  if (!isShared(instance.disk_template)) return;
+  for (const place of places) {
+    const other = draft.holder('disks', `place ${place}`);
+    if (other !== undefined)
+      refuse('exists', `the disk ${shown(other.logical_id)} belongs to another instance`);
+  }
+}

@@ -1,0 +1,126 @@
+/**
+ * Which jobs a rule of the queue is about: Ganeti's predicates, compiled once. Pure.
+ *
+ * A comparison holds only for what is there and of the same type; `!=` is the opposite of `==`. Regular expressions take
+ * no more time than the text is long.
+ */
+import { RE2JS } from 're2js';
+import { refuse, shown } from '../store/refused.ts';
+import { opcodeReasons, type ReasonTrail, type SubmittedJob } from './reason-trail.ts';
+
+type Fields = { readonly [name: string]: unknown };
+type Test = (fields: Fields) => boolean;
+type Subject = SubmittedJob & { readonly reason: ReasonTrail };
+
+const most_levels = 20;
+const most_parts = 1_000;
+const most_pattern_chars = 1_000;
+
+/** What each kind of predicate looks at; it holds if one of them passes. */
+const subjects: { readonly [kind: string]: (job: Subject) => readonly Fields[] } = {
+  jobid: ({ id }) => [{ id }],
+  opcode: ({ ops }) => ops.map(({ input }) => input),
+  reason: (job) =>
+    [...job.reason, ...opcodeReasons(job)].map(([source, text, timestamp]) => ({
+      source,
+      reason: text,
+      timestamp,
+    })),
+};
+
+const orders: { readonly [operator: string]: (order: number) => boolean } = {
+  '==': (order) => order === 0,
+  '=': (order) => order === 0,
+  '<': (order) => order < 0,
+  '<=': (order) => order <= 0,
+  '>': (order) => order > 0,
+  '>=': (order) => order >= 0,
+};
+
+function invalid(part: unknown, expected: string): never {
+  return refuse('invalid', `filter predicate ${shown(part)}: expected ${expected}`);
+}
+
+/** @throws Refused `invalid` for a predicate that means nothing */
+export function compileJobFilter({
+  predicates,
+  watermark,
+}: {
+  readonly predicates: readonly (readonly [string, unknown])[];
+  readonly watermark: number;
+}): (job: Subject) => boolean {
+  let parts = 0;
+
+  function compile(part: unknown, level: number): Test {
+    if (!Array.isArray(part)) return invalid(part, 'a list such as ["==", FIELD, VALUE]');
+    parts += 1;
+    if (level > most_levels || parts > most_parts)
+      return invalid(part, `at most ${most_levels} levels and ${most_parts} parts`);
+    const [operator, ...operands] = part as readonly unknown[];
+    if (operator === '&' || operator === '|') {
+      const inner = operands.map((each) => compile(each, level + 1));
+      return operator === '&'
+        ? (fields) => inner.every((test) => test(fields))
+        : (fields) => inner.some((test) => test(fields));
+    }
+    if (operator === '!' && operands.length === 1) {
+      const inner = compile(operands[0], level + 1);
+      return (fields) => !inner(fields);
+    }
+    const [field, given] = operands;
+    if (typeof field !== 'string') return invalid(part, 'the name of a field after its operator');
+    const fieldOf = (fields: Fields) => (Object.hasOwn(fields, field) ? fields[field] : undefined);
+    if (operator === '?' && operands.length === 1) return (fields) => isTrue(fieldOf(fields));
+    if (operands.length !== 2) return invalid(part, 'an operator, a field and a value');
+    const wanted = field === 'id' && given === 'watermark' ? watermark : given;
+    if (operator === '=~') {
+      const matches = pattern(part, wanted);
+      return (fields) => {
+        const value = fieldOf(fields);
+        return typeof value === 'string' && matches(value);
+      };
+    }
+    if (operator === '=[]')
+      return (fields) => {
+        const value = fieldOf(fields);
+        return Array.isArray(value) && value.includes(wanted);
+      };
+    if (operator === '!=') return (fields) => fieldOf(fields) !== wanted;
+    const holds =
+      typeof operator === 'string' && Object.hasOwn(orders, operator) ? orders[operator] : undefined;
+    if (holds === undefined)
+      return invalid(part, `one of & | ! ? ${Object.keys(orders).join(' ')} != =~ =[] as the first element`);
+    return (fields) => {
+      const value = fieldOf(fields);
+      if (typeof value !== typeof wanted || value === undefined || value === null || wanted === null)
+        return false;
+      return holds(value === wanted ? 0 : (value as number) < (wanted as number) ? -1 : 1);
+    };
+  }
+
+  const tests = predicates.map((predicate) => {
+    const [kind, expression] = predicate;
+    const subjectsOf = Object.hasOwn(subjects, kind) ? subjects[kind] : undefined;
+    if (subjectsOf === undefined)
+      return invalid(predicate, `one of ${Object.keys(subjects).join(', ')} as the first element`);
+    const test = compile(expression, 0);
+    return (job: Subject) => subjectsOf(job).some(test);
+  });
+  return (job) => tests.every((test) => test(job));
+}
+
+function pattern(part: unknown, text: unknown): (value: string) => boolean {
+  if (typeof text !== 'string' || text.length > most_pattern_chars)
+    return invalid(part, `a regular expression of at most ${most_pattern_chars} characters`);
+  try {
+    const compiled = RE2JS.compile(text);
+    return (value) => compiled.matcher(value).find();
+  } catch (error) {
+    return invalid(part, `a regular expression (${(error as Error).message})`);
+  }
+}
+
+/** Ganeti's truth: of lists and objects, those that have something. */
+function isTrue(value: unknown): boolean {
+  return typeof value === 'object' && value !== null ? Object.keys(value).length > 0 : Boolean(value);
+}

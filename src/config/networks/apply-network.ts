@@ -1,0 +1,213 @@
+/**
+ * Commands on networks, and what binds instances to them. The rules of this file: no address of a network is ever two
+ * NICs', and whoever owns an instance reaches its networks. Addresses are given here, when the entry is applied: whichever
+ * leader asked, and whatever it knew.
+ */
+
+import type { Command } from '../commands.ts';
+import { cluster_key } from '../keys.ts';
+import { checkLevel, checkRateLevel } from '../levels.ts';
+import { limits } from '../limits.ts';
+import type { Instance, Network, Nic, NodeGroup } from '../model.ts';
+import { born, type Draft, touched } from '../store/draft.ts';
+import { refuse, shown } from '../store/refused.ts';
+import { canonical, parseRange } from './addresses.ts';
+import { rate_names } from './nic-rates.ts';
+import {
+  addressesInUse,
+  addressesOf,
+  changedReserved,
+  checkNetwork,
+  checkRanges,
+  hasLinkLocalGateway,
+  heldNics,
+  isInNetwork,
+  isWish,
+  nextFree,
+  withAddresses,
+} from './pool.ts';
+
+type Of<T extends Command['type']> = Extract<Command, { type: T }>;
+
+/** Value: its uuid. */
+export function applyNetworkAdd(draft: Draft, command: Of<'network-add'>): string {
+  const { network } = command;
+  if (draft.get('networks', network.uuid) !== undefined)
+    refuse('exists', `the UUID ${network.uuid} is already used by another network`);
+  const tags = [...new Set(network.tags)].sort();
+  put(draft, { ...network, ...born(command, network.uuid), tags, reserved: [] }, network.reserved, []);
+  return network.uuid;
+}
+
+/** Value: null. */
+export function applyNetworkSet(draft: Draft, command: Of<'network-set'>): null {
+  const { uuid, changes, reserve, release, time } = command;
+  const cluster = draft.cluster();
+  if (changes.name !== undefined && cluster.instance_communication_network === draft.network(uuid).name)
+    draft.put(
+      'cluster',
+      cluster_key,
+      touched({ ...cluster, instance_communication_network: changes.name }, time),
+    );
+  put(draft, touched({ ...draft.network(uuid), ...changes }, time), reserve, release);
+  return null;
+}
+
+/** Enters a network as it is to be, if it may be so. */
+function put(draft: Draft, given: Network, reserve: readonly string[], release: readonly string[]): void {
+  const spelt = (text: string | null): string | null => (text === null ? null : canonical(text));
+  const network: Network = {
+    ...given,
+    network: spelt(given.network),
+    gateway: spelt(given.gateway),
+    network6: spelt(given.network6),
+    gateway6: spelt(given.gateway6),
+  };
+  const wrong_release = checkRanges(network, release);
+  if (wrong_release !== null) refuse('invalid', wrong_release);
+  const wrong = checkRanges(network, reserve) ?? checkNetwork(network);
+  if (wrong !== null) refuse('invalid', wrong);
+  if (hasLinkLocalGateway(network)) checkLevel('a link-local IPv6 gateway', draft.cluster().feature_level);
+  for (const other of draft.values('networks')) {
+    if (other.uuid !== network.uuid && other.name === network.name)
+      refuse('exists', `network ${network.name} already exists`);
+  }
+  const members = draft.find('instances', `network ${network.uuid}`);
+  for (const [address, owner] of addressesInUse(members, network.uuid)) {
+    if (address === network.gateway || address === network.gateway6)
+      refuse('in-use', `${address} cannot be the gateway: instance ${owner} has this address`);
+    if (!isInNetwork(network, parseRange(address)!))
+      refuse('in-use', `instance ${owner} has the address ${address}, which would be outside the network`);
+  }
+  const reserved = changedReserved(network.reserved, reserve, release);
+  if (reserved.length > limits.reserved_ranges) {
+    refuse(
+      'full',
+      `${reserved.length} ranges of addresses would be reserved: expected ${limits.reserved_ranges} at most`,
+    );
+  }
+  draft.put('networks', network.uuid, { ...network, reserved });
+}
+
+/** Value: null. */
+export function applyNetworkRemove(draft: Draft, command: Of<'network-remove'>): null {
+  const { uuid, name } = draft.network(command.uuid);
+  for (const group of draft.values('groups')) {
+    if (group.networks?.[uuid] !== undefined)
+      refuse('in-use', `node group ${group.name} is connected to network ${name}`);
+  }
+  if (draft.cluster().instance_communication_network === name)
+    refuse('in-use', `network ${name} is the cluster's instance_communication_network`);
+  draft.delete('networks', uuid);
+  return null;
+}
+
+/** Value: null. */
+export function applyNetworkConnect(draft: Draft, command: Of<'network-connect'>): null {
+  const { uuid, nicparams, time } = command;
+  const network = draft.network(uuid);
+  const group = draft.group(command.group);
+  checkRateLevel([command], draft.cluster().feature_level);
+  const before = group.networks?.[uuid];
+  if (before !== undefined) {
+    const same = ['mode', 'link', 'vlan'].every((key) => before[key] === nicparams[key]);
+    if (!same)
+      refuse(
+        'exists',
+        `node group ${group.name} is already connected to network ${network.name}, with ${shown(before)}`,
+      );
+    // Only the rate limits of a connection can change.
+    if (rate_names.every((key) => before[key] === nicparams[key])) return null;
+  }
+  const networks = { ...group.networks, [uuid]: nicparams };
+  draft.put('groups', group.uuid, touched({ ...group, networks }, time));
+  return null;
+}
+
+/** Value: null. */
+export function applyNetworkDisconnect(draft: Draft, command: Of<'network-disconnect'>): null {
+  const { uuid, time } = command;
+  const { networks = {}, ...group } = draft.group(command.group);
+  if (networks[uuid] === undefined) return null;
+  for (const { name, primary_node, migration } of draft.find('instances', `network ${uuid}`)) {
+    const there = [primary_node, migration?.node ?? primary_node].some(
+      (node) => draft.get('nodes', node)?.group === group.uuid,
+    );
+    if (there) refuse('in-use', `instance ${name} uses this network on a node of group ${group.name}`);
+  }
+  const { [uuid]: _gone, ...left } = networks;
+  const rest = Object.keys(left).length === 0 ? {} : { networks: left };
+  draft.put('groups', group.uuid, touched({ ...group, ...rest }, time));
+  return null;
+}
+
+/** @throws a refusal unless nodes of the group reach every network that the instance is in */
+export function refuseUnreached(
+  draft: Draft,
+  instance: Pick<Instance, 'name' | 'nics' | 'retired'>,
+  group: Pick<NodeGroup, 'name' | 'networks'>,
+): void {
+  for (const { network } of heldNics(instance)) {
+    if (network === null || group.networks?.[network] !== undefined) continue;
+    const { name } = draft.network(network);
+    refuse(
+      'invalid',
+      `instance ${instance.name} uses network ${name}, but node group ${group.name} is not connected to it`,
+    );
+  }
+}
+
+/** The instance's NICs as they go into the state: each with addresses that nobody else has, in one spelling. */
+export function withGivenAddresses(
+  draft: Draft,
+  instance: Pick<Instance, 'uuid' | 'name' | 'nics' | 'retired'>,
+): readonly Nic[] {
+  /** Its own, as they are given, by network. */
+  const own = new Map<string, string[]>();
+  const ownerOf = (network: string, address: string): typeof instance | undefined => {
+    if (own.get(network)?.includes(address)) return instance;
+    const other = draft.holder('instances', `address ${network} ${address}`);
+    return other?.uuid === instance.uuid ? undefined : other;
+  };
+  const take = ({ uuid, name }: Network, address: string): string => {
+    const owner = ownerOf(uuid, address);
+    if (owner !== undefined)
+      refuse('exists', `the address ${address} of network ${name} is already used by instance ${owner.name}`);
+    own.set(uuid, [...(own.get(uuid) ?? []), address]);
+    return address;
+  };
+  // First those that were named, so that none of them is drawn for another NIC.
+  const named = instance.nics.map((nic) => {
+    const addresses = addressesOf(nic).map((address) => (isWish(address) ? address : canonical(address)));
+    if (nic.network === null) {
+      const wish = addresses.find(isWish);
+      if (wish !== undefined) refuse('invalid', `a NIC with ip=${wish} needs a network`);
+      return withAddresses(nic, addresses);
+    }
+    const network = draft.network(nic.network);
+    for (const address of addresses) {
+      if (isWish(address)) continue;
+      if (!isInNetwork(network, parseRange(address)!))
+        refuse('invalid', `the address ${address} is not in network ${network.name}`);
+      take(network, address);
+    }
+    return { ...nic, ip: addresses[0] ?? null, more_ips: addresses.slice(1) };
+  });
+  return named.map((nic) => {
+    if (nic.network === null) return nic;
+    const network = draft.network(nic.network);
+    // Another NIC of its running guest has these.
+    const others = instance.retired?.nics.filter(({ uuid }) => uuid !== nic.uuid) ?? [];
+    const retired = addressesInUse([{ name: instance.name, nics: others }], network.uuid);
+    const addresses = addressesOf(nic).map((address) => {
+      if (!isWish(address)) return address;
+      const isUsed = (each: string) => ownerOf(network.uuid, each) !== undefined || retired.has(each);
+      const free = nextFree(network, isUsed, address);
+      return take(
+        network,
+        free ?? refuse('full', `network ${network.name} has no free address for ${address}`),
+      );
+    });
+    return withAddresses(nic, addresses);
+  });
+}

@@ -1,0 +1,182 @@
+/**
+ * Which addresses of a network may be given to an instance. Pure: from the network and the NICs that are in it, and from
+ * nothing that is kept beside them.
+ */
+
+import type { Instance, Network, Nic } from '../model.ts';
+import { shown } from '../store/refused.ts';
+import {
+  address_wishes,
+  addressText,
+  contains,
+  countOf,
+  isIPv4Value,
+  parseRange,
+  prefixRange,
+  type Range,
+  rangeText,
+  united,
+  without,
+} from './addresses.ts';
+
+export type AddressWish = (typeof address_wishes)[number];
+
+export function isWish(address: string): address is AddressWish {
+  return address_wishes.some((wish) => wish === address);
+}
+
+type Prefixes = Pick<Network, 'network' | 'network6'>;
+type Pool = Prefixes & Pick<Network, 'gateway' | 'gateway6' | 'reserved'>;
+
+export function prefixesOf({ network, network6 }: Prefixes): readonly Range[] {
+  return [network, network6].flatMap((text) => (text === null ? [] : (prefixRange(text) ?? [])));
+}
+
+/** Whether an address, or all of a range, is in one of the network's prefixes. */
+export function isInNetwork(network: Prefixes, range: Range): boolean {
+  return prefixesOf(network).some((prefix) => contains(prefix, range));
+}
+
+/** Of IPv4: the network's own address and its broadcast; of IPv6: the routers' (RFC 4291, section 2.6.1). Links of two hosts have none. */
+function ownAddresses(prefix: Range): readonly Range[] {
+  const { first, last } = prefix;
+  if (last - first < 2n) return [];
+  const lowest = { first, last: first };
+  return isIPv4Value(first) ? [lowest, { first: last, last }] : [lowest];
+}
+
+/** Routers announce themselves by such an address, which lies outside the network's prefix. */
+export function hasLinkLocalGateway({ network6, gateway6 }: Pick<Network, 'network6' | 'gateway6'>): boolean {
+  const at = network6 === null || gateway6 === null ? null : parseRange(gateway6);
+  return at !== null && contains(prefixRange('fe80::/10'), at) && !contains(prefixRange(network6!), at);
+}
+
+/** No instance is given these: what is reserved for others, the gateways, the network's own. In order. */
+export function reservedRanges(network: Pool): readonly Range[] {
+  const texts = [
+    ...network.reserved,
+    network.gateway,
+    hasLinkLocalGateway(network) ? null : network.gateway6,
+  ];
+  return united([
+    ...texts.flatMap((text) => (text === null ? [] : (parseRange(text) ?? []))),
+    ...prefixesOf(network).flatMap(ownAddresses),
+  ]);
+}
+
+/** All addresses of a NIC. */
+export function addressesOf(nic: Pick<Nic, 'ip' | 'more_ips'>): readonly string[] {
+  return [...(nic.ip === null ? [] : [nic.ip]), ...(nic.more_ips ?? [])];
+}
+
+/** The NICs whose addresses an instance holds: its own, and those that its guest uses until its next start. */
+export function heldNics({ nics, retired }: Pick<Instance, 'nics' | 'retired'>): readonly Nic[] {
+  return retired === undefined ? nics : [...nics, ...retired.nics];
+}
+
+/** The NIC with these addresses in place of its own. */
+export function withAddresses(nic: Nic, addresses: readonly string[]): Nic {
+  const { more_ips: _before, ...rest } = nic;
+  const at = addresses.findIndex((address) => !address.includes(':'));
+  const ip = addresses[Math.max(at, 0)] ?? null;
+  const more_ips = addresses.filter((address) => address !== ip);
+  return { ...rest, ip, ...(more_ips.length === 0 ? {} : { more_ips }) };
+}
+
+/** Names of the instances that have an address of the network, by that. */
+export function addressesInUse(
+  instances: Iterable<Pick<Instance, 'name' | 'nics' | 'retired'>>,
+  network_uuid: string,
+): Map<string, string> {
+  const used = new Map<string, string>();
+  for (const instance of instances) {
+    for (const nic of heldNics(instance)) {
+      if (nic.network !== network_uuid) continue;
+      for (const address of addressesOf(nic)) used.set(address, instance.name);
+    }
+  }
+  return used;
+}
+
+/** Addresses of one family that may be given, in order. */
+function freeRanges(network: Pool, used: ReadonlyMap<string, unknown>, four: boolean): readonly Range[] {
+  const taken = [...used.keys()].flatMap((text) => parseRange(text) ?? []);
+  const prefix = prefixesOf(network).filter(({ first }) => isIPv4Value(first) === four);
+  return without(prefix, [...reservedRanges(network), ...taken]);
+}
+
+/** The lowest address that is free; null: there is none. */
+export function nextFree(
+  network: Pool,
+  isUsed: (address: string) => boolean,
+  wish: AddressWish,
+): string | null {
+  const four = wish === 'pool' ? network.network !== null : wish === 'pool4';
+  for (const { first, last } of freeRanges(network, new Map(), four))
+    for (let at = first; at <= last; at++) if (!isUsed(addressText(at))) return addressText(at);
+  return null;
+}
+
+/** Of IPv4; null: the network has none. */
+export function poolCounts(
+  network: Pool,
+  used: ReadonlyMap<string, unknown>,
+): { readonly free: number; readonly reserved: number } | null {
+  const prefix = network.network === null ? null : prefixRange(network.network);
+  if (prefix === null) return null;
+  const free = countOf(freeRanges(network, used, true));
+  return { free: Number(free), reserved: Number(countOf([prefix]) - free) };
+}
+
+/** What is wrong with the network's addresses; null: nothing. */
+export function checkNetwork(network: Pool): string | null {
+  if (network.network === null && network.network6 === null)
+    return 'the network has neither an IPv4 nor an IPv6 prefix: expected at least one of network and network6';
+  for (const [key, example, four] of [
+    ['network', '10.0.0.0/24', true],
+    ['network6', '2001:db8::/64', false],
+  ] as const) {
+    const text = network[key];
+    const range = text === null ? null : prefixRange(text);
+    if (text !== null && (range === null || !isFamily(range, four)))
+      return `${key} is ${shown(text)}: expected an ${four ? 'IPv4' : 'IPv6'} prefix such as ${example}, with all host bits zero`;
+    const gateway_key = four ? 'gateway' : 'gateway6';
+    const gateway = network[gateway_key];
+    const at = gateway === null ? null : parseRange(gateway);
+    if (!four && hasLinkLocalGateway(network)) continue;
+    if (gateway !== null && (at === null || !contains(range, at)))
+      return `${gateway_key} is ${shown(gateway)}: expected an address in ${text ?? `${key}, which is not set`}`;
+  }
+  return checkRanges(network, network.reserved);
+}
+
+/** IPv4 lies within IPv6's numbers: no IPv6 prefix may hold it. */
+function isFamily({ first, last }: Range, four: boolean): boolean {
+  const ipv4 = prefixRange('0.0.0.0/0')!;
+  return four ? isIPv4Value(first) : last < ipv4.first || first > ipv4.last;
+}
+
+/** What is wrong with texts that name addresses of the network; null: nothing. */
+export function checkRanges(network: Prefixes, texts: readonly string[]): string | null {
+  for (const text of texts) {
+    const range = parseRange(text);
+    if (range === null)
+      return `invalid address range ${shown(text)}: expected a form like 10.0.0.5, 10.0.0.5-10.0.0.9 or 10.0.0.8/29`;
+    if (!isInNetwork(network, range)) {
+      const prefixes = [network.network, network.network6].filter((prefix) => prefix !== null);
+      return `${text} is not in the network: expected addresses of ${prefixes.join(' or ')}`;
+    }
+  }
+  return null;
+}
+
+/** Reserved addresses after `release` go and `reserve` come, in their one form. */
+export function changedReserved(
+  before: readonly string[],
+  reserve: readonly string[],
+  release: readonly string[],
+): readonly string[] {
+  const read = (texts: readonly string[]): readonly Range[] =>
+    texts.flatMap((text) => parseRange(text) ?? []);
+  return united([...without(read(before), read(release)), ...read(reserve)]).map(rangeText);
+}

@@ -1,0 +1,32 @@
+/** The replicated part of automatic ballooning: its parameters, and the changes that nodes announce. */
+
+import type { Command } from '../commands.ts';
+import { requireLevel } from '../levels.ts';
+import type { Params } from '../model.ts';
+import type { Draft } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+import { balloon_level, setsBallooning } from './balloon-parameters.ts';
+
+export function checkBalloonLevel(ndparams: Params, level: number): void {
+  if (setsBallooning(ndparams)) requireLevel('automatic ballooning', balloon_level, level);
+}
+
+/** Instances fail over within their group, so all of its nodes must count memory in the same way. */
+export function checkNodeBallooning(ndparams: Params, level: number): void {
+  checkBalloonLevel(ndparams, level);
+  if (Object.hasOwn(ndparams, 'auto_balloon'))
+    refuse('invalid', 'auto_balloon cannot be set for a single node; set it for its group or the cluster');
+}
+
+/** Value: null. Nobody has modified the node, so its serial number stays. */
+export function applyNodeBallooned(
+  draft: Draft,
+  { uuid, changes, time }: Extract<Command, { type: 'node-ballooned' }>,
+): null {
+  const node = draft.node(uuid);
+  draft.put('nodes', uuid, {
+    ...node,
+    ballooned: { serial: (node.ballooned?.serial ?? 0) + 1, time, changes },
+  });
+  return null;
+}

@@ -1,0 +1,149 @@
+/**
+ * Commands on snapshots. A node is entered in `copies` before it writes a volume, and stays there until it has deleted its
+ * volumes. So no crash leaves a volume that the state does not know.
+ */
+
+import type { Command } from '../commands.ts';
+import { checkEpoch } from '../instances/epoch.ts';
+import { levelHas } from '../levels.ts';
+import { limits } from '../limits.ts';
+import type { Disk, Instance, Node, Snapshot } from '../model.ts';
+import type { Draft } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+import {
+  checkSnapshotName,
+  isOnSharedStorage,
+  nodesWith,
+  snapshotsForbid,
+  snapshotsOf,
+} from './snapshots.ts';
+
+type Of<T extends Command['type']> = Extract<Command, { type: T }>;
+
+function needSnapshot(draft: Draft, uuid: string): Snapshot {
+  return draft.get('snapshots', uuid) ?? refuse('not-found', `there is no snapshot ${uuid}`);
+}
+
+function store(draft: Draft, snapshot: Snapshot): null {
+  const is_gone = snapshot.status === 'removing' && Object.keys(snapshot.copies).length === 0;
+  if (is_gone) draft.delete('snapshots', snapshot.uuid);
+  else draft.put('snapshots', snapshot.uuid, snapshot);
+  return null;
+}
+
+export function applySnapshotAdd(draft: Draft, { snapshot, if_epoch, time }: Of<'snapshot-add'>): null {
+  const instance = draft.instance(snapshot.instance);
+  checkEpoch(instance, if_epoch);
+  const wrong = checkSnapshotName(snapshot.name);
+  if (wrong !== null) refuse('invalid', wrong);
+  const others = snapshotsOf(draft, instance.uuid);
+  if (others.some(({ name }) => name === snapshot.name) || draft.get('snapshots', snapshot.uuid))
+    refuse('exists', `instance ${instance.name} already has a snapshot ${snapshot.name}`);
+  if (others.length >= limits.snapshots_per_instance)
+    refuse(
+      'full',
+      `instance ${instance.name} has reached the limit of ${limits.snapshots_per_instance} snapshots; remove one first`,
+    );
+  const copies = { [instance.owner.node]: 'partial' } as const;
+  const is_known = levelHas(draft.cluster().feature_level, 'a snapshot that is known to be of one instant');
+  return store(draft, {
+    ...snapshot,
+    ctime: time,
+    status: 'creating',
+    copies,
+    ...(is_known && { one_instant: true }),
+  });
+}
+
+export function applySnapshotReady(
+  draft: Draft,
+  { uuid, consistency, paused_ms }: Of<'snapshot-ready'>,
+): null {
+  const snapshot = needSnapshot(draft, uuid);
+  if (snapshot.status !== 'creating' || nodesWith(snapshot, 'complete').length === 0)
+    refuse('stale', `snapshot ${snapshot.name} is not being created, or has no complete copy`);
+  return store(draft, { ...snapshot, status: 'ready', consistency, paused_ms });
+}
+
+/** A stale copy can only disappear, because its node may be deleting it. */
+export function applySnapshotCopy(draft: Draft, { uuid, node, status }: Of<'snapshot-copy'>): null {
+  const snapshot = draft.get('snapshots', uuid);
+  const { [node]: before, ...others } = snapshot?.copies ?? {};
+  if (status === null)
+    return snapshot && before === 'stale' ? store(draft, { ...snapshot, copies: others }) : null;
+  if (status === 'stale' && before === undefined) return null;
+  const found = needSnapshot(draft, uuid);
+  if (status !== 'stale' && (before === 'stale' || found.status === 'removing'))
+    refuse(
+      'in-use',
+      `node ${draft.node(node).name} has not yet removed its old copy of snapshot ${found.name}`,
+    );
+  const is_last = before === 'complete' && status !== 'complete' && nodesWith(found, 'complete').length === 1;
+  if (is_last) refuse('in-use', `node ${draft.node(node).name} has the only copy of snapshot ${found.name}`);
+  return store(draft, { ...found, copies: { ...others, [draft.node(node).uuid]: status } });
+}
+
+/** It does nothing if the snapshot is gone. A complete snapshot on shared storage is deleted by the instance's primary node. */
+export function applySnapshotRemove(draft: Draft, { uuid }: Pick<Of<'snapshot-remove'>, 'uuid'>): null {
+  const snapshot = draft.get('snapshots', uuid);
+  if (snapshot === undefined) return null;
+  const owner = draft.get('instances', snapshot.instance)?.owner.node;
+  const by_owner = owner !== undefined && isOnSharedStorage(snapshot) && snapshot.status !== 'creating';
+  const nodes = by_owner ? [owner] : Object.keys(snapshot.copies);
+  const copies = Object.fromEntries(nodes.map((node) => [node, 'stale'] as const));
+  return store(draft, { ...snapshot, status: 'removing', copies });
+}
+
+export function removeSnapshotsOf(draft: Draft, instance: Instance): void {
+  for (const snapshot of snapshotsOf(draft, instance.uuid)) applySnapshotRemove(draft, snapshot);
+}
+
+/** See {@link snapshotsForbid}. */
+export function refuseWithSnapshots(
+  draft: Draft,
+  instance: Instance,
+  change: string,
+  disks?: readonly string[],
+): void {
+  const problem = snapshotsForbid(draft, instance, change, disks);
+  if (problem !== null) refuse('in-use', problem);
+}
+
+/** @throws a refusal if the instance's local disks would be separated from a snapshot by moving to this node */
+export function needSnapshotsOn(draft: Draft, instance: Instance, node: Node): void {
+  if (!levelHas(draft.cluster().feature_level, 'moving local snapshots'))
+    refuseWithSnapshots(draft, instance, 'move its local disks');
+  for (const { name, copies } of snapshotsOf(draft, instance.uuid))
+    if (copies[node.uuid] !== 'complete')
+      refuse(
+        'in-use',
+        `node ${node.name} has no complete copy of snapshot ${name} of instance ${instance.name}`,
+      );
+}
+
+/** Disks that were lost have been re-created. A copy of a snapshot on a surviving node can be rolled back into the new ones. */
+export function followNewDisks(draft: Draft, instance: Instance, disks: readonly Pick<Disk, 'uuid'>[]): void {
+  for (const snapshot of snapshotsOf(draft, instance.uuid)) {
+    const volumes = snapshot.volumes.map((volume) => ({
+      ...volume,
+      disk: disks[instance.disks.indexOf(volume.disk)]?.uuid ?? volume.disk,
+    }));
+    store(draft, { ...snapshot, volumes });
+  }
+}
+
+/** For a node that leaves the cluster. @throws a refusal if a snapshot would be lost with it */
+export function forgetSnapshotCopies(draft: Draft, node: Node): void {
+  for (const snapshot of draft.find('snapshots', `copy ${node.uuid}`)) {
+    const { [node.uuid]: status, ...others } = snapshot.copies;
+    const instance = draft.get('instances', snapshot.instance);
+    const heir = instance && isOnSharedStorage(snapshot) ? { [instance.owner.node]: status! } : {};
+    const after = { ...snapshot, copies: { ...others, ...heir } };
+    if (status === 'complete' && nodesWith(after, 'complete').length === 0)
+      refuse(
+        'in-use',
+        `node ${node.name} cannot be removed: it has the only copy of a snapshot; remove that first: skein snapshot remove ${instance?.name} ${snapshot.name}`,
+      );
+    store(draft, after);
+  }
+}

@@ -1,0 +1,38 @@
+/** The parts of a snapshot that commands carry. */
+
+import * as z from 'zod';
+import { limits } from '../limits.ts';
+import * as is from '../object-schemas.ts';
+import type { Infer } from '../table-schema.ts';
+
+/** The data of one disk in a snapshot. It has the same name on every node. */
+const snapshotVolume = z.strictObject({
+  uuid: is.id,
+  /** The uuid and the `logical_id` of the disk. */
+  disk: is.id,
+  origin: is.logicalId,
+  /** The template whose driver manages the volume. */
+  dev_type: is.name,
+  /** MiB. The disk may have grown since. */
+  size: is.ordinal,
+  logical_id: is.logicalId,
+  params: z.exactOptional(is.params),
+});
+export type SnapshotVolume = Infer<typeof snapshotVolume>;
+
+/** `stale`: the node deletes its volumes by itself, and then reports that. */
+export const copyStatus = z.enum(['partial', 'complete', 'stale']);
+export type CopyStatus = Infer<typeof copyStatus>;
+export const consistency = z.enum(['stopped', 'frozen', 'crash']);
+
+/** A snapshot as `snapshot-add` carries it. */
+export const newSnapshot = z.strictObject({
+  uuid: is.id,
+  name: is.name,
+  description: is.text,
+  /** The uuid of its instance, which may be gone while the snapshot is being removed. */
+  instance: is.id,
+  /** `native`: the storage's own snapshots. */
+  method: z.enum(['native', 'copy']),
+  volumes: z.array(snapshotVolume).min(1).max(limits.disks_per_instance),
+});

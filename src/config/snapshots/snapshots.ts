@@ -1,0 +1,84 @@
+/** Snapshots in the replicated state: where their volumes are, and which nodes have them. Pure. */
+
+import type { StateView } from '../api.ts';
+import { detachedTemplate, isShared, templateOf, usesDrbd, volumeTemplate } from '../disk-templates.ts';
+import type { Disk, Instance, Snapshot } from '../model.ts';
+import type { Verdict } from '../validate.ts';
+import type { CopyStatus, SnapshotVolume } from './snapshot-schemas.ts';
+
+export function checkSnapshotName(text: string): Verdict {
+  if (/^[A-Za-z0-9][\w.+-]{0,62}$/.test(text)) return null;
+  return `invalid snapshot name ${JSON.stringify(text.slice(0, 200))}: expected at most 63 letters, digits and . _ + -, beginning with a letter or digit`;
+}
+
+/** Names the volume for a snapshot of a disk. It is in the same directory, volume group or pool. */
+export function planSnapshotVolume(disk: Disk, index: number, uuid: string): SnapshotVolume {
+  const [first, path] = disk.logical_id.map(String) as [string, string];
+  const is_drbd = usesDrbd(disk.dev_type);
+  const dev_type = is_drbd ? detachedTemplate(disk.dev_type) : disk.dev_type;
+  const params = is_drbd ? { vg: String(disk.params?.['vg']) } : disk.params;
+  const named = {
+    uuid,
+    index,
+    location: first,
+    instance_name: '',
+    sub_directory: null,
+    ...(params && { params }),
+  };
+  const logical_id = path.startsWith('/')
+    ? [first, `${path.slice(0, path.lastIndexOf('/'))}/${uuid}.snap`]
+    : templateOf(volumeTemplate(dev_type, disk.logical_id))
+        .logicalId(named)
+        .map((part, at) => (at === 1 ? `${part}.snap` : part));
+  // A DRBD id contains the shared secret, and its driver takes no snapshots.
+  const origin = is_drbd ? [] : disk.logical_id;
+  return { uuid, disk: disk.uuid, origin, dev_type, size: disk.size, logical_id, ...(params && { params }) };
+}
+
+/** Every node reaches its volumes. Its one entry in `copies` names the node that would delete them. */
+export const isOnSharedStorage = ({ volumes }: Pick<Snapshot, 'volumes'>): boolean =>
+  isShared(volumes[0]!.dev_type);
+
+/** Whether local disks of this template take their snapshots to another node. Logical volumes do not. */
+export const movesSnapshots = (template: string): boolean => templateOf(template).pool === 'file-dir';
+
+export function nodesWith({ copies }: Pick<Snapshot, 'copies'>, status: CopyStatus): readonly string[] {
+  return Object.keys(copies)
+    .filter((node) => copies[node] === status)
+    .sort();
+}
+
+/** The instance's snapshots that are not being removed, oldest first. */
+export function snapshotsOf(state: Pick<StateView, 'find'>, instance: string): readonly Snapshot[] {
+  return state
+    .find('snapshots', `instance ${instance}`)
+    .filter(({ status }) => status !== 'removing')
+    .toSorted((a, b) => a.ctime - b.ctime);
+}
+
+/**
+ * Why a change that would separate disks from their snapshots is refused; null if they have none.
+ * @param change completes "instance NAME cannot …"
+ * @param disks the uuids of the disks that are affected; all of them by default
+ */
+export function snapshotsForbid(
+  state: Pick<StateView, 'find'>,
+  { uuid, name }: Pick<Instance, 'uuid' | 'name'>,
+  change: string,
+  disks?: readonly string[],
+): string | null {
+  const names = snapshotsOf(state, uuid)
+    .filter(({ volumes }) => disks === undefined || volumes.some(({ disk }) => disks.includes(disk)))
+    .map((snapshot) => snapshot.name);
+  if (names.length === 0) return null;
+  return `instance ${name} cannot ${change}, because it has snapshots; remove them first: skein snapshot remove ${name} ${names.join(' ')}`;
+}
+
+/** Below feature level 4, a node may have copied a running guest's disks with writes from after the snapshot's instant. */
+export function mayBeDamaged({ method, consistency, one_instant }: Snapshot): boolean {
+  return method === 'copy' && consistency !== undefined && consistency !== 'stopped' && !one_instant;
+}
+
+/** For whoever is about to use a snapshot that {@link mayBeDamaged}. */
+export const damageWarning = (name: string): string =>
+  `snapshot ${name} may be damaged: it was copied from a running guest before feature level 4, and may hold later writes without earlier ones; check the guest's file systems and databases`;

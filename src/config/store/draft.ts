@@ -1,0 +1,257 @@
+/**
+ * A command's view of the state while it is applied: reads see what the command has written so far, and nothing
+ * reaches the state before the whole command is accepted. A refused command's draft is dropped: that is all there is
+ * to undoing it.
+ */
+
+import type { Kept } from '../commands.ts';
+import { cluster_key, jobKey, meta_key } from '../keys.ts';
+import type {
+  Cluster,
+  Disk,
+  Instance,
+  Job,
+  Meta,
+  Network,
+  Node,
+  NodeGroup,
+  TableName,
+  Tables,
+} from '../model.ts';
+import { type Indexed, type Term, terms_of } from './index-keys.ts';
+import { byRank } from './ranking.ts';
+import { refuse } from './refused.ts';
+import type { Table } from './table.ts';
+
+export type TableSet = { readonly [T in TableName]: Table<Tables[T]> };
+
+export const table_names: readonly TableName[] = [
+  'cluster',
+  'groups',
+  'nodes',
+  'instances',
+  'disks',
+  'jobs',
+  'steps',
+  'tokens',
+  'filters',
+  'requests',
+  'meta',
+  'networks',
+  'api_tokens',
+  'users',
+  'sessions',
+  'snapshots',
+  'images',
+  'backup_targets',
+  'backup_status',
+  'backup_schedules',
+  'failovers',
+  'alert_targets',
+  'alerts',
+];
+
+/** Tables that states of early versions lack: an empty one is as none, or those would not hash to what they did. */
+export const later_tables: ReadonlySet<TableName> = new Set([
+  'snapshots',
+  'failovers',
+  'filters',
+  'alert_targets',
+  'alerts',
+  'networks',
+  'api_tokens',
+  'users',
+  'sessions',
+  'images',
+  'backup_targets',
+  'backup_status',
+  'backup_schedules',
+]);
+
+export interface DraftWrite {
+  readonly table: TableName;
+  readonly key: string;
+  readonly value: Tables[TableName] | null;
+}
+
+export class Draft {
+  readonly index: number;
+  readonly #tables: TableSet;
+  readonly #writes = new Map<TableName, Map<string, Tables[TableName] | null>>();
+  #terms: Map<object, readonly Term[]> | undefined;
+
+  constructor(index: number, tables: TableSet) {
+    this.index = index;
+    this.#tables = tables;
+  }
+
+  get<T extends TableName>(table: T, key: string): Tables[T] | undefined {
+    const written = this.#writes.get(table)?.get(key);
+    if (written === null) return undefined;
+    return (written as Tables[T] | undefined) ?? this.#tables[table].get(key);
+  }
+
+  /** In key order for what was there before the command, then what it added. */
+  values<T extends TableName>(table: T): Iterable<Tables[T]> {
+    const writes = this.#writes.get(table);
+    return writes === undefined ? this.#tables[table].list() : this.#withWrites(table, writes);
+  }
+
+  /** Those of {@link Draft.values} that have a term, in that order. */
+  find<T extends Indexed>(table: T, term: Term): readonly Tables[T][] {
+    const before = this.#tables[table];
+    const writes = this.#writes.get(table);
+    if (writes === undefined) return before.find(term);
+    const changed = [...writes.keys()].filter((key) => before.get(key) !== undefined);
+    const keys = new Set([...[...before.keysOf(term), ...changed].sort(), ...writes.keys()]);
+    return [...keys]
+      .map((key) => this.get(table, key))
+      .filter(
+        (object): object is Tables[T] => object !== undefined && terms_of[table](object).includes(term),
+      );
+  }
+
+  /** Keys of so many requests by the index of their entry, or of ended jobs by their end; of equals, by key. */
+  oldest<T extends 'jobs' | 'requests'>(table: T, count: number): readonly string[] {
+    const before = this.#tables[table];
+    const written = new Set(this.#writes.get(table)?.keys());
+    const found = before.oldest(count + written.size).filter(([, key]) => !written.has(key));
+    for (const key of written) {
+      const object = this.get(table, key);
+      const rank = object === undefined ? null : before.rankOf(object);
+      if (rank !== null) found.push([rank, key]);
+    }
+    return found
+      .sort(byRank)
+      .slice(0, count)
+      .map(([, key]) => key);
+  }
+
+  /** Who has what only one object may have: a name, a MAC address, a place on a disk. */
+  holder<T extends 'instances' | 'disks'>(table: T, term: Term): Tables[T] | undefined {
+    const writes = this.#writes.get(table) as ReadonlyMap<string, Tables[T] | null> | undefined;
+    for (const object of writes?.values() ?? [])
+      if (object !== null && this.#termsOf(table, object).includes(term)) return object;
+    // Written anew or deleted by this command, it has the term no more.
+    return this.#tables[table].find(term).find(({ uuid }) => !writes?.has(uuid));
+  }
+
+  /** A command that adds many objects asks for the terms of each again and again. */
+  #termsOf<T extends Indexed>(table: T, object: Tables[T]): readonly Term[] {
+    this.#terms ??= new Map();
+    const terms = this.#terms.get(object) ?? terms_of[table](object);
+    this.#terms.set(object, terms);
+    return terms;
+  }
+
+  *#withWrites<T extends TableName>(
+    table: T,
+    writes: ReadonlyMap<string, Tables[TableName] | null>,
+  ): IterableIterator<Tables[T]> {
+    for (const key of this.#tables[table].keys()) {
+      const value = this.get(table, key);
+      if (value !== undefined) yield value;
+    }
+    for (const [key, value] of writes) {
+      if (value !== null && this.#tables[table].get(key) === undefined) yield value as Tables[T];
+    }
+  }
+
+  count(table: TableName): number {
+    let count = this.#tables[table].size;
+    for (const [key, value] of this.#writes.get(table) ?? []) {
+      const before = this.#tables[table].get(key) !== undefined;
+      if (value === null && before) count -= 1;
+      if (value !== null && !before) count += 1;
+    }
+    return count;
+  }
+
+  /** Keys that begin with `prefix`. */
+  keysUnder(table: TableName, prefix: string): readonly string[] {
+    const found = this.#tables[table].keysUnder(prefix).filter((key) => this.get(table, key) !== undefined);
+    for (const [key, value] of this.#writes.get(table) ?? []) {
+      if (value !== null && key.startsWith(prefix) && this.#tables[table].get(key) === undefined)
+        found.push(key);
+    }
+    return found;
+  }
+
+  put<T extends TableName>(table: T, key: string, value: Tables[T]): void {
+    this.#write(table, key, value);
+  }
+
+  delete(table: TableName, key: string): void {
+    this.#write(table, key, null);
+  }
+
+  /** What was written, each key once. */
+  *writes(): IterableIterator<DraftWrite> {
+    for (const [table, writes] of this.#writes) {
+      for (const [key, value] of writes) yield { table, key, value };
+    }
+  }
+
+  // ---- objects that a command cannot do without
+
+  cluster(): Cluster {
+    return (
+      this.get('cluster', cluster_key) ??
+      refuse('no-cluster', 'there is no cluster yet; run skein cluster init first')
+    );
+  }
+
+  meta(): Meta {
+    return this.get('meta', meta_key) ?? { next_member: 1, next_job: 1 };
+  }
+
+  group(uuid: string): NodeGroup {
+    return this.get('groups', uuid) ?? refuse('not-found', `there is no node group ${uuid}`);
+  }
+
+  node(uuid: string): Node {
+    return this.get('nodes', uuid) ?? refuse('not-found', `there is no node ${uuid}`);
+  }
+
+  instance(uuid: string): Instance {
+    return this.get('instances', uuid) ?? refuse('not-found', `there is no instance ${uuid}`);
+  }
+
+  disk(uuid: string): Disk {
+    return this.get('disks', uuid) ?? refuse('not-found', `there is no disk ${uuid}`);
+  }
+
+  network(uuid: string): Network {
+    return this.get('networks', uuid) ?? refuse('not-found', `there is no network ${uuid}`);
+  }
+
+  job(id: number): Job {
+    return this.get('jobs', jobKey(id)) ?? refuse('not-found', `there is no job ${id}`);
+  }
+
+  #write(table: TableName, key: string, value: Tables[TableName] | null): void {
+    let writes = this.#writes.get(table);
+    if (writes === undefined) {
+      writes = new Map();
+      this.#writes.set(table, writes);
+    }
+    writes.set(key, value);
+  }
+}
+
+/** What an object that is entered has of its past: what the command says that it keeps, or a beginning. */
+export function born(
+  { kept, time }: Kept & { readonly time: number },
+  uuid: string,
+): { readonly serial_no: number; readonly ctime: number; readonly mtime: number } {
+  if (kept !== undefined && Object.hasOwn(kept, uuid)) return kept[uuid]!;
+  return { serial_no: 1, ctime: time, mtime: time };
+}
+
+/** The next version of an object: its serial number one higher, its mtime the command's. */
+export function touched<T extends { readonly serial_no: number; readonly mtime: number }>(
+  object: T,
+  time: number,
+): T {
+  return { ...object, serial_no: object.serial_no + 1, mtime: time };
+}

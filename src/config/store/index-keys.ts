@@ -1,0 +1,67 @@
+/** What objects of the large tables are looked up by, beside their keys: nobody has to go through thousands for one. */
+
+import { isShared, usesDrbd } from '../disk-templates.ts';
+import { drbdClaims } from '../disks/drbd.ts';
+import { isFinal } from '../jobs/job-status.ts';
+import type { Disk, Instance, Tables } from '../model.ts';
+import { addressesOf, heldNics } from '../networks/pool.ts';
+
+/** The tables that have terms. */
+export type Indexed = 'instances' | 'disks' | 'jobs' | 'snapshots';
+
+/**
+ * `short`: the first parts of a name. `address`: a network's uuid and an address in it. `place`: a shared disk's `logical_id`, as JSON.
+ * `owner`: the uuid of the node that owns an instance. `stale`: that of one with a copy of a disk that it is to remove.
+ * `network`: the uuid of one that an instance has a NIC in. `path`: the second part of any disk's `logical_id`.
+ * `copy`: the uuid of a node that has a copy of a mirrored disk. `detached`: that of one that has a detached disk.
+ * `home`: that of the one an instance is to return to. `unmanaged`: an instance with an address on a NIC that is in no network.
+ * `claim`: a port or minor number that a DRBD disk uses.
+ * `instance`: the uuid of a snapshot's instance. Snapshots also have `copy` and `stale`.
+ * `behind`: a mirrored disk with a copy that is not in sync. `open`: a job that has not ended.
+ */
+export type Term =
+  | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home' | 'claim' | 'instance'} ${string}`
+  | 'unmanaged'
+  | 'behind'
+  | 'open';
+
+function instanceTerms(instance: Instance): readonly Term[] {
+  const { name, owner, home } = instance;
+  const terms: Term[] = [`name ${name}`, `owner ${owner.node}`];
+  if (home !== undefined) terms.push(`home ${home}`);
+  for (const { index } of name.matchAll(/\./g)) terms.push(`short ${name.slice(0, index)}`);
+  for (const nic of heldNics(instance)) {
+    terms.push(`mac ${nic.mac}`);
+    if (nic.network === null) {
+      if (addressesOf(nic).length > 0) terms.push('unmanaged');
+      continue;
+    }
+    terms.push(`network ${nic.network}`);
+    for (const address of addressesOf(nic)) terms.push(`address ${nic.network} ${address}`);
+  }
+  return terms;
+}
+
+function diskTerms({ name, dev_type, logical_id, mirror, detached }: Disk): readonly Term[] {
+  const terms: Term[] = usesDrbd(dev_type) ? [...drbdClaims(logical_id)] : [`path ${logical_id[1]}`];
+  if (name !== null) terms.push(`name ${name}`);
+  if (detached?.node != null) terms.push(`detached ${detached.node}`);
+  if (mirror !== undefined && mirror.in_sync.length < mirror.nodes.length) terms.push('behind');
+  if (isShared(dev_type)) terms.push(`place ${JSON.stringify(logical_id)}`);
+  for (const node of mirror?.nodes ?? []) terms.push(`copy ${node}`);
+  for (const node of mirror?.stale ?? []) terms.push(`stale ${node}`);
+  return terms;
+}
+
+/** By table: all that an object is found by. */
+export const terms_of: { readonly [T in Indexed]: (object: Tables[T]) => readonly Term[] } = {
+  instances: instanceTerms,
+  disks: diskTerms,
+  snapshots: ({ instance, copies }) => [
+    `instance ${instance}`,
+    ...Object.entries(copies).flatMap(([node, status]): Term[] =>
+      status === 'stale' ? [`copy ${node}`, `stale ${node}`] : [`copy ${node}`],
+    ),
+  ],
+  jobs: ({ status }) => (isFinal(status) ? [] : ['open']),
+};

@@ -1,0 +1,200 @@
+/**
+ * The replicated state: all tables, the index that they stand for, and their hash.
+ *
+ * Guarantees: the same commands at the same indices give the same state and hash on every replica; a refused command
+ * changes nothing; `apply` never throws for a bad command. It does throw when its caller breaks the order of indices.
+ */
+
+import { hash } from 'node:crypto';
+import type { Change, State } from '../api.ts';
+import { checkCommand } from '../command-schemas.ts';
+import type { ApplyResult, Command } from '../commands.ts';
+import { isFinal } from '../jobs/job-status.ts';
+import type { Disk, TableName, Tables } from '../model.ts';
+import { applyCommand } from './apply.ts';
+import { sameData } from './canonical.ts';
+import { isDecoded } from './codec.ts';
+import { Draft, later_tables, type TableSet, table_names } from './draft.ts';
+import { type Indexed, type Term, terms_of } from './index-keys.ts';
+import { plainData } from './plain-data.ts';
+import { Refused } from './refused.ts';
+import { Table } from './table.ts';
+
+/** An empty state at index 0. */
+export function createState(): State {
+  return new ClusterState();
+}
+
+function emptyTables(): TableSet {
+  return {
+    cluster: new Table('cluster'),
+    groups: new Table('groups'),
+    nodes: new Table('nodes'),
+    instances: new Table('instances', terms_of.instances),
+    disks: new Table('disks', terms_of.disks),
+    jobs: new Table('jobs', terms_of.jobs, (job) => (isFinal(job.status) ? (job.end_timestamp ?? 0) : null)),
+    steps: new Table('steps'),
+    tokens: new Table('tokens'),
+    filters: new Table('filters'),
+    failovers: new Table('failovers'),
+    requests: new Table<Tables['requests']>('requests', undefined, ({ index }) => index),
+    meta: new Table('meta'),
+    networks: new Table('networks'),
+    alert_targets: new Table('alert_targets'),
+    alerts: new Table('alerts'),
+    users: new Table('users'),
+    sessions: new Table('sessions'),
+    api_tokens: new Table('api_tokens'),
+    backup_targets: new Table('backup_targets'),
+    backup_schedules: new Table('backup_schedules'),
+    backup_status: new Table('backup_status'),
+    snapshots: new Table('snapshots', terms_of.snapshots),
+    images: new Table('images'),
+  };
+}
+
+/**
+ * Applies to the draft alone. An error that is no refusal is a mistake of ours, and the same on every replica: it is
+ * answered like a refusal, because an entry that ended every agent that reads it would end the cluster.
+ */
+function outcomeOf(draft: Draft, command: Command): ApplyResult {
+  try {
+    // What was decoded was checked then, and has been frozen since.
+    const checked = isDecoded(command) ? command : checkCommand(plainData(command));
+    return { ok: true, value: applyCommand(draft, checked) ?? null };
+  } catch (error) {
+    if (error instanceof Refused) return { ok: false, error: error.refusal };
+    return { ok: false, error: { code: 'invalid', message: `the command failed: ${String(error)}` } };
+  }
+}
+
+class ClusterState implements State {
+  #index = 0;
+  #tables = emptyTables();
+  /** Keyed by table and key; a key that changes again moves to the end. */
+  #changes = new Map<string, Change>();
+  /** {@link ClusterState.hash} as of the last change; null: not asked since. */
+  #hash: string | null = null;
+
+  get index(): number {
+    return this.#index;
+  }
+
+  get<T extends TableName>(table: T, key: string): Tables[T] | undefined {
+    return this.#tables[table].get(key);
+  }
+
+  list<T extends TableName>(table: T): readonly Tables[T][] {
+    return this.#tables[table].list();
+  }
+
+  find<T extends Indexed>(table: T, term: Term): readonly Tables[T][] {
+    return this.#tables[table].find(term);
+  }
+
+  count(table: TableName): number {
+    return this.#tables[table].size;
+  }
+
+  apply(index: number, command: Command): ApplyResult {
+    this.#advance(index);
+    const draft = new Draft(index, this.#tables);
+    const result = outcomeOf(draft, command);
+    if (result.ok) for (const write of draft.writes()) this.#write(write.table, write.key, write.value);
+    return result;
+  }
+
+  foresee(command: Command): ApplyResult {
+    return outcomeOf(new Draft(this.#index + 1, this.#tables), command);
+  }
+
+  skip(index: number): void {
+    this.#advance(index);
+  }
+
+  takeChanges(): readonly Change[] {
+    const changes = [...this.#changes.values()];
+    this.#changes.clear();
+    return changes;
+  }
+
+  hash(): string {
+    this.#hash ??= hash(
+      'sha256',
+      table_names
+        .filter((name) => this.#tables[name].size > 0 || !later_tables.has(name))
+        .map((name) => `${name}=${this.#tables[name].hash()};`)
+        .join(''),
+    );
+    return this.#hash;
+  }
+
+  prepareHash(objects: number): boolean {
+    return table_names.reduce((left, name) => left - this.#tables[name].prepareHash(left), objects) > 0;
+  }
+
+  tableHashes(): Readonly<Record<TableName, string>> {
+    const hashes = table_names.map((name) => [name, this.#tables[name].hash()] as const);
+    return Object.fromEntries(hashes) as Record<TableName, string>;
+  }
+
+  entries(): Iterable<Change> {
+    const found: Change[] = [];
+    for (const table of table_names) {
+      for (const key of this.#tables[table].keys())
+        found.push({ table, key, value: this.#tables[table].get(key)! });
+    }
+    return found;
+  }
+
+  /** What differs from before is reported by `takeChanges`, as if it had been applied. */
+  load(index: number, entries: Iterable<Change>): void {
+    const before = this.#tables;
+    const after = emptyTables();
+    for (const { table, key, value } of entries) {
+      if (value !== null) (after[table] as Table<Tables[TableName]>).put(key, value);
+    }
+    for (const table of table_names) {
+      for (const key of before[table].keys()) {
+        if (after[table].get(key) === undefined) this.#note({ table, key, value: null });
+      }
+      for (const key of after[table].keys()) {
+        if (after[table].digest(key) !== before[table].digest(key))
+          this.#note({ table, key, value: after[table].get(key)! });
+      }
+    }
+    this.#tables = after;
+    this.#hash = null;
+    this.#index = index;
+  }
+
+  #advance(index: number): void {
+    if (!Number.isSafeInteger(index) || index <= this.#index) {
+      throw new Error(`entry ${index} cannot follow entry ${this.#index}: indices only rise`);
+    }
+    this.#index = index;
+  }
+
+  #write(table: TableName, key: string, value: Tables[TableName] | null): void {
+    const target = this.#tables[table] as Table<Tables[TableName]>;
+    const before = target.get(key);
+    if (value === null) {
+      if (before === undefined) return;
+      target.delete(key);
+    } else {
+      // Written back as it was: no change, and nobody need hear of it.
+      if (sameData(before, value)) return;
+      target.put(key, value);
+    }
+    if (table === 'disks')
+      for (const disk of [before, value]) if (disk) this.#tables.instances.touch((disk as Disk).instance);
+    this.#hash = null;
+    this.#note({ table, key, value });
+  }
+
+  #note(change: Change): void {
+    const id = `${change.table}/${change.key}`;
+    this.#changes.delete(id);
+    this.#changes.set(id, change);
+  }
+}

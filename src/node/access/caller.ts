@@ -1,0 +1,19 @@
+/** Who has made a request, as routes see it. */
+
+import { rightsOf } from '../rapi/users.ts';
+import type { Login } from './sessions.ts';
+
+export interface Caller {
+  readonly kind: 'token' | 'user' | 'file';
+  readonly name: string;
+  readonly rights: readonly string[];
+  /** Null unless the session cookie authenticated the request. */
+  readonly login: Login | null;
+}
+
+export function callerOf(login: Login): Caller {
+  const name = login.session.user;
+  return login.user
+    ? { kind: 'user', name, rights: login.user.rights, login }
+    : { kind: 'file', name, rights: rightsOf(login.file_user), login };
+}

@@ -1,0 +1,202 @@
+/**
+ * Which opcodes a token may submit. An opcode or parameter that the opcode's `rights` do not cover needs
+ * `cluster:modify`. Pure.
+ */
+
+import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../config/access/api-token.ts';
+import type { StateView } from '../../config/api.ts';
+import { os_image_param } from '../../config/instances/os-parameters.ts';
+import type { ApiToken, Disk, OpInput } from '../../config/model.ts';
+import { findNamed, findNamedInstance } from '../../ops/engine/full-names.ts';
+import { findNetwork } from '../../ops/opcodes/common/lookup.ts';
+import { findDetached } from '../../ops/opcodes/disk/detached-disks.ts';
+import { disk_changes } from '../../ops/opcodes/instance/instance-devices.ts';
+import { opcodes } from '../../ops/opcodes/registry.ts';
+import { paramsOf } from '../../ops/params.ts';
+import type { OpRights } from '../../ops/types.ts';
+import { HttpError } from '../rapi/http-error.ts';
+import { isDict, shortened } from '../rapi/request.ts';
+
+/** Who asks, and the state that it is judged by. */
+export interface Bearer {
+  readonly token: Pick<ApiToken, 'name' | 'uuid' | 'rights'>;
+  /** `token` stands for a user of the cluster who has logged in. */
+  readonly is_user?: true;
+  readonly state: StateView;
+}
+
+type Kind = OpRights['kind'];
+
+const everywhere = ['OP_ID', 'dry_run', 'comment', 'iallocator', 'opportunistic_locking', 'shutdown_timeout'];
+
+/** The refusal that names the right which is lacking. */
+export function lacks({ token, is_user }: Bearer, kind: RightKind, verb: RightVerb, what: string): HttpError {
+  return new HttpError(
+    403,
+    `Forbidden: the ${is_user ? 'user' : 'token'} ${token.name} lacks ${kind}:${verb} for ${what}`,
+  );
+}
+
+/** Whether it may do that to every object of the kind. */
+export function mayAll({ token }: Bearer, kind: RightKind, verb: RightVerb): boolean {
+  return namesAllowed(token.rights, kind, verb).includes('*');
+}
+
+/** @throws HttpError 403 unless {@link mayAll} */
+export function needAll(who: Bearer, kind: RightKind, verb: RightVerb, what: string): void {
+  if (!mayAll(who, kind, verb)) throw lacks(who, kind, verb, what);
+}
+
+const find = ({ state }: Bearer, kind: Kind, word: string) =>
+  kind === 'instance'
+    ? findNamedInstance(state, word)
+    : findNamed<{ name: string; uuid: string }>(state.list(`${kind}s`), word);
+
+/**
+ * Answers the UUID of the object that was judged: a word may mean another one by the time the job runs. One that is not
+ * there is refused as another's is.
+ */
+export function pinned(who: Bearer, kind: Kind, verb: RightVerb, word: unknown): unknown {
+  if (mayAll(who, kind, verb)) return word;
+  const found = typeof word === 'string' ? find(who, kind, word) : undefined;
+  if (found && isAmong(found.name, namesAllowed(who.token.rights, kind, verb))) return found.uuid;
+  throw lacks(who, kind, verb, shortened(word));
+}
+
+/** Of a name that something is to get: nor may it be the UUID or the short name of another's. */
+function needName(who: Bearer, kind: Kind, verb: RightVerb, name: unknown): void {
+  if (mayAll(who, kind, verb)) return;
+  if (typeof name !== 'string' || !isAmong(name, namesAllowed(who.token.rights, kind, verb)))
+    throw lacks(who, kind, verb, shortened(name));
+  if (find(who, kind, name)) pinned(who, kind, verb, name);
+}
+
+const isEmpty = (value: unknown): boolean =>
+  value === undefined || value === null || (typeof value === 'object' && Object.keys(value).length === 0);
+
+/** Clients send parameters with their defaults, too. */
+function needParams(who: Bearer, op: OpInput, allowed: readonly string[]): void {
+  const table = paramsOf(opcodes.get(op.OP_ID)!);
+  for (const [key, value] of Object.entries(op)) {
+    if (everywhere.includes(key) || allowed.includes(key)) continue;
+    const param = Object.hasOwn(table, key) ? table[key] : undefined;
+    const is_default = param?.fallback !== undefined && param.read(value) === param.fallback;
+    if (!isEmpty(value) && !is_default) needAll(who, 'cluster', 'modify', `the parameter ${shortened(key)}`);
+  }
+}
+
+/** New NICs, or changes to some. Who names a bridge or a MAC gets at the traffic of others. */
+function needNics(who: Bearer, nics: unknown): void {
+  for (const [key, value] of [nics].flat(2).filter(isDict).flatMap(Object.entries)) {
+    if (value === null || key === 'name' || key === 'ip' || (key === 'mac' && value === 'auto')) continue;
+    if (key !== 'network') needAll(who, 'cluster', 'modify', `${shortened(key)} of a NIC`);
+    else needName(who, 'network', 'use', findNetwork(who.state, value)?.name ?? value);
+  }
+}
+
+/** The other fields of a disk can name any volume of a host, a storage server, or the parameters of a script that root runs. */
+function needDisks(who: Bearer, disks: unknown): void {
+  for (const [key, value] of [disks].flat(2).filter(isDict).flatMap(Object.entries))
+    if (value !== null && !['size', 'mode', 'name', 'uuid', 'skein_from'].includes(key))
+      needAll(who, 'cluster', 'modify', `${shortened(key)} of a disk`);
+}
+
+/**
+ * A detached disk is its last instance's: to give it to another one is to change that one and to carry its data off.
+ * Answers the changes with each disk as it was judged. One that is not there is refused as another's is.
+ */
+function pinnedDisks(who: Bearer, op: OpInput): unknown {
+  const changes = disk_changes.read(op['disks']);
+  if (!changes?.some(({ verb }) => verb === 'attach')) return op['disks'];
+  const verbs = ['modify', 'export'] as const;
+  if (verbs.every((verb) => mayAll(who, 'instance', verb))) return op['disks'];
+  const target = find(who, 'instance', String(op['instance_name']));
+  function isOwn({ detached }: Disk): boolean {
+    const last = who.state.get('instances', detached?.from ?? '');
+    if (last === undefined) return false;
+    return (
+      last.uuid === target?.uuid ||
+      verbs.every((verb) => isAmong(last.name, namesAllowed(who.token.rights, 'instance', verb)))
+    );
+  }
+  return changes.map(({ verb, which, fields }) => {
+    if (verb !== 'attach') return [verb, which, fields];
+    const ref = fields['uuid'] ?? fields['name'];
+    const [disk, another] = typeof ref === 'string' ? findDetached(who.state, ref).filter(isOwn) : [];
+    if (!disk)
+      throw lacks(
+        who,
+        'instance',
+        'export',
+        `the last instance of disk ${shortened(ref)}, or instance:modify`,
+      );
+    if (another) throw new HttpError(400, `several disks are named ${shortened(ref)}: expected a uuid`);
+    return [verb, which, { ...fields, uuid: disk.uuid, skein_from: disk.detached?.from }];
+  });
+}
+
+/** Those that name their objects in ways of their own, and those that nobody has judged. */
+function permitOther(who: Bearer, op: OpInput): OpInput {
+  const read = (kind: Kind, words: unknown) =>
+    (words as unknown[]).map((word) => pinned(who, kind, 'read', word));
+  // Resources make what is cast here, not clients.
+  switch (op.OP_ID) {
+    case 'OP_INSTANCE_QUERY_DATA':
+      return { ...op, instances: read('instance', op['instances']) };
+    case 'OP_NODE_QUERY_STORAGE':
+      return { ...op, nodes: read('node', op['nodes']) };
+    case 'OP_INSTANCE_MULTI_ALLOC':
+      if (isEmpty(op['instances'])) needAll(who, 'instance', 'create', op.OP_ID);
+      needParams(who, op, ['instances']);
+      return { ...op, instances: (op['instances'] as OpInput[]).map((each) => permitOp(who, each)) };
+    case 'OP_TAGS_SET':
+    case 'OP_TAGS_DEL': {
+      const kind = (op['kind'] === 'nodegroup' ? 'group' : op['kind']) as Kind | 'cluster';
+      if (kind !== 'cluster') return { ...op, name: pinned(who, kind, 'tag', op['name']) };
+      needAll(who, kind, 'tag', 'its tags');
+      return op;
+    }
+    case 'OP_QUERY':
+    case 'OP_CLUSTER_QUERY':
+    case 'OP_CLUSTER_CONFIG_QUERY':
+    case 'OP_OS_DIAGNOSE':
+    case 'OP_EXT_STORAGE_DIAGNOSE':
+      // A token reads the results of its own jobs.
+      for (const verb of ['modify', 'read'] as const) needAll(who, 'cluster', verb, op.OP_ID);
+      return op;
+    default:
+      needAll(who, 'cluster', 'modify', op.OP_ID);
+      return op;
+  }
+}
+
+/** The opcode as it is to be submitted. @throws HttpError 403 */
+export function permitOp(who: Bearer, op: OpInput): OpInput {
+  const rights = opcodes.get(op.OP_ID)?.rights;
+  if (!rights) return permitOther(who, op);
+  const { kind, verb, params = [] } = rights;
+  const key = `${kind}_name`;
+  needParams(who, op, [key, ...params]);
+  needNics(who, op['nics']);
+  needDisks(who, op['disks']);
+  // Root on a host would read any file or URL for it, into a disk that it can read.
+  if (isDict(op['osparams']) && String(op['osparams'][os_image_param] ?? '').includes('/'))
+    needAll(who, 'cluster', 'modify', `the OS parameter ${os_image_param}`);
+  if (op.OP_ID === 'OP_INSTANCE_REINSTALL') pinned(who, kind, 'power', op[key]);
+  if (op.OP_ID === 'OP_INSTANCE_CLONE' && !isEmpty(findNamedInstance(who.state, String(op[key]))?.tags))
+    needName(who, kind, 'tag', op['new_name']);
+  // Or it would come under other rights of this token.
+  if ('new_name' in op) {
+    pinned(who, kind, op.OP_ID === 'OP_INSTANCE_CLONE' ? 'export' : 'remove', op[key]);
+    needName(who, kind, 'create', op['new_name']);
+  }
+  if (op.OP_ID === 'OP_INSTANCE_SET_PARAMS' && 'disks' in op)
+    return { ...op, [key]: pinned(who, kind, verb, op[key]), disks: pinnedDisks(who, op) };
+  if (verb !== 'create') return { ...op, [key]: pinned(who, kind, verb, op[key]) };
+  needName(who, kind, verb, op[key]);
+  // The reservation may be somebody else's work, with their NICs and private parameters.
+  if (op['commit']) needName(who, kind, 'modify', op[key]);
+  if (!isEmpty(op['tags'])) needName(who, kind, 'tag', op[key]);
+  if ((op['mode'] ?? 'create') !== 'create') needAll(who, 'cluster', 'modify', 'an import');
+  return op;
+}

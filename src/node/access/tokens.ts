@@ -1,0 +1,32 @@
+/** Tokens as clients have them, `skein_NAME_SECRET`, and whose one is. Pure. */
+import { createHash, timingSafeEqual } from 'node:crypto';
+import type { StateView } from '../../config/api.ts';
+import type { ApiToken } from '../../config/model.ts';
+import type { Env } from '../host/env.ts';
+import { HttpError } from '../rapi/http-error.ts';
+
+/** Too many to guess, so that a fast hash without salt will do. */
+const secret_bytes = 32;
+
+const sha256 = (text: string) => createHash('sha256').update(text).digest();
+
+/** `text` is for the client, the hash for the state. */
+export function makeToken(name: string, env: Pick<Env, 'secret'>): { text: string; secret_hash: string } {
+  const text = `skein_${name}_${Buffer.from(env.secret(secret_bytes)).toString('hex')}`;
+  return { text, secret_hash: sha256(text).toString('hex') };
+}
+
+/** The token in an `Authorization` header; null: it is of another scheme. */
+export function bearerOf(header = ''): string | null {
+  return /^bearer +(\S+)$/i.exec(header)?.[1] ?? null;
+}
+
+/** @throws HttpError 401 unless the state has that token, and it has not expired */
+export function needToken(state: StateView, text: string, wall_s: number): ApiToken {
+  const token = state.get('api_tokens', text.split('_')[1] ?? '');
+  if (!token || !timingSafeEqual(sha256(text), Buffer.from(token.secret_hash, 'hex')))
+    throw new HttpError(401, 'Unauthorized');
+  if (token.expires !== null && token.expires <= wall_s)
+    throw new HttpError(401, `Unauthorized: the token ${token.name} has expired`);
+  return token;
+}

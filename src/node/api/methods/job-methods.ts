@@ -1,0 +1,164 @@
+/** API methods that submit, watch and control single jobs. */
+import * as z from 'zod';
+import { jobKey } from '../../../config/keys.ts';
+import { checkId } from '../../../config/validate.ts';
+import { withLookedUpNames } from '../../../ops/engine/looked-up-names.ts';
+import { maintenance_id } from '../../../ops/opcodes/node/maintenance-run.ts';
+import { within } from '../../host/within.ts';
+import type { Member } from '../../member-types.ts';
+import type { PeerParams } from '../../mesh/methods.ts';
+import { ApiFailure, type ApiHandler } from '../api-server.ts';
+import type { JobEvent } from '../api-types.ts';
+import { jobOf, watchJob } from '../job-watch.ts';
+import { stepsUnderWay } from '../job-why.ts';
+import { propose, read_timeout_ms, submit_timeout_ms } from '../member-calls.ts';
+import { methodTable } from '../method-table.ts';
+import { readState } from '../read-state.ts';
+
+/** For all names of one submission. */
+const look_up_timeout_ms = 20_000;
+
+const op_status = z.enum(['queued', 'waiting', 'canceling', 'running', 'canceled', 'success', 'error']);
+const reason_schema = z.array(z.tuple([z.string().max(256), z.string().max(4096), z.number()])).max(64);
+const request_id = z
+  .string()
+  .min(8)
+  .superRefine((text, context) => {
+    const wrong = checkId(text);
+    if (wrong !== null) context.addIssue(wrong);
+  });
+const submit_schema = z.object({
+  request_id,
+  jobs: z
+    .array(
+      z.object({
+        ops: z
+          .array(z.looseObject({ OP_ID: z.string().regex(/^OP_[A-Z_]+$/) }))
+          .min(1)
+          .max(100),
+        priority: z.number().int().min(-20).max(19).optional(),
+        depends: z
+          .array(z.object({ job: z.number().int(), states: z.array(op_status) }))
+          .max(1000)
+          .optional(),
+        reason: reason_schema.optional(),
+      }),
+    )
+    .min(1)
+    .max(1000),
+});
+const job_schema = z.object({ job: z.number().int().positive() });
+const cancel_schema = job_schema.extend({ unless_begun: z.boolean().optional() });
+const priority_schema = job_schema.extend({ priority: z.number().int().min(-20).max(19) });
+const hold_schema = job_schema.extend({ why: z.string().min(1).max(1_000).nullable() });
+const archive_schema = z.object({ jobs: z.array(z.number().int().positive()).min(1).max(10_000) });
+
+export function jobMethods(member: Member): ReadonlyMap<string, ApiHandler> {
+  const { state, leader, env } = member;
+  const { methods, on } = methodTable();
+
+  on('submit', submit_schema, async ({ request_id, jobs }) => {
+    const request = { request_id, jobs: await prepareJobs(member, jobs) };
+    // The request ID makes this safe to repeat across leaders.
+    return {
+      jobs: await leader.call('lead.submit', request, { timeout_ms: submit_timeout_ms, repeat: true }),
+    };
+  });
+
+  on('job.watch', job_schema, async ({ job: id }, ctx) => {
+    await readState(member, false);
+    if (member.archive && state.get('jobs', jobKey(id)) === undefined) {
+      const [job] = await member.archive.read([id], null);
+      if (job) {
+        ctx.event({ type: 'job', job } satisfies JobEvent);
+        return job;
+      }
+    }
+    return watchJob(member, id, (event) => ctx.event(event), ctx.signal);
+  });
+
+  on('job.cancel', cancel_schema, async ({ job, unless_begun }) => {
+    await readState(member, false);
+    const before = jobOf(member, job);
+    if (before.end_timestamp !== null)
+      return { canceled: false, message: `job ${job} has already finished (${before.status})` };
+    // Whether it has begun is for the log to say: it may do so before this entry.
+    const only = unless_begun ? { unless_begun } : {};
+    const { value } = await propose(member, { type: 'job-cancel', time: env.wall_s(), job, ...only });
+    if (value === 'running')
+      return {
+        canceled: false,
+        message: `job ${job} is no longer waiting in the queue; to stop it and roll it back: skein job cancel ${job}`,
+      };
+    return { canceled: true, message: `job ${job} is ${value === 'canceled' ? '' : 'being '}canceled` };
+  });
+
+  on('job.priority', priority_schema, async ({ job, priority }) => {
+    await readState(member, false);
+    jobOf(member, job);
+    await propose(member, { type: 'job-priority', time: env.wall_s(), job, priority });
+    return null;
+  });
+
+  on('job.hold', hold_schema, async ({ job, why }) => {
+    await readState(member, false);
+    if (!jobOf(member, job).ops.some(({ input }) => input.OP_ID === maintenance_id))
+      throw new ApiFailure(
+        'invalid',
+        `job ${job} is not a maintenance job; only maintenance jobs can be paused`,
+        'skein job list',
+      );
+    await propose(member, { type: 'job-hold', time: env.wall_s(), job, why });
+    return null;
+  });
+
+  on('job.archive', archive_schema, async ({ jobs }) => {
+    await readState(member, false);
+    for (const job of jobs) jobOf(member, job);
+    await propose(member, { type: 'job-archive', time: env.wall_s(), jobs });
+    return { archived: jobs.length };
+  });
+
+  on('job.why', job_schema, async ({ job }) => {
+    await readState(member, false);
+    jobOf(member, job);
+    const question = { timeout_ms: read_timeout_ms, repeat: true };
+    const { why, doing } = await leader.call('lead.why', { job }, question);
+    return { why: why ?? stepsUnderWay(state, job) ?? doing ?? null };
+  });
+
+  return methods;
+}
+
+/** Rejects unknown opcodes, fills in defaults and resolves host names. */
+function prepareJobs(
+  member: Member,
+  jobs: z.infer<typeof submit_schema>['jobs'],
+): Promise<PeerParams<'lead.submit'>['jobs']> {
+  const { env } = member;
+  const known = new Set(member.opcodeNames);
+  for (const op of jobs.flatMap((job) => job.ops)) {
+    if (!known.has(op.OP_ID))
+      throw new ApiFailure(
+        'invalid',
+        `unknown opcode ${op.OP_ID}; expected one of: ${[...known].join(', ')}`,
+      );
+  }
+  const full = jobs.map((job) => ({
+    ops: job.ops,
+    priority: job.priority ?? 0,
+    depends: job.depends ?? [],
+    reason: job.reason ?? [],
+  }));
+  const until_ms = env.now_ms() + look_up_timeout_ms;
+  return withLookedUpNames(full, (name) =>
+    within(
+      env.after,
+      member.measures.lookUpName(name, false),
+      Math.max(0, until_ms - env.now_ms()),
+      'the name lookup',
+    ).catch((error: Error) => {
+      throw new ApiFailure('invalid', `cannot resolve ${name}: ${error.message}`, `getent ahosts ${name}`);
+    }),
+  );
+}

@@ -1,0 +1,52 @@
+/** `node.log`: the log of this agent, or that of another member. Needs no leader, since it helps most without one. */
+import * as z from 'zod';
+import type { LogPage } from '../../../drivers/host/log-file.ts';
+import { findNamed } from '../../../ops/engine/full-names.ts';
+import type { Host } from '../../host/host.ts';
+import type { Member } from '../../member-types.ts';
+import { ApiFailure, type ApiHandler } from '../api-server.ts';
+import { awaitLink } from '../await-link.ts';
+
+const peer_timeout_ms = 10_000;
+
+const request_schema = z.object({
+  node: z.string().optional(),
+  lines: z.number().int().min(0).max(100_000),
+  cursor: z.object({ inode: z.number(), offset: z.number().int().min(0) }).optional(),
+});
+
+function parseRequest(params: unknown): z.infer<typeof request_schema> {
+  const parsed = request_schema.safeParse(params);
+  if (parsed.success) return parsed.data;
+  throw new ApiFailure('invalid', z.prettifyError(parsed.error).replaceAll('\n', ' '), 'skein logs --help');
+}
+
+/** Also answers the peer call `log.read`. */
+export async function readOwnLog(host: Pick<Host, 'readLog'>, params: unknown): Promise<LogPage> {
+  const { cursor = null, lines } = parseRequest(params);
+  if (host.readLog === undefined) throw new ApiFailure('not-found', 'this host has no log file');
+  return host.readLog(cursor, lines);
+}
+
+/** @param current null while this host is in no cluster */
+export function logMethod(host: Host, own_name: string, current: () => Member | null): ApiHandler {
+  return async (params, { signal }) => {
+    const { node: name, ...request } = parseRequest(params);
+    const here = current();
+    if (name === undefined || (here === null && name === own_name)) return readOwnLog(host, request);
+    const node = findNamed(here?.state.list('nodes') ?? [], name);
+    if (!here || !node)
+      throw new ApiFailure('not-found', `node ${JSON.stringify(name)} does not exist`, 'skein node list');
+    if (node.uuid === here.node_uuid) return readOwnLog(host, request);
+    try {
+      await awaitLink(here, node.member);
+      return await here.mesh.call(node.member, 'log.read', request, { timeout_ms: peer_timeout_ms, signal });
+    } catch (error) {
+      throw new ApiFailure(
+        'unavailable',
+        `cannot read the log of ${node.name}: ${(error as Error).message}`,
+        `on ${node.name}: journalctl -u skeind`,
+      );
+    }
+  };
+}

@@ -1,0 +1,212 @@
+/**
+ * API methods that create, join and leave a cluster. Creating and joining write `member.json` last, so that a crash on
+ * the way leaves a host that is in no cluster and can try again.
+ */
+
+import type { AgentOptions } from '../../agent-options.ts';
+import type { Drivers } from '../../host/drivers.ts';
+import type { Env } from '../../host/env.ts';
+import type { Host } from '../../host/host.ts';
+import type { KeeperClient } from '../../keeper/keeper-client.ts';
+import type { Member } from '../../member-types.ts';
+import { found } from '../../membership/bootstrap.ts';
+import { joinCluster, parseJoining } from '../../membership/joining.ts';
+import { parseLeave, refuseWhileKnown } from '../../membership/leave-check.ts';
+import { type MemberFile, removeMemberFile } from '../../membership/member-file.ts';
+import { superseded_next, supersededText } from '../../recovery/recover-api.ts';
+import { ApiFailure, type ApiHandler } from '../api-server.ts';
+
+const join_timeout_ms = 60_000;
+const init_timeout_ms = 20_000;
+const leave_tries = 5;
+
+export interface MembershipMethodsDeps {
+  readonly options: AgentOptions;
+  readonly env: Env;
+  readonly host: Host;
+  readonly keeper: Pick<KeeperClient, 'boot'>;
+  readonly drivers: Pick<Drivers, 'switches'>;
+  member(): Member | null;
+  /** The membership of a host whose cluster was recovered without it. */
+  stood(): MemberFile | null;
+  /** Whether a recovery has stopped the member, and the agent is about to restart. */
+  restarting(): boolean;
+  begin(file: MemberFile): Promise<Member>;
+  leave(reason: string, tries: number): Promise<void>;
+  exit(code: number): void;
+}
+
+export function membershipMethods(deps: MembershipMethodsDeps): ReadonlyMap<string, ApiHandler> {
+  const { options, env, host, keeper } = deps;
+  /** Whether this host is creating or joining a cluster right now. */
+  let changing = false;
+  /** See JoiningDeps. */
+  let life = env.uuid();
+
+  /** A membership that cannot begin here (its port is taken, say) is none: the next start must not try it again. */
+  async function beginNew(file: MemberFile): Promise<Member> {
+    try {
+      return await deps.begin(file);
+    } catch (error) {
+      await removeMemberFile(host.membership);
+      // What it had opened already is closed by a new start.
+      env.after(100, () => deps.exit(1));
+      throw new ApiFailure(
+        'unavailable',
+        `the agent cannot start as a cluster member: ${(error as Error).message}`,
+      );
+    }
+  }
+
+  const leaveCluster: ApiHandler = async (params) => {
+    const { force } = parseLeave(params);
+    const [member, stood] = [deps.member(), deps.stood()];
+    const file = member?.file ?? stood;
+    if (!file) throw new ApiFailure('no-cluster', 'this host is not in a cluster', 'skein status');
+    const { cluster_name, node_name } = file;
+    if (!force && member) await refuseWhileKnown(member);
+    if (!force && stood) throw new ApiFailure('refused', supersededText(stood), superseded_next);
+    await deps
+      .leave(`requested on this host${force ? ' with --force' : ''}`, leave_tries)
+      .catch((error: Error) => {
+        // It was put out of action before: a new start makes a whole member of it again.
+        env.after(100, () => deps.exit(1));
+        throw new ApiFailure(
+          'refused',
+          `this host is still in cluster ${cluster_name}: ${error.message}`,
+          'skein node leave',
+        );
+      });
+    return { cluster_name, name: node_name };
+  };
+
+  async function exclusively<T>(act: () => Promise<T>): Promise<T> {
+    const [member, stood] = [deps.member(), deps.stood()];
+    if (member)
+      throw new ApiFailure(
+        'exists',
+        `this host is already a member of cluster ${member.file.cluster_name}`,
+        'skein status; if it was removed from that cluster while it was down: skein node leave --force',
+      );
+    if (stood) throw new ApiFailure('exists', supersededText(stood), superseded_next);
+    if (changing || deps.restarting())
+      throw new ApiFailure('refused', 'this host is being set up by another command', 'skein status');
+    changing = true;
+    try {
+      return await act();
+    } finally {
+      changing = false;
+    }
+  }
+
+  const initCluster: ApiHandler = (params) =>
+    exclusively(async () => {
+      const file = await found({ options, env, host, drivers: deps.drivers, boot: keeper.boot }, params);
+      const started = await beginNew(file);
+      const founded = () => started.state.get('cluster', 'cluster') !== undefined;
+      await until(started, init_timeout_ms, founded, 'the cluster to be created');
+      return { uuid: file.cluster_uuid, primary_ip: started.state.get('nodes', file.node_uuid)?.primary_ip };
+    });
+
+  const joinThis: ApiHandler = (params) =>
+    exclusively(async () => {
+      const joining = parseJoining({ options, env }, params);
+      const file = await joinCluster({ options, env, host, boot: keeper.boot, life }, joining);
+      // From here on it may vote under that number.
+      life = env.uuid();
+      const started = await beginNew(file);
+      const arrived = () => started.state.get('nodes', file.node_uuid) !== undefined;
+      await until(started, joining.timeout_ms ?? join_timeout_ms, arrived, 'the cluster configuration');
+      return { name: file.node_name, member: file.member, cluster_name: file.cluster_name };
+    });
+
+  return new Map([
+    ['cluster.init', initCluster],
+    ['cluster.join', joinThis],
+    ['cluster.leave', leaveCluster],
+  ]);
+}
+
+function until(started: Member, timeout_ms: number, reached: () => boolean, what: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const check = () => {
+      if (!reached()) return;
+      off();
+      cancel();
+      resolve();
+    };
+    const off = started.onApplied(check);
+    const cancel = started.env.after(timeout_ms, () => {
+      off();
+      reject(
+        new ApiFailure(
+          'timeout',
+          `timed out after ${timeout_ms / 1000} s waiting for ${what}`,
+          'skein status',
+        ),
+      );
+    });
+    check();
+  });
+}
+
+const cluster_methods = [
+  'query',
+  'query2',
+  'query.fields',
+  'cluster.info',
+  'config.get',
+  'submit',
+  'job.watch',
+  'job.cancel',
+  'job.priority',
+  'job.archive',
+  'job.hold',
+  'maintenance.plan',
+  'balance.plan',
+  'placement.cluster',
+  'evacuation.plan',
+  'job.why',
+  'token.create',
+  'token.revoke',
+  'user.add',
+  'user.set',
+  'user.remove',
+  'user.list',
+  'user.totp-offer',
+  'ha.status',
+  'ha.disarm',
+  'ha.arm',
+  'ha.lift-brake',
+  'events',
+  'instance.console',
+  'instance.consoles',
+  'instance.console-log',
+  'instance.dry-start',
+  'instance.why',
+  'cluster.capacity',
+  'health',
+  'alert.list',
+  'alert.test',
+  'alert.target-add',
+  'alert.target-remove',
+  'raft.status',
+  'raft.transfer',
+  'test.propose',
+  'test.flush',
+  'test.crash',
+];
+
+/** Answers the methods that need a cluster on a host that has none. */
+export function withoutCluster(superseded: () => MemberFile | null): ReadonlyMap<string, ApiHandler> {
+  const refuse: ApiHandler = async () => {
+    const stood = superseded();
+    if (stood) throw new ApiFailure('refused', supersededText(stood), superseded_next);
+    throw new ApiFailure(
+      'no-cluster',
+      'this host is not in a cluster',
+      'skein cluster init --help, or skein join TOKEN',
+    );
+  };
+  return new Map(cluster_methods.map((name) => [name, refuse]));
+}

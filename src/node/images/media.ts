@@ -1,0 +1,105 @@
+/**
+ * The CD-ROMs that Skein provides: an ISO from the catalog in the first drive, and the cloud-init volume in the second.
+ * Each host has its own files, so their paths are filled in at every start and migration.
+ */
+
+import { identityOf } from '../../config/backups/backup-owner.ts';
+import { cloud_init_params, os_iso_param, usesCloudInit } from '../../config/instances/os-parameters.ts';
+import type { Instance, Params } from '../../config/model.ts';
+import { fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
+import type { GuestSpec } from '../../drivers/hypervisor/types.ts';
+import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
+import { seedFiles } from '../guests/cloud-init.ts';
+import { hypervisorOf } from '../host/drivers.ts';
+import type { Actions, ActionWorld } from '../steps/types.ts';
+import { cachedImage, imageDriver } from './images.ts';
+
+async function writeSeed(world: ActionWorld, instance: Instance, guest: GuestSpec): Promise<string> {
+  const cluster = clusterOf(world.state);
+  const sealed = fillPrivateOsParams(cluster, instance)[cloud_init_params.user_data];
+  const user_data = sealed ? { [cloud_init_params.user_data]: world.unseal(String(sealed)) } : {};
+  // With a new instance ID, cloud-init would repeat the first boot of a re-created instance and replace its host keys.
+  const files = seedFiles(
+    { ...guest, uuid: identityOf(instance) },
+    { ...fillOsParams(cluster, instance), ...user_data },
+  );
+  return imageDriver(world.drivers).writeSeed(guest.uuid, files);
+}
+
+async function isoPath(world: ActionWorld, name: string, signal?: AbortSignal): Promise<string> {
+  const task = { signal: signal ?? new AbortController().signal, progress: () => undefined };
+  return imageDriver(world.drivers).cache.pathOf((await cachedImage(world, name, task)).uuid);
+}
+
+/** Gives a guest this host's files of its `media`. */
+export async function withOwnMedia(
+  world: ActionWorld,
+  instance: Instance,
+  guest: GuestSpec,
+  signal?: AbortSignal,
+): Promise<GuestSpec> {
+  const { iso, seed } = guest.media ?? {};
+  const paths = {
+    ...(iso !== undefined && { cdrom_image_path: await isoPath(world, iso, signal) }),
+    ...(seed && { cdrom2_image_path: await writeSeed(world, instance, guest) }),
+  };
+  return { ...guest, hvparams: { ...guest.hvparams, ...paths } };
+}
+
+/** Removes the paths that {@link withOwnMedia} has added, for a guest that is described to another host. */
+export function withoutOwnMedia(guest: GuestSpec): GuestSpec {
+  const { iso, seed } = guest.media ?? {};
+  const paths = {
+    ...(iso !== undefined && { cdrom_image_path: '' }),
+    ...(seed && { cdrom2_image_path: '' }),
+  };
+  return { ...guest, hvparams: { ...guest.hvparams, ...paths } };
+}
+
+/** The kernels of cloud images often lack the driver for the SATA controller of q35, but they all have virtio. */
+function seedBus(hvparams: Params, has_iso: boolean): Params {
+  const is_chosen = has_iso || hvparams['cdrom_image_path'] || hvparams['cdrom_disk_type'];
+  if (is_chosen || hvparams['disk_type'] !== 'paravirtual') return {};
+  return { cdrom_disk_type: 'scsi-cd', scsi_controller_type: 'virtio-scsi-pci' };
+}
+
+/** An empty disk cannot boot, so the ISO boots until its installer has finished. */
+function isoBootOrder({ boot_order }: Params): Params {
+  return String(boot_order).includes('cdrom') ? {} : { boot_order: `${boot_order},cdrom` };
+}
+
+export function hasMedia({ osparams }: Instance): boolean {
+  return Boolean(osparams[os_iso_param]) || usesCloudInit(osparams);
+}
+
+/** Adds the media that an instance is configured with to a guest that is about to boot. */
+export async function withMedia(
+  world: ActionWorld,
+  instance: Instance,
+  guest: GuestSpec,
+  signal?: AbortSignal,
+): Promise<GuestSpec> {
+  const { hvparams } = guest;
+  // A path that was given for this start takes the drive.
+  let iso = hvparams['cdrom_image_path'] ? '' : String(instance.osparams[os_iso_param] ?? '');
+  const seed = usesCloudInit(instance.osparams) && !hvparams['cdrom2_image_path'];
+  if (iso !== '')
+    await isoPath(world, iso, signal).catch((error: Error) => {
+      // An ISO that was never ejected must not prevent a failover.
+      world.env.log('warn', 'starting a guest without its ISO', {
+        instance: guest.name,
+        error: error.message,
+      });
+      iso = '';
+    });
+  const media = { ...(iso !== '' && { iso }), ...(seed && { seed }) };
+  const more = { ...(seed && seedBus(hvparams, iso !== '')), ...(iso !== '' && isoBootOrder(hvparams)) };
+  return withOwnMedia(world, instance, { ...guest, media, hvparams: { ...hvparams, ...more } }, signal);
+}
+
+export const ejectMedium: Actions['instance.eject'] = async ({ drivers }, { instance, name, hypervisor }) => {
+  const driver = hypervisorOf(drivers, hypervisor);
+  if ((await driver.list()).some(({ uuid, state }) => uuid === instance && state !== 'shutdown'))
+    await driver.eject?.(name);
+  return null;
+};

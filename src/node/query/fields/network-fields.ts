@@ -1,0 +1,59 @@
+/** Fields of networks and of job filters. */
+import type { JobFilter } from '../../../config/model.ts';
+import { type Field, field, itemFields } from '../field.ts';
+import type { NetworkRow } from '../network-row.ts';
+
+export const network_fields: readonly Field<NetworkRow>[] = [
+  field('name', 'Network', 'text', 'Name', ({ name }) => name),
+  ...itemFields<NetworkRow>('Network', (row) => row),
+  field('network', 'Subnet', 'text', 'IPv4 subnet', ({ network }) => network),
+  field('gateway', 'Gateway', 'other', 'IPv4 gateway', ({ gateway }) => gateway),
+  field('network6', 'IPv6Subnet', 'other', 'IPv6 subnet', ({ network6 }) => network6),
+  field('gateway6', 'IPv6Gateway', 'other', 'IPv6 gateway', ({ gateway6 }) => gateway6),
+  field('mac_prefix', 'MacPrefix', 'other', 'MAC address prefix', ({ mac_prefix }) => mac_prefix),
+  field('free_count', 'FreeCount', 'number', 'Number of available addresses', ({ free_count }) => free_count),
+  field(
+    'reserved_count',
+    'ReservedCount',
+    'number',
+    'Number of reserved addresses',
+    ({ reserved_count }) => reserved_count,
+  ),
+  field('map', 'Map', 'text', 'Actual mapping', ({ map }) => map),
+  field('external_reservations', 'ExternalReservations', 'text', 'External reservations', (row) =>
+    row.external_reservations.join(', '),
+  ),
+  field('reserved_ranges', 'ReservedRanges', 'other', 'Reserved IPv4 ranges', (row) => row.reserved_ranges),
+  field('reserved_ranges6', 'ReservedIPv6', 'other', 'Reserved IPv6 ranges', (row) => row.reserved_ranges6),
+  field(
+    'group_list',
+    'GroupList',
+    'other',
+    'List of nodegroups (group name, NIC mode, NIC link)',
+    ({ groups }) => groups,
+  ),
+  field('group_cnt', 'NodeGroups', 'number', 'Number of nodegroups', ({ groups }) => groups.length),
+  field('inst_list', 'InstanceList', 'other', 'List of instances', ({ instances }) => instances),
+  field('inst_cnt', 'Instances', 'number', 'Number of instances', ({ instances }) => instances.length),
+];
+
+export const filter_fields: readonly Field<JobFilter>[] = [
+  field('uuid', 'UUID', 'other', 'Filter ID', ({ uuid }) => uuid),
+  field(
+    'watermark',
+    'Watermark',
+    'other',
+    'Highest job ID used at the time when the filter was added',
+    ({ watermark }) => watermark,
+  ),
+  field('priority', 'Priority', 'other', 'Filter priority', ({ priority }) => priority),
+  field('predicates', 'Predicates', 'other', 'List of filter predicates', ({ predicates }) => predicates),
+  field('action', 'Action', 'other', 'Filter action', ({ action }) => action),
+  field(
+    'reason_trail',
+    'ReasonTrail',
+    'other',
+    'Reason why this filter was added',
+    ({ reason_trail }) => reason_trail,
+  ),
+];

@@ -1,0 +1,89 @@
+/** Which consoles an instance has, and the file for a SPICE client. The WebSockets are in console-socket.ts. */
+import { isAmong, namesAllowed, namesConsole } from '../../../config/access/api-token.ts';
+import type { Caller } from '../../access/caller.ts';
+import type { InstanceConsoles } from '../../api/api-types.ts';
+import { having, text } from '../answer-schema.ts';
+import type { ClusterApi } from '../cluster-api.ts';
+import { HttpError } from '../http-error.ts';
+import type { RapiRequest } from '../request.ts';
+import { get, type Resource } from '../resource.ts';
+
+const base = '/skein/v1/instances/{name}';
+
+/** A token needs the verb by name, so that one which was made with `*` before there were consoles gains nothing. */
+export function mayUseConsole(caller: Pick<Caller, 'kind' | 'rights'> | null, instance: string): boolean {
+  if (caller === null) return false;
+  const rights = caller.rights.filter((right) => caller.kind !== 'token' || namesConsole([right]));
+  return isAmong(instance, namesAllowed(rights, 'instance', 'console'));
+}
+
+/** @throws HttpError 403 */
+export function needConsole(caller: Caller | null, instance: string): void {
+  if (!mayUseConsole(caller, instance))
+    throw new HttpError(403, `Forbidden: ${caller?.name} lacks instance:console for ${instance}`);
+}
+
+const consolesOf = ({ path, signal }: RapiRequest, cluster: ClusterApi): Promise<InstanceConsoles> =>
+  cluster.call('instance.consoles', { instance: path['name'] ?? '' }, signal);
+
+/** The format is described in remote-viewer(1). The viewer asks for the password if the instance has one. */
+export function viewerFile(name: string, { host, port, ca }: NonNullable<InstanceConsoles['spice']>): string {
+  const endpoint = ca === null ? [`port=${port}`] : [`tls-port=${port}`, `ca=${ca.replace(/\r?\n/g, '\\n')}`];
+  const lines = [
+    '[virt-viewer]',
+    'type=spice',
+    `host=${host}`,
+    ...endpoint,
+    `title=${name}`,
+    'delete-this-file=1',
+  ];
+  return `${lines.join('\n')}\n`;
+}
+
+const flag = { type: 'boolean' };
+const state_schema = having({ available: flag, reason: { type: ['string', 'null'] } });
+const stateOf = (reason: string | null) => ({ available: reason === null, reason });
+
+export const console_resources: readonly Resource[] = [
+  get(
+    `${base}/console`,
+    'Returns which consoles the instance has, and whether the caller may open them',
+    async (request, cluster) => {
+      const { name, running, missing } = await consolesOf(request, cluster);
+      const allowed = mayUseConsole(request.access.caller, name);
+      return {
+        running,
+        allowed,
+        serial: stateOf(missing.serial),
+        vnc: stateOf(missing.vnc),
+        spice: stateOf(missing.spice),
+      };
+    },
+    {
+      access: 'read',
+      result: () =>
+        having({
+          running: flag,
+          allowed: flag,
+          serial: state_schema,
+          vnc: state_schema,
+          spice: state_schema,
+        }),
+    },
+  ),
+  {
+    ...get(
+      `${base}/console.vv`,
+      'Returns a file with which remote-viewer connects to the SPICE console',
+      async (request, cluster) => {
+        const { name, missing, spice } = await consolesOf(request, cluster);
+        needConsole(request.access.caller, name);
+        if (spice === null) throw new HttpError(400, missing.spice ?? '');
+        request.access.setHeader('content-disposition', `attachment; filename="${name}.vv"`);
+        return viewerFile(name, spice);
+      },
+      { access: 'write', result: () => text },
+    ),
+    text_type: 'application/x-virt-viewer',
+  },
+];

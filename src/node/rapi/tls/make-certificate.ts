@@ -1,0 +1,112 @@
+/** Certificates for the remote API, made by openssl: the cluster's authority, and what each node shows, signed by it. */
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { isIP } from 'node:net';
+import { join } from 'node:path';
+import { createSecureContext } from 'node:tls';
+import { requireProgram } from '../../../drivers/process/program-path.ts';
+import { runCommand } from '../../../drivers/process/run-command.ts';
+
+/** A certificate and its private key, as PEM. */
+export interface PemPair {
+  readonly cert: string;
+  readonly key: string;
+}
+
+const timeout_ms = 30_000;
+
+/** In Unix seconds. */
+export function endOf(cert: string): number {
+  return Date.parse(new X509Certificate(cert).validTo) / 1000;
+}
+
+/** Why a server cannot show an operator's certificate, chain and key, in words that tell nothing of the key; '': it can. */
+export function pemProblem(pem: string, wall_s: number): string {
+  if (!pem.includes('CERTIFICATE-----')) return 'the file contains no certificate';
+  if (!pem.includes('PRIVATE KEY-----')) return 'the file contains no private key';
+  try {
+    const first = new X509Certificate(pem);
+    // A context would take a key of another kind, and fail at each handshake.
+    if (!first.checkPrivateKey(createPrivateKey(pem)))
+      return 'the private key does not match the first certificate';
+    createSecureContext({ cert: pem, key: pem });
+    const is_valid = Date.parse(first.validFrom) / 1000 <= wall_s && wall_s < endOf(pem);
+    return is_valid ? '' : `the certificate is only valid from ${first.validFrom} to ${first.validTo}`;
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+/** Names go into a configuration file: what could be more than a name stays out. */
+const plain = (text: string) => text.replace(/[^\w.:-]/g, '_');
+/** Of a common name, which clients only show. */
+const max_common_name = 64;
+
+function config(name: string, extensions: readonly string[]): string {
+  const lines = ['[req]', 'distinguished_name=dn', 'x509_extensions=ext', 'prompt=no'];
+  return [...lines, '[dn]', `CN=${plain(name).slice(0, max_common_name)}`, '[ext]', ...extensions, ''].join(
+    '\n',
+  );
+}
+
+async function make(
+  dir: string,
+  text: string,
+  days: number,
+  authority: PemPair | null,
+  key?: string,
+): Promise<PemPair> {
+  await mkdir(dir, { recursive: true, mode: 0o700 });
+  const scratch = await mkdtemp(join(dir, 'new-'));
+  const file = (name: string) => join(scratch, name);
+  try {
+    await writeFile(file('config'), text);
+    const signer = authority === null ? [] : ['-CA', file('ca.cert'), '-CAkey', file('ca.key')];
+    if (authority !== null) {
+      await writeFile(file('ca.cert'), authority.cert);
+      await writeFile(file('ca.key'), authority.key, { mode: 0o600 });
+    }
+    if (key !== undefined) await writeFile(file('key'), key, { mode: 0o600 });
+    const fresh = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-keyout'];
+    const kind = [...(key === undefined ? fresh : ['-new', '-key']), file('key')];
+    const out = ['-out', file('cert'), '-days', String(days)];
+    const openssl = await requireProgram('openssl');
+    await runCommand([openssl, 'req', '-x509', '-config', file('config'), ...kind, ...out, ...signer], {
+      timeout_ms,
+    });
+    return { cert: await readFile(file('cert'), 'utf8'), key: await readFile(file('key'), 'utf8') };
+  } finally {
+    await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+/** What clients may pin: good for ten years, and for nothing but signing what nodes show. */
+export function makeAuthority(dir: string, cluster_name: string): Promise<PemPair> {
+  return authorityCalled(dir, `Remote API of ${cluster_name}`);
+}
+
+/** Ten years from now, with the same key and name: what it signs is good for who trusts either certificate. */
+export function renewAuthority(dir: string, { cert, key }: PemPair): Promise<PemPair> {
+  return authorityCalled(dir, new X509Certificate(cert).subject.replace(/^CN=/, ''), key);
+}
+
+function authorityCalled(dir: string, name: string, key?: string): Promise<PemPair> {
+  const use = ['basicConstraints=critical,CA:TRUE,pathlen:0', 'keyUsage=critical,keyCertSign,cRLSign'];
+  const text = config(name, [...use, 'subjectKeyIdentifier=hash']);
+  return make(dir, text, 3650, null, key);
+}
+
+/** @param names what clients may call this node: host names and addresses; the first is its own */
+export async function makeNodeCertificate(
+  dir: string,
+  authority: PemPair,
+  names: readonly string[],
+): Promise<PemPair> {
+  const known = [...new Set(names.map(plain))].filter((name) => name !== '');
+  const use = ['basicConstraints=critical,CA:FALSE', 'keyUsage=critical,digitalSignature'];
+  const more = ['extendedKeyUsage=serverAuth', 'subjectKeyIdentifier=hash', 'authorityKeyIdentifier=keyid'];
+  const called = known.map((name) => `${isIP(name) === 0 ? 'DNS' : 'IP'}:${name}`).join(',');
+  const text = config(known[0] ?? 'node', [...use, ...more, `subjectAltName=${called}`]);
+  const made = await make(dir, text, 397, authority);
+  return { ...made, cert: `${made.cert}${authority.cert}` };
+}

@@ -1,0 +1,72 @@
+/** The peer calls that every node answers about its own host, guests and disks. */
+
+import { serveCommands } from '../admin/command-server.ts';
+import { verifyNode } from '../admin/node.ts';
+import { readOwnLog } from '../api/methods/log-methods.ts';
+import { serveBackupDirectories } from '../backups/stores.ts';
+import { serveDiskReads } from '../disks/disk-copy.ts';
+import { hasMarker, marker_method } from '../disks/node-storage.ts';
+import { serveBackupReads } from '../exports/backup-read.ts';
+import { serveExports } from '../exports/export-server.ts';
+import { serveConsoles } from '../guests/console-server.ts';
+import { serveDryStarts } from '../guests/dry-start.ts';
+import { serveMigrationEndpoints } from '../guests/migration-endpoint.ts';
+import type { Host } from '../host/host.ts';
+import { serveImageReads } from '../images/images.ts';
+import type { Mesh } from '../mesh/mesh-types.ts';
+import { serveHashes } from '../mirror/compare.ts';
+import { serveFollow } from '../mirror/follow.ts';
+import { serveStoppedCopies } from '../mirror/stopped-copy.ts';
+import { serveSnapshotReads } from '../snapshots/transfer.ts';
+import { catch_up_timeout_ms, type StepServer } from './step-server.ts';
+import type { ActionWorld } from './types.ts';
+
+export interface NodeMethodsDeps {
+  readonly world: ActionWorld;
+  readonly steps: Pick<StepServer, 'serve'>;
+  readonly mesh: Pick<Mesh, 'handle' | 'handleStream'>;
+  readonly host: Pick<Host, 'readLog'>;
+  /** Whether other members may run commands and write files here. */
+  readonly remote_commands: boolean;
+  catchUp(): Promise<void>;
+  waitApplied(index: number, timeout_ms: number): Promise<void>;
+}
+
+export function serveNodeMethods({
+  world,
+  steps,
+  mesh,
+  host,
+  remote_commands,
+  catchUp,
+  waitApplied,
+}: NodeMethodsDeps): void {
+  const { env, state, drivers, node_uuid, boot } = world;
+  mesh.handle('node.call', (_from, call, ctx) => steps.serve(call, (progress) => ctx.note(progress)));
+  mesh.handle('node.verify', async (_from, { index = 0 }) => {
+    await waitApplied(index, catch_up_timeout_ms);
+    return verifyNode(world);
+  });
+  mesh.handle(marker_method, async (_from, { name }) => hasMarker(world, String(name)));
+  mesh.handle('os.list', () => drivers.os.list());
+  mesh.handle('storage.providers', async () =>
+    (await Promise.all([...drivers.storage.values()].map((driver) => driver.providers?.() ?? []))).flat(),
+  );
+  mesh.handle('guest.details', async () =>
+    (await Promise.all([...drivers.hypervisors.values()].map((driver) => driver.details?.() ?? []))).flat(),
+  );
+  mesh.handle('log.read', (_from, params) => readOwnLog(host, params));
+  serveCommands({ env, mesh, driver: drivers.commands, allowed: remote_commands });
+  const node = { env, state, drivers, mesh, node_uuid, boot, catchUp };
+  serveConsoles(node);
+  serveDryStarts(node);
+  serveHashes(node);
+  serveDiskReads(node);
+  serveSnapshotReads(node);
+  serveBackupReads(node);
+  serveBackupDirectories(node);
+  serveExports(node);
+  serveImageReads(node);
+  serveStoppedCopies({ ...node, volumes: world.volumes }, serveFollow(node));
+  serveMigrationEndpoints(node);
+}

@@ -1,0 +1,132 @@
+import { templateOf } from '../../../../config/disk-templates.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import { withEarlyAddresses } from '../../../hooks/early-addresses.ts';
+import { wrongInput } from '../../../params.ts';
+import { replanStep } from '../../../planning/choices.ts';
+import { OpError } from '../../../types.ts';
+import type { FoundBackup } from '../../backup/instance-import.ts';
+import { needNode } from '../../common/lookup.ts';
+import { checkName } from '../../common/name-check.ts';
+import { placed } from '../../disk/new-disks.ts';
+import { fitNewDisks } from '../../disk/whole-volumes.ts';
+import { checkDiskImage, checkMedia } from '../../image/image-use.ts';
+import {
+  cannotTake,
+  isRefusal,
+  most_targets,
+  noOtherNode,
+  type PassedOver,
+} from '../../move/target-check.ts';
+import { planCommit } from '../instance-commit.ts';
+import { neededOs, osRefused } from '../os-check.ts';
+import { osImageIn } from '../os-image.ts';
+import type { CreateParams } from './create-params.ts';
+import { makePlan, type Plan } from './create-plan.ts';
+
+/**
+ * Where placement chooses, a node that could not run the instance is passed over.
+ * @param is_filled the disks get the data of a backup or of another instance, so no OS image is written
+ */
+export async function planAndCheck(
+  ctx: RunContext,
+  given: CreateParams,
+  found: FoundBackup | null,
+  is_filled: boolean,
+): Promise<{ readonly plan: Plan & { readonly image: string }; readonly by_helper: boolean }> {
+  let passed: PassedOver = [];
+  let refusal: OpError | null = null;
+  for (;;) {
+    const plan = await ctx
+      .learn(passed.length === 0 ? 'plan' : replanStep(passed.length), async () => {
+        const made = await (given.commit ? planCommit(ctx, given) : makePlan(ctx, given, passed));
+        const nics = withEarlyAddresses(ctx, made.instance.uuid, made.instance.nics);
+        const image = is_filled ? '' : imageFor(made, given);
+        checkMedia(ctx.state, made.instance);
+        checkDiskImage(ctx.state, image, made.disks[0]?.size ?? 0);
+        for (const [at, name] of (given.skein_disk_images ?? []).entries())
+          checkDiskImage(ctx.state, name, made.disks[at]?.size ?? 0);
+        return { ...made, instance: { ...made.instance, nics }, image };
+      })
+      .catch((error: unknown) => {
+        throw refusal !== null && error instanceof OpError ? noOtherNode(refusal, error) : error;
+      });
+    if (refusal !== null) await ctx.log(`${refusal.message}; trying node ${plan.node_name}`, 'warning');
+    const { instance, disks } = plan;
+    ctx.foretell({ instance, disks, source: found && { node: found.node, files: found.backup.files } });
+    const node = instance.primary_node;
+    // As Ganeti: uuids here, names when it is done.
+    ctx.answerIfDry(disks[0]?.mirror?.nodes ?? [node]);
+    if (plan.warning) await ctx.log(plan.warning, 'warning');
+    if (plan.hypervisor_warning && refusal === null) await ctx.log(plan.hypervisor_warning, 'warning');
+    if (plan.ignored) await ctx.log(plan.ignored, 'warning');
+    await checkName(ctx, node, instance.name, given);
+    try {
+      const by_helper = await checkNode(ctx, plan, given);
+      const allocates = !given.forthcoming && given.disks.every(({ adopt }) => adopt === undefined);
+      const fitted = allocates ? await fitNewDisks(ctx, node, instance.name, disks) : disks;
+      // A job that an earlier release began may have recorded an image for a restore.
+      return { plan: { ...plan, disks: fitted, image: is_filled ? '' : plan.image }, by_helper };
+    } catch (error) {
+      const may_choose = given.pnode === null && !given.commit && passed.length + 1 < most_targets;
+      if (!may_choose || !(error instanceof OpError) || !isRefusal(error.message)) throw error;
+      refusal = error;
+      passed = [...passed, [node, 'cannot take it']];
+    }
+  }
+}
+
+/** '': none is written. As in Ganeti, `no_install` is about scripts only, and an import has its data already. */
+function imageFor({ instance, disks }: Plan, given: CreateParams): string {
+  if (given.source !== null || given.sender !== null) return '';
+  const image = osImageIn(instance.osparams);
+  if (image === '' || disks.length > 0) return image;
+  throw wrongInput(`instance ${instance.name} has no disk to write the OS image to`);
+}
+
+export const runsScripts = ({ instance, disks }: Plan, given: CreateParams): boolean =>
+  given.install && instance.os !== '' && disks.length > 0;
+
+/** Answers whether a helper guest has to install it now. */
+async function checkNode(ctx: RunContext, plan: Plan, given: CreateParams): Promise<boolean> {
+  const { instance, node_name, memory_mib } = plan;
+  const { problems, os_problem, os_untrusted, free_memory_mib } = await ctx.step(
+    'check',
+    instance.primary_node,
+    'node.check',
+    {
+      hypervisor: instance.hypervisor,
+      disk_template: instance.disk_template,
+      os: given.check_os ? neededOs(instance.os, given.force_variant) : '',
+      memory_mib: given.start ? memory_mib : 0,
+      hvparams: { ...plan.hvparams },
+      nics: plan.nics,
+      ...(templateOf(instance.disk_template).check_new && { new_disks: placed(instance.name, plan.disks) }),
+    },
+  );
+  if (os_problem) throw osRefused(node_name, os_problem);
+  if (problems.length > 0) throw cannotTake(node_name, instance.name, problems);
+  const by_helper = os_untrusted === true && runsScripts(plan, given) && !given.forthcoming;
+  if ((given.start || by_helper) && free_memory_mib < memory_mib) {
+    throw new OpError(
+      'OpPrereqError',
+      `node ${node_name} has ${free_memory_mib} MiB of memory free; instance ${instance.name} needs ${memory_mib} MiB`,
+      'insufficient_resources',
+    );
+  }
+  return by_helper;
+}
+
+/** The secondary node must be able to store the replicas. */
+export async function checkSecond(ctx: RunContext, { instance, disks }: Plan): Promise<void> {
+  const second = disks[0]?.mirror?.nodes[1];
+  if (second === undefined) return;
+  const { hypervisor, disk_template } = instance;
+  const what = { hypervisor, disk_template, os: '', memory_mib: 0, hvparams: {}, nics: [] };
+  const { problems } = await ctx.step('check-second', second, 'node.check', what);
+  if (problems.length === 0) return;
+  throw new OpError(
+    'OpPrereqError',
+    `node ${needNode(ctx.state, second).name} cannot hold the secondary replica of instance ${instance.name}: ${problems.join('; ')}`,
+    'environment_error',
+  );
+}

@@ -1,0 +1,241 @@
+/** The parameters of a new instance, and the checks that need no cluster state. */
+
+import { hasDisks, isReplicated, template_names } from '../../../../config/disk-templates.ts';
+import { hypervisor_names } from '../../../../config/hypervisors/index.ts';
+import type { Params } from '../../../../config/model.ts';
+import { checkImageName, checkInstanceName, checkTag } from '../../../../config/validate.ts';
+import {
+  flag,
+  integer,
+  listOf,
+  name,
+  nullable,
+  oneOf,
+  optional,
+  params,
+  parser,
+  text,
+  wrongInput,
+} from '../../../params.ts';
+import { checkOpportunistic } from '../../../planning/opportunistic.ts';
+import { built_in_allocator } from '../../../planning/pick-node.ts';
+import type { OpInput } from '../../../types.ts';
+import { nicFrom, type Sender, senderOf } from '../../backup/instance-arrival.ts';
+import { type BackupSource, sourceOf } from '../../backup/instance-import.ts';
+import { compression, signedText } from '../../backup/transfer-params.ts';
+import { file_driver } from '../../common/ignored-params.ts';
+import { type NameChecks, name_checks } from '../../common/name-check.ts';
+import { checkBeParams } from '../../common/param-check.ts';
+import { refuseUnknownFields } from '../../disk/own-params.ts';
+import { sub_directory } from '../../disk/sub-directory.ts';
+import {
+  type DiskRequest,
+  dicts,
+  disk_fields,
+  max_disks,
+  max_nics,
+  type NicRequest,
+  nic_fields,
+  readDisk,
+  readNic,
+} from '../instance-spec.ts';
+import { osImageIn } from '../os-image.ts';
+
+const parse = parser({
+  instance_name: name,
+  mode: oneOf('create', 'import', 'remote-import'),
+  disks: dicts(max_disks, disk_fields),
+  nics: dicts(max_nics, nic_fields),
+  disk_template: nullable(oneOf(...template_names)),
+  hypervisor: nullable(oneOf(...hypervisor_names)),
+  hvparams: optional(params, {}),
+  beparams: optional(params, {}),
+  osparams: optional(params, {}),
+  os_type: nullable(name),
+  no_install: nullable(flag),
+  pnode: nullable(name),
+  pnode_uuid: nullable(name),
+  snode: nullable(name),
+  snode_uuid: nullable(name),
+  group_name: nullable(name),
+  start: optional(flag, true),
+  tags: optional(listOf(text, 4_096), []),
+  force_variant: optional(flag, false),
+  wait_for_sync: optional(flag, true),
+  ignore_ipolicy: optional(flag, false),
+  conflicts_check: optional(flag, true),
+  opportunistic_locking: optional(flag, false),
+  source_shutdown_timeout: optional(integer(0, 86_400), 120),
+  ...name_checks,
+  file_driver,
+  file_storage_dir: nullable(sub_directory),
+  iallocator: { ...nullable(built_in_allocator), unused: true },
+  identify_defaults: optional(flag, false),
+  // In an import no `nics` means those of the backup.
+  skein_no_nics: optional(flag, false),
+  skein_disk_images: nullable(listOf(text, max_disks)),
+  osparams_private: nullable(params),
+  osparams_secret: nullable(params),
+  source_handshake: nullable(signedText),
+  source_instance_name: nullable(name),
+  source_x509_ca: nullable(text),
+  src_node: nullable(name),
+  src_node_uuid: nullable(name),
+  src_path: nullable(name),
+  compress: compression,
+  forthcoming: optional(flag, false),
+  commit: optional(flag, false),
+  instance_communication: optional(flag, false),
+  helper_startup_timeout: nullable(integer(1, 86_400)),
+  helper_shutdown_timeout: nullable(integer(1, 86_400)),
+});
+
+/** Seconds: until the helper has fetched the definition, and from then until it has powered off. */
+export interface HelperTimeouts {
+  readonly helper_startup_timeout: number | null;
+  readonly helper_shutdown_timeout: number | null;
+}
+
+/** A request to create an instance, after parsing. */
+export interface CreateParams extends NameChecks, HelperTimeouts {
+  readonly forthcoming: boolean;
+  readonly commit: boolean;
+  readonly instance_communication: boolean;
+  readonly name: string;
+  readonly disks: readonly DiskRequest[];
+  readonly nics: readonly NicRequest[];
+  readonly disk_template: string | null;
+  readonly hypervisor: string | null;
+  readonly hvparams: Params;
+  readonly beparams: Params;
+  readonly osparams: Params;
+  /** Sealed, like the secret ones, which are for the installation alone. */
+  readonly osparams_private: Params | null;
+  readonly osparams_secret: Params | null;
+  readonly os_type: string | null;
+  readonly force_variant: boolean;
+  readonly file_storage_dir: string | null;
+  readonly identify_defaults: boolean;
+  readonly skein_no_nics: boolean;
+  /** For each disk, the name of an image in the catalog that is written to it once, or ''. */
+  readonly skein_disk_images?: readonly string[] | null;
+  /** Its disks get the data of another instance or of a backup. */
+  readonly is_clone?: true;
+  /** It takes the place of a removed instance with this identity. */
+  readonly original_uuid?: string;
+  readonly install: boolean;
+  /** The OS must exist even where there is no disk to install it on. */
+  readonly check_os: boolean;
+  readonly pnode: string | null;
+  readonly snode: string | null;
+  readonly group_name: string | null;
+  readonly opportunistic_locking: boolean;
+  readonly start: boolean;
+  readonly wait_for_sync: boolean;
+  readonly tags: readonly string[];
+  readonly ignore_ipolicy: boolean;
+  readonly conflicts_check: boolean;
+  /** null: its disks are not from a backup. */
+  readonly source: BackupSource | null;
+  /** null: they are not from another cluster. */
+  readonly sender: Sender | null;
+  readonly compress: boolean;
+}
+
+/** @throws OpError `wrong_input` */
+export function parseCreate(input: OpInput): CreateParams {
+  const { instance_name, pnode, pnode_uuid, snode, snode_uuid, ...others } = parse(input);
+  const { source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout, ...most } = others;
+  const { disks, nics, no_install, mode, src_node, src_node_uuid, src_path, compress, ...rest } = most;
+  const wrong =
+    checkInstanceName(instance_name) ??
+    rest.tags.map((tag) => checkTag(tag)).find((verdict) => verdict !== null) ??
+    null;
+  if (wrong !== null) throw wrongInput(wrong);
+  const diskless = rest.disk_template !== null && !hasDisks(rest.disk_template);
+  if (diskless && disks.length > 0)
+    throw wrongInput(`the disk template diskless allows no disks, but the request has ${disks.length}`);
+  const imports = mode === 'import';
+  const sender = senderOf(mode, {
+    ...{ source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout },
+    compress: compress && !imports,
+  });
+  const src = src_node_uuid ?? src_node;
+  if (!imports && (src !== null || src_path !== null))
+    throw wrongInput(`${src === null ? 'src_path' : 'src_node'} is only valid for an import`);
+  if (rest.skein_no_nics && nics.length > 0) throw wrongInput('skein_no_nics cannot be combined with nics');
+  if (rest.forthcoming && rest.commit) throw wrongInput('forthcoming and commit cannot be combined');
+  if (rest.forthcoming && Object.keys(rest.osparams_secret ?? {}).length > 0)
+    throw wrongInput('secret OS parameters are not stored; pass them with --commit, not with --forthcoming');
+  const disk_requests = disks.map(readDisk);
+  for (const [at, { params: own }] of disk_requests.entries())
+    refuseUnknownFields(`disk ${at}`, rest.disk_template, own);
+  const adopts = disk_requests.some(({ adopt }) => adopt !== undefined);
+  const is_new = !imports && sender === null && !adopts && !(no_install ?? false);
+  const install = is_new && !diskless;
+  const image = osImageIn(rest.osparams, rest.osparams_private, rest.osparams_secret);
+  const disk_images = (rest.skein_disk_images ?? []).filter((each) => each !== '');
+  const wrong_image = disk_images.map(checkImageName).find((verdict) => verdict !== null);
+  if (wrong_image) throw wrongInput(wrong_image);
+  if (disk_images.length > 0 && (!no_install || adopts || mode !== 'create' || image !== ''))
+    throw wrongInput(
+      'skein_disk_images needs no_install and new disks, and cannot be combined with os-image',
+    );
+  if (install && rest.os_type === null && image === '' && !rest.forthcoming && !rest.commit)
+    throw wrongInput('no OS was given; use -o OS (os_type), -O os-image=IMAGE or --no-install');
+  const where = { pnode: pnode_uuid ?? pnode, snode: snode_uuid ?? snode };
+  checkOpportunistic(rest.opportunistic_locking, where.pnode);
+  if (adopts)
+    checkAdoption(disk_requests, where.pnode, mode !== 'create' || rest.forthcoming || rest.commit, image);
+  const source = imports ? sourceOf(instance_name, src, src_path) : null;
+  if (rest.disk_template !== null) checkSecondNode({ ...where, disks: disk_requests }, rest.disk_template);
+  return {
+    ...rest,
+    ...where,
+    source,
+    sender,
+    compress,
+    name: instance_name,
+    install,
+    start: rest.start && !rest.forthcoming,
+    check_os: is_new && (rest.os_type !== null || rest.commit),
+    disks: disk_requests,
+    nics: (sender === null ? nics : nics.map(nicFrom)).map(readNic),
+    beparams: checkBeParams(rest.beparams),
+  };
+}
+
+function checkAdoption(
+  disks: readonly DiskRequest[],
+  pnode: string | null,
+  is_special: boolean,
+  image: string,
+): void {
+  const volumes = disks.map(({ adopt, params }) => `${params?.vg}/${adopt}`);
+  if (disks.some(({ adopt }) => adopt === undefined))
+    throw wrongInput('either all disks adopt a volume, or none does');
+  if (new Set(volumes).size < volumes.length) throw wrongInput('two disks adopt the same volume');
+  if (pnode === null) throw wrongInput('adoption needs the node that has the volumes; use -n NODE');
+  if (is_special) throw wrongInput('an imported or forthcoming instance cannot adopt volumes');
+  if (image !== '')
+    throw wrongInput('os-image cannot be combined with adoption, because it would overwrite the volume');
+}
+
+/** @throws OpError unless a secondary node is given exactly where the disk template needs one */
+export function checkSecondNode(
+  { pnode, snode, disks }: Pick<CreateParams, 'pnode' | 'snode' | 'disks'>,
+  disk_template: string,
+): void {
+  if (!isReplicated(disk_template)) {
+    if (snode === null) return;
+    throw wrongInput(
+      `the disk template ${disk_template} has no secondary node, but ${snode} was given as one`,
+    );
+  }
+  if ((pnode === null) !== (snode === null))
+    throw wrongInput(
+      `the disk template mirror needs two nodes, but only ${pnode ?? snode} was given; use -n NODE1:NODE2, or omit -n`,
+    );
+  if (disks.some((disk) => disk.mode === 'ro'))
+    throw wrongInput('the disk template mirror does not support read-only disks (mode=ro)');
+}

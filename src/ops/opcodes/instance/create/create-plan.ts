@@ -1,0 +1,197 @@
+/** Turns a request into the instance, disks and NICs to create, and chooses their nodes. It changes nothing. */
+
+import { hasDisks } from '../../../../config/disk-templates.ts';
+import { dataDisks } from '../../../../config/disks/state-disks.ts';
+import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
+import type { Cluster, Disk, Instance, Params } from '../../../../config/model.ts';
+import { fillBeParams, fillHvParams, fillNicParams } from '../../../../config/params.ts';
+import type { NicLink } from '../../../../drivers/network/types.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import { wrongInput } from '../../../params.ts';
+import { leastMemory } from '../../../planning/ballooning.ts';
+import { nodesNotHeld } from '../../../planning/opportunistic.ts';
+import { pickNamed, pickNode } from '../../../planning/pick-node.ts';
+import { obeyPolicy, policySubject, violationsIn } from '../../../planning/policy-check.ts';
+import { newRuleProblem } from '../../../planning/rule-check.ts';
+import { OpError } from '../../../types.ts';
+import { checkDevices } from '../../common/device-check.ts';
+import { checkExclusive } from '../../common/exclusive-check.ts';
+import { clusterOf, findInstance, groupOfNode, needNetwork, refuseBlacklisted } from '../../common/lookup.ts';
+import { checkCpuMask, checkHvConflicts, checkHvParams } from '../../common/param-check.ts';
+import { inDiskOrder, missingStateDisks, withFirmwareDefaults } from '../../disk/state-disks.ts';
+import type { PassedOver } from '../../move/target-check.ts';
+import { withCommunication } from '../communication.ts';
+import { planDisks, planNics } from '../instance-spec.ts';
+import { checkNics } from '../nic-check.ts';
+import { osParamTexts } from '../os-check.ts';
+import { type CreateParams, checkSecondNode } from './create-params.ts';
+import { withoutDefaults } from './identify-defaults.ts';
+
+type NewInstance = Omit<Instance, 'serial_no' | 'ctime' | 'mtime' | 'owner' | 'guarded' | 'owner_log'>;
+
+/** What will be created. It is recorded in the Raft log, so it is plain data. */
+export interface Plan {
+  readonly instance: NewInstance;
+  readonly disks: readonly Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>[];
+  readonly node_name: string;
+  readonly boot: number;
+  readonly memory_mib: number;
+  /** What placement has to say of it; '' or, in an older log, absent: nothing. */
+  readonly warning?: string;
+  /** Why it does not get a setting that new instances usually get. */
+  readonly hypervisor_warning?: string;
+  /** Filled, as the node is to check them. */
+  readonly hvparams: Params;
+  readonly nics: readonly NicLink[];
+  /** What of the policy it breaks and was to be ignored. */
+  readonly ignored: string | null;
+  /** The forthcoming instance whose place it takes. */
+  readonly reserved?: Pick<Plan, 'instance' | 'disks'>;
+}
+
+/** Checks the request against the cluster and chooses the nodes. Call it inside `learn`. */
+export async function makePlan(ctx: RunContext, asked: CreateParams, passed: PassedOver = []): Promise<Plan> {
+  const { state } = ctx;
+  const given = asked.instance_communication
+    ? { ...asked, nics: withCommunication(state, asked.name, asked.nics) }
+    : asked;
+  const cluster = clusterOf(state);
+  if (findInstance(state, given.name))
+    throw new OpError('OpPrereqError', `instance ${given.name} already exists`, 'already_exists');
+  const disk_template = enabled('disk template', given.disk_template, cluster.enabled_disk_templates);
+  checkSecondNode(given, disk_template);
+  const hypervisor = enabled('hypervisor', given.hypervisor, cluster.enabled_hypervisors);
+  if (!hasDisks(disk_template) && given.disks.length > 0)
+    throw wrongInput(`the disk template diskless allows no disks, but the request has ${given.disks.length}`);
+  if (hasDisks(disk_template) && given.disks.length === 0)
+    throw wrongInput(`the disk template ${disk_template} needs at least one disk; use -s SIZE or --disk`);
+  const os = given.os_type ?? '';
+  const named = ownHvParams(cluster, hypervisor, os, disk_template, given);
+  refuseBlacklisted(cluster, os);
+  const filled = fillHvParams(cluster, { hypervisor, os, hvparams: named });
+  const added = hypervisorTraits(hypervisor)?.confineNewInstance?.(filled, cluster.feature_level);
+  const hvparams = { ...named, ...added?.params };
+  const own = { hypervisor, os, hvparams, beparams: given.beparams };
+  const be = fillBeParams(cluster, own);
+  checkCpuMask(cluster, own);
+  checkHvConflicts(cluster, { ...own, name: given.name, disk_template });
+  if (be.minmem > be.maxmem)
+    throw wrongInput(`minmem (${be.minmem} MiB) is larger than maxmem (${be.maxmem} MiB)`);
+
+  const requests = inDiskOrder([...given.disks, ...missingStateDisks(hvparams, given.disks)]);
+  const group =
+    given.group_name === null
+      ? null
+      : state.list('groups').find((each) => each.name === given.group_name || each.uuid === given.group_name);
+  if (group === undefined)
+    throw new OpError(
+      'OpPrereqError',
+      `there is no node group ${JSON.stringify(given.group_name)}`,
+      'unknown_entity',
+    );
+  const tags = [...new Set(given.tags)].sort();
+  const wrong_rule = newRuleProblem(state, { kind: 'instance', uuid: given.name, add: tags, remove: [] });
+  if (wrong_rule !== null) throw wrongInput(wrong_rule);
+  const uuid = ctx.draw.uuid();
+  const networks = given.nics.map(({ network }) => ({
+    network: network === null ? null : needNetwork(state, network).uuid,
+  }));
+  const born = {
+    admin_state: 'down',
+    admin_state_source: 'admin',
+    ...(given.forthcoming && { forthcoming: true as const }),
+  } as const;
+  const wanted = {
+    instance: { ...own, ...born, uuid, name: given.name, disk_template, tags, nics: networks },
+    // An adopted volume needs no free space.
+    disks: requests.map(({ size_mib, adopt, params, role }) => ({
+      size: adopt === undefined ? size_mib : 0,
+      ...(params && { params }),
+      ...(role && { role }),
+    })),
+    starts: given.start,
+  };
+  const subject = policySubject(be, {
+    disks_mib: dataDisks(requests).map((disk) => disk.size_mib),
+    nic_count: given.nics.length,
+    disk_template,
+  });
+  const locked = given.opportunistic_locking ? nodesNotHeld(state, ctx.job) : [];
+  const { node, second, warning } =
+    given.pnode !== null
+      ? await pickNamed(ctx, wanted, given.pnode, given.snode)
+      : await pickNode(
+          ctx,
+          wanted,
+          group?.uuid ?? null,
+          given.ignore_ipolicy ? null : subject,
+          locked,
+          passed,
+        );
+  checkExclusive(ctx, node.uuid, wanted.instance);
+  const violations = violationsIn(cluster, groupOfNode(state, node.uuid), subject);
+  const ignored = obeyPolicy(given.name, violations, given.ignore_ipolicy);
+
+  const made = { uuid, name: given.name, sub_directory: given.file_storage_dir };
+  const nodes = second === null ? null : [node.uuid, second.uuid];
+  const disks = planDisks(state, node.uuid, disk_template, made, requests, nodes, () => ctx.draw.uuid());
+  const nics = planNics(state, given.nics, new Set(), ctx.draw);
+  const group_there = groupOfNode(state, node.uuid);
+  const osparams_private = osParamTexts(given.osparams_private ?? {});
+  checkDevices(cluster, group_there, { ...own, name: given.name, disk_template, nics }, disks);
+  checkNics(state, group_there, own.hypervisor, nics, given.conflicts_check);
+  return {
+    instance: {
+      ...own,
+      uuid,
+      name: given.name,
+      ...(given.original_uuid && { original_uuid: given.original_uuid }),
+      primary_node: node.uuid,
+      osparams: given.osparams,
+      ...(Object.keys(osparams_private).length === 0 ? {} : { osparams_private }),
+      disk_template,
+      nics,
+      ...born,
+      disks: disks.map((disk) => disk.uuid),
+      tags,
+      ...(given.identify_defaults
+        ? withoutDefaults(cluster, { ...own, osparams: given.osparams, nics })
+        : {}),
+    },
+    disks,
+    node_name: node.name,
+    boot: node.boot,
+    memory_mib: leastMemory(state, { ...own, tags }, node.uuid),
+    warning,
+    ...(added?.warning && { hypervisor_warning: added.warning }),
+    hvparams: fillHvParams(cluster, own),
+    ignored,
+    nics: nics.map((nic) => fillNicParams(cluster, nic, group_there)),
+  };
+}
+
+/** A system that is already on the disks expects the hardware that it had, so it gets nothing unasked. */
+function ownHvParams(
+  cluster: Cluster,
+  hypervisor: string,
+  os: string,
+  disk_template: string,
+  given: CreateParams,
+): Params {
+  const asked = checkHvParams(hypervisor, given.hvparams);
+  if (given.is_clone) return asked;
+  if (given.source !== null || given.sender !== null || given.disks.some(({ adopt }) => adopt !== undefined))
+    return asked;
+  const hvparams = withFirmwareDefaults(cluster, { hypervisor, os, disk_template, hvparams: asked });
+  const filled = fillHvParams(cluster, { hypervisor, os, hvparams });
+  return { ...hvparams, ...hypervisorTraits(hypervisor)?.forNewInstance?.(filled, cluster.feature_level) };
+}
+
+/** The one given, if the cluster has it enabled; otherwise the cluster's first. */
+function enabled(what: string, given: string | null, known: readonly string[]): string {
+  const chosen = given ?? known[0];
+  if (chosen !== undefined && known.includes(chosen)) return chosen;
+  throw wrongInput(
+    `${what} ${JSON.stringify(chosen ?? null)} is not enabled: expected one of ${known.join(', ')}`,
+  );
+}

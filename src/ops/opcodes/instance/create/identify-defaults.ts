@@ -1,0 +1,23 @@
+/** Ganeti's `identify_defaults`: what a new instance would inherit anyway is not its own, and so follows the cluster. */
+import type { Cluster, Instance, Params } from '../../../../config/model.ts';
+import { fillBeParams, fillHvParams, fillNicParams, fillOsParams } from '../../../../config/params.ts';
+
+type Own = Pick<Instance, 'hypervisor' | 'os' | 'hvparams' | 'beparams' | 'osparams' | 'nics'>;
+
+const differing = (own: Params, inherited: Params): Params =>
+  Object.fromEntries(Object.entries(own).filter(([key, value]) => inherited[key] !== value));
+
+/** What is in force for it stays the same. */
+export function withoutDefaults(cluster: Cluster, own: Own): Own {
+  const bare = { ...own, hvparams: {}, beparams: {}, osparams: {} };
+  const nicparams = { ...fillNicParams(cluster, { nicparams: {} }) };
+  return {
+    ...own,
+    hvparams: differing(own.hvparams, fillHvParams(cluster, bare)),
+    beparams: differing(own.beparams, { ...fillBeParams(cluster, bare) }),
+    osparams: differing(own.osparams, fillOsParams(cluster, bare)),
+    nics: own.nics.map((nic) =>
+      nic.network === null ? { ...nic, nicparams: differing(nic.nicparams, nicparams) } : nic,
+    ),
+  };
+}

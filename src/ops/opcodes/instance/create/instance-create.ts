@@ -1,0 +1,245 @@
+/**
+ * Creates an instance: checks everything, adds it to the configuration as stopped, creates its disks, installs its OS and
+ * starts it. Any failure rolls all of that back. A forthcoming instance is only added; instance-commit.ts plans the rest.
+ */
+
+import { volumeSpec } from '../../../../config/disks/volume.ts';
+import { fillHvParams } from '../../../../config/params.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import { backupEnv, instanceHooks, paramEnv } from '../../../hooks/declare-hooks.ts';
+import { candidateLocks } from '../../../planning/opportunistic.ts';
+import { summary } from '../../../summary.ts';
+import type { Opcode } from '../../../types.ts';
+import { expectDisks, takeDisks } from '../../backup/instance-arrival.ts';
+import {
+  disksOf,
+  type FoundBackup,
+  findBackup,
+  nicsOf,
+  withBackupParams,
+  withBackupState,
+} from '../../backup/instance-import.ts';
+import {
+  cluster_shared,
+  clusterOf,
+  diskLocks,
+  findInstance,
+  findNode,
+  nodeLock,
+} from '../../common/lookup.ts';
+import { adoptVolume, withAdoptedSizes } from '../../disk/adoption.ts';
+import { placed } from '../../disk/new-disks.ts';
+import { waitForSync } from '../../disk/secondary-replica.ts';
+import { installByHelper, planHelper } from '../helper-install.ts';
+import { intoReserved } from '../instance-commit.ts';
+import { runRenameScript } from '../instance-rename.ts';
+import { setAdminState } from '../instance-steps.ts';
+import { openScreenWarning } from '../open-console.ts';
+import { osParamTexts, sealedOsParams } from '../os-check.ts';
+import { warnOfUnreadParams, writeOsImage } from '../os-image.ts';
+import { trunkWarning } from '../trunk-warning.ts';
+import { checkSecond, planAndCheck, runsScripts } from './create-checks.ts';
+import { type CreateParams, parseCreate } from './create-params.ts';
+import type { Plan } from './create-plan.ts';
+
+export const instanceCreate: Opcode<CreateParams> = {
+  id: 'OP_INSTANCE_CREATE',
+  version: 2,
+  hooks: instanceHooks('instance-add', {
+    env: (scene) => ({ ...paramEnv({ ADD_MODE: 'mode' })(scene), ...backupEnv(scene) }),
+  }),
+  rights: {
+    kind: 'instance',
+    verb: 'create',
+    params: [
+      'disks',
+      'nics',
+      'disk_template',
+      'beparams',
+      'wait_for_sync',
+      'osparams',
+      'osparams_private',
+      'osparams_secret',
+      'force_variant',
+      'name_check',
+      'ip_check',
+      'mode',
+      'hypervisor',
+      'os_type',
+      'no_install',
+      'pnode',
+      'snode',
+      'group_name',
+      'start',
+      'tags',
+      'forthcoming',
+      'commit',
+    ],
+  },
+  parse: parseCreate,
+  summary: (given) => summary('OP_INSTANCE_CREATE', given.name),
+  locks(given, state) {
+    if (given.commit) return diskLocks(state, given.name);
+    const named = [given.pnode, given.snode].flatMap((ref) =>
+      ref === null ? [] : (findNode(state, ref) ?? []),
+    );
+    const nodes =
+      given.pnode !== null && named.length > 0
+        ? named.map((node) => nodeLock(node.uuid, false))
+        : candidateLocks(state, given.opportunistic_locking);
+    return [cluster_shared, { name: `instance/${given.name}`, exclusive: true }, ...nodes];
+  },
+  // An installation takes minutes, and has nothing to do with the nodes that were not chosen.
+  locksLeft: ({ commit, name }, state) =>
+    !commit && findInstance(state, name)?.name === name ? diskLocks(state, name) : null,
+  run: (ctx: RunContext, asked) => createInstance(ctx, asked),
+};
+
+/** Returns the name of the primary node, in a list. @param fill writes the new disks of a clone or a restore */
+export async function createInstance(
+  ctx: RunContext,
+  asked: CreateParams,
+  fill?: (plan: Plan) => Promise<void>,
+): Promise<readonly string[]> {
+  const found = asked.source === null ? null : await findBackup(ctx, asked.source);
+  const given =
+    found === null
+      ? await withAdoptedSizes(ctx, asked)
+      : await ctx.learn('as-it-was', () => withBackupDefaults(ctx, asked, found));
+  const { plan, by_helper } = await planAndCheck(ctx, given, found, fill !== undefined);
+  const { instance, disks } = plan;
+  const node = instance.primary_node;
+  const open_screen = openScreenWarning(fillHvParams(clusterOf(ctx.state), instance));
+  if (open_screen) await ctx.log(open_screen, 'warning');
+  const trunk = trunkWarning(ctx.state, instance, instance.nics);
+  if (trunk) await ctx.log(trunk, 'warning');
+  const helper = by_helper ? await ctx.learn('helper', () => planHelper(ctx, plan)) : null;
+  await checkSecond(ctx, plan);
+  const { sender } = given;
+  const offer = sender === null || given.forthcoming ? null : await expectDisks(ctx, instance, disks, sender);
+
+  const time = ctx.wall();
+  const add = { type: 'instance-add', time, instance, disks, boot: plan.boot } as const;
+  const remove = { type: 'instance-remove', time, uuid: instance.uuid, if_epoch: 1 } as const;
+  if (plan.reserved) await ctx.commit('add', [remove, add], [remove, { ...add, ...plan.reserved }]);
+  else await ctx.commit('add', [add], [remove]);
+  if (given.forthcoming) return [plan.node_name];
+  for (const [index, disk] of disks.entries()) {
+    const { uuid } = disk;
+    const spec = volumeSpec(disk, instance.name, index);
+    const adopt = given.disks[index]?.adopt;
+    if (adopt !== undefined) {
+      await adoptVolume(ctx, node, { template: instance.disk_template, spec }, adopt);
+      continue;
+    }
+    const undo = { verb: 'disk.remove', args: { template: instance.disk_template, disk: spec } } as const;
+    await ctx.step(`create-disk-${index}`, node, 'disk.create', { disk: uuid }, { undo });
+    const second = disk.mirror?.nodes[1];
+    if (second !== undefined)
+      await ctx.step(`create-second-${index}`, second, 'disk.create', { disk: uuid }, { undo });
+  }
+  await fill?.(plan);
+  if (found !== null) await restore(ctx, plan, found, given.compress);
+  if (sender !== null && offer !== null) await takeDisks(ctx, instance, disks, sender, offer);
+  await writeOsImage(ctx, node, { instance: instance.uuid, image: plan.image });
+  for (const [at, disk] of placed(instance.name, disks).entries())
+    await writeOsImage(ctx, node, {
+      instance: instance.uuid,
+      image: given.skein_disk_images?.[at] ?? '',
+      disk,
+    });
+  if (plan.image !== '' && helper === null)
+    await warnOfUnreadParams(ctx, instance.osparams, given.osparams_private, given.osparams_secret);
+  if (helper !== null) await installByHelper(ctx, instance, helper, given);
+  // As in Ganeti: most `create` scripts would put a new file system over the image.
+  else if (plan.image === '' && runsScripts(plan, given)) {
+    const osparams = osParamTexts(instance.osparams);
+    const sealed = sealedOsParams(given.osparams_secret);
+    const forced = given.force_variant ? ({ force_variant: true } as const) : {};
+    const args = { instance: instance.uuid, reinstall: false, osparams, ...sealed, ...forced };
+    await ctx.step('install', node, 'os.create', args);
+  }
+  // Or a later commit would start a second guest of this uuid under epoch 1.
+  if (given.commit) ctx.pointOfNoReturn();
+  if (given.start) {
+    await ctx.commit('admin-up', [setAdminState(ctx, instance.uuid, 'up', 'admin')]);
+    await ctx.step(
+      'start',
+      node,
+      'instance.start',
+      { instance: instance.uuid, epoch: 1, hvparams: {}, paused: false },
+      {
+        undo: {
+          verb: 'instance.cleanup',
+          args: { instance: instance.uuid, name: instance.name, hypervisor: instance.hypervisor },
+        },
+      },
+    );
+  }
+  if (given.wait_for_sync) await waitForSync(ctx, instance);
+  return [plan.node_name];
+}
+
+/** Settings that the request leaves out come from the backup. */
+export function withBackupDefaults(
+  ctx: RunContext,
+  asked: CreateParams,
+  { backup }: FoundBackup,
+): CreateParams {
+  if (asked.commit) return intoReserved(ctx.state, asked, backup);
+  const { os, disk_template, hypervisor } = backup;
+  return {
+    ...asked,
+    disk_template: asked.disk_template ?? (disk_template || null),
+    hypervisor: asked.hypervisor ?? hypervisor,
+    os_type: asked.os_type ?? (os === '' ? null : os),
+    hvparams: { ...backup.hvparams, ...asked.hvparams },
+    beparams: { ...backup.beparams, ...asked.beparams },
+    osparams: { ...backup.osparams, ...asked.osparams },
+    osparams_private: { ...backup.osparams_private, ...asked.osparams_private },
+    tags: asked.tags.length > 0 ? asked.tags : backup.tags,
+    nics: asked.nics.length > 0 || asked.skein_no_nics ? asked.nics : nicsOf(ctx, asked.name, backup),
+    disks: withBackupState(
+      withBackupParams(disksOf(asked.disks, backup), backup, asked.disk_template ?? disk_template),
+      backup,
+    ),
+  };
+}
+
+async function restore(
+  ctx: RunContext,
+  { instance, disks }: Plan,
+  { node, backup }: FoundBackup,
+  compress: boolean,
+): Promise<void> {
+  const { primary_node, uuid } = instance;
+  for (const [at, { uuid: image, size, role, dump }] of backup.disks.entries()) {
+    const disk = role === undefined ? disks[at]! : disks.find((each) => each.role === role)!;
+    await ctx.log(`restoring disk ${at} (${size} MiB) from backup ${backup.name}`);
+    if (dump !== undefined) {
+      const { path, size_bytes, by_script } = dump;
+      const args = {
+        disk: disk.uuid,
+        from: node,
+        path,
+        size_bytes,
+        os: by_script ? backup.os : null,
+        compress,
+      };
+      await ctx.step(`restore-${at}`, primary_node, 'export.restore', args);
+      continue;
+    }
+    const part = size < disk.size ? { image_mib: size } : {};
+    const args = {
+      disk: disk.uuid,
+      from: node,
+      name: backup.name,
+      image,
+      ...part,
+      ...(compress && { compress }),
+    };
+    await ctx.step(`restore-${at}`, primary_node, 'backup.restore', args);
+  }
+  if (instance.name !== backup.name && instance.os !== '' && backup.disks.length > 0)
+    await runRenameScript(ctx, uuid, primary_node, backup.name);
+}

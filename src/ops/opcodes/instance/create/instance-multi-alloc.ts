@@ -1,0 +1,132 @@
+/**
+ * Creates many instances. They are placed in their order, each beside those before it; then a job is made for each, with its nodes
+ * named. As with Ganeti's `hail`, one that fits nowhere fails them all, and one that does not fit in the group that it asks for is
+ * left out.
+ */
+import type { OpInput } from '../../../../config/model.ts';
+import { submitChildren } from '../../../engine/child-jobs.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import { flag, nullable, optional, parser, wrongInput } from '../../../params.ts';
+import { plan_step } from '../../../planning/choices.ts';
+import { candidateLocks, checkOpportunistic } from '../../../planning/opportunistic.ts';
+import { built_in_allocator } from '../../../planning/pick-node.ts';
+import { summary } from '../../../summary.ts';
+import { type Opcode, OpError } from '../../../types.ts';
+import { cluster_shared, findInstance, needNode } from '../../common/lookup.ts';
+import { dicts } from '../instance-spec.ts';
+import type { CreateParams } from './create-params.ts';
+import { makePlan } from './create-plan.ts';
+import { instanceCreate } from './instance-create.ts';
+
+const id = 'OP_INSTANCE_MULTI_ALLOC';
+const most_instances = 200;
+
+const parse = parser({
+  instances: dicts(most_instances),
+  iallocator: nullable({ ...built_in_allocator }),
+  opportunistic_locking: optional(flag, false),
+});
+
+interface Wanted {
+  readonly op: OpInput;
+  readonly given: CreateParams;
+}
+
+interface MultiAllocParams {
+  readonly instances: readonly Wanted[];
+  readonly opportunistic_locking: boolean;
+  readonly dry_run: boolean;
+}
+
+/** Parameters that its job gets beside its own, or why it gets none. */
+type Place = { readonly params: Readonly<Record<string, unknown>> } | { readonly problem: string };
+
+/** As in OP_INSTANCE_CREATE, whose name may be there or not; each is looked at before any is made. */
+function readInstance(given: Readonly<Record<string, unknown>>, index: number): Wanted {
+  const { OP_ID = instanceCreate.id, ...params } = given;
+  if (OP_ID !== instanceCreate.id)
+    throw wrongInput(`instance ${index}: OP_ID is ${JSON.stringify(OP_ID)}: expected ${instanceCreate.id}`);
+  if (params['iallocator'] != null)
+    throw wrongInput(`instance ${index}: iallocator must be set for the whole request, not per instance`);
+  const op: OpInput = { mode: 'create', ...params, OP_ID: instanceCreate.id };
+  try {
+    return { op, given: instanceCreate.parse(op) };
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    throw new OpError(error.kind, `instance ${index}: ${error.message}`, error.ecode);
+  }
+}
+
+/** A forthcoming one has its nodes; what an import takes is known when its own job has read the backup. */
+const isPlacedHere = ({ pnode, commit, source }: CreateParams): boolean =>
+  pnode === null && !commit && source === null;
+
+async function place(ctx: RunContext, given: CreateParams, opportunistic_locking: boolean): Promise<Place> {
+  ctx.checkCanceled();
+  if (!given.commit && findInstance(ctx.state, given.name) !== undefined)
+    throw new OpError('OpPrereqError', `instance ${given.name} already exists`, 'already_exists');
+  if (!isPlacedHere(given)) return { params: opportunistic_locking ? { opportunistic_locking } : {} };
+  try {
+    const { node_name, disks } = await makePlan(ctx, { ...given, opportunistic_locking });
+    const second = disks[0]?.mirror?.nodes[1];
+    const snode = second === undefined ? null : needNode(ctx.state, second).name;
+    return { params: { pnode: node_name, snode, opportunistic_locking: false } };
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    const problem = `instance ${given.name}: ${error.message}`;
+    if (error.ecode === 'insufficient_resources' && given.group_name !== null) return { problem };
+    throw new OpError(error.kind, problem, error.ecode);
+  }
+}
+
+export const instanceMultiAlloc: Opcode<MultiAllocParams> = {
+  id,
+  version: 2,
+  parse(input) {
+    const { instances: listed, opportunistic_locking } = parse(input);
+    const instances = listed.map(readInstance);
+    if (instances.length === 0) throw wrongInput('instances is empty: expected at least one instance');
+    const names = instances.map(({ given }) => given.name);
+    const twice = names.find((name, at) => names.indexOf(name) !== at);
+    if (twice !== undefined) throw wrongInput(`instance ${twice} is listed twice`);
+    const named = instances.find(({ given }) => given.pnode !== null)?.given;
+    const other = instances.find(({ given }) => given.pnode === null)?.given;
+    if (named && other)
+      throw wrongInput(
+        `${named.name} has a pnode but ${other.name} does not; set it for all instances or for none`,
+      );
+    checkOpportunistic(opportunistic_locking, named?.pnode ?? null);
+    return { instances, opportunistic_locking, dry_run: input['dry_run'] === true };
+  },
+  summary: () => summary(id, null),
+  locks: ({ instances, opportunistic_locking }, state) => [
+    cluster_shared,
+    ...(instances.some(({ given }) => isPlacedHere(given))
+      ? candidateLocks(state, opportunistic_locking)
+      : []),
+  ],
+  async run(ctx: RunContext, { instances, opportunistic_locking, dry_run }) {
+    // With this step the room is given back, which the jobs ask for again.
+    const places = await ctx.learn(plan_step, async () => {
+      const found: Place[] = [];
+      for (const { given } of instances) found.push(await place(ctx, given, opportunistic_locking));
+      return found;
+    });
+    const ops: OpInput[] = [];
+    const failed: string[] = [];
+    for (const [at, { op, given }] of instances.entries()) {
+      const found = places[at]!;
+      if ('params' in found) ops.push({ ...op, ...found.params });
+      else {
+        failed.push(given.name);
+        await ctx.log(found.problem, 'warning');
+      }
+    }
+    const allocatable = ops.map(({ instance_name }) => instance_name);
+    if (dry_run || ops.length === 0) return { jobs: [], allocatable, failed };
+    // What was submitted is not taken back.
+    ctx.pointOfNoReturn();
+    const jobs = await submitChildren(ctx, 'instances', ops, `instances of job ${ctx.job}`);
+    return { jobs: jobs.map((job) => [true, job] as const), allocatable, failed };
+  },
+};

@@ -1,0 +1,476 @@
+/** Changes an instance's parameters, disks and NICs, or converts its disks. What cannot be hotplugged changes at its next start. */
+
+import type { StateView } from '../../../../config/api.ts';
+import type { Command } from '../../../../config/commands.ts';
+import { isReplicated } from '../../../../config/disk-templates.ts';
+import { dataDisks } from '../../../../config/disks/state-disks.ts';
+import { os_iso_param } from '../../../../config/instances/os-parameters.ts';
+import { redactedParams } from '../../../../config/jobs/secrets.ts';
+import type { Instance, Params } from '../../../../config/model.ts';
+import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import { instanceHooks } from '../../../hooks/declare-hooks.ts';
+import { modifiedInstance } from '../../../hooks/hook-subjects.ts';
+import {
+  flag,
+  integer,
+  name,
+  nullable,
+  oneOf,
+  optional,
+  params,
+  parser,
+  wrongInput,
+} from '../../../params.ts';
+import { leastMemory } from '../../../planning/ballooning.ts';
+import { admitGrowth, admitReservation, built_in_allocator } from '../../../planning/pick-node.ts';
+import { obeyPolicy, policySubjectOf, violationsIn } from '../../../planning/policy-check.ts';
+import { summary } from '../../../summary.ts';
+import { type Opcode, OpError } from '../../../types.ts';
+import type { NodeVerbs } from '../../../verbs/node-verbs.ts';
+import { checkKeptDevices } from '../../common/device-check.ts';
+import { checkExclusive } from '../../common/exclusive-check.ts';
+import { file_driver } from '../../common/ignored-params.ts';
+import {
+  chosenLocks,
+  clusterOf,
+  diskLocks,
+  groupOfNode,
+  instance_ref,
+  moveLocks,
+  needInstance,
+  refOf,
+  refuseBlacklisted,
+} from '../../common/lookup.ts';
+import {
+  changedParams,
+  checkBeParams,
+  checkCpuMask,
+  checkHvConflicts,
+  checkHvParams,
+  mergeParams,
+} from '../../common/param-check.ts';
+import { withAddedSizes } from '../../disk/adoption.ts';
+import { type Conversion, conversionLocks, convertDisks, convertible } from '../../disk/instance-convert.ts';
+import { waitForSync } from '../../disk/secondary-replica.ts';
+import { sub_directory } from '../../disk/sub-directory.ts';
+import { checkMedia } from '../../image/image-use.ts';
+import { changePrimary } from '../../move/new-primary.ts';
+import { communicationChanges } from '../communication.ts';
+import {
+  clearDevices,
+  type DeviceChanges,
+  type DevicePlan,
+  deviceCommands,
+  disk_changes,
+  fitDevices,
+  nic_changes,
+  planDevices,
+  prepareDevices,
+} from '../instance-devices.ts';
+import { openScreenWarning } from '../open-console.ts';
+import { neededOs } from '../os-check.ts';
+import { osImageIn } from '../os-image.ts';
+import { trunkWarning } from '../trunk-warning.ts';
+import { type PlugWish, whenToPlug } from './device-plug.ts';
+import { planResize, resizeGuest } from './live-resize.ts';
+import { planMemory, setMemory } from './runtime-memory.ts';
+import { whenToAddState } from './state-disk-changes.ts';
+
+const parse = parser({
+  ...instance_ref,
+  force: optional(flag, false),
+  force_variant: optional(flag, false),
+  ignore_ipolicy: optional(flag, false),
+  nics: nic_changes,
+  disks: disk_changes,
+  beparams: optional(params, {}),
+  runtime_mem: nullable(integer(1, 2 ** 31)),
+  hvparams: optional(params, {}),
+  disk_template: {
+    ...nullable(oneOf(...convertible)),
+    expected: `one of ${convertible.join(', ')} (conversion from or to diskless is not supported)`,
+  },
+  ext_params: optional(nullable(params), {}),
+  file_driver,
+  file_storage_dir: nullable(sub_directory),
+  pnode: nullable(name),
+  pnode_uuid: nullable(name),
+  remote_node: nullable(name),
+  remote_node_uuid: nullable(name),
+  iallocator: nullable(built_in_allocator),
+  os_name: nullable(name),
+  osparams: nullable(params),
+  osparams_private: nullable(params),
+  wait_for_sync: optional(flag, true),
+  offline: nullable(flag),
+  conflicts_check: optional(flag, true),
+  hotplug: nullable(flag),
+  hotplug_if_possible: optional(flag, false),
+  instance_communication: nullable(flag),
+});
+
+interface SetParams extends DeviceChanges, PlugWish {
+  readonly instance: string;
+  readonly beparams: Params;
+  readonly runtime_mem: number | null;
+  readonly hvparams: Params;
+  readonly osparams: Params;
+  /** Sealed. */
+  readonly osparams_private: Params;
+  readonly os_name: string | null;
+  readonly offline: boolean | null;
+  readonly instance_communication: boolean | null;
+  readonly ignore_ipolicy: boolean;
+  readonly wait_for_sync: boolean;
+  /** Do not ask its node whether it has the OS definition. */
+  readonly force: boolean;
+  readonly force_variant: boolean;
+  /** null: its disks stay as they are. */
+  readonly conversion: Conversion | null;
+  /** null: it stays on its node. */
+  readonly pnode: string | null;
+}
+
+type Changes = Extract<Command, { type: 'instance-set' }>['changes'];
+
+export const instanceSetParams: Opcode<SetParams> = {
+  id: 'OP_INSTANCE_SET_PARAMS',
+  version: 4,
+  hooks: instanceHooks('instance-modify', {
+    subject: modifiedInstance,
+    env({ input }) {
+      const { disk_template, runtime_mem } = input;
+      if (typeof runtime_mem === 'number') return { RUNTIME_MEMORY: String(runtime_mem) };
+      return typeof disk_template === 'string' && disk_template !== ''
+        ? { NEW_DISK_TEMPLATE: disk_template }
+        : {};
+    },
+  }),
+  rights: {
+    kind: 'instance',
+    verb: 'modify',
+    params: [
+      'disks',
+      'nics',
+      'disk_template',
+      'beparams',
+      'wait_for_sync',
+      'osparams',
+      'osparams_private',
+      'osparams_secret',
+      'force_variant',
+      'os_name',
+      'runtime_mem',
+      'hotplug',
+      'hotplug_if_possible',
+    ],
+  },
+  parse(input) {
+    const { instance_name, instance_uuid, osparams, osparams_private, ...others } = parse(input);
+    osImageIn(mergeParams({}, osparams ?? {}), osparams_private);
+    const {
+      disk_template,
+      remote_node,
+      remote_node_uuid,
+      iallocator,
+      file_storage_dir,
+      pnode_uuid,
+      ext_params,
+      ...rest
+    } = others;
+    const instance = refOf('instance_name', instance_name, instance_uuid);
+    const second = remote_node_uuid ?? remote_node;
+    if ((second !== null || iallocator !== null) && !isReplicated(disk_template ?? ''))
+      throw wrongInput(
+        `${second === null ? 'iallocator' : `remote_node ${second}`} is only valid when converting to the disk template mirror`,
+      );
+    if (second !== null && iallocator !== null)
+      throw wrongInput('remote_node and iallocator cannot be combined');
+    if (file_storage_dir !== null && disk_template === null)
+      throw wrongInput(
+        `file_storage_dir ${file_storage_dir} is only valid when converting to another disk template`,
+      );
+    if (Object.keys(ext_params ?? {}).length > 0 && disk_template === null)
+      throw wrongInput('ext_params is only valid when converting to another disk template');
+    const { ignore_ipolicy } = rest;
+    const given: SetParams = {
+      ...rest,
+      instance,
+      conversion: disk_template && {
+        instance,
+        disk_template,
+        second,
+        ignore_ipolicy,
+        file_storage_dir,
+        params: ext_params ?? {},
+      },
+      pnode: pnode_uuid ?? rest.pnode,
+      osparams: osparams ?? {},
+      osparams_private: osparams_private ?? {},
+      beparams: checkBeParams(rest.beparams),
+    };
+    const nothing = [given.beparams, given.hvparams, given.osparams, given.osparams_private].every(
+      (set) => Object.keys(set).length === 0,
+    );
+    const no_device = given.disks.length + given.nics.length === 0 && given.instance_communication === null;
+    const no_set =
+      nothing && no_device && given.runtime_mem === null && given.os_name === null && given.offline === null;
+    if (given.pnode !== null && (!no_set || given.conversion !== null))
+      throw wrongInput('a new primary node cannot be combined with other changes');
+    if (no_set && given.conversion === null && given.pnode === null) {
+      throw wrongInput('nothing to change: give at least one setting');
+    }
+    if (!no_set && given.conversion !== null)
+      throw wrongInput('a disk template conversion cannot be combined with other changes');
+    return given;
+  },
+  summary: (given) => summary('OP_INSTANCE_SET_PARAMS', given.instance),
+  locks(given, state) {
+    if (given.pnode !== null) return moveLocks(state, given.instance, given.pnode);
+    return given.conversion === null
+      ? diskLocks(state, given.instance)
+      : conversionLocks(state, given.conversion);
+  },
+  locksLeft: chosenLocks,
+  effectOnGuest: ({ pnode }) => (pnode === null ? 'none' : 'ownership'),
+  async run(ctx: RunContext, asked) {
+    const given = await withAddedSizes(ctx, await withNicChanges(ctx, asked));
+    if (given.pnode !== null) {
+      await changePrimary(ctx, given.instance, given.pnode, given.ignore_ipolicy);
+      return [['pnode', given.pnode]];
+    }
+    if (given.conversion !== null) {
+      await convertDisks(ctx, given.conversion);
+      return [['disk_template', given.conversion.disk_template]];
+    }
+    const when = (await whenToAddState(ctx, given)) ?? (await whenToPlug(ctx, given.instance, given));
+    const plan = await ctx.learn('plan', async () => {
+      const instance = needInstance(ctx.state, given.instance);
+      const hvparams = checkHvParams(instance.hypervisor, given.hvparams);
+      const changes = changesOf(instance, given, hvparams);
+      if (changes.os !== undefined && changes.os !== instance.os)
+        refuseBlacklisted(clusterOf(ctx.state), changes.os);
+      if (changes.hvparams !== undefined || changes.os !== undefined)
+        checkHvConflicts(clusterOf(ctx.state), { ...instance, ...changes });
+      if (changes.hvparams ?? changes.osparams ?? changes.osparams_private)
+        checkMedia(ctx.state, { ...instance, ...changes });
+      const devices = planDevices(ctx, instance, given, when, changes.hvparams);
+      if (changes.hvparams !== undefined && devices === null)
+        checkKeptDevices(ctx.state, clusterOf(ctx.state), { ...instance, ...changes });
+      if (changes.hvparams !== undefined || changes.beparams !== undefined)
+        checkCpuMask(clusterOf(ctx.state), { ...instance, ...changes });
+      checkExclusive(ctx, instance.owner.node, { ...instance, ...changes }, instance);
+      if (instance.forthcoming) await admitLarger(ctx, instance, changes, devices);
+      return {
+        uuid: instance.uuid,
+        changes,
+        devices,
+        trunk: devices?.links.length
+          ? trunkWarning(ctx.state, { ...instance, ...changes }, devices.nics ?? [])
+          : null,
+        ...(given.runtime_mem === null
+          ? {}
+          : {
+              memory: planMemory(
+                clusterOf(ctx.state),
+                { ...instance, ...changes },
+                given.runtime_mem,
+                given.force,
+              ),
+            }),
+        ignored: checkPolicy(ctx.state, instance, changes, devices, given.ignore_ipolicy),
+        hvparams,
+        start: {
+          node: instance.owner.node,
+          hypervisor: instance.hypervisor,
+          disk_template: instance.disk_template,
+          hvparams:
+            Object.keys(hvparams).length === 0
+              ? {}
+              : { ...fillHvParams(clusterOf(ctx.state), { ...instance, ...changes }) },
+          paths_of: given.force ? {} : mergeParams({}, hvparams),
+          ...osToCheck({ ...instance, ...changes }, given),
+          nics: [...(devices?.links ?? []), ...(devices?.limited ?? [])],
+        },
+        up: instance.admin_state === 'up',
+        warning: await growthWarning(ctx, instance, changes),
+        resize: await planResize(ctx, instance, changes, given),
+      };
+    });
+    const { start } = plan;
+    const devices = plan.devices && (await fitDevices(ctx, plan.devices));
+    ctx.foretell({ changed: { beparams: plan.changes.beparams, nics: devices?.nics ?? undefined } });
+    const asks = Object.keys(start.hvparams).length + start.nics.length > 0 || start.os !== '';
+    if (asks) await checkStart(ctx, start);
+    if (devices !== null) await prepareDevices(ctx, devices);
+    // The balloon can only give the guest memory that is plugged in.
+    const balloon_last = plan.resize?.args.memory !== undefined;
+    if (plan.memory && !balloon_last) await setMemory(ctx, start.node, plan.memory);
+    if (plan.warning) await ctx.log(plan.warning, 'warning');
+    if (plan.trunk) await ctx.log(plan.trunk, 'warning');
+    const open_screen = openScreenWarning(start.hvparams, given.hvparams);
+    if (open_screen) await ctx.log(open_screen, 'warning');
+    const { uuid, changes } = plan;
+    // A guest that has let go of something may have been given up meanwhile, and started elsewhere with all of it.
+    const if_epoch = devices?.when === 'now' ? devices.facts.owner.epoch : null;
+    await ctx.commit('set', [
+      ...(Object.keys(changes).length === 0 && if_epoch === null
+        ? []
+        : [{ type: 'instance-set', time: ctx.wall(), uuid, if_epoch, changes } as const]),
+      ...(devices === null ? [] : deviceCommands(ctx, devices)),
+    ]);
+    ctx.pointOfNoReturn();
+    if (plan.ignored) await ctx.log(plan.ignored, 'warning');
+    const restart =
+      os_iso_param in given.osparams ||
+      [given.beparams, given.hvparams].some((set) => Object.keys(set).length > 0);
+    if (plan.up && restart && !plan.resize)
+      await ctx.log('the new parameters take effect at the next start (skein instance reboot)', 'warning');
+    if (plan.resize && Object.keys(given.hvparams).length > 0)
+      await ctx.log(
+        'the new hypervisor parameters take effect at the next start (skein instance reboot)',
+        'warning',
+      );
+    if (devices !== null) await clearDevices(ctx, devices);
+    if (plan.resize) await resizeGuest(ctx, plan.resize);
+    if (plan.memory && balloon_last) await setMemory(ctx, start.node, plan.memory);
+    if (given.wait_for_sync && devices?.made.length) await waitForSync(ctx, devices.facts);
+    return [
+      ...(given.runtime_mem === null ? [] : [['runtime_memory', given.runtime_mem]]),
+      ...(devices?.report ?? []),
+      ...changedParams('be', given.beparams),
+      ...changedParams('hv', plan.hvparams),
+      ...changedParams('os', given.osparams),
+      ...changedParams('os_private', redactedParams(given.osparams_private)),
+      ...(given.os_name === null ? [] : [['os', given.os_name]]),
+      ...(given.offline === null ? [] : [['admin_state', given.offline ? 'offline' : 'down']]),
+    ];
+  },
+};
+
+/** `instance_communication` is one more change of NICs. */
+async function withNicChanges(ctx: RunContext, asked: SetParams): Promise<SetParams> {
+  const { instance, instance_communication: wanted } = asked;
+  if (wanted === null) return asked;
+  const more = await ctx.learn('communication', () =>
+    communicationChanges(ctx.state, needInstance(ctx.state, instance), wanted),
+  );
+  return { ...asked, nics: [...asked.nics, ...more] };
+}
+
+/** A parameter that the definition does not take would fail the next installation, which may be a repair. */
+function osToCheck(
+  after: Pick<Instance, 'os' | 'osparams' | 'osparams_private'>,
+  { force, force_variant, os_name, osparams, osparams_private }: SetParams,
+): { readonly os: string; readonly os_parameters?: readonly string[] } {
+  const os = force ? '' : neededOs(os_name ?? '', force_variant);
+  const os_parameters = Object.keys({ ...after.osparams, ...after.osparams_private }).filter(
+    (key) => os_name !== null || Object.hasOwn(osparams, key) || Object.hasOwn(osparams_private, key),
+  );
+  if (force || os_parameters.length === 0) return { os };
+  return { os: os || neededOs(after.os, true), os_parameters };
+}
+
+/** What its node would refuse at the next start is refused now, while the guest still runs. */
+async function checkStart(
+  ctx: RunContext,
+  {
+    node,
+    ...start
+  }: { readonly node: string } & Pick<
+    NodeVerbs['node.check']['args'],
+    'hypervisor' | 'disk_template' | 'hvparams' | 'paths_of' | 'os' | 'os_parameters' | 'nics'
+  >,
+): Promise<void> {
+  const problems = await ctx
+    .step('check', node, 'node.check', { ...start, memory_mib: 0 })
+    .then(({ problems: found, os_problem }) => [...found, ...(os_problem ? [os_problem] : [])])
+    .catch(async (error: unknown) => {
+      if (!(error instanceof OpError)) throw error;
+      await ctx.log(`could not check the new settings on the node: ${error.message}`, 'warning');
+      return [];
+    });
+  if (problems.length > 0) throw new OpError('OpPrereqError', problems.join('; '), 'wrong_input');
+}
+
+/** A reservation may always shrink, also on a node that has become too full for it. */
+async function admitLarger(
+  ctx: RunContext,
+  before: Instance,
+  { beparams = before.beparams }: Changes,
+  devices: DevicePlan | null,
+): Promise<void> {
+  const cluster = clusterOf(ctx.state);
+  const grows = fillBeParams(cluster, { beparams }).maxmem > fillBeParams(cluster, before).maxmem;
+  if (!grows && !devices?.made.length) return;
+  const disks = devices?.disks ?? before.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []);
+  await admitReservation(ctx, { ...before, beparams }, disks);
+}
+
+/** Of an instance that is up and is to have more memory than now. */
+function growthWarning(ctx: RunContext, before: Instance, { beparams }: Changes): Promise<string> {
+  if (beparams === undefined || before.admin_state !== 'up') return Promise.resolve('');
+  const cluster = clusterOf(ctx.state);
+  const grown = { ...before, beparams };
+  const least = (instance: Instance) => leastMemory(ctx.state, instance, before.owner.node);
+  const grows =
+    fillBeParams(cluster, grown).maxmem > fillBeParams(cluster, before).maxmem ||
+    least(grown) > least(before);
+  return grows ? admitGrowth(ctx, grown) : Promise.resolve('');
+}
+
+/**
+ * Only a change of backend parameters, disks or NICs is looked at: what is of old, and stays, is for `cluster verify` to say.
+ * Both minmem and maxmem have to fit.
+ */
+function checkPolicy(
+  state: StateView,
+  instance: Instance,
+  { beparams }: Changes,
+  devices: DevicePlan | null,
+  ignore: boolean,
+): string | null {
+  if (beparams === undefined && devices === null) return null;
+  const cluster = clusterOf(state);
+  const group = groupOfNode(state, instance.owner.node);
+  const changed = { ...instance, beparams: beparams ?? instance.beparams };
+  const subject = {
+    ...policySubjectOf(state, cluster, changed),
+    ...(devices?.disks ? { disks_mib: dataDisks(devices.disks).map(({ size }) => size) } : {}),
+    ...(devices?.nics ? { nic_count: devices.nics.length } : {}),
+  };
+  const least = { ...subject, memory_mib: fillBeParams(cluster, changed).minmem };
+  const violations = [...violationsIn(cluster, group, subject), ...violationsIn(cluster, group, least)];
+  const before = policySubjectOf(state, cluster, instance);
+  const of_old = beparams === undefined ? violationsIn(cluster, group, before) : [];
+  const fresh = [...new Set(violations)].filter((text) => !of_old.includes(text));
+  return obeyPolicy(instance.name, fresh, ignore);
+}
+
+function changesOf(instance: Instance, given: SetParams, hvparams: Params): Changes {
+  const state = instance.admin_state;
+  if (given.offline === true && state === 'up') {
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${instance.name} is running; stop it before marking it offline: skein instance shutdown ${instance.name}`,
+      'wrong_state',
+    );
+  }
+  if (given.offline === false && state === 'up') {
+    throw new OpError('OpPrereqError', `instance ${instance.name} is ${state}, not offline`, 'wrong_state');
+  }
+  const any = (set: Params): boolean => Object.keys(set).length > 0;
+  return {
+    ...(any(given.beparams) ? { beparams: mergeParams(instance.beparams, given.beparams) } : {}),
+    ...(any(hvparams) ? { hvparams: mergeParams(instance.hvparams, hvparams) } : {}),
+    ...(any(given.osparams) ? { osparams: mergeParams(instance.osparams, given.osparams) } : {}),
+    ...(any(given.osparams_private)
+      ? { osparams_private: mergeParams(instance.osparams_private ?? {}, given.osparams_private) }
+      : {}),
+    ...(given.os_name === null ? {} : { os: given.os_name }),
+    ...(given.offline === null
+      ? {}
+      : { admin_state: given.offline ? 'offline' : 'down', admin_state_source: 'admin' as const }),
+  };
+}

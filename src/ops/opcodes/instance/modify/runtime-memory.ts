@@ -1,0 +1,41 @@
+/** `runtime_mem`: the memory of a guest that runs. Room is kept for its maxmem all along, so that more needs no admission. */
+import type { Cluster, Instance } from '../../../../config/model.ts';
+import { fillBeParams } from '../../../../config/params.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import { wrongInput } from '../../../params.ts';
+import { OpError } from '../../../types.ts';
+import type { NodeVerbs } from '../../../verbs/node-verbs.ts';
+
+type Asked = NodeVerbs['instance.balloon']['args'];
+
+/** @param instance with the other changes of the job. @param force also below minmem. @throws OpError */
+export function planMemory(
+  cluster: Cluster,
+  instance: Pick<Instance, 'uuid' | 'name' | 'admin_state' | 'beparams' | 'owner'>,
+  memory_mib: number,
+  force: boolean,
+): Asked {
+  const { name, admin_state } = instance;
+  if (admin_state !== 'up')
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${name} is ${admin_state}; runtime memory can only be changed while it runs (skein instance startup ${name})`,
+      'wrong_state',
+    );
+  const { minmem, maxmem } = fillBeParams(cluster, instance);
+  if ((memory_mib < minmem && !force) || memory_mib > maxmem)
+    throw wrongInput(
+      `runtime memory of ${memory_mib} MiB is outside the range from minmem (${minmem} MiB) to maxmem (${maxmem} MiB); use --force to go below it, or change it with skein instance modify -B`,
+    );
+  return { instance: instance.uuid, epoch: instance.owner.epoch, memory_mib };
+}
+
+/** A guest that does not follow is warned of: it has been asked, and may yet. */
+export async function setMemory(ctx: RunContext, node: string, asked: Asked): Promise<void> {
+  const { memory_mib } = await ctx.step('balloon', node, 'instance.balloon', asked);
+  if (memory_mib === asked.memory_mib) return;
+  await ctx.log(
+    `the guest has ${memory_mib} MiB so far, not ${asked.memory_mib} MiB: it is slow to respond or has no balloon driver; see skein instance list -o name,oper_ram`,
+    'warning',
+  );
+}
