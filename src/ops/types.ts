@@ -4,13 +4,13 @@
  * again when another leader runs the function from the top.
  */
 
-import type { RightKind, RightVerb } from '../config/access/api-token.ts';
 import type { StateView } from '../config/api.ts';
 import type { Command } from '../config/commands.ts';
 import type { KnownLevels } from '../config/levels.ts';
 import type { LockRequest, OpInput, OpLogLine } from '../config/model.ts';
 import type { LockWish } from './engine/locks.ts';
 import type { HookSpec } from './hooks/hook-spec.ts';
+import type { OpRights } from './rights.ts';
 import type { ImportOffer, NodeVerbs, VerbName } from './verbs/node-verbs.ts';
 
 /** Identifies one step for ever: the node joins a second call with the same key to the first. */
@@ -267,18 +267,6 @@ export interface OpContext {
   >;
 }
 
-/** What an API token needs in order to submit an opcode. */
-export interface OpRights {
-  /** The token needs `kind:verb` for the object that the parameter `KIND_name` names. */
-  readonly kind: Exclude<RightKind, 'cluster' | 'job'>;
-  readonly verb: RightVerb;
-  /**
-   * The parameters that this right covers. Any other one needs `cluster:modify` unless it has its default value, because
-   * parameters can reach other objects (`instance_uuid`, `src_path`) and the hosts themselves (`hvparams`, `ndparams`).
-   */
-  readonly params?: readonly string[];
-}
-
 /**
  * What an op does to the guest of an instance that it has locked, and therefore whether a repair interrupts it.
  * - `none`: it neither stops nor starts the guest. Every urgent repair interrupts it.
@@ -293,8 +281,7 @@ export interface Opcode<P> {
   readonly version: number;
   /** The hook scripts that run before and after it. Absent: none. */
   readonly hooks?: HookSpec;
-  /** Absent: a token needs `cluster:modify`. */
-  readonly rights?: OpRights;
+  readonly rights: OpRights;
   /** Validates and fills the parameters; throws an {@link OpError} `wrong_input` naming the parameter, its value and what was expected. */
   parse(input: OpInput): P;
   /** Ganeti's one-line summary, e.g. `INSTANCE_CREATE(web1)`. */

@@ -3,6 +3,7 @@
  * `cluster:modify`. Pure.
  */
 
+import type { NamedKind, RightsCheck } from '../../ops/rights.ts';
 import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../config/access/api-token.ts';
 import type { StateView } from '../../config/api.ts';
 import { os_image_param } from '../../config/instances/os-parameters.ts';
@@ -13,7 +14,6 @@ import { findDetached } from '../../ops/opcodes/disk/detached-disks.ts';
 import { disk_changes } from '../../ops/opcodes/instance/instance-devices.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { paramsOf } from '../../ops/params.ts';
-import type { OpRights } from '../../ops/types.ts';
 import { HttpError } from '../rapi/http-error.ts';
 import { isDict, shortened } from '../rapi/request.ts';
 
@@ -24,8 +24,6 @@ export interface Bearer {
   readonly is_user?: true;
   readonly state: StateView;
 }
-
-type Kind = OpRights['kind'];
 
 const everywhere = ['OP_ID', 'dry_run', 'comment', 'iallocator', 'opportunistic_locking', 'shutdown_timeout'];
 
@@ -47,7 +45,7 @@ export function needAll(who: Bearer, kind: RightKind, verb: RightVerb, what: str
   if (!mayAll(who, kind, verb)) throw lacks(who, kind, verb, what);
 }
 
-const find = ({ state }: Bearer, kind: Kind, word: string) =>
+const find = ({ state }: Bearer, kind: NamedKind, word: string) =>
   kind === 'instance'
     ? findNamedInstance(state, word)
     : findNamed<{ name: string; uuid: string }>(state.list(`${kind}s`), word);
@@ -56,7 +54,7 @@ const find = ({ state }: Bearer, kind: Kind, word: string) =>
  * Answers the UUID of the object that was judged: a word may mean another one by the time the job runs. One that is not
  * there is refused as another's is.
  */
-export function pinned(who: Bearer, kind: Kind, verb: RightVerb, word: unknown): unknown {
+export function pinned(who: Bearer, kind: NamedKind, verb: RightVerb, word: unknown): unknown {
   if (mayAll(who, kind, verb)) return word;
   const found = typeof word === 'string' ? find(who, kind, word) : undefined;
   if (found && isAmong(found.name, namesAllowed(who.token.rights, kind, verb))) return found.uuid;
@@ -64,7 +62,7 @@ export function pinned(who: Bearer, kind: Kind, verb: RightVerb, word: unknown):
 }
 
 /** Of a name that something is to get: nor may it be the UUID or the short name of another's. */
-function needName(who: Bearer, kind: Kind, verb: RightVerb, name: unknown): void {
+function needName(who: Bearer, kind: NamedKind, verb: RightVerb, name: unknown): void {
   if (mayAll(who, kind, verb)) return;
   if (typeof name !== 'string' || !isAmong(name, namesAllowed(who.token.rights, kind, verb)))
     throw lacks(who, kind, verb, shortened(name));
@@ -106,6 +104,8 @@ function needDisks(who: Bearer, disks: unknown): void {
  * Answers the changes with each disk as it was judged. One that is not there is refused as another's is.
  */
 function pinnedDisks(who: Bearer, op: OpInput): unknown {
+  // This comes first, or a refusal would reveal the disks of another instance.
+  pinned(who, 'instance', 'modify', op['instance_name']);
   const changes = disk_changes.read(op['disks']);
   if (!changes?.some(({ verb }) => verb === 'attach')) return op['disks'];
   const verbs = ['modify', 'export'] as const;
@@ -135,45 +135,24 @@ function pinnedDisks(who: Bearer, op: OpInput): unknown {
   });
 }
 
-/** Those that name their objects in ways of their own, and those that nobody has judged. */
-function permitOther(who: Bearer, op: OpInput): OpInput {
-  const read = (kind: Kind, words: unknown) =>
-    (words as unknown[]).map((word) => pinned(who, kind, 'read', word));
-  // Resources make what is cast here, not clients.
-  switch (op.OP_ID) {
-    case 'OP_INSTANCE_QUERY_DATA':
-      return { ...op, instances: read('instance', op['instances']) };
-    case 'OP_NODE_QUERY_STORAGE':
-      return { ...op, nodes: read('node', op['nodes']) };
-    case 'OP_INSTANCE_MULTI_ALLOC':
-      if (isEmpty(op['instances'])) needAll(who, 'instance', 'create', op.OP_ID);
-      needParams(who, op, ['instances']);
-      return { ...op, instances: (op['instances'] as OpInput[]).map((each) => permitOp(who, each)) };
-    case 'OP_TAGS_SET':
-    case 'OP_TAGS_DEL': {
-      const kind = (op['kind'] === 'nodegroup' ? 'group' : op['kind']) as Kind | 'cluster';
-      if (kind !== 'cluster') return { ...op, name: pinned(who, kind, 'tag', op['name']) };
-      needAll(who, kind, 'tag', 'its tags');
-      return op;
-    }
-    case 'OP_QUERY':
-    case 'OP_CLUSTER_QUERY':
-    case 'OP_CLUSTER_CONFIG_QUERY':
-    case 'OP_OS_DIAGNOSE':
-    case 'OP_EXT_STORAGE_DIAGNOSE':
-      // A token reads the results of its own jobs.
-      for (const verb of ['modify', 'read'] as const) needAll(who, 'cluster', verb, op.OP_ID);
-      return op;
-    default:
-      needAll(who, 'cluster', 'modify', op.OP_ID);
-      return op;
-  }
-}
+const checksOf = (who: Bearer): RightsCheck => ({
+  state: who.state,
+  needAll: (...args) => needAll(who, ...args),
+  needName: (...args) => needName(who, ...args),
+  needParams: (...args) => needParams(who, ...args),
+  pinned: (...args) => pinned(who, ...args),
+  pinnedDisks: (op) => pinnedDisks(who, op),
+  permitOp: (op) => permitOp(who, op),
+});
 
 /** The opcode as it is to be submitted. @throws HttpError 403 */
 export function permitOp(who: Bearer, op: OpInput): OpInput {
-  const rights = opcodes.get(op.OP_ID)?.rights;
-  if (!rights) return permitOther(who, op);
+  const rights = opcodes.get(op.OP_ID)?.rights ?? 'internal';
+  if (rights === 'internal' || rights === 'cluster') {
+    needAll(who, 'cluster', 'modify', op.OP_ID);
+    return op;
+  }
+  if (!('kind' in rights)) return rights.permit(checksOf(who), op);
   const { kind, verb, params = [] } = rights;
   const key = `${kind}_name`;
   needParams(who, op, [key, ...params]);
@@ -182,21 +161,17 @@ export function permitOp(who: Bearer, op: OpInput): OpInput {
   // Root on a host would read any file or URL for it, into a disk that it can read.
   if (isDict(op['osparams']) && String(op['osparams'][os_image_param] ?? '').includes('/'))
     needAll(who, 'cluster', 'modify', `the OS parameter ${os_image_param}`);
-  if (op.OP_ID === 'OP_INSTANCE_REINSTALL') pinned(who, kind, 'power', op[key]);
-  if (op.OP_ID === 'OP_INSTANCE_CLONE' && !isEmpty(findNamedInstance(who.state, String(op[key]))?.tags))
-    needName(who, kind, 'tag', op['new_name']);
+  const permitted = rights.permit ? rights.permit(checksOf(who), op) : op;
   // Or it would come under other rights of this token.
   if ('new_name' in op) {
-    pinned(who, kind, op.OP_ID === 'OP_INSTANCE_CLONE' ? 'export' : 'remove', op[key]);
+    pinned(who, kind, rights.copies ? 'export' : 'remove', op[key]);
     needName(who, kind, 'create', op['new_name']);
   }
-  if (op.OP_ID === 'OP_INSTANCE_SET_PARAMS' && 'disks' in op)
-    return { ...op, [key]: pinned(who, kind, verb, op[key]), disks: pinnedDisks(who, op) };
-  if (verb !== 'create') return { ...op, [key]: pinned(who, kind, verb, op[key]) };
+  if (verb !== 'create') return { ...permitted, [key]: pinned(who, kind, verb, op[key]) };
   needName(who, kind, verb, op[key]);
   // The reservation may be somebody else's work, with their NICs and private parameters.
   if (op['commit']) needName(who, kind, 'modify', op[key]);
   if (!isEmpty(op['tags'])) needName(who, kind, 'tag', op[key]);
   if ((op['mode'] ?? 'create') !== 'create') needAll(who, 'cluster', 'modify', 'an import');
-  return op;
+  return permitted;
 }

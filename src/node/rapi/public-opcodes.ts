@@ -1,41 +1,12 @@
-/**
- * The opcodes that `POST /skein/v1/jobs` accepts. This is a list of what is allowed, so a new opcode stays internal until
- * it declares `rights` or is named here. Pure.
- */
+/** The opcodes that `POST /skein/v1/jobs` accepts: those whose `rights` do not make them internal. Pure. */
 import type { OpInput } from '../../config/model.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { HttpError } from './http-error.ts';
 import { isDict, shortened } from './request.ts';
 import { fillOpcode } from './resource.ts';
 
-/** A token needs `cluster:modify` for these, or the right to tag. */
-const without_rights: readonly string[] = [
-  'OP_BACKUP_SCHEDULE_ADD',
-  'OP_BACKUP_SCHEDULE_REMOVE',
-  'OP_BACKUP_SCHEDULE_RUN',
-  'OP_BACKUP_SCHEDULE_SET_PARAMS',
-  'OP_BALANCE_RUN',
-  'OP_CLUSTER_SET_PARAMS',
-  'OP_CLUSTER_VERIFY',
-  'OP_DISK_REMOVE',
-  'OP_GROUP_ASSIGN_NODES',
-  'OP_GROUP_EVACUATE',
-  'OP_IMAGE_ADD',
-  'OP_IMAGE_REMOVE',
-  'OP_INSTANCE_CHANGE_GROUP',
-  'OP_INSTANCE_MOVE',
-  'OP_INSTANCE_VERIFY_DISKS',
-  'OP_MAINTENANCE_RUN',
-  'OP_NETWORK_CONNECT',
-  'OP_NETWORK_DISCONNECT',
-  'OP_NODE_REMOVE',
-  'OP_NODE_UNDRAIN',
-  'OP_TAGS_DEL',
-  'OP_TAGS_SET',
-];
-
 export const public_opcodes: readonly string[] = [...opcodes.values()]
-  .filter(({ id, rights }) => rights !== undefined || without_rights.includes(id))
+  .filter(({ rights }) => rights === 'cluster' || (rights !== 'internal' && ('kind' in rights || rights.public)))
   .map(({ id }) => id)
   .sort();
 

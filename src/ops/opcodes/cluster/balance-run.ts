@@ -47,6 +47,7 @@ interface BalanceParams {
 export const balanceRun: Opcode<BalanceParams> = {
   id: balance_id,
   version: 1,
+  rights: 'cluster',
   waits_for_jobs: true,
   parse,
   summary: (given) => summary(balance_id, given.group_name ?? 'all groups'),

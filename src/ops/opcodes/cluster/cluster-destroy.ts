@@ -14,6 +14,7 @@ const parse = parser({});
 export const clusterDestroy: Opcode<Record<never, never>> = {
   id: 'OP_CLUSTER_DESTROY',
   version: 1,
+  rights: 'internal',
   hooks: clusterHooks('cluster-destroy', { pre: 'nobody', ends_cluster: true }),
   parse: (input) => parse(input),
   summary: () => summary('OP_CLUSTER_DESTROY', null),

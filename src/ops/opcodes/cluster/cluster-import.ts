@@ -50,6 +50,7 @@ interface Plan {
 export const clusterImport: Opcode<ImportParams> = {
   id: 'OP_CLUSTER_IMPORT',
   version: 1,
+  rights: 'internal',
   parse(input) {
     const { objects, osparams_private } = parse(input);
     const additions = objects.map((each, at) => readAddition(each, `OP_CLUSTER_IMPORT: object ${at}`));

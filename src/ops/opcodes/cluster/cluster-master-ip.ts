@@ -12,6 +12,7 @@ function masterIp(id: string, down: boolean): Opcode<unknown> {
   return {
     id,
     version: 1,
+    rights: 'internal',
     parse,
     summary: () => summary(id, null),
     locks: () => [cluster_shared, cluster_params],

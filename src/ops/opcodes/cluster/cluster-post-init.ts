@@ -9,6 +9,7 @@ import { cluster_shared } from '../common/lookup.ts';
 export const clusterPostInit: Opcode<unknown> = {
   id: 'OP_CLUSTER_POST_INIT',
   version: 1,
+  rights: 'internal',
   hooks: clusterHooks('cluster-init', { pre: 'nobody' }),
   parse: parser({}),
   summary: () => summary('OP_CLUSTER_POST_INIT', null),

@@ -9,6 +9,7 @@ import { cluster_shared } from '../common/lookup.ts';
 export const clusterRedistConf: Opcode<unknown> = {
   id: 'OP_CLUSTER_REDIST_CONF',
   version: 1,
+  rights: 'internal',
   parse: parser({}),
   summary: () => summary('OP_CLUSTER_REDIST_CONF', null),
   locks: () => [cluster_shared],

@@ -24,6 +24,7 @@ const inUse = (address: string, how: string): OpError =>
 export const clusterRename: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_CLUSTER_RENAME',
   version: 2,
+  rights: 'internal',
   hooks: clusterHooks('cluster-rename', { env: paramEnv({ NEW_NAME: 'name' }) }),
   parse(input) {
     const given = parse(input);

@@ -26,6 +26,7 @@ const parse = parser({
 export const clusterRenewCrypto: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_CLUSTER_RENEW_CRYPTO',
   version: 1,
+  rights: 'internal',
   parse(input) {
     const given = parse(input);
     if (given.rapi_certificate && given.rapi_pem_secret !== null)

@@ -22,6 +22,7 @@ function namesOf(state: StateView, refs: readonly string[]): readonly string[] {
 export const clusterRepairDiskSizes: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_CLUSTER_REPAIR_DISK_SIZES',
   version: 1,
+  rights: 'internal',
   parse,
   summary: () => summary('OP_CLUSTER_REPAIR_DISK_SIZES', null),
   locks: ({ instances }, state) => [

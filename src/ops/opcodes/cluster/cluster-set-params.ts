@@ -144,6 +144,7 @@ type Changes = Extract<Command, { type: 'cluster-set' }>['changes'];
 export const clusterSetParams: Opcode<ClusterParams> = {
   id: 'OP_CLUSTER_SET_PARAMS',
   version: 2,
+  rights: 'cluster',
   hooks: clusterHooks('cluster-modify', { env: paramEnv({ NEW_VG_NAME: 'vg_name' }) }),
   parse(input) {
     const given = parse(input);

@@ -67,6 +67,7 @@ async function leaveBehind(ctx: RunContext, here: Choice['here']): Promise<reado
 export const clusterUpgrade: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_CLUSTER_UPGRADE',
   version: 1,
+  rights: 'internal',
   parse,
   summary: ({ level }) => summary('OP_CLUSTER_UPGRADE', level === null ? null : `${level}`),
   locks: () => [cluster_shared, cluster_params],

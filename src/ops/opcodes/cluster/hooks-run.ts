@@ -17,6 +17,7 @@ const parse = parser({
 export const hooksRun: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_HOOKS_RUN',
   version: 1,
+  rights: 'internal',
   parse,
   summary: ({ hook }) => summary('OP_HOOKS_RUN', hook),
   locks: () => [cluster_shared],

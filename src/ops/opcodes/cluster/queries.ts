@@ -6,6 +6,7 @@ import { limits } from '../../../config/limits.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { anything, flag, listOf, name, nullable, oneOf, optional, parser } from '../../params.ts';
 import { awaitNodeReports } from '../../planning/await-node-reports.ts';
+import type { OpRights } from '../../rights.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError, type Question } from '../../types.ts';
 
@@ -32,13 +33,31 @@ async function ask(ctx: RunContext, question: Question): Promise<unknown> {
   );
 }
 
+/** A token can read the results of its own jobs, so a query also needs the right to read. */
+const reads_cluster: OpRights = {
+  public: false,
+  permit(check, op) {
+    for (const verb of ['modify', 'read'] as const) check.needAll('cluster', verb, op.OP_ID);
+    return op;
+  },
+};
+
 function query<P extends object>(
   id: string,
   parse: Opcode<P>['parse'],
   run: (ctx: RunContext, given: P) => Promise<unknown>,
+  rights: OpRights = reads_cluster,
 ): Opcode<P> {
   const about = (given: P) => ('what' in given ? String(given.what) : null);
-  return { id, version: 1, parse, summary: (given) => summary(id, about(given)), locks: () => [], run };
+  return {
+    id,
+    version: 1,
+    rights,
+    parse,
+    summary: (given) => summary(id, about(given)),
+    locks: () => [],
+    run,
+  };
 }
 
 /** Answers as `/2/query/RESOURCE`. */
@@ -58,6 +77,7 @@ export const queryFields = query(
   'OP_QUERY_FIELDS',
   parser({ what, fields: nullable(fields) }),
   (ctx, given) => ask(ctx, { form: 'fields', ...given }),
+  'internal',
 );
 
 /** Answers as `/2/info`. */

@@ -18,6 +18,7 @@ const most_found = 10_000;
 export const tagsSearch: Opcode<RE2JS> = {
   id: 'OP_TAGS_SEARCH',
   version: 1,
+  rights: 'internal',
   parse(input) {
     const { pattern } = parse(input);
     try {

@@ -104,6 +104,17 @@ function tagChange(id: 'OP_TAGS_SET' | 'OP_TAGS_DEL'): Opcode<TagChange> {
   return {
     id,
     version: 1,
+    rights: {
+      public: true,
+      permit(check, op) {
+        // The routes have checked the kind.
+        const kind = op['kind'] as TagKind;
+        if (kind !== 'cluster')
+          return { ...op, name: check.pinned(kind === 'nodegroup' ? 'group' : kind, 'tag', op['name']) };
+        check.needAll(kind, 'tag', 'its tags');
+        return op;
+      },
+    },
     parse(input) {
       const { tags, ...given } = parseChange(input);
       for (const tag of tags) {
@@ -155,6 +166,7 @@ export const tagsDel = tagChange('OP_TAGS_DEL');
 export const tagsGet: Opcode<TagTarget> = {
   id: 'OP_TAGS_GET',
   version: 1,
+  rights: 'internal',
   parse: (input) => targetOf(input, parseGet(input)),
   summary: (given) => summary('OP_TAGS_GET', given.name || given.kind),
   locks: () => [cluster_shared],

@@ -56,6 +56,7 @@ type Given = ReturnType<typeof parse>;
 export const testAllocator: Opcode<Given> = {
   id: 'OP_TEST_ALLOCATOR',
   version: 1,
+  rights: 'internal',
   parse,
   summary: (given) => summary('OP_TEST_ALLOCATOR', given.name),
   locks: () => [cluster_shared],

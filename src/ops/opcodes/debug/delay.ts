@@ -28,6 +28,7 @@ interface DelayParams {
 export const testDelay: Opcode<DelayParams> = {
   id: 'OP_TEST_DELAY',
   version: 1,
+  rights: 'internal',
   parse(input) {
     const { on_nodes, on_node_uuids, ...rest } = parse(input);
     return { nodes: on_node_uuids ?? on_nodes, ...rest };

@@ -15,6 +15,7 @@ const parse = parser({
 export const testDummy: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_TEST_DUMMY',
   version: 1,
+  rights: 'internal',
   parse,
   summary: () => summary('OP_TEST_DUMMY', null),
   locks: () => [],

@@ -18,6 +18,7 @@ const parse = parser({
 export const testJqueue: Opcode<{ readonly log_messages: readonly string[]; readonly fail: boolean }> = {
   id: 'OP_TEST_JQUEUE',
   version: 1,
+  rights: 'internal',
   parse: (input) => parse(input),
   summary: () => summary('OP_TEST_JQUEUE', null),
   locks: () => [cluster_shared],

@@ -11,6 +11,7 @@ const parse = parser({ osparams_secret: nullable(params) });
 export const testOsParams: Opcode<{ readonly secrets: Readonly<Record<string, string>> }> = {
   id: 'OP_TEST_OS_PARAMS',
   version: 1,
+  rights: 'internal',
   parse(input) {
     const secrets = osParamTexts(parse(input).osparams_secret ?? {});
     if (Object.keys(secrets).length === 0)

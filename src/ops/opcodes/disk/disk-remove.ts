@@ -13,6 +13,7 @@ const parse = parser({ disk: name });
 export const diskRemove: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_DISK_REMOVE',
   version: 1,
+  rights: 'cluster',
   parse,
   summary: (given) => summary('OP_DISK_REMOVE', given.disk),
   locks(given, state) {

@@ -17,6 +17,7 @@ const idle_ms = 30_000;
 export const instanceAwaitSync: Opcode<{ readonly instance: string }> = {
   id: 'OP_INSTANCE_AWAIT_SYNC',
   version: 1,
+  rights: 'internal',
   parse(input) {
     const { instance_name, instance_uuid } = parse(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid) };

@@ -14,6 +14,7 @@ const parse = parser({ ...instance_ref });
 export const instanceVerifyDisks: Opcode<{ readonly instance: string }> = {
   id: 'OP_INSTANCE_VERIFY_DISKS',
   version: 1,
+  rights: 'cluster',
   parse(input) {
     const { instance_name, instance_uuid } = parse(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid) };

@@ -35,6 +35,7 @@ interface AssignParams {
 export const groupAssignNodes: Opcode<AssignParams> = {
   id: 'OP_GROUP_ASSIGN_NODES',
   version: 1,
+  rights: 'cluster',
   parse(input) {
     const { group_name, force, nodes, node_uuids } = parse(input);
     const refs = node_uuids ?? nodes;

@@ -30,6 +30,7 @@ type EvacuateParams = ReturnType<typeof parse>;
 export const groupEvacuate: Opcode<EvacuateParams> = {
   id: 'OP_GROUP_EVACUATE',
   version: 1,
+  rights: 'cluster',
   hooks: groupHooks('group-evacuate', {
     pre: 'leader-and-nodes',
     post: 'leader-and-nodes',

@@ -66,6 +66,7 @@ function chooseNodes({ state }: RunContext, { image_name, node_name, copies }: A
 export const imageAdd: Opcode<AddParams> = {
   id: 'OP_IMAGE_ADD',
   version: 1,
+  rights: 'cluster',
   parse(input) {
     const given = parse(input);
     const wrong = checkImageName(given.image_name);

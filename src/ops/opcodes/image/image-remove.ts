@@ -13,6 +13,7 @@ const parse = parser({ image_name: name });
 export const imageRemove: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_IMAGE_REMOVE',
   version: 1,
+  rights: 'cluster',
   parse,
   summary: ({ image_name }) => summary('OP_IMAGE_REMOVE', image_name),
   locks: ({ image_name }) => [cluster_shared, { name: `image/${image_name}`, exclusive: true }],

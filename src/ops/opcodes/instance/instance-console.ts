@@ -12,6 +12,7 @@ const parse = parser({ ...instance_ref });
 export const instanceConsole: Opcode<string> = {
   id: 'OP_INSTANCE_CONSOLE',
   version: 1,
+  rights: 'internal',
   parse(input) {
     const { instance_name, instance_uuid } = parse(input);
     return refOf('instance_name', instance_name, instance_uuid);

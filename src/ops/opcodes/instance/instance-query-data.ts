@@ -26,6 +26,14 @@ interface QueryParams {
 export const instanceQueryData: Opcode<QueryParams> = {
   id: 'OP_INSTANCE_QUERY_DATA',
   version: 1,
+  rights: {
+    public: false,
+    // The route makes this list, not the client.
+    permit: (check, op) => ({
+      ...op,
+      instances: (op['instances'] as unknown[]).map((word) => check.pinned('instance', 'read', word)),
+    }),
+  },
   parse,
   summary: () => summary('OP_INSTANCE_QUERY_DATA', null),
   locks: () => [],

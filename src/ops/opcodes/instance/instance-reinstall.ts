@@ -50,6 +50,10 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
     kind: 'instance',
     verb: 'modify',
     params: ['os_type', 'osparams', 'osparams_private', 'osparams_secret', 'force_variant'],
+    permit(check, op) {
+      check.pinned('instance', 'power', op['instance_name']);
+      return op;
+    },
   },
   parse(input) {
     const { instance_name, instance_uuid, os_type, force_variant, osparams, ...hidden } = parse(input);

@@ -67,6 +67,7 @@ function reserveAddresses(ctx: RunContext, uuid: string): readonly Command[] {
 export const instanceRelease: Opcode<ReleaseParams> = {
   id: 'OP_INSTANCE_RELEASE',
   version: 1,
+  rights: 'internal',
   parse(input) {
     const { instance_name, instance_uuid, ...rest } = parse(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid), ...rest };

@@ -54,6 +54,7 @@ const refusal = ({ instance }: InstanceAddition, why: string): OpError =>
 export const instanceTakeOver: Opcode<TakeOverParams> = {
   id: 'OP_INSTANCE_TAKE_OVER',
   version: 1,
+  rights: 'internal',
   parse(input) {
     const { object, osparams_private, ...rest } = parse(input);
     const given = readAddition(object, 'OP_INSTANCE_TAKE_OVER: object');

@@ -47,6 +47,7 @@ interface ChangeGroupParams {
 export const instanceChangeGroup: Opcode<ChangeGroupParams> = {
   id: 'OP_INSTANCE_CHANGE_GROUP',
   version: 2,
+  rights: 'cluster',
   hooks: instanceHooks('instance-change-group', { pre: 'leader', post: 'leader', env: targetGroupsEnv }),
   parse(input) {
     const { instance_name, instance_uuid, ...rest } = parse(input);

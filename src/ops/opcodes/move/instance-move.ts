@@ -68,6 +68,7 @@ interface Plan {
 export const instanceMove: Opcode<MoveParams> = {
   id: 'OP_INSTANCE_MOVE',
   version: 2,
+  rights: 'cluster',
   hooks: instanceHooks('instance-move', {
     env: (scene) => ({
       ...paramEnv({ SHUTDOWN_TIMEOUT: 'shutdown_timeout' }, { shutdown_timeout: 120 })(scene),

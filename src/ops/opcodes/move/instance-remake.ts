@@ -56,6 +56,7 @@ export interface NewPlace {
 export const instanceRemake: Opcode<{ readonly instance: string }> = {
   id: 'OP_INSTANCE_REMAKE',
   version: 2,
+  rights: 'internal',
   hooks: instanceHooks('instance-failover', { env: moveEnv }),
   parse(input) {
     const { instance_name, instance_uuid } = parse(input);

@@ -55,6 +55,7 @@ function ratesOf(given: Pick<ReturnType<typeof parseConnect>, 'skein_rate_in' | 
 export const networkConnect: Opcode<ReturnType<typeof parseConnect>> = {
   id: 'OP_NETWORK_CONNECT',
   version: 1,
+  rights: 'cluster',
   hooks: networkHooks('network-connect', {
     subject: connection,
     pre: 'nodes',
@@ -100,6 +101,7 @@ export const networkConnect: Opcode<ReturnType<typeof parseConnect>> = {
 export const networkDisconnect: Opcode<Both> = {
   id: 'OP_NETWORK_DISCONNECT',
   version: 1,
+  rights: 'cluster',
   hooks: networkHooks('network-disconnect', { subject: connection, pre: 'nodes', post: 'nodes' }),
   parse: parseDisconnect,
   summary: ({ network_name }) => summary('OP_NETWORK_DISCONNECT', network_name),

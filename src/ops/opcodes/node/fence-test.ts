@@ -26,6 +26,7 @@ const tell_ms = 30_000;
 export const fenceTest: Opcode<FenceTestParams> = {
   id: 'OP_NODE_FENCE_TEST',
   version: 1,
+  rights: 'internal',
   parse(input) {
     const { node_name, node_uuid, patience } = parse(input);
     return { node: refOf('node_name', node_name, node_uuid), patience_s: patience };

@@ -45,6 +45,7 @@ interface MaintenanceParams {
 export const maintenanceRun: Opcode<MaintenanceParams> = {
   id: maintenance_id,
   version: 2,
+  rights: 'cluster',
   waits_for_jobs: true,
   parse(input) {
     const { nodes, group_name, offline, at_once, reboot_by, move_back, reboot_timeout, shutdown_timeout } =

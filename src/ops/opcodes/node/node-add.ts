@@ -5,6 +5,7 @@ import { OpError } from '../../types.ts';
 export const nodeAdd: Opcode<never> = {
   id: 'OP_NODE_ADD',
   version: 1,
+  rights: 'internal',
   parse() {
     throw new OpError(
       'OpPrereqError',

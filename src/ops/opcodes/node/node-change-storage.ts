@@ -41,6 +41,7 @@ function targetOf(
 export const nodeModifyStorage: Opcode<ReturnType<typeof parseModify>> = {
   id: 'OP_NODE_MODIFY_STORAGE',
   version: 1,
+  rights: 'internal',
   parse: parseModify,
   summary: (given) => summary('OP_NODE_MODIFY_STORAGE', nodeRef(given)),
   locks: () => [cluster_shared],
@@ -89,6 +90,7 @@ function allowLoss(
 export const nodeRepairStorage: Opcode<ReturnType<typeof parseRepair>> = {
   id: 'OP_REPAIR_NODE_STORAGE',
   version: 1,
+  rights: 'internal',
   parse: parseRepair,
   summary: (given) => summary('OP_REPAIR_NODE_STORAGE', nodeRef(given)),
   locks(given, state) {

@@ -49,6 +49,7 @@ const most_explained = 20;
 export const nodeGoDown: Opcode<GoDownParams> = {
   id: go_down_id,
   version: 2,
+  rights: 'internal',
   waits_for_jobs: true,
   parse(input) {
     const { node_name, node_uuid, ...rest } = parse(input);

@@ -38,6 +38,14 @@ interface QueryParams {
 export const nodeQueryStorage: Opcode<QueryParams> = {
   id: 'OP_NODE_QUERY_STORAGE',
   version: 1,
+  rights: {
+    public: false,
+    // The route makes this list, not the client.
+    permit: (check, op) => ({
+      ...op,
+      nodes: (op['nodes'] as unknown[]).map((word) => check.pinned('node', 'read', word)),
+    }),
+  },
   parse(input) {
     const { output_fields, storage_type: type, ...rest } = parse(input);
     return { ...rest, fields: readFields(fields, output_fields), type };

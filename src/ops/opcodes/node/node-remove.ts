@@ -31,6 +31,7 @@ const member_tries = 8;
 export const nodeRemove: Opcode<{ readonly node: string }> = {
   id: 'OP_NODE_REMOVE',
   version: 1,
+  rights: 'cluster',
   hooks: nodeHooks('node-remove', { subject: removedNode, pre: 'nodes', post: 'nodes', ends_node: true }),
   parse(input) {
     const { node_name, node_uuid } = parse(input);

@@ -41,6 +41,7 @@ interface UndrainParams {
 export const nodeUndrain: Opcode<UndrainParams> = {
   id: undrain_id,
   version: 2,
+  rights: 'cluster',
   waits_for_jobs: true,
   parse(input) {
     const { node_name, node_uuid, ...rest } = parse(input);

@@ -41,6 +41,7 @@ export const nodeQueryVolumes: Opcode<{
 }> = {
   id: 'OP_NODE_QUERYVOLS',
   version: 1,
+  rights: 'internal',
   parse(input) {
     const { output_fields, nodes } = parse(input);
     return { fields: readFields(fields, output_fields), nodes };

@@ -66,6 +66,7 @@ const only_asks: ReadonlySet<OobCommand> = new Set(['power-status', 'health']);
 export const oobCommand: Opcode<OobParams> = {
   id: 'OP_OOB_COMMAND',
   version: 1,
+  rights: 'internal',
   parse(input) {
     const { node_names, node_uuids, command, timeout, ignore_status, power_delay } = parse(input);
     return {

@@ -24,6 +24,7 @@ interface RestrictedParams {
 export const restrictedCommand: Opcode<RestrictedParams> = {
   id: 'OP_RESTRICTED_COMMAND',
   version: 1,
+  rights: 'internal',
   parse(input) {
     const { command, nodes, node_uuids, use_locking } = parse(input);
     const refs = node_uuids ?? nodes;

@@ -110,6 +110,7 @@ async function store(ctx: RunContext, settingsOf: () => Settings): Promise<null>
 export const backupScheduleAdd: Opcode<Given> = {
   id: 'OP_BACKUP_SCHEDULE_ADD',
   version: 1,
+  rights: 'cluster',
   parse(input) {
     const given = parse(input);
     const wrong = checkTargetName(given.schedule_name);
@@ -146,6 +147,7 @@ export const backupScheduleAdd: Opcode<Given> = {
 export const backupScheduleSet: Opcode<Given> = {
   id: 'OP_BACKUP_SCHEDULE_SET_PARAMS',
   version: 1,
+  rights: 'cluster',
   parse,
   summary: ({ schedule_name }) => summary('OP_BACKUP_SCHEDULE_SET_PARAMS', schedule_name),
   locks,
@@ -156,6 +158,7 @@ export const backupScheduleSet: Opcode<Given> = {
 export const backupScheduleRemove: Opcode<Pick<Given, 'schedule_name'>> = {
   id: 'OP_BACKUP_SCHEDULE_REMOVE',
   version: 1,
+  rights: 'cluster',
   parse: parser({ schedule_name: name }),
   summary: ({ schedule_name }) => summary('OP_BACKUP_SCHEDULE_REMOVE', schedule_name),
   locks,

@@ -90,6 +90,7 @@ async function runBatch(
 export const backupScheduleRun: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_BACKUP_SCHEDULE_RUN',
   version: 1,
+  rights: 'cluster',
   waits_for_jobs: true,
   parse,
   summary: ({ schedule_name }) => summary('OP_BACKUP_SCHEDULE_RUN', schedule_name),

@@ -8,6 +8,7 @@ import type { StateView } from '../../../config/api.ts';
 import { template_names } from '../../../config/disk-templates.ts';
 import type { Disk, Nic } from '../../../config/model.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
+import { findNamedInstance } from '../../engine/full-names.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks } from '../../hooks/declare-hooks.ts';
 import { instance as instanceSubject } from '../../hooks/hook-subjects.ts';
@@ -154,6 +155,12 @@ export const instanceClone: Opcode<CloneParams> = {
       'freeze',
       'wait_for_sync',
     ],
+    copies: true,
+    permit(check, op) {
+      const tags = findNamedInstance(check.state, String(op['instance_name']))?.tags ?? [];
+      if (tags.length > 0) check.needName('instance', 'tag', op['new_name']);
+      return op;
+    },
   },
   parse(input) {
     const { instance_name, instance_uuid, new_name, snapshot_name, freeze, ...rest } = parse(input);

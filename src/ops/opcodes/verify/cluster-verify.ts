@@ -33,6 +33,7 @@ const parseGroup = parser({ ...finding_params, ...node_check_params, group_name:
 export const clusterVerify: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_CLUSTER_VERIFY',
   version: 1,
+  rights: 'cluster',
   hooks: clusterHooks('cluster-verify', {
     subject: verified,
     pre: 'nobody',
@@ -63,6 +64,7 @@ export const clusterVerify: Opcode<ReturnType<typeof parse>> = {
 export const clusterVerifyConfig: Opcode<ReturnType<typeof parseConfig>> = {
   id: 'OP_CLUSTER_VERIFY_CONFIG',
   version: 1,
+  rights: 'internal',
   parse: parseConfig,
   summary: () => summary('OP_CLUSTER_VERIFY_CONFIG', null),
   locks: () => [cluster_shared],
@@ -78,6 +80,7 @@ export const clusterVerifyConfig: Opcode<ReturnType<typeof parseConfig>> = {
 export const clusterVerifyGroup: Opcode<ReturnType<typeof parseGroup>> = {
   id: 'OP_CLUSTER_VERIFY_GROUP',
   version: 1,
+  rights: 'internal',
   hooks: clusterHooks('cluster-verify', {
     subject: verified,
     pre: 'nobody',

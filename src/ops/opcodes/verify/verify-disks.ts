@@ -19,6 +19,7 @@ const parseGroup = parser({ group_name: name, is_strict });
 export const clusterVerifyDisks: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_CLUSTER_VERIFY_DISKS',
   version: 1,
+  rights: 'internal',
   parse,
   summary: (given) => summary('OP_CLUSTER_VERIFY_DISKS', given.group_name),
   locks: () => [cluster_shared],
@@ -38,6 +39,7 @@ export const clusterVerifyDisks: Opcode<ReturnType<typeof parse>> = {
 export const groupVerifyDisks: Opcode<ReturnType<typeof parseGroup>> = {
   id: 'OP_GROUP_VERIFY_DISKS',
   version: 1,
+  rights: 'internal',
   parse: parseGroup,
   summary: (given) => summary('OP_GROUP_VERIFY_DISKS', given.group_name),
   locks: () => [cluster_shared],

@@ -82,6 +82,16 @@ async function place(ctx: RunContext, given: CreateParams, opportunistic_locking
 export const instanceMultiAlloc: Opcode<MultiAllocParams> = {
   id,
   version: 2,
+  rights: {
+    public: false,
+    permit(check, op) {
+      // The route makes this list, not the client.
+      const instances = op['instances'] as OpInput[];
+      if (instances.length === 0) check.needAll('instance', 'create', id);
+      check.needParams(op, ['instances']);
+      return { ...op, instances: instances.map(check.permitOp) };
+    },
+  },
   parse(input) {
     const { instances: listed, opportunistic_locking } = parse(input);
     const instances = listed.map(readInstance);

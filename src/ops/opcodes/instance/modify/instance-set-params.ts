@@ -165,6 +165,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       'hotplug',
       'hotplug_if_possible',
     ],
+    permit: (check, op) => ('disks' in op ? { ...op, disks: check.pinnedDisks(op) } : op),
   },
   parse(input) {
     const { instance_name, instance_uuid, osparams, osparams_private, ...others } = parse(input);
