@@ -7,7 +7,7 @@ import { labDown } from '../cli/lab/down.ts';
 import { agentStatus } from '../cli/lab/host.ts';
 import { type Lab, type LabNode, labUp } from '../cli/lab/lab.ts';
 import { ApiCallError, type ApiClient } from '../src/node/api/api-client.ts';
-import type { AgentStatus } from '../src/node/api/api-types.ts';
+import type { AgentStatus } from '../src/node/api/api-data.ts';
 import { until } from './clock.ts';
 
 /**

@@ -1,6 +1,6 @@
 /** `skein ha`: high availability as a whole; for work on the network it can be disarmed for a while. */
 
-import type { HaStatus } from '../../src/node/api/api-types.ts';
+import type { HaStatus } from '../../src/node/api/api-data.ts';
 import { parseDuration } from '../options/sizes.ts';
 import { confirm } from '../runtime/confirm.ts';
 import { addExamples } from '../runtime/examples.ts';

@@ -1,7 +1,7 @@
 /** `skein host check`: whether this host is ready to run guests. `cluster init` and `join` run it too. */
 import type { Finding, HostCheckSettings } from '../../src/drivers/host/host-check.ts';
 import { ApiCallError } from '../../src/node/api/api-client.ts';
-import { default_host_settings } from '../../src/node/api/api-types.ts';
+import { default_host_settings } from '../../src/node/api/api-data.ts';
 import { addExamples } from '../runtime/examples.ts';
 import { CliError, type ExitStatus, exit_status } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';

@@ -1,6 +1,6 @@
 /** `skein raft`: the consensus group itself; who votes and why, and handing on the lead. */
 
-import type { RaftStatus } from '../../src/node/api/api-types.ts';
+import type { RaftStatus } from '../../src/node/api/api-data.ts';
 import { formatTable } from '../output/table.ts';
 import { addExamples } from '../runtime/examples.ts';
 import type { Register } from '../runtime/register.ts';

@@ -1,6 +1,6 @@
 /** `skein status`: what this host’s agent knows of itself, with or without a quorum. */
 
-import type { AgentStatus } from '../../src/node/api/api-types.ts';
+import type { AgentStatus } from '../../src/node/api/api-data.ts';
 import { addExamples } from '../runtime/examples.ts';
 import { type ExitStatus, exit_status } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';

@@ -1,7 +1,7 @@
 /** `skein watch`: events of the cluster as they happen, over new connections when one breaks. */
 
 import { ApiCallError } from '../../src/node/api/api-client.ts';
-import type { ClusterEvent } from '../../src/node/api/api-types.ts';
+import type { ClusterEvent } from '../../src/node/api/api-data.ts';
 import { parseWhole } from '../options/key-values.ts';
 import { formatTime } from '../output/fields.ts';
 import { addExamples } from '../runtime/examples.ts';

@@ -18,7 +18,7 @@ import { setPriority } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connectApi } from '../../src/node/api/api-client.ts';
-import type { AgentStatus } from '../../src/node/api/api-types.ts';
+import type { AgentStatus } from '../../src/node/api/api-data.ts';
 import { CliError } from '../runtime/exit-status.ts';
 import {
   cgroupDirs,

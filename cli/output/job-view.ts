@@ -5,7 +5,7 @@
 
 import type { Job } from '../../src/config/model.ts';
 import { ApiCallError } from '../../src/node/api/api-client.ts';
-import type { JobEvent } from '../../src/node/api/api-types.ts';
+import type { JobEvent } from '../../src/node/api/api-data.ts';
 import { printable } from '../../src/text/escape.ts';
 import { ctime } from '../ganeti/ctime.ts';
 import { CliError, type ExitStatus, errorText, exit_status } from '../runtime/exit-status.ts';

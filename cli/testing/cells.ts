@@ -31,6 +31,7 @@ export function cellsHandler(tables: Readonly<Record<string, readonly Row[]>>): 
     };
     const rows = tables[what] ?? [];
     const resource = createResource<Row>({
+      access: 'everything',
       what,
       fields: fieldsOf(what, null).map(({ name, title, kind, doc }) =>
         field(name, title, kind, doc, (row) => cellValue(row, name)),

@@ -1,15 +1,17 @@
 /** The life of an agent: it starts its member if this host is in a cluster, and serves the APIs either way. */
+
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { notify } from '../drivers/notify/notify.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { type Alerting, startAlerting } from './alerts/alerting.ts';
-import { agentStatus, haNotice, startStatusPage } from './api/agent-status.ts';
-import { memberMethods } from './api/api-methods.ts';
+import { haNotice, startStatusPage } from './api/agent-status.ts';
+import { memberMethods, withoutCluster } from './api/api-methods.ts';
 import { type ApiHandler, startApiServer } from './api/api-server.ts';
-import { hostCheckMethod } from './api/methods/host-methods.ts';
-import { logMethod } from './api/methods/log-methods.ts';
-import { membershipMethods, withoutCluster } from './api/methods/membership-methods.ts';
+import { bindMethods } from './api/method.ts';
+import { host_methods } from './api/methods/host-methods.ts';
+import { log_methods } from './api/methods/log-methods.ts';
+import { membershipMethods } from './api/methods/membership-methods.ts';
 import { keepSsconf, removeSsconf } from './hooks/ssconf-files.ts';
 import type { CrashPoint } from './host/crash-point.ts';
 import type { Env } from './host/env.ts';
@@ -126,7 +128,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     monitor = startMonitor(member);
     member.mesh.handle('rapi.certificate', async () => rapi?.certificate() ?? null);
     alerting = startAlerting(member, notify);
-    methods = new Map([...host_methods, ...memberMethods(member), ...monitor.methods, ...alerting.methods]);
+    methods = new Map([...host_handlers, ...memberMethods(member), ...monitor.methods, ...alerting.methods]);
     endSsconf = keepSsconf(member);
     if (!options.rapi?.ssl) keepAuthority(member, join(options.data_dir, 'rapi'));
     if (options.rapi) rapi = runRapi(member, options.rapi, current, deps.version);
@@ -151,21 +153,13 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     member: () => member,
     stood: () => stood,
   };
-  const host_methods = new Map<string, ApiHandler>([
-    ['status', () => agentStatus(view)],
-    ['host.check', hostCheckMethod(deps, () => member)],
-    ['node.log', logMethod(host, options.name, () => member)],
+  const host_handlers = new Map<string, ApiHandler>([
+    ...bindMethods(host_methods, view),
+    ...bindMethods(log_methods, view),
     ...membershipMethods({ ...view, restarting: () => restarting, begin, leave }),
     ...recoverMethods(recovery),
-    [
-      'agent.stop',
-      async () => {
-        env.after(20, () => deps.exit(0));
-        return null;
-      },
-    ],
   ]);
-  outside = new Map([...host_methods, ...withoutCluster(view.stood)]);
+  outside = new Map([...host_handlers, ...withoutCluster(view.stood)]);
   methods = outside;
 
   const found_file = await readMemberFile(host.membership);

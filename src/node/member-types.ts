@@ -3,7 +3,7 @@ import type { StateView } from '../config/api.ts';
 import type { ReplicaApi } from '../consensus/api.ts';
 import type { LiveNode } from '../ops/types.ts';
 import type { AgentOptions } from './agent-options.ts';
-import type { RecoverLook } from './api/api-types.ts';
+import type { RecoverLook } from './api/api-data.ts';
 import type { EventLog } from './api/events.ts';
 import type { CrashPoint } from './host/crash-point.ts';
 import type { Drivers } from './host/drivers.ts';

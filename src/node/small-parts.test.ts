@@ -10,7 +10,7 @@ import { init, node } from '../config/testing/fixtures.ts';
 import type { HypervisorDriver } from '../drivers/hypervisor/types.ts';
 import { readJson, writeDurableJson } from '../drivers/process/durable-file.ts';
 import { parseAgentOptions, UsageError } from './agent-options.ts';
-import type { ClusterEvent } from './api/api-types.ts';
+import type { ClusterEvent } from './api/api-data.ts';
 import { createEventLog } from './api/events.ts';
 import { watchEventLoop } from './host/event-loop-watch.ts';
 import { nodeVersionWarning } from './host/node-version.ts';

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { fileDir } from '../../cli/lab/layout.ts';
 import { connectApi } from '../../src/node/api/api-client.ts';
-import type { JobEvent } from '../../src/node/api/api-types.ts';
+import type { JobEvent } from '../../src/node/api/api-data.ts';
 import { type ApiCall, askAt } from '../conformance/ganeti/peer.ts';
 import { cli, cliOk, killAgent, type Lab, patience_ms, rows, suiteLab, waitUntil } from './support.ts';
 import { addGuest, countOnConsole, runsOnce } from './support-guest.ts';

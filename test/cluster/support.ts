@@ -19,7 +19,8 @@ import { loadState } from '../../cli/lab/record.ts';
 import { runTool } from '../../cli/lab/run-tool.ts';
 import type { Job, OpInput } from '../../src/config/model.ts';
 import { ApiCallError, connectApi } from '../../src/node/api/api-client.ts';
-import type { AgentStatus, ApiMethods, QueryKind } from '../../src/node/api/api-types.ts';
+import type { AgentStatus } from '../../src/node/api/api-data.ts';
+import type { ApiMethods, QueryKind } from '../../src/node/api/api-types.ts';
 
 /** Enough for anything that should take seconds, on a machine ten times slower. */
 export const patience_ms = 60_000;

@@ -4,7 +4,7 @@
  */
 import type { Command } from 'commander';
 import { ApiCallError } from '../../../src/node/api/api-client.ts';
-import type { AgentStatus, RecoverLook } from '../../../src/node/api/api-types.ts';
+import type { AgentStatus, RecoverLook } from '../../../src/node/api/api-data.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { CliError, exit_status } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';

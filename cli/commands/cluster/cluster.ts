@@ -1,7 +1,8 @@
 /** `skein cluster`: create, inspect, change, verify and destroy a cluster. */
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { ApiCallError } from '../../../src/node/api/api-client.ts';
-import { type ClusterInitParams, default_host_settings } from '../../../src/node/api/api-types.ts';
+import { default_host_settings } from '../../../src/node/api/api-data.ts';
+import type { ClusterInitParams } from '../../../src/node/api/api-types.ts';
 import { collect } from '../../options/collect.ts';
 import {
   addIPolicyOptions,

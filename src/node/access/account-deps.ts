@@ -5,8 +5,8 @@ import { propose } from '../api/member-calls.ts';
 import { readState } from '../api/read-state.ts';
 import type { Env } from '../host/env.ts';
 import type { Member } from '../member-types.ts';
-import type { UsersFile } from '../rapi/users-file.ts';
 import { type LoginEvent, LoginLimits } from './login-limits.ts';
+import type { UsersFile } from './users-file.ts';
 
 export interface Reading {
   readonly state: StateView;

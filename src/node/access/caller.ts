@@ -1,7 +1,7 @@
 /** Who has made a request, as routes see it. */
 
-import { rightsOf } from '../rapi/users.ts';
 import type { Login } from './sessions.ts';
+import { rightsOf } from './users.ts';
 
 export interface Caller {
   readonly kind: 'token' | 'user' | 'file';

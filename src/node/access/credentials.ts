@@ -1,10 +1,10 @@
 /** Checks a name, a password and a TOTP code, within the limits on failed attempts. */
 import type { LoginProof, User } from '../../config/access/user-schemas.ts';
-import { HttpError } from '../rapi/http-error.ts';
-import { type User as FileUser, identifyByPassword } from '../rapi/users.ts';
+import { HttpError } from '../api/http-error.ts';
 import type { AccountDeps, Reading } from './account-deps.ts';
 import { matchesPassword, no_password } from './passwords.ts';
 import { stepOfCode } from './totp.ts';
+import { type User as FileUser, identifyByPassword } from './users.ts';
 
 export interface Credentials {
   readonly name: string;

@@ -5,10 +5,10 @@
 import { createHash } from 'node:crypto';
 import type { LoginProof, Session, User } from '../../config/access/user-schemas.ts';
 import type { StateView } from '../../config/api.ts';
-import { HttpError } from '../rapi/http-error.ts';
-import { type User as FileUser, ha1Of } from '../rapi/users.ts';
+import { HttpError } from '../api/http-error.ts';
 import type { AccountDeps, Reading } from './account-deps.ts';
 import { type Credentials, codeNeeded, verify } from './credentials.ts';
+import { type User as FileUser, ha1Of } from './users.ts';
 
 export const session_lifetime_s = 12 * 3600;
 const secret_bytes = 32;

@@ -3,71 +3,20 @@
  * `cluster:modify`. Pure.
  */
 
-import type { NamedKind, RightsCheck } from '../../ops/rights.ts';
-import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../config/access/api-token.ts';
-import type { StateView } from '../../config/api.ts';
+import { isAmong, namesAllowed } from '../../config/access/api-token.ts';
 import { os_image_param } from '../../config/instances/os-parameters.ts';
-import type { ApiToken, Disk, OpInput } from '../../config/model.ts';
-import { findNamed, findNamedInstance } from '../../ops/engine/full-names.ts';
+import type { Disk, OpInput } from '../../config/model.ts';
+import { findNamedInstance } from '../../ops/engine/full-names.ts';
 import { findNetwork } from '../../ops/opcodes/common/lookup.ts';
 import { findDetached } from '../../ops/opcodes/disk/detached-disks.ts';
 import { disk_changes } from '../../ops/opcodes/instance/instance-devices.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
-import { paramsOf } from '../../ops/params.ts';
-import { HttpError } from '../rapi/http-error.ts';
-import { isDict, shortened } from '../rapi/request.ts';
-
-/** Who asks, and the state that it is judged by. */
-export interface Bearer {
-  readonly token: Pick<ApiToken, 'name' | 'uuid' | 'rights'>;
-  /** `token` stands for a user of the cluster who has logged in. */
-  readonly is_user?: true;
-  readonly state: StateView;
-}
+import { isObject, paramsOf } from '../../ops/params.ts';
+import type { RightsCheck } from '../../ops/rights.ts';
+import { HttpError, shortened } from '../api/http-error.ts';
+import { type Bearer, lacks, mayAll, needAll, needName, pinned } from './bearer.ts';
 
 const everywhere = ['OP_ID', 'dry_run', 'comment', 'iallocator', 'opportunistic_locking', 'shutdown_timeout'];
-
-/** The refusal that names the right which is lacking. */
-export function lacks({ token, is_user }: Bearer, kind: RightKind, verb: RightVerb, what: string): HttpError {
-  return new HttpError(
-    403,
-    `Forbidden: the ${is_user ? 'user' : 'token'} ${token.name} lacks ${kind}:${verb} for ${what}`,
-  );
-}
-
-/** Whether it may do that to every object of the kind. */
-export function mayAll({ token }: Bearer, kind: RightKind, verb: RightVerb): boolean {
-  return namesAllowed(token.rights, kind, verb).includes('*');
-}
-
-/** @throws HttpError 403 unless {@link mayAll} */
-export function needAll(who: Bearer, kind: RightKind, verb: RightVerb, what: string): void {
-  if (!mayAll(who, kind, verb)) throw lacks(who, kind, verb, what);
-}
-
-const find = ({ state }: Bearer, kind: NamedKind, word: string) =>
-  kind === 'instance'
-    ? findNamedInstance(state, word)
-    : findNamed<{ name: string; uuid: string }>(state.list(`${kind}s`), word);
-
-/**
- * Answers the UUID of the object that was judged: a word may mean another one by the time the job runs. One that is not
- * there is refused as another's is.
- */
-export function pinned(who: Bearer, kind: NamedKind, verb: RightVerb, word: unknown): unknown {
-  if (mayAll(who, kind, verb)) return word;
-  const found = typeof word === 'string' ? find(who, kind, word) : undefined;
-  if (found && isAmong(found.name, namesAllowed(who.token.rights, kind, verb))) return found.uuid;
-  throw lacks(who, kind, verb, shortened(word));
-}
-
-/** Of a name that something is to get: nor may it be the UUID or the short name of another's. */
-function needName(who: Bearer, kind: NamedKind, verb: RightVerb, name: unknown): void {
-  if (mayAll(who, kind, verb)) return;
-  if (typeof name !== 'string' || !isAmong(name, namesAllowed(who.token.rights, kind, verb)))
-    throw lacks(who, kind, verb, shortened(name));
-  if (find(who, kind, name)) pinned(who, kind, verb, name);
-}
 
 const isEmpty = (value: unknown): boolean =>
   value === undefined || value === null || (typeof value === 'object' && Object.keys(value).length === 0);
@@ -85,7 +34,7 @@ function needParams(who: Bearer, op: OpInput, allowed: readonly string[]): void 
 
 /** New NICs, or changes to some. Who names a bridge or a MAC gets at the traffic of others. */
 function needNics(who: Bearer, nics: unknown): void {
-  for (const [key, value] of [nics].flat(2).filter(isDict).flatMap(Object.entries)) {
+  for (const [key, value] of [nics].flat(2).filter(isObject).flatMap(Object.entries)) {
     if (value === null || key === 'name' || key === 'ip' || (key === 'mac' && value === 'auto')) continue;
     if (key !== 'network') needAll(who, 'cluster', 'modify', `${shortened(key)} of a NIC`);
     else needName(who, 'network', 'use', findNetwork(who.state, value)?.name ?? value);
@@ -94,7 +43,7 @@ function needNics(who: Bearer, nics: unknown): void {
 
 /** The other fields of a disk can name any volume of a host, a storage server, or the parameters of a script that root runs. */
 function needDisks(who: Bearer, disks: unknown): void {
-  for (const [key, value] of [disks].flat(2).filter(isDict).flatMap(Object.entries))
+  for (const [key, value] of [disks].flat(2).filter(isObject).flatMap(Object.entries))
     if (value !== null && !['size', 'mode', 'name', 'uuid', 'skein_from'].includes(key))
       needAll(who, 'cluster', 'modify', `${shortened(key)} of a disk`);
 }
@@ -110,7 +59,7 @@ function pinnedDisks(who: Bearer, op: OpInput): unknown {
   if (!changes?.some(({ verb }) => verb === 'attach')) return op['disks'];
   const verbs = ['modify', 'export'] as const;
   if (verbs.every((verb) => mayAll(who, 'instance', verb))) return op['disks'];
-  const target = find(who, 'instance', String(op['instance_name']));
+  const target = findNamedInstance(who.state, String(op['instance_name']));
   function isOwn({ detached }: Disk): boolean {
     const last = who.state.get('instances', detached?.from ?? '');
     if (last === undefined) return false;
@@ -159,7 +108,7 @@ export function permitOp(who: Bearer, op: OpInput): OpInput {
   needNics(who, op['nics']);
   needDisks(who, op['disks']);
   // Root on a host would read any file or URL for it, into a disk that it can read.
-  if (isDict(op['osparams']) && String(op['osparams'][os_image_param] ?? '').includes('/'))
+  if (isObject(op['osparams']) && String(op['osparams'][os_image_param] ?? '').includes('/'))
     needAll(who, 'cluster', 'modify', `the OS parameter ${os_image_param}`);
   const permitted = rights.permit ? rights.permit(checksOf(who), op) : op;
   // Or it would come under other rights of this token.

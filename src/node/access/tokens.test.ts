@@ -6,8 +6,9 @@ import type { Command } from '../../config/commands.ts';
 import { accept, init, instanceAdd, refuses, stateWith } from '../../config/testing/fixtures.ts';
 import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
 import type { ApiMethods } from '../api/api-types.ts';
+import { bindMethods } from '../api/method.ts';
 import type { Member } from '../member-types.ts';
-import { queryMethods } from '../query/methods.ts';
+import { query_methods } from '../query/methods.ts';
 import { createClusterApi } from '../rapi/cluster-api.ts';
 import { resources } from '../rapi/resources.ts';
 import { startRapiServer } from '../rapi/server.ts';
@@ -34,7 +35,7 @@ async function start(t: TestContext) {
     return { jobs: [state.count('jobs')] };
   };
   const known = new Map<string, ApiHandler>([
-    ...queryMethods(member as unknown as Member),
+    ...bindMethods(query_methods, member as unknown as Member),
     ['submit', submit],
     ['events', (_params, { signal }) => new Promise((resolve) => signal.addEventListener('abort', resolve))],
   ]);

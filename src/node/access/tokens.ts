@@ -2,8 +2,8 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { StateView } from '../../config/api.ts';
 import type { ApiToken } from '../../config/model.ts';
+import { HttpError } from '../api/http-error.ts';
 import type { Env } from '../host/env.ts';
-import { HttpError } from '../rapi/http-error.ts';
 
 /** Too many to guess, so that a fast hash without salt will do. */
 const secret_bytes = 32;

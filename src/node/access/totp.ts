@@ -4,8 +4,8 @@ import { encode } from 'uqr';
 import type { User } from '../../config/access/user-schemas.ts';
 import type { StateView } from '../../config/api.ts';
 import { cluster_key } from '../../config/keys.ts';
+import type { TotpOffer } from '../api/api-data.ts';
 import { ApiFailure } from '../api/api-server.ts';
-import type { TotpOffer } from '../api/api-types.ts';
 import type { Env } from '../host/env.ts';
 import type { Member } from '../member-types.ts';
 

@@ -1,6 +1,5 @@
 /** An event stream or a console does not outlast the right to it. */
 import type { Env } from '../host/env.ts';
-import type { Client } from '../rapi/authorize.ts';
 
 /** Long before a proxy or the server's own limit takes a stream for dead. */
 const beat_ms = 15_000;
@@ -11,7 +10,7 @@ export interface WatchDeps {
 }
 
 interface Watch {
-  readonly client: Client;
+  readonly client: { recheck(): void };
   /** Authorizes the request again. It notices an expiry, a changed users file, and that this node is cut off. */
   admit(): Promise<unknown>;
   /** Keeps the connection alive. */

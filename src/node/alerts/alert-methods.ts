@@ -2,13 +2,13 @@
 import * as z from 'zod';
 import { type AlertTarget, severity } from '../../config/alerts/alert-schemas.ts';
 import { most_secret_bytes } from '../../config/limits.ts';
-import type { Message } from '../../drivers/notify/types.ts';
-import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
+import type { Message, NotifySettings } from '../../drivers/notify/types.ts';
+import { ApiFailure } from '../api/api-server.ts';
 import { propose } from '../api/member-calls.ts';
-import { methodTable, no_params } from '../api/method-table.ts';
+import { clusterMethod, no_params } from '../api/method.ts';
 import { readState } from '../api/read-state.ts';
-import type { FactCollector } from '../health/collect-facts.ts';
-import { readHealth } from '../health/health-methods.ts';
+import { type HealthDeps, readHealth } from '../health/health-methods.ts';
+import type { Health } from '../health/health-types.ts';
 import type { Member } from '../member-types.ts';
 import type { DeliveryFailure, TargetStatus, TestResult } from './alert-types.ts';
 import { owedTo, type Sender, testMessage } from './message.ts';
@@ -17,7 +17,6 @@ import { destinationOf, parseSettings } from './target-settings.ts';
 /** Resolves with the recipients that were refused. */
 type Post = (target: AlertTarget, write: (sender: Sender) => Message) => Promise<readonly string[]>;
 
-const add_schema = z.object({ name: z.string(), min_severity: severity, settings: z.unknown() });
 const leader_timeout_ms = 2_000;
 
 async function targetStatus(
@@ -44,66 +43,83 @@ async function testTarget(post: Post, target: AlertTarget): Promise<TestResult> 
   return { name: target.name, error };
 }
 
-export function alertMethods(
-  member: Member,
-  collector: FactCollector,
-  post: Post,
-): ReadonlyMap<string, ApiHandler> {
-  const { env, state } = member;
-  const { methods, on } = methodTable();
+type AlertListing = Pick<Health, 'problems' | 'problems_omitted' | 'stale_s'> & {
+  raised: readonly string[];
+  targets: readonly TargetStatus[];
+};
+type AlertDeps = HealthDeps & { readonly post: Post };
 
-  on('alert.target-add', add_schema, async ({ name, min_severity, settings: given }) => {
-    const settings = parseSettings(given);
-    const json = JSON.stringify(settings);
-    if (Buffer.byteLength(json) > most_secret_bytes)
-      throw new ApiFailure(
-        'invalid',
-        `the settings and the CA certificate together exceed ${most_secret_bytes} bytes`,
-      );
-    await readState(member, false);
-    const target = {
-      ...{ name, uuid: env.uuid(), min_severity, kind: settings.kind },
-      destination: destinationOf(settings),
-      settings: await member.seal(json),
-    };
-    await propose(member, { type: 'alert-target-add', time: env.wall_s(), target });
-    return null;
-  });
-
-  on('alert.target-remove', z.object({ name: z.string() }), async ({ name }) => {
-    await propose(member, { type: 'alert-target-remove', time: env.wall_s(), name });
-    return null;
-  });
-
-  on('alert.list', no_params, async () => {
-    const { problems, problems_omitted, stale_s } = await readHealth(member, collector);
-    const raised = problems.map(({ id }) => id).filter((id) => state.get('alerts', id)?.resolved_at === null);
-    return {
-      problems,
-      problems_omitted,
-      stale_s,
-      raised,
-      targets: await targetStatus(member, stale_s === null),
-    };
-  });
-
-  on('alert.test', z.object({ names: z.array(z.string()).max(100) }), async ({ names }) => {
-    // This waits for a target that was just added, but needs no leader.
-    const { self } = await collector.read();
-    const unknown = names.find((name) => state.get('alert_targets', name) === undefined);
-    if (unknown !== undefined)
-      throw new ApiFailure(
-        'not-found',
-        `there is no alert target ${JSON.stringify(unknown)}`,
-        'skein alert target list',
-      );
-    const targets = state
-      .list('alert_targets')
-      .filter(({ name }) => names.length === 0 || names.includes(name));
-    if (targets.length === 0)
-      throw new ApiFailure('not-found', 'there is no alert target', 'skein alert target add --help');
-    return { node: self.name, results: await Promise.all(targets.map((target) => testTarget(post, target))) };
-  });
-
-  return methods;
-}
+export const alert_methods = {
+  'alert.target-add': clusterMethod({
+    params: z.object({ name: z.string(), min_severity: severity, settings: z.custom<NotifySettings>() }),
+    access: 'root',
+    async run({ member }: AlertDeps, { name, min_severity, settings: given }) {
+      const settings = parseSettings(given);
+      const json = JSON.stringify(settings);
+      if (Buffer.byteLength(json) > most_secret_bytes)
+        throw new ApiFailure(
+          'invalid',
+          `the settings and the CA certificate together exceed ${most_secret_bytes} bytes`,
+        );
+      await readState(member, false);
+      const target = {
+        ...{ name, uuid: member.env.uuid(), min_severity, kind: settings.kind },
+        destination: destinationOf(settings),
+        settings: await member.seal(json),
+      };
+      await propose(member, { type: 'alert-target-add', time: member.env.wall_s(), target });
+      return null;
+    },
+  }),
+  'alert.target-remove': clusterMethod({
+    params: z.object({ name: z.string() }),
+    access: 'root',
+    async run({ member }: AlertDeps, { name }) {
+      await propose(member, { type: 'alert-target-remove', time: member.env.wall_s(), name });
+      return null;
+    },
+  }),
+  /** Needs no leader. `raised` has the ids of the problems that have become alerts. */
+  'alert.list': clusterMethod({
+    params: no_params,
+    access: 'root',
+    async run({ member, collector }: AlertDeps): Promise<AlertListing> {
+      const { problems, problems_omitted, stale_s } = await readHealth(member, collector);
+      const raised = problems
+        .map(({ id }) => id)
+        .filter((id) => member.state.get('alerts', id)?.resolved_at === null);
+      return {
+        problems,
+        problems_omitted,
+        stale_s,
+        raised,
+        targets: await targetStatus(member, stale_s === null),
+      };
+    },
+  }),
+  /** Sends a test message from this node to the named targets, or to all. */
+  'alert.test': clusterMethod({
+    params: z.object({ names: z.array(z.string()).max(100) }),
+    access: 'root',
+    async run({ member, collector, post }: AlertDeps, { names }) {
+      // This waits for a target that was just added, but needs no leader.
+      const { self } = await collector.read();
+      const unknown = names.find((name) => member.state.get('alert_targets', name) === undefined);
+      if (unknown !== undefined)
+        throw new ApiFailure(
+          'not-found',
+          `there is no alert target ${JSON.stringify(unknown)}`,
+          'skein alert target list',
+        );
+      const targets = member.state
+        .list('alert_targets')
+        .filter(({ name }) => names.length === 0 || names.includes(name));
+      if (targets.length === 0)
+        throw new ApiFailure('not-found', 'there is no alert target', 'skein alert target add --help');
+      return {
+        node: self.name,
+        results: await Promise.all(targets.map((target) => testTarget(post, target))),
+      };
+    },
+  }),
+};

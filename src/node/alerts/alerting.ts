@@ -6,11 +6,12 @@ import type { AlertTarget } from '../../config/alerts/alert-schemas.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Message, Notify, NotifySettings } from '../../drivers/notify/types.ts';
 import type { ApiHandler } from '../api/api-server.ts';
+import { bindMethods } from '../api/method.ts';
 import { createFactCollector } from '../health/collect-facts.ts';
 import { timeScale } from '../health/facts.ts';
-import { healthMethods } from '../health/health-methods.ts';
+import { health_methods } from '../health/health-methods.ts';
 import type { Member } from '../member-types.ts';
-import { alertMethods } from './alert-methods.ts';
+import { alert_methods } from './alert-methods.ts';
 import type { CourierPorts } from './courier.ts';
 import { createLeaderAlerts, type LeaderAlerts } from './leader-alerts.ts';
 import { alertMessage, type Sender } from './message.ts';
@@ -79,7 +80,7 @@ export function startAlerting(member: Member, notify: Notify): Alerting {
   member.mesh.handle('alerts.failures', async () => leading?.courier.failures() ?? []);
   const stops = [lead, createOutageWatch(member, collector, send)].map((look) => whileTargets(member, look));
   return {
-    methods: new Map([...healthMethods(member, collector), ...alertMethods(member, collector, post)]),
+    methods: bindMethods({ ...health_methods, ...alert_methods }, { member, collector, post }),
     stop() {
       for (const stop of stops) stop();
     },

@@ -17,7 +17,7 @@ import type { MemberFile } from '../membership/member-file.ts';
 import { ownAddresses } from '../membership/own-address.ts';
 import { superseded_next, supersededText, unseenWarnings } from '../recovery/recover-api.ts';
 import { faultWarnings } from '../store/storage-fault.ts';
-import type { AgentStatus } from './api-types.ts';
+import type { AgentStatus } from './api-data.ts';
 
 /** Longest wait of `status` for a hypervisor: whoever asks wants to know that it hangs. */
 const status_list_timeout_ms = 2_000;

@@ -6,7 +6,8 @@
 import { connect, type Socket } from 'node:net';
 import { input_limits, tooLarge } from '../../text/input-limits.ts';
 import type { ByteStream } from '../mesh/mesh-types.ts';
-import type { ApiError, ApiMethods } from './api-types.ts';
+import type { ApiError } from './api-data.ts';
+import type { ApiMethods } from './api-types.ts';
 
 /** Longest line an agent may send; beyond it the connection is ended instead of memory. */
 const max_line_bytes = 256 * 1024 * 1024;

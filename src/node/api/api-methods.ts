@@ -1,43 +1,82 @@
 /**
- * The methods of the local API on a host that is a member of a cluster. Reads are linearizable: the leader
- * confirms an index by a quorum round begun after the request, and the answer comes from this host's own replica once
- * it has applied it.
+ * Every method of the local API. Reads are linearizable: the leader confirms an index by a quorum round begun after the
+ * request, and the answer comes from this host's own replica once it has applied it.
  */
 
-import { backupMethods } from '../backups/methods.ts';
+import { alert_methods } from '../alerts/alert-methods.ts';
+import { backup_methods } from '../backups/methods.ts';
+import { health_methods } from '../health/health-methods.ts';
 import type { Member } from '../member-types.ts';
-import { queryMethods } from '../query/methods.ts';
-import type { ApiHandler } from './api-server.ts';
-import { consoleMethods } from './methods/console-methods.ts';
-import { testMethods } from './methods/debug-methods.ts';
-import { haMethods } from './methods/ha-methods.ts';
-import { instanceMethods } from './methods/instance-methods.ts';
-import { jobMethods } from './methods/job-methods.ts';
-import { queueMethods } from './methods/queue-methods.ts';
-import { raftMethods } from './methods/raft-methods.ts';
-import { remoteMethods } from './methods/remote-methods.ts';
-import { reportMethods } from './methods/report-methods.ts';
-import { storageMethods } from './methods/storage-methods.ts';
-import { tokenMethods } from './methods/token-methods.ts';
-import { userMethods } from './methods/user-methods.ts';
+import type { MemberFile } from '../membership/member-file.ts';
+import { usage_methods } from '../monitor/usage-methods.ts';
+import { query_methods } from '../query/methods.ts';
+import { recover_methods, superseded_next, supersededText } from '../recovery/recover-api.ts';
+import { ApiFailure, type ApiHandler } from './api-server.ts';
+import { bindMethods } from './method.ts';
+import { console_methods } from './methods/console-methods.ts';
+import { test_methods } from './methods/debug-methods.ts';
+import { ha_methods } from './methods/ha-methods.ts';
+import { host_methods } from './methods/host-methods.ts';
+import { instance_methods } from './methods/instance-methods.ts';
+import { job_methods } from './methods/job-methods.ts';
+import { log_methods } from './methods/log-methods.ts';
+import { membership_methods } from './methods/membership-methods.ts';
+import { queue_methods } from './methods/queue-methods.ts';
+import { raft_methods } from './methods/raft-methods.ts';
+import { remote_methods } from './methods/remote-methods.ts';
+import { report_methods } from './methods/report-methods.ts';
+import { storage_methods, storageDeps } from './methods/storage-methods.ts';
+import { token_methods } from './methods/token-methods.ts';
+import { user_methods } from './methods/user-methods.ts';
 
-const subjects = [
-  queryMethods,
-  backupMethods,
-  reportMethods,
-  storageMethods,
-  queueMethods,
-  remoteMethods,
-  jobMethods,
-  tokenMethods,
-  userMethods,
-  consoleMethods,
-  haMethods,
-  instanceMethods,
-  raftMethods,
-  testMethods,
-];
+/** The subjects whose methods need only the member. */
+const member_methods = {
+  ...query_methods,
+  ...backup_methods,
+  ...report_methods,
+  ...queue_methods,
+  ...remote_methods,
+  ...job_methods,
+  ...token_methods,
+  ...user_methods,
+  ...console_methods,
+  ...ha_methods,
+  ...instance_methods,
+  ...raft_methods,
+  ...test_methods,
+};
 
-export function memberMethods(member: Member): Map<string, ApiHandler> {
-  return new Map(subjects.flatMap((methodsOf) => [...methodsOf(member)]));
+/** The other subjects are bound by the part of the agent that has their dependencies. */
+export const api_methods = {
+  ...member_methods,
+  ...storage_methods,
+  ...usage_methods,
+  ...health_methods,
+  ...alert_methods,
+  ...host_methods,
+  ...log_methods,
+  ...membership_methods,
+  ...recover_methods,
+};
+
+export function memberMethods(member: Member): ReadonlyMap<string, ApiHandler> {
+  return new Map([
+    ...bindMethods(member_methods, member),
+    ...bindMethods(storage_methods, storageDeps(member)),
+  ]);
+}
+
+/** Answers the methods that need a cluster on a host that has none. */
+export function withoutCluster(superseded: () => MemberFile | null): ReadonlyMap<string, ApiHandler> {
+  const refuse: ApiHandler = async () => {
+    const stood = superseded();
+    if (stood) throw new ApiFailure('refused', supersededText(stood), superseded_next);
+    throw new ApiFailure(
+      'no-cluster',
+      'this host is not in a cluster',
+      'skein cluster init --help, or skein join TOKEN',
+    );
+  };
+  const refused = Object.entries(api_methods).filter(([, { needs_cluster }]) => needs_cluster);
+  return new Map(refused.map(([name]) => [name, refuse]));
 }

@@ -9,7 +9,7 @@ import { input_limits } from '../../text/input-limits.ts';
 import type { Env } from '../host/env.ts';
 import { type FlowStream, pipeStreams } from '../mesh/flow.ts';
 import { socketStream } from '../mesh/socket-stream.ts';
-import type { ApiError } from './api-types.ts';
+import type { ApiError } from './api-data.ts';
 
 /** One request line at most. */
 const max_line_bytes = input_limits.request;

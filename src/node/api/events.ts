@@ -5,7 +5,7 @@
 import type { Change } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Disk, Instance, Job, Node, OpInput, PowerOff, WatchdogTest, Word } from '../../config/model.ts';
-import type { ClusterEvent } from './api-types.ts';
+import type { ClusterEvent } from './api-data.ts';
 
 const kept_events = 5000;
 

@@ -5,8 +5,8 @@ import { jobKey } from '../../config/keys.ts';
 import type { Job } from '../../config/model.ts';
 import type { Member } from '../member-types.ts';
 import { endWithCluster, isDestroyed } from '../membership/destroyed.ts';
+import type { JobEvent } from './api-data.ts';
 import { ApiFailure } from './api-server.ts';
-import type { JobEvent } from './api-types.ts';
 
 /** Watchers of progress ask a new leader again after this. */
 const progress_retry_ms = 500;

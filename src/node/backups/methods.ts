@@ -9,22 +9,15 @@ import { checkInstanceName } from '../../config/validate.ts';
 import type { BackupEntry } from '../../drivers/backup-store/types.ts';
 import { findNamedInstance } from '../../ops/engine/full-names.ts';
 import { findInstance } from '../../ops/opcodes/common/lookup.ts';
-import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
-import type { ApiMethods } from '../api/api-types.ts';
-import { methodTable } from '../api/method-table.ts';
+import { mayAll, needAll, pinned } from '../access/bearer.ts';
+import { ApiFailure } from '../api/api-server.ts';
+import { clusterMethod } from '../api/method.ts';
 import { readState } from '../api/read-state.ts';
 import type { Member } from '../member-types.ts';
 import { entriesOf, readCatalog } from './catalog.ts';
 import { needMounted } from './marker.ts';
 import { openStore, type StoreWorld } from './stores.ts';
 
-const list_schema = z.object({
-  instance: z.string().optional(),
-  target: z.string().optional(),
-  targets_only: z.boolean().optional(),
-  own_only: z.boolean().optional(),
-  stale: z.boolean().optional(),
-});
 /** Somebody is waiting for a listing, so a dead target gets less time than during a backup. */
 const listing_timeout_s = 20;
 const folders_at_once = 4;
@@ -48,7 +41,15 @@ async function listTarget(
   return entries;
 }
 
-type ListedBackup = ApiMethods['backup.list']['result']['backups'][number];
+interface ListedBackup extends Omit<BackupEntry, 'original_uuid'> {
+  readonly target: string;
+  /** It does not belong to the instance that has this name now. */
+  readonly other_instance: boolean;
+  /** The present name of that other instance, if it still exists. */
+  readonly renamed_to: string | null;
+  /** In the list of one instance: the name that it is filed under, if the instance has been renamed since. */
+  readonly former_name: string | null;
+}
 
 /** @param asked the instance whose backups are listed; under its former names, only its own are shown */
 function listed(
@@ -82,13 +83,26 @@ function worldOf({ state, drivers, node_uuid, unseal, mesh }: Member): StoreWorl
   return { state, drivers, node_uuid, unseal, ask };
 }
 
-export function backupMethods(member: Member): ReadonlyMap<string, ApiHandler> {
-  const { state } = member;
-  const { methods, on } = methodTable();
-  on(
-    'backup.list',
-    list_schema,
-    async ({ instance, target: wanted, targets_only, own_only, stale = false }) => {
+export const backup_methods = {
+  /** Lists backups by instance, oldest first. With `targets_only`, no target is read. */
+  'backup.list': clusterMethod({
+    params: z.object({
+      instance: z.string().optional(),
+      target: z.string().optional(),
+      targets_only: z.boolean().optional(),
+      /** Leaves out the backups that have `other_instance`. */
+      own_only: z.boolean().optional(),
+      stale: z.boolean().optional(),
+    }),
+    access: (who, params, pass) => {
+      const own_only = !mayAll(who, 'cluster', 'modify');
+      if (params.instance !== undefined)
+        return pass({ instance: pinned(who, 'instance', 'read', params.instance), own_only });
+      needAll(who, 'instance', 'read', 'the backups of all instances');
+      return pass({ ...params, own_only });
+    },
+    async run(member, { instance, target: wanted, targets_only, own_only, stale = false }) {
+      const { state } = member;
       await readState(member, stale);
       const asked = instance === undefined ? undefined : findNamedInstance(state, instance);
       const name = asked?.name ?? instance;
@@ -124,6 +138,5 @@ export function backupMethods(member: Member): ReadonlyMap<string, ApiHandler> {
         })),
       };
     },
-  );
-  return methods;
-}
+  }),
+};

@@ -6,7 +6,7 @@ import type { StateView } from '../../config/api.ts';
 import { isProtected } from '../../config/ha/protected.ts';
 import { givenUpWith } from '../../config/ha/recreate.ts';
 import type { Instance, Node } from '../../config/model.ts';
-import type { VouchLook } from '../api/api-types.ts';
+import type { VouchLook } from '../api/api-data.ts';
 import { durationText } from './duration-text.ts';
 import { type EvidenceView, silentMs } from './evidence.ts';
 

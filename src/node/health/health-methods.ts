@@ -1,14 +1,15 @@
 /** The `health` method of the local API. It answers with or without a leader. */
 import * as z from 'zod';
-import type { ApiHandler } from '../api/api-server.ts';
-import { methodTable } from '../api/method-table.ts';
+import { namesAllowed } from '../../config/access/api-token.ts';
+import type { NamedKind } from '../../ops/rights.ts';
+import { needAll } from '../access/bearer.ts';
+import { clusterMethod } from '../api/method.ts';
 import type { Member } from '../member-types.ts';
 import type { FactCollector } from './collect-facts.ts';
 import type { Health, Readable } from './health-types.ts';
 import { everything, summarize } from './summarize.ts';
 
 const patterns = z.array(z.string());
-const health_schema = z.object({ readable: z.object({ node: patterns, instance: patterns }).optional() });
 
 export async function readHealth(
   member: Member,
@@ -20,8 +21,21 @@ export async function readHealth(
   return summarize(facts, readable, facts.leader === null ? stale_s : null);
 }
 
-export function healthMethods(member: Member, collector: FactCollector): ReadonlyMap<string, ApiHandler> {
-  const { methods, on } = methodTable();
-  on('health', health_schema, ({ readable }) => readHealth(member, collector, readable));
-  return methods;
+export interface HealthDeps {
+  readonly member: Member;
+  readonly collector: FactCollector;
 }
+
+export const health_methods = {
+  /** Needs no leader. Without `readable`, it covers all nodes and instances. */
+  health: clusterMethod({
+    params: z.object({ readable: z.object({ node: patterns, instance: patterns }).optional() }),
+    access: (who, _params, pass) => {
+      needAll(who, 'cluster', 'read', 'the health of the cluster');
+      const names = (kind: NamedKind) => namesAllowed(who.token.rights, kind, 'read');
+      return pass({ readable: { node: names('node'), instance: names('instance') } });
+    },
+    run: ({ member, collector }: HealthDeps, { readable }): Promise<Health> =>
+      readHealth(member, collector, readable),
+  }),
+};

@@ -6,7 +6,7 @@ import type { Node } from '../../config/model.ts';
 import { fillNdParams } from '../../config/params.ts';
 import { rangeTexts } from '../../ops/opcodes/cluster/uid-pool.ts';
 import { oneLine } from '../../text/escape.ts';
-import { ganeti_version } from '../api/api-types.ts';
+import { ganeti_version } from '../api/api-data.ts';
 
 const yesNo = (value: boolean): string => (value ? 'True' : 'False');
 

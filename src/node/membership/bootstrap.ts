@@ -4,43 +4,19 @@
  */
 
 import * as z from 'zod';
-import type { IPolicy } from '../../config/model.ts';
 import { switchOf } from '../../config/nodes/node-switch.ts';
 import { createState } from '../../config/store/state.ts';
-import { normalizeName } from '../../config/validate.ts';
 import { bootstrapLog } from '../../consensus/index.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import { ApiFailure } from '../api/api-server.ts';
-import type { ClusterInitParams } from '../api/api-types.ts';
 import { switchProblem } from '../guests/host-switch.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Host } from '../host/host.ts';
-import { initCommand } from './init-command.ts';
+import { init_schema, initCommand } from './init-command.ts';
 import { type MemberFile, writeMemberFile } from './member-file.ts';
 import { chooseAddress } from './own-address.ts';
 
-const scalar = z.union([z.string(), z.number(), z.boolean(), z.null()]);
-const init_schema = z.object({
-  cluster_name: z.string().min(1).max(255).transform(normalizeName),
-  node_name: z.string().min(1).max(255).transform(normalizeName),
-  primary_ip: z.exactOptional(z.string()),
-  secondary_ip: z.exactOptional(z.string()),
-  settings: z.exactOptional(z.record(z.string(), z.unknown())),
-  master_ip: z.string(),
-  master_netdev: z.string(),
-  master_netmask: z.number(),
-  enabled_hypervisors: z.array(z.string()),
-  enabled_disk_templates: z.array(z.string()),
-  file_storage_dir: z.string(),
-  shared_file_storage_dir: z.string(),
-  nicparams: z.record(z.string(), z.string()),
-  hvparams: z.record(z.string(), z.record(z.string(), scalar)),
-  ha: z.record(z.string(), z.union([z.string(), z.number()])),
-  candidate_pool_size: z.number().int().min(1).max(100),
-  /** The state looks into it when it is applied on trial. */
-  ipolicy: z.exactOptional(z.custom<Partial<IPolicy>>((value) => typeof value === 'object')),
-});
 export interface FoundingDeps {
   readonly options: AgentOptions;
   readonly env: Env;
@@ -61,7 +37,7 @@ export async function found(deps: FoundingDeps, params: unknown): Promise<Member
       'skein cluster init --help',
     );
   }
-  const wanted: ClusterInitParams = parsed.data;
+  const wanted = parsed.data;
   const { primary_ip, addresses } = chooseAddress(options.listen, host.addresses?.() ?? [], {
     wanted: wanted.primary_ip,
   });

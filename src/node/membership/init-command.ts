@@ -3,16 +3,43 @@
  */
 
 import { isIP } from 'node:net';
+import * as z from 'zod';
 import { initialParameters } from '../../config/cluster/cluster-parameters.ts';
 import type { Command } from '../../config/commands.ts';
 import { default_ha, scaled_ha } from '../../config/defaults.ts';
 import { template_names } from '../../config/disk-templates.ts';
 import { hypervisor_names } from '../../config/hypervisors/index.ts';
 import { known_levels } from '../../config/levels.ts';
-import type { HaParams } from '../../config/model.ts';
+import type { HaParams, IPolicy } from '../../config/model.ts';
+import { normalizeName } from '../../config/validate.ts';
 import { ApiFailure } from '../api/api-server.ts';
-import type { ClusterInitParams } from '../api/api-types.ts';
+import type { Input } from '../api/method.ts';
 import { foundedWith } from './first-settings.ts';
+
+const scalar = z.union([z.string(), z.number(), z.boolean(), z.null()]);
+export const init_schema = z.object({
+  cluster_name: z.string().min(1).max(255).transform(normalizeName),
+  node_name: z.string().min(1).max(255).transform(normalizeName),
+  /** The default is the address that the agent listens on, or the host's only obvious one. */
+  primary_ip: z.exactOptional(z.string()),
+  secondary_ip: z.exactOptional(z.string()),
+  /** Further parameters, as OP_CLUSTER_SET_PARAMS takes them. */
+  settings: z.exactOptional(z.record(z.string(), z.unknown())),
+  master_ip: z.string(),
+  master_netdev: z.string(),
+  master_netmask: z.number(),
+  enabled_hypervisors: z.array(z.string()),
+  enabled_disk_templates: z.array(z.string()),
+  file_storage_dir: z.string(),
+  shared_file_storage_dir: z.string(),
+  nicparams: z.record(z.string(), z.string()),
+  hvparams: z.record(z.string(), z.record(z.string(), scalar)),
+  ha: z.record(z.string(), z.union([z.string(), z.number()])),
+  candidate_pool_size: z.number().int().min(1).max(100),
+  /** The state looks into it when it is applied on trial. */
+  ipolicy: z.exactOptional(z.custom<Partial<IPolicy>>((value) => typeof value === 'object')),
+});
+type ClusterInitParams = Input<typeof init_schema>;
 
 export interface InitFacts {
   readonly time: number;

@@ -2,6 +2,7 @@
  * The joiner's side: asks the members that a token names, one after the other, to be let in, and writes what makes
  * this host a member that waits for the log. `member.json` comes last.
  */
+
 import { isIP } from 'node:net';
 import * as z from 'zod';
 import { known_levels } from '../../config/levels.ts';
@@ -30,7 +31,7 @@ const final_codes = {
   'in-use': { code: 'refused', next: nodes_there },
 } as const;
 
-const join_schema = z.object({
+export const join_schema = z.object({
   token: z.string().max(65_536),
   name: z.string().optional(),
   primary_ip: z

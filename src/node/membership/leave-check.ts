@@ -1,22 +1,11 @@
 /**
  * Whether this host may forget its cluster: only when the cluster has forgotten it, or by force.
  */
-import * as z from 'zod';
+
 import { ApiFailure } from '../api/api-server.ts';
 import type { Member } from '../member-types.ts';
 
 const leave_ask_timeout_ms = 3_000;
-
-/** @throws ApiFailure `invalid` */
-export function parseLeave(params: Record<string, unknown>): { force: boolean } {
-  const parsed = z.object({ force: z.boolean().optional() }).safeParse(params);
-  if (parsed.success) return { force: parsed.data.force === true };
-  throw new ApiFailure(
-    'invalid',
-    `cluster.leave: ${z.prettifyError(parsed.error)}`,
-    'skein node leave --help',
-  );
-}
 
 /**
  * Leaving is for a host that its cluster has removed; as long as the cluster knows it, it is removed from there.

@@ -18,7 +18,7 @@ import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
 import type { CertificateReport, NodeVerifyReport, VerbName } from '../../ops/verbs/node-verbs.ts';
 import type { LoginEvent } from '../access/login-limits.ts';
 import type { DeliveryFailure } from '../alerts/alert-types.ts';
-import type { RaftStatus } from '../api/api-types.ts';
+import type { RaftStatus } from '../api/api-data.ts';
 import type { LeaseGrant, SentRenewal } from '../ha/ha-types.ts';
 import type { Grid } from '../monitor/history.ts';
 import type { InstanceUsage, LoadPart, NodeUsage, Series } from '../monitor/usage-types.ts';

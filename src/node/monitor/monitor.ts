@@ -1,13 +1,12 @@
 /** Starts the monitoring of a member: the sampler, its history, Ganeti's monitoring agent, and the methods that serve them. */
+
 import { join } from 'node:path';
-import * as z from 'zod';
 import { readHostCounters } from '../../drivers/host/host-counters.ts';
-import { findNamed, findNamedInstance } from '../../ops/engine/full-names.ts';
-import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
-import { methodTable, no_params } from '../api/method-table.ts';
+import type { ApiHandler } from '../api/api-server.ts';
+import { bindMethods } from '../api/method.ts';
 import { within } from '../host/within.ts';
 import type { Member } from '../member-types.ts';
-import { gatherHistory, gatherUsage } from './cluster-usage.ts';
+import { gatherUsage } from './cluster-usage.ts';
 import { sharedFor } from './collector.ts';
 import { Histories } from './history.ts';
 import { readHistoryFile, writeHistoryFile } from './history-file.ts';
@@ -19,7 +18,8 @@ import { watchPools } from './pools.ts';
 import { nodeFacts } from './prometheus/node-facts.ts';
 import { roundedAll } from './rates.ts';
 import { ratesBetween, type Sampler, startSampler } from './sampler.ts';
-import { instance_series, max_history_s, node_series } from './usage-types.ts';
+import { usage_methods } from './usage-methods.ts';
+import { instance_series, node_series } from './usage-types.ts';
 
 /** A host that crashes loses at most this much of its history. */
 const save_every_s = 600;
@@ -27,12 +27,6 @@ const save_every_s = 600;
 const usage_cache_ms = 1_000;
 
 type Pools = ReturnType<typeof watchPools>;
-
-const history_schema = z.object({
-  kind: z.enum(['node', 'instance']),
-  name: z.string().max(255),
-  seconds: z.number().int().min(1).max(max_history_s),
-});
 
 export interface Monitor {
   /** For the local API. */
@@ -52,23 +46,6 @@ function servePeers(member: Member, sampler: Sampler, histories: Histories, pool
   });
   member.mesh.handle('usage.history', async (_from, { uuid, grid }) => histories.read(uuid, grid));
   member.mesh.handle('usage.load', async () => ownLoadParts(histories, member.env.wall_s()));
-}
-
-function apiMethods(member: Member, sampler: Sampler, pools: Pools): ReadonlyMap<string, ApiHandler> {
-  const { state } = member;
-  const { methods, on } = methodTable();
-  on(
-    'usage',
-    no_params,
-    sharedFor(member.env, usage_cache_ms, () => gatherUsage(member)),
-  );
-  on('metrics.node', no_params, () => nodeFacts(member, async () => (await sampler.latest()).now, pools()));
-  on('usage.history', history_schema, async ({ kind, name, seconds }) => {
-    const found = kind === 'node' ? findNamed(state.list('nodes'), name) : findNamedInstance(state, name);
-    if (found) return await gatherHistory(member, kind, found.uuid, seconds);
-    throw new ApiFailure('not-found', `${kind} ${JSON.stringify(name)} does not exist`, `skein ${kind} list`);
-  });
-  return methods;
 }
 
 export function startMonitor(member: Member): Monitor {
@@ -108,7 +85,11 @@ export function startMonitor(member: Member): Monitor {
   servePeers(member, sampler, histories, pools);
 
   return {
-    methods: apiMethods(member, sampler, pools),
+    methods: bindMethods(usage_methods, {
+      member,
+      usage: sharedFor(env, usage_cache_ms, () => gatherUsage(member)),
+      facts: () => nodeFacts(member, async () => (await sampler.latest()).now, pools()),
+    }),
     async close() {
       sampler.stop();
       stopMond?.();

@@ -2,9 +2,11 @@
 
 import * as z from 'zod';
 import { cluster_key } from '../../config/keys.ts';
-import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
-import type { ApiMethods } from '../api/api-types.ts';
-import { methodTable, no_params } from '../api/method-table.ts';
+import type { Present } from '../../ganeti/trial.ts';
+import { needs } from '../access/bearer.ts';
+import { guardRows } from '../access/token-rows.ts';
+import { ApiFailure } from '../api/api-server.ts';
+import { clusterMethod, no_params } from '../api/method.ts';
 import { readState } from '../api/read-state.ts';
 import { version } from '../host/version.ts';
 import type { Member } from '../member-types.ts';
@@ -18,8 +20,8 @@ import { surveyOs } from './os-survey.ts';
 import { fieldsOf, plainRows, prepareQuery } from './query.ts';
 import { resources } from './resources.ts';
 import {
+  type QueryAnswer,
   QueryError,
-  type QueryFilter,
   type QueryKind,
   type QueryWorld,
   query_kinds,
@@ -31,10 +33,6 @@ const names = z.array(z.string()).max(10_000);
 const fields = z.array(z.string().max(1_000)).max(1_000);
 const stale = z.boolean().optional();
 const ganeti = z.boolean().optional();
-const rows_schema = z.object({
-  ...{ resource: kind, names: names.optional(), fields: fields.optional() },
-  ...{ stale, ganeti },
-});
 const cells_schema = z.object({
   what: kind,
   fields: fields.optional(),
@@ -42,20 +40,9 @@ const cells_schema = z.object({
   names: names.optional(),
   stale,
   ganeti,
+  /** Includes the jobs in this node's archive. */
   archived: z.boolean().optional(),
 });
-const fields_schema = z.object({ what: kind, fields: fields.optional() });
-
-interface Question {
-  readonly what: QueryKind;
-  /** undefined: all that say something of their own. */
-  readonly fields: readonly string[] | undefined;
-  readonly filter: QueryFilter | string | null;
-  readonly names: readonly string[];
-  readonly stale: boolean;
-  readonly ganeti: boolean;
-  readonly archived?: boolean | undefined;
-}
 
 /** The query's own errors, as clients are told of them. */
 function failure(error: unknown, what: QueryKind): unknown {
@@ -71,101 +58,139 @@ function unreachableNodes(world: QueryWorld): readonly string[] {
   return world.state.list('nodes').flatMap((node) => (heard(node) ? [] : [node.name]));
 }
 
-export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
-  const { state, env } = member;
-  const { methods, on } = methodTable();
+interface Answer extends QueryAnswer {
+  readonly stale_ms: number | null;
+  readonly index: number;
+  /** The nodes whose rows are missing, because they cannot be reached. */
+  readonly unanswered?: readonly string[];
+}
 
-  async function answer({
+async function answer(member: Member, question: z.output<typeof cells_schema>): Promise<Answer> {
+  const { state, env } = member;
+  const {
     what,
     fields,
-    filter,
-    names,
-    stale,
-    ganeti,
+    filter = null,
+    names = [],
+    stale = false,
+    ganeti = false,
     archived = false,
-  }: Question): Promise<ApiMethods['query2']['result']> {
-    try {
-      const wanted = typeof filter === 'string' ? parseFilter(filter) : filter;
-      const query = prepareQuery(what, fields ?? resources[what].whole, wanted, names);
-      const { stale_ms } = await readState(member, stale, query.live);
-      const jobs =
-        what === 'job' && member.archive
-          ? await withArchived(state, member.archive, { names, filter: wanted, all: archived })
-          : null;
-      const { leader, configuration } = member.replica.status();
-      const world = {
-        state,
-        live: member.liveNodes(),
-        lags: member.lags(),
-        stale,
-        leader,
-        voters: configuration.voters,
-        wall_s: env.wall_s(),
-        ganeti,
-        jobs,
-      };
-      const more = what === 'os' && !stale ? { definitions: await surveyOs(member, world) } : {};
-      const providers = what === 'extstorage' &&
-        !stale && { providers: await surveyProviders(member, world) };
-      const unanswered =
-        what === 'export' || what === 'os' || what === 'extstorage' ? unreachableNodes(world) : [];
-      // The first run shows which nodes must be asked about their guests. Usually there are none.
-      const needed = new Set<string>();
-      let found = query.run({
-        ...world,
-        ...more,
-        ...providers,
-        guestDetails: (node) => void needed.add(node),
-      });
-      if (needed.size > 0 && !stale)
-        found = query.run({ ...world, guestDetails: await surveyGuests(member, needed) });
-      return {
-        ...found,
-        stale_ms,
-        index: state.index,
-        ...(unanswered.length > 0 && { unanswered }),
-      };
-    } catch (error) {
-      throw failure(error, what);
-    }
-  }
-
-  on('query', rows_schema, async ({ resource, names = [], fields, stale = false, ganeti = false }) => {
-    const found = await answer({ what: resource, fields, filter: null, names, stale, ganeti });
-    return { rows: plainRows(found), stale_ms: found.stale_ms, index: found.index };
-  });
-
-  on(
-    'query2',
-    cells_schema,
-    ({ what, fields, filter = null, names = [], stale = false, ganeti = false, archived }) =>
-      answer({ what, fields, filter, names, stale, ganeti, archived }),
-  );
-
-  on('cluster.info', no_params, async () => {
-    await readState(member, false);
-    const master = state.list('nodes').find((node) => node.member === member.replica.status().leader);
-    return clusterInfo(state.get('cluster', 'cluster')!, master?.name ?? null, version);
-  });
-
-  on('config.get', no_params, async () => {
-    await readState(member, false);
-    const cluster = state.get('cluster', cluster_key);
-    if (cluster === undefined)
-      throw new ApiFailure('no-cluster', 'this host has no cluster configuration', 'skein status');
-    const [groups, nodes] = [state.list('groups'), state.list('nodes')];
-    const [instances, disks] = [state.list('instances'), state.list('disks')];
-    return {
-      cluster,
-      groups,
-      nodes,
-      instances,
-      disks,
-      networks: state.list('networks'),
-      filters: state.list('filters'),
+  } = question;
+  try {
+    const wanted = typeof filter === 'string' ? parseFilter(filter) : filter;
+    const query = prepareQuery(what, fields ?? resources[what].whole, wanted, names);
+    const { stale_ms } = await readState(member, stale, query.live);
+    const jobs =
+      what === 'job' && member.archive
+        ? await withArchived(state, member.archive, { names, filter: wanted, all: archived })
+        : null;
+    const { leader, configuration } = member.replica.status();
+    const world = {
+      state,
+      live: member.liveNodes(),
+      lags: member.lags(),
+      stale,
+      leader,
+      voters: configuration.voters,
+      wall_s: env.wall_s(),
+      ganeti,
+      jobs,
     };
-  });
-
-  on('query.fields', fields_schema, async ({ what, fields = null }) => ({ fields: fieldsOf(what, fields) }));
-  return methods;
+    const more = what === 'os' && !stale ? { definitions: await surveyOs(member, world) } : {};
+    const providers = what === 'extstorage' && !stale && { providers: await surveyProviders(member, world) };
+    const unanswered =
+      what === 'export' || what === 'os' || what === 'extstorage' ? unreachableNodes(world) : [];
+    // The first run shows which nodes must be asked about their guests. Usually there are none.
+    const needed = new Set<string>();
+    let found = query.run({
+      ...world,
+      ...more,
+      ...providers,
+      guestDetails: (node) => void needed.add(node),
+    });
+    if (needed.size > 0 && !stale)
+      found = query.run({ ...world, guestDetails: await surveyGuests(member, needed) });
+    return {
+      ...found,
+      stale_ms,
+      index: state.index,
+      ...(unanswered.length > 0 && { unanswered }),
+    };
+  } catch (error) {
+    throw failure(error, what);
+  }
 }
+
+export const query_methods = {
+  /**
+   * Rows are plain objects: with every field, or with those of `fields` that the resource has; null where there is no value.
+   * `names`: names, uuids or globs; empty: all. Linearizable unless `stale`.
+   */
+  query: clusterMethod({
+    params: z.object({
+      ...{ resource: kind, names: names.optional(), fields: fields.optional() },
+      ...{ stale, ganeti },
+    }),
+    access: (who, params, pass) =>
+      params.resource === 'cluster'
+        ? needs(['cluster'], 'read', 'the cluster')(who, params, pass)
+        : needs('*', 'read', 'that query')(who, params, pass),
+    async run(
+      member,
+      { resource, ...rest },
+    ): Promise<{ rows: readonly Record<string, unknown>[]; stale_ms: number | null; index: number }> {
+      const found = await answer(member, { what: resource, ...rest });
+      return { rows: plainRows(found), stale_ms: found.stale_ms, index: found.index };
+    },
+  }),
+  /**
+   * As Ganeti answers: cells with a status. `fields` absent: all. `filter`: its wire form, or as people write it. `ganeti`: in
+   * its words, mirrored disks are `drbd`.
+   */
+  query2: clusterMethod({
+    params: cells_schema,
+    access: guardRows,
+    run: answer,
+  }),
+  /** The cluster as Ganeti tells of it (`/2/info` of the remote API). */
+  'cluster.info': clusterMethod({
+    params: no_params,
+    access: 'root',
+    async run(member): Promise<Readonly<Record<string, unknown>>> {
+      await readState(member, false);
+      const master = member.state
+        .list('nodes')
+        .find((node) => node.member === member.replica.status().leader);
+      return clusterInfo(member.state.get('cluster', 'cluster')!, master?.name ?? null, version);
+    },
+  }),
+  /** The configuration as it is stored, without jobs and tokens. Linearizable. */
+  'config.get': clusterMethod({
+    params: no_params,
+    access: 'root',
+    async run(member): Promise<Present> {
+      const { state } = member;
+      await readState(member, false);
+      const cluster = state.get('cluster', cluster_key);
+      if (cluster === undefined)
+        throw new ApiFailure('no-cluster', 'this host has no cluster configuration', 'skein status');
+      const [groups, nodes] = [state.list('groups'), state.list('nodes')];
+      const [instances, disks] = [state.list('instances'), state.list('disks')];
+      return {
+        cluster,
+        groups,
+        nodes,
+        instances,
+        disks,
+        networks: state.list('networks'),
+        filters: state.list('filters'),
+      };
+    },
+  }),
+  /** What fields there are, or what those named are. */
+  'query.fields': clusterMethod({
+    params: z.object({ what: kind, fields: fields.optional() }),
+    access: (_who, params, pass) => pass(params),
+    run: async (_member, { what, fields = null }) => ({ fields: fieldsOf(what, fields) }),
+  }),
+};

@@ -2,7 +2,9 @@
  * One kind of object that can be queried: its fields, where its rows come from, and how a query of it runs. A getter is
  * called for the fields that are asked for, and no other.
  */
+
 import { normalizeName } from '../../config/validate.ts';
+import type { NamedKind } from '../../ops/rights.ts';
 import { createContext, type QueryContext } from './context.ts';
 import { cellOf, type Field, naturalOrder } from './field.ts';
 import { candidates, compileFilter } from './filter.ts';
@@ -17,8 +19,15 @@ import {
   UnknownNames,
 } from './types.ts';
 
+/**
+ * Who may read the rows. `cluster` needs `cluster:read`, and `everything` needs `*:read`. Otherwise a token sees the rows
+ * whose `field` names an object that it may read. For jobs, that field is the reason trail, which names the submitter.
+ */
+type RowAccess = 'cluster' | 'everything' | { readonly kind: NamedKind | 'job'; readonly field: string };
+
 interface ResourceTable<Row> {
   readonly what: QueryKind;
+  readonly access: RowAccess;
   readonly fields: readonly Field<Row>[];
   readonly rows: (context: QueryContext) => readonly Row[];
   /** What a row may be asked for by, its name first. */
@@ -40,6 +49,7 @@ export interface PreparedQuery {
 }
 
 export interface Resource {
+  readonly access: RowAccess;
   /** By name, in the order of listings. */
   readonly fields: ReadonlyMap<string, FieldDefinition>;
   /** Names of the fields that together say everything once. */
@@ -112,6 +122,7 @@ export function createResource<Row>(table: ResourceTable<Row>): Resource {
     return { name, title, kind, doc };
   };
   return {
+    access: table.access,
     fields: new Map([...fields.keys()].map((name) => [name, definition(name)])),
     whole: [...fields.values()].filter(({ part }) => part !== true).map(({ name }) => name),
     prepare(wanted, filter, names) {

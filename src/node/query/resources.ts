@@ -30,24 +30,28 @@ const jobOf = (state: StateView, id: string) =>
 export const resources: Readonly<Record<QueryKind, Resource>> = {
   cluster: createResource({
     what: 'cluster',
+    access: 'cluster',
     fields: cluster_fields,
     rows: (context) => (context.state.count('cluster') === 0 ? [] : [context]),
     names: ({ cluster }) => [cluster.cluster_name, cluster.uuid],
   }),
   group: createResource({
     what: 'group',
+    access: { kind: 'group', field: 'name' },
     fields: group_fields,
     rows: (context) => context.state.list('groups').map((group) => ({ context, group })),
     names: ({ group }) => [group.name, group.uuid],
   }),
   node: createResource({
     what: 'node',
+    access: { kind: 'node', field: 'name' },
     fields: node_fields,
     rows: (context) => context.state.list('nodes').map((node) => ({ context, node })),
     names: ({ node }) => [node.name, node.uuid],
   }),
   instance: createResource({
     what: 'instance',
+    access: { kind: 'instance', field: 'name' },
     fields: instance_fields,
     rows: (context) => context.state.list('instances').map((instance) => new InstanceRow(context, instance)),
     names: ({ instance }) => [instance.name, instance.uuid],
@@ -72,6 +76,7 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
   }),
   disk: createResource({
     what: 'disk',
+    access: 'everything',
     fields: disk_fields,
     rows: (context) => context.state.list('disks').map((disk) => ({ context, disk })),
     names: ({ disk }) => (disk.name === null ? [disk.uuid] : [disk.uuid, disk.name]),
@@ -79,6 +84,7 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
   }),
   job: createResource({
     what: 'job',
+    access: { kind: 'job', field: 'reason' },
     fields: job_fields,
     rows: ({ state, jobs }) => jobs ?? state.list('jobs'),
     names: ({ id }) => [String(id)],
@@ -92,18 +98,21 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
   }),
   lock: createResource({
     what: 'lock',
+    access: 'everything',
     fields: lock_fields,
     rows: ({ state }) => locksWithWaiters(state),
     names: ({ name }) => [name],
   }),
   os: createResource({
     what: 'os',
+    access: 'cluster',
     fields: os_fields,
     rows: osRows,
     names: ({ name, variants }) => [name, ...variants.map((variant) => `${name}+${variant}`)],
   }),
   tag: createResource({
     what: 'tag',
+    access: 'everything',
     fields: tag_fields,
     rows: ({ state }) => tagRows(state),
     names: ({ name }) => [name],
@@ -111,12 +120,14 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
   }),
   network: createResource({
     what: 'network',
+    access: { kind: 'network', field: 'name' },
     fields: network_fields,
     rows: ({ state }) => state.list('networks').map((network) => networkRow(state, network)),
     names: ({ name, uuid }) => [name, uuid],
   }),
   snapshot: createResource({
     what: 'snapshot',
+    access: { kind: 'instance', field: 'instance' },
     fields: snapshot_fields,
     rows: ({ state }) => snapshotRows(state),
     ordered: true,
@@ -124,30 +135,35 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
   }),
   image: createResource({
     what: 'image',
+    access: 'cluster',
     fields: image_fields,
     rows: ({ state }) => imageRows(state),
     names: ({ name, uuid }) => [name, uuid],
   }),
   schedule: createResource({
     what: 'schedule',
+    access: 'everything',
     fields: schedule_fields,
     rows: ({ state }) => state.list('backup_schedules').map((schedule) => ({ ...schedule, state })),
     names: ({ name }) => [name],
   }),
   filter: createResource({
     what: 'filter',
+    access: 'cluster',
     fields: filter_fields,
     rows: ({ state }) => state.list('filters'),
     names: ({ uuid }) => [uuid],
   }),
   export: createResource({
     what: 'export',
+    access: 'everything',
     fields: export_fields,
     rows: exportRows,
     names: ({ node }) => [node],
   }),
   extstorage: createResource({
     what: 'extstorage',
+    access: 'everything',
     fields: provider_fields,
     rows: providerRows,
     names: ({ name }) => [name],

@@ -1,16 +1,16 @@
 /** Who a request is from: the bearer of a token, the owner of a session, a user of the users file, or nobody. */
 import type { StateView } from '../../config/api.ts';
 import type { Reading } from '../access/account-deps.ts';
+import type { Bearer } from '../access/bearer.ts';
 import { type Caller, callerOf } from '../access/caller.ts';
 import type { Login, Sessions } from '../access/sessions.ts';
 import { markJobs, tokenGuard } from '../access/token-guard.ts';
-import type { Bearer } from '../access/token-ops.ts';
 import { bearerOf, needToken } from '../access/tokens.ts';
+import { identify, mayAccess, type RouteAccess, rightsOf, type User } from '../access/users.ts';
+import { HttpError } from '../api/http-error.ts';
 import type { Env } from '../host/env.ts';
 import { type RequestHead, refuseForgery, sessionSecretOf } from './browser-guards.ts';
 import type { ClusterApi } from './cluster-api.ts';
-import { HttpError } from './http-error.ts';
-import { identify, mayAccess, type RouteAccess, rightsOf, type User } from './users.ts';
 
 export interface AuthorizeDeps {
   readonly env: Pick<Env, 'wall_s'>;

@@ -2,7 +2,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { csrfTokenOf, session_lifetime_s } from '../access/sessions.ts';
-import { HttpError } from './http-error.ts';
+import { HttpError } from '../api/http-error.ts';
 
 export type RequestHead = Pick<IncomingMessage, 'method' | 'headers'>;
 

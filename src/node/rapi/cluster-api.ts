@@ -2,22 +2,18 @@
  * What resources ask of the cluster: the methods of the agent's local API (api-methods.ts), so that a request means the
  * same on whichever way it comes.
  */
+
 import type { DrbdSetting } from '../../config/disk-templates.ts';
 import { mayUseAlias, withOwnTemplates } from '../../config/disks/template-aliases.ts';
 import type { OpInput, OpStatus } from '../../config/model.ts';
+import type { Guard } from '../access/token-guard.ts';
+import type { ApiError } from '../api/api-data.ts';
 import { ApiFailure, type ApiHandler, toApiError } from '../api/api-server.ts';
-import type { ApiError, ApiMethods } from '../api/api-types.ts';
+import type { ApiMethods } from '../api/api-types.ts';
+import { HttpError, shortened } from '../api/http-error.ts';
 import type { Env } from '../host/env.ts';
 import type { QueryAnswer, QueryFilter, QueryKind } from '../query/types.ts';
-import { HttpError } from './http-error.ts';
-import { type Dict, type RapiRequest, shortened } from './request.ts';
-
-/** Stands before every call: refuses it, or passes it on, maybe changed. */
-export type Guard = (
-  method: keyof ApiMethods,
-  params: object,
-  pass: (params: object) => Promise<unknown>,
-) => Promise<unknown>;
+import type { Dict, RapiRequest } from './request.ts';
 
 export interface ClusterApi {
   /** The same cluster, as far as that guard allows. */

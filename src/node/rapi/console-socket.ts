@@ -6,13 +6,13 @@ import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { type WatchDeps, watchAccess } from '../access/watch-access.ts';
+import { HttpError } from '../api/http-error.ts';
 import type { ConsoleKind } from '../api/methods/console-methods.ts';
 import type { Env } from '../host/env.ts';
 import { type FlowStream, pipeStreams } from '../mesh/flow.ts';
 import { type AuthorizeDeps, authorize, type Client } from './authorize.ts';
 import { refuseForeignOrigin } from './browser-guards.ts';
 import { toHttpError } from './cluster-api.ts';
-import { HttpError } from './http-error.ts';
 import { needConsole } from './routes/console-routes.ts';
 
 export interface ConsoleDeps extends AuthorizeDeps, WatchDeps {

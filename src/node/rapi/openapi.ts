@@ -1,7 +1,8 @@
 /** The table of resources as an OpenAPI document. Pure. */
+
+import { realm } from '../access/users.ts';
 import { cookie_name } from './browser-guards.ts';
 import type { Resource } from './resource.ts';
-import { realm } from './users.ts';
 
 const flags = new Set([
   ...['bulk', 'lock', 'force', 'dry-run', 'static', 'live', 'no_remember', 'nostartup', 'auto-promote'],

@@ -1,12 +1,14 @@
 /** The opcodes that `POST /skein/v1/jobs` accepts: those whose `rights` do not make them internal. Pure. */
 import type { OpInput } from '../../config/model.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
-import { HttpError } from './http-error.ts';
-import { isDict, shortened } from './request.ts';
+import { HttpError, shortened } from '../api/http-error.ts';
+import { isDict } from './request.ts';
 import { fillOpcode } from './resource.ts';
 
 export const public_opcodes: readonly string[] = [...opcodes.values()]
-  .filter(({ rights }) => rights === 'cluster' || (rights !== 'internal' && ('kind' in rights || rights.public)))
+  .filter(
+    ({ rights }) => rights === 'cluster' || (rights !== 'internal' && ('kind' in rights || rights.public)),
+  )
   .map(({ id }) => id)
   .sort();
 

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import type { CertificateReport } from '../../ops/verbs/node-verbs.ts';
 import { accountDeps } from '../access/account-deps.ts';
 import { Sessions } from '../access/sessions.ts';
+import { openUsersFile } from '../access/users-file.ts';
 import type { RapiOptions } from '../agent-options.ts';
 import type { ApiHandler } from '../api/api-server.ts';
 import { type ConsoleKind, openConsoleStream } from '../api/methods/console-methods.ts';
@@ -14,7 +15,6 @@ import type { Member } from '../member-types.ts';
 import { createClusterApi } from './cluster-api.ts';
 import { type RapiServer, startRapiServer } from './server.ts';
 import { certificateReport, createCertificates } from './tls/certificates.ts';
-import { openUsersFile } from './users-file.ts';
 
 /** Then certificates are looked at again. */
 const poll_ms = 60_000;

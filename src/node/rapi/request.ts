@@ -2,7 +2,7 @@
 
 import type { Caller } from '../access/caller.ts';
 import type { Sessions } from '../access/sessions.ts';
-import { HttpError } from './http-error.ts';
+import { HttpError, shortened } from '../api/http-error.ts';
 
 export type Dict = Readonly<Record<string, unknown>>;
 
@@ -73,11 +73,6 @@ export class QueryArgs {
     const text = this.#params.get(name);
     return text === null ? null : text.split(',').filter((item) => item !== '');
   }
-}
-
-export function shortened(value: unknown): string {
-  const text = JSON.stringify(value) ?? 'nothing';
-  return text.length > 80 ? `${text.slice(0, 77)}...` : text;
 }
 
 export function isDict(value: unknown): value is Dict {

@@ -3,11 +3,11 @@
  * at `/skein/v1/openapi.json` and the tests all read the same table.
  */
 import type { OpInput } from '../../config/model.ts';
+import type { RouteAccess } from '../access/users.ts';
+import { HttpError } from '../api/http-error.ts';
 import { bodyOf } from './body-schema.ts';
 import type { ClusterApi } from './cluster-api.ts';
-import { HttpError } from './http-error.ts';
 import { type Dict, dictBody, QueryArgs, type RapiRequest } from './request.ts';
-import type { RouteAccess } from './users.ts';
 
 export type Method = 'GET' | 'PUT' | 'POST' | 'DELETE';
 

@@ -1,6 +1,6 @@
 /** The whole table, and how a request finds its row. */
 
-import { HttpError } from './http-error.ts';
+import { HttpError } from '../api/http-error.ts';
 import { describeApi } from './openapi.ts';
 import { get, type Resource } from './resource.ts';
 import { backup_resources } from './routes/backups.ts';

@@ -6,12 +6,12 @@ import { type TestContext, test } from 'node:test';
 import { createState } from '../../config/store/state.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { savedForms } from '../../text/testing/variants.ts';
+import { parseUsers } from '../access/users.ts';
 import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
 import { createTestEnv } from '../testing/env.ts';
 import { createClusterApi } from './cluster-api.ts';
 import { resources } from './resources.ts';
 import { startRapiServer } from './server.ts';
-import { parseUsers } from './users.ts';
 
 interface Asked {
   readonly method?: string;

@@ -6,17 +6,17 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { checkSize, decodeStream, parseJson, TextError } from '../../text/decode.ts';
 import { input_limits } from '../../text/input-limits.ts';
 import { bearerOf } from '../access/tokens.ts';
+import { realm } from '../access/users.ts';
 import { type WatchDeps, watchAccess } from '../access/watch-access.ts';
+import { errorBody, HttpError } from '../api/http-error.ts';
 import type { Env } from '../host/env.ts';
 import { openEvents, sendJson } from './answer.ts';
 import { type AuthorizeDeps, authorize, type Client } from './authorize.ts';
 import { isFromPage, refuseForeign, refuseForeignOrigin, sessionSecretOf } from './browser-guards.ts';
 import { toHttpError } from './cluster-api.ts';
-import { errorBody, HttpError } from './http-error.ts';
 import { QueryArgs, type RapiRequest } from './request.ts';
 import type { SendEvent } from './resource.ts';
 import { route } from './resources.ts';
-import { realm } from './users.ts';
 
 export interface ServeDeps extends AuthorizeDeps, WatchDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'uuid' | 'wall_s'>;

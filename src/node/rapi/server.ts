@@ -2,9 +2,9 @@
 import { createServer as createPlainServer, type RequestListener, type Server } from 'node:http';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
+import { errorBody, HttpError } from '../api/http-error.ts';
 import { sendJson } from './answer.ts';
 import { type ConsoleDeps, serveConsoleSockets, wantsConsole } from './console-socket.ts';
-import { errorBody, HttpError } from './http-error.ts';
 import { type ServeDeps, serve } from './serve.ts';
 import type { PemPair } from './tls/make-certificate.ts';
 import { isWebUiRequest, serveWebUi } from './web-ui.ts';

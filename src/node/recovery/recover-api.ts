@@ -8,7 +8,9 @@ import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
 import { unseenNodes } from '../../config/cluster/apply-recover.ts';
 import { meta_key } from '../../config/keys.ts';
+import type { RecoverLook } from '../api/api-data.ts';
 import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
+import { bindMethods, hostMethod, no_params } from '../api/method.ts';
 import type { Env } from '../host/env.ts';
 import type { Host } from '../host/host.ts';
 import type { Member } from '../member-types.ts';
@@ -16,9 +18,6 @@ import { type MemberFile, writeMemberFile } from '../membership/member-file.ts';
 import type { ClusterGeneration } from '../mesh/mesh-types.ts';
 import { orderFollow, orderRecovery } from './recover-store.ts';
 
-const recover_schema = z.object({ cluster_name: z.string(), off: z.array(z.string()).optional() });
-const follow_schema = z.object({ cluster_name: z.string() });
-const word_schema = z.object({ node: z.string() });
 const word_timeout_ms = 15_000;
 /** After the answer to whoever asked. */
 const exit_delay_ms = 50;
@@ -94,12 +93,6 @@ async function standDown(deps: RecoverApiDeps, member: Member, theirs: ClusterGe
   deps.exit(0);
 }
 
-function parsed<T>(schema: z.ZodType<T>, method: string, params: unknown): T {
-  const { success, data, error } = schema.safeParse(params);
-  if (success) return data;
-  throw new ApiFailure('invalid', `${method}: ${z.prettifyError(error)}`, 'skein cluster recover --help');
-}
-
 function checkName(given: string, name: string): void {
   if (given === name) return;
   throw new ApiFailure(
@@ -109,114 +102,135 @@ function checkName(given: string, name: string): void {
   );
 }
 
-export function recoverMethods(deps: RecoverApiDeps): ReadonlyMap<string, ApiHandler> {
-  const { env, host } = deps;
-  let changing = false;
-
-  function running(): Member {
-    const member = deps.member();
-    if (member !== null) return member;
-    const stood = deps.stood();
-    if (stood !== null) throw new ApiFailure('refused', supersededText(stood), superseded_next);
-    throw new ApiFailure('no-cluster', 'this host is not in a cluster', 'skein status');
-  }
-
-  async function exclusively<T>(act: () => Promise<T>): Promise<T> {
-    if (changing)
-      throw new ApiFailure('refused', 'a recovery is already running on this host', 'skein status');
-    changing = true;
-    try {
-      return await act();
-    } finally {
-      changing = false;
-    }
-  }
-
-  /** From here on there is no member: whatever becomes of it, the next start finds out. */
-  async function ordered<T>(act: () => Promise<T>): Promise<T> {
-    try {
-      const result = await act();
-      env.after(exit_delay_ms, () => deps.exit(0));
-      return result;
-    } catch (error) {
-      env.after(exit_delay_ms, () => deps.exit(1));
-      const { message } = error as Error;
-      throw new ApiFailure('refused', `the recovery did not start: ${message}`, 'skein status');
-    }
-  }
-
-  const recover: ApiHandler = (params) =>
-    exclusively(async () => {
-      const { cluster_name, off = [] } = parsed(recover_schema, 'cluster.recover', params);
-      const member = running();
-      checkName(cluster_name, member.file.cluster_name);
-      const look = await member.surveyRecovery();
-      if (look.refusal !== null) throw new ApiFailure('refused', look.refusal, look.next);
-      const nodes = member.state.list('nodes');
-      const words = off.map((name) => {
-        const node = nodes.find((one) => one.name === name);
-        const answers = look.nodes.some((one) => one.name === name && one.answers);
-        if (node !== undefined && !answers) return node.uuid;
-        throw new ApiFailure(
-          'invalid',
-          `node ${name} ${node ? 'is reachable, so it is not powered off' : 'does not exist'}`,
-          '',
-        );
-      });
-      const time = env.wall_s();
-      const before = Math.max(
-        member.file.generation,
-        member.state.get('cluster', 'cluster')?.generation ?? 0,
-      );
-      // Of two survivors recovered apart neither is taken for the other: the later one counts.
-      const generation = Math.max(before + 1, Math.floor(time * 1000));
-      return ordered(async () => {
-        await deps.stop();
-        const copy = await deps.keepCopy(`before-generation-${generation}`);
-        await orderRecovery(host, member.file, { generation, time, words });
-        env.log('warn', 'recovered the cluster on this host: starting a new generation', {
-          generation,
-          copy,
-        });
-        return { cluster_name, generation, copy };
-      });
-    });
-
-  const follow: ApiHandler = (params) =>
-    exclusively(async () => {
-      const { cluster_name } = parsed(follow_schema, 'cluster.follow', params);
-      const stood = deps.stood();
-      const of = stood?.superseded;
-      if (stood === null || of === undefined) {
-        running();
-        throw new ApiFailure(
-          'refused',
-          'this host has not detected a recovery of its cluster',
-          'start this host while the host on which you ran the recovery is up and reachable',
-        );
-      }
-      checkName(cluster_name, stood.cluster_name);
-      return ordered(async () => {
-        const copy = await deps.keepCopy(`before-generation-${of.generation}`);
-        await orderFollow(host, stood, of);
-        return { cluster_name, generation: of.generation, recovered_by: of.recovered_by, copy };
-      });
-    });
-
-  const word: ApiHandler = async (params) => {
-    const { node: name } = parsed(word_schema, 'recover.word', params);
-    const member = running();
-    const node = member.state.list('nodes').find((one) => one.name === name);
-    if (!node) throw new ApiFailure('not-found', `node ${name} does not exist`, 'skein node list');
-    const command = { type: 'node-word', time: env.wall_s(), uuid: node.uuid } as const;
-    await member.leader.call('lead.propose', { command }, { timeout_ms: word_timeout_ms, repeat: true });
-    return null;
-  };
-
-  return new Map<string, ApiHandler>([
-    ['recover.look', () => running().surveyRecovery()],
-    ['cluster.recover', recover],
-    ['cluster.follow', follow],
-    ['recover.word', word],
-  ]);
+interface Recovery extends RecoverApiDeps {
+  /** Whether a recovery is running on this host. */
+  changing: boolean;
 }
+
+export function recoverMethods(deps: RecoverApiDeps): ReadonlyMap<string, ApiHandler> {
+  return bindMethods(recover_methods, { ...deps, changing: false });
+}
+
+function running(deps: Recovery): Member {
+  const member = deps.member();
+  if (member !== null) return member;
+  const stood = deps.stood();
+  if (stood !== null) throw new ApiFailure('refused', supersededText(stood), superseded_next);
+  throw new ApiFailure('no-cluster', 'this host is not in a cluster', 'skein status');
+}
+
+async function exclusively<T>(deps: Recovery, act: () => Promise<T>): Promise<T> {
+  if (deps.changing)
+    throw new ApiFailure('refused', 'a recovery is already running on this host', 'skein status');
+  deps.changing = true;
+  try {
+    return await act();
+  } finally {
+    deps.changing = false;
+  }
+}
+
+/** From here on there is no member: whatever becomes of it, the next start finds out. */
+async function ordered<T>(deps: Recovery, act: () => Promise<T>): Promise<T> {
+  try {
+    const result = await act();
+    deps.env.after(exit_delay_ms, () => deps.exit(0));
+    return result;
+  } catch (error) {
+    deps.env.after(exit_delay_ms, () => deps.exit(1));
+    const { message } = error as Error;
+    throw new ApiFailure('refused', `the recovery did not start: ${message}`, 'skein status');
+  }
+}
+
+export const recover_methods = {
+  /** What `cluster recover` would do here, and whether it may; asks every node directly, changes nothing. */
+  'recover.look': hostMethod({
+    params: no_params,
+    access: 'root',
+    run: (deps: Recovery): Promise<RecoverLook> => running(deps).surveyRecovery(),
+  }),
+  /**
+   * Makes this host the only voter of a new generation of its cluster, after a majority was lost for good. The agent
+   * restarts after the answer. `off` names the nodes that the operator confirms to be powered off.
+   */
+  'cluster.recover': hostMethod({
+    params: z.object({ cluster_name: z.string(), off: z.array(z.string()).optional() }),
+    help: 'skein cluster recover --help',
+    access: 'root',
+    run: (deps: Recovery, { cluster_name, off = [] }) =>
+      exclusively(deps, async () => {
+        const member = running(deps);
+        checkName(cluster_name, member.file.cluster_name);
+        const look = await member.surveyRecovery();
+        if (look.refusal !== null) throw new ApiFailure('refused', look.refusal, look.next);
+        const nodes = member.state.list('nodes');
+        const words = off.map((name) => {
+          const node = nodes.find((one) => one.name === name);
+          const answers = look.nodes.some((one) => one.name === name && one.answers);
+          if (node !== undefined && !answers) return node.uuid;
+          throw new ApiFailure(
+            'invalid',
+            `node ${name} ${node ? 'is reachable, so it is not powered off' : 'does not exist'}`,
+            '',
+          );
+        });
+        const time = deps.env.wall_s();
+        const before = Math.max(
+          member.file.generation,
+          member.state.get('cluster', 'cluster')?.generation ?? 0,
+        );
+        // Of two survivors recovered apart neither is taken for the other: the later one counts.
+        const generation = Math.max(before + 1, Math.floor(time * 1000));
+        return ordered(deps, async () => {
+          await deps.stop();
+          const copy = await deps.keepCopy(`before-generation-${generation}`);
+          await orderRecovery(deps.host, member.file, { generation, time, words });
+          deps.env.log('warn', 'recovered the cluster on this host: starting a new generation', {
+            generation,
+            copy,
+          });
+          return { cluster_name, generation, copy };
+        });
+      }),
+  }),
+  /** Rejoins a cluster that was recovered without this host. Guests keep running. */
+  'cluster.follow': hostMethod({
+    params: z.object({ cluster_name: z.string() }),
+    help: 'skein cluster recover --help',
+    access: 'root',
+    run: (deps: Recovery, { cluster_name }) =>
+      exclusively(deps, async () => {
+        const stood = deps.stood();
+        const of = stood?.superseded;
+        if (stood === null || of === undefined) {
+          running(deps);
+          throw new ApiFailure(
+            'refused',
+            'this host has not detected a recovery of its cluster',
+            'start this host while the host on which you ran the recovery is up and reachable',
+          );
+        }
+        checkName(cluster_name, stood.cluster_name);
+        return ordered(deps, async () => {
+          const copy = await deps.keepCopy(`before-generation-${of.generation}`);
+          await orderFollow(deps.host, stood, of);
+          return { cluster_name, generation: of.generation, recovered_by: of.recovered_by, copy };
+        });
+      }),
+  }),
+  /** Confirms that a node which has not been seen since the recovery is powered off. */
+  'recover.word': hostMethod({
+    params: z.object({ node: z.string() }),
+    help: 'skein cluster recover --help',
+    access: 'root',
+    async run(deps: Recovery, { node: name }) {
+      const member = running(deps);
+      const node = member.state.list('nodes').find((one) => one.name === name);
+      if (!node) throw new ApiFailure('not-found', `node ${name} does not exist`, 'skein node list');
+      const command = { type: 'node-word', time: deps.env.wall_s(), uuid: node.uuid } as const;
+      await member.leader.call('lead.propose', { command }, { timeout_ms: word_timeout_ms, repeat: true });
+      return null;
+    },
+  }),
+};

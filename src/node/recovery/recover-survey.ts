@@ -7,7 +7,7 @@ import type { StateView } from '../../config/api.ts';
 import { unseenNodes } from '../../config/cluster/apply-recover.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
-import type { RecoverLook } from '../api/api-types.ts';
+import type { RecoverLook } from '../api/api-data.ts';
 import type { Env } from '../host/env.ts';
 import type { MemberFile } from '../membership/member-file.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';

@@ -1,16 +1,18 @@
 /** The consoles of an instance for the web interface, on whichever node the instance runs. */
 import * as z from 'zod';
 import type { Instance, Node } from '../../../config/model.ts';
+import { readsInstance } from '../../access/bearer.ts';
 import { openLocalConsole, openLocalScreen } from '../../guests/console.ts';
 import { not_running, surveyLocalConsoles } from '../../guests/console-survey.ts';
 import { hypervisorOf } from '../../host/drivers.ts';
 import type { Member } from '../../member-types.ts';
 import type { FlowStream } from '../../mesh/flow.ts';
 import type { ConsoleSurvey } from '../../mesh/methods.ts';
-import { ApiFailure, type ApiHandler } from '../api-server.ts';
+import type { InstanceConsoles } from '../api-data.ts';
+import { ApiFailure } from '../api-server.ts';
 import { awaitLink } from '../await-link.ts';
 import { read_timeout_ms } from '../member-calls.ts';
-import { methodTable } from '../method-table.ts';
+import { clusterMethod } from '../method.ts';
 import { withOwner } from './instance-methods.ts';
 
 export type ConsoleKind = 'serial' | 'vnc';
@@ -56,23 +58,23 @@ export async function openConsoleStream(
   }
 }
 
-export function consoleMethods(member: Member): ReadonlyMap<string, ApiHandler> {
-  const { methods, on } = methodTable();
-
-  on('instance.consoles', z.object({ instance: z.string().min(1) }), async ({ instance: word }) => {
-    const { instance, node } = await withOwner(member, word);
-    const { name, uuid } = instance;
-    const found = await survey(member, instance, node).catch((error) =>
-      Promise.reject(unreachable(node, error)),
-    );
-    if (found === null) {
-      const missing = { serial: not_running, vnc: not_running, spice: not_running };
-      return { name, uuid, running: false, missing, spice: null };
-    }
-    const missing = { serial: found.no_serial, vnc: found.no_vnc, spice: found.spice ? null : no_spice };
-    const spice = found.spice && { ...found.spice, host: found.spice.host || node.primary_ip };
-    return { name, uuid, running: true, missing, spice };
-  });
-
-  return methods;
-}
+export const console_methods = {
+  'instance.consoles': clusterMethod({
+    params: z.object({ instance: z.string().min(1) }),
+    access: readsInstance,
+    async run(member, { instance: word }): Promise<InstanceConsoles> {
+      const { instance, node } = await withOwner(member, word);
+      const { name, uuid } = instance;
+      const found = await survey(member, instance, node).catch((error) =>
+        Promise.reject(unreachable(node, error)),
+      );
+      if (found === null) {
+        const missing = { serial: not_running, vnc: not_running, spice: not_running };
+        return { name, uuid, running: false, missing, spice: null };
+      }
+      const missing = { serial: found.no_serial, vnc: found.no_vnc, spice: found.spice ? null : no_spice };
+      const spice = found.spice && { ...found.spice, host: found.spice.host || node.primary_ip };
+      return { name, uuid, running: true, missing, spice };
+    },
+  }),
+};

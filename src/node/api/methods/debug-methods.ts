@@ -1,30 +1,37 @@
-/** API methods that only an agent started for tests has. */
+/** API methods that only an agent started with SKEIN_TEST=1 has. */
 import * as z from 'zod';
 import type { Command } from '../../../config/commands.ts';
 import type { Member } from '../../member-types.ts';
-import type { ApiHandler } from '../api-server.ts';
 import { propose } from '../member-calls.ts';
-import { methodTable } from '../method-table.ts';
+import { clusterMethod, no_params } from '../method.ts';
 
-const propose_schema = z.object({ command: z.custom<Command>() });
-const crash_schema = z.object({
-  job: z.number().int().positive(),
-  entry: z.number().int().nonnegative().nullable(),
-  moment: z.enum(['before', 'during', 'after']),
-});
-
-export function testMethods(member: Member): ReadonlyMap<string, ApiHandler> {
-  const { methods, on } = methodTable();
-  const { crash, options } = member;
-  if (options.test_hooks) {
-    on('test.propose', propose_schema, async ({ command }) => (await propose(member, command)).value);
-    on('test.flush', z.object({}), () => member.flush().then(() => null));
-  }
-  if (crash)
-    on('test.crash', crash_schema, async (order) => {
-      const seen = crash.seen();
-      crash.arm(order);
+export const test_methods = {
+  'test.propose': clusterMethod({
+    params: z.object({ command: z.custom<Command>() }),
+    enabled: ({ options }: Member) => options.test_hooks,
+    access: 'root',
+    run: async (member, { command }): Promise<unknown> => (await propose(member, command)).value,
+  }),
+  /** Writes the state image of this agent. */
+  'test.flush': clusterMethod({
+    params: no_params,
+    enabled: ({ options }: Member) => options.test_hooks,
+    access: 'root',
+    run: (member) => member.flush().then(() => null),
+  }),
+  /** This agent's process dies at the job's n-th entry that it proposes (null: only counts). Answers the entries counted since the last order. */
+  'test.crash': clusterMethod({
+    params: z.object({
+      job: z.number().int().positive(),
+      entry: z.number().int().nonnegative().nullable(),
+      moment: z.enum(['before', 'during', 'after']),
+    }),
+    enabled: ({ crash }: Member) => Boolean(crash),
+    access: 'root',
+    async run(member, order) {
+      const seen = member.crash!.seen();
+      member.crash!.arm(order);
       return { seen };
-    });
-  return methods;
-}
+    },
+  }),
+};

@@ -1,4 +1,4 @@
-/** `host.check`: whether this host is ready, with the cluster's settings where it is a member. */
+/** API methods about this host and its agent. */
 
 import * as z from 'zod';
 import { isPoolEnabled } from '../../../config/disk-templates.ts';
@@ -11,13 +11,15 @@ import { switchProblem } from '../../guests/host-switch.ts';
 import type { Host } from '../../host/host.ts';
 import type { HostDrivers } from '../../host/make-drivers.ts';
 import type { Member } from '../../member-types.ts';
-import { ApiFailure, type ApiHandler } from '../api-server.ts';
-import { default_host_settings } from '../api-types.ts';
+import { agentStatus, type StatusDeps } from '../agent-status.ts';
+import { type AgentStatus, default_host_settings } from '../api-data.ts';
+import { hostMethod, no_params } from '../method.ts';
 
-interface HostCheckDeps {
+interface HostDeps extends StatusDeps {
   readonly host: Host;
   readonly options: AgentOptions;
   readonly drivers: HostDrivers;
+  exit(code: number): void;
 }
 
 const settings_schema = z.object({
@@ -44,31 +46,42 @@ async function switchFindings(drivers: HostDrivers, member: Member | null): Prom
   return [{ check: 'switch', status: 'error', message, fix }];
 }
 
-/** @param member null while this host is not a member */
-export function hostCheckMethod(
-  { host, options, drivers }: HostCheckDeps,
-  member: () => Member | null,
-): ApiHandler {
-  async function kvmProblem(): Promise<string> {
-    const found = await [...drivers.hypervisors.values()]
-      .find(({ name }) => hypervisorHas(name, 'qemu'))
-      ?.capabilities();
-    if (found?.details['accel'] === 'kvm') return '';
-    return String(found?.details['accel_reason'] || found?.reason || 'reason unknown');
-  }
-  return async (params) => {
-    const given = settings_schema.safeParse(params);
-    if (!given.success)
-      throw new ApiFailure(
-        'invalid',
-        z.prettifyError(given.error).replaceAll('\n', ' '),
-        'skein host check --help',
-      );
-    const joined = member()?.state.get('cluster', 'cluster');
-    const settings = { ...(joined ? settingsOf(joined) : default_host_settings), ...given.data };
-    // A member listens on these ports itself.
-    const ports = joined ? [] : [Number(options.listen[0]?.split('/')[4]), options.gate_listen.port];
-    const findings = (await host.check?.(settings, { ports, kvmProblem })) ?? [];
-    return { findings: [...findings, ...(await switchFindings(drivers, member()))] };
-  };
+async function kvmProblem(drivers: HostDrivers): Promise<string> {
+  const found = await [...drivers.hypervisors.values()]
+    .find(({ name }) => hypervisorHas(name, 'qemu'))
+    ?.capabilities();
+  if (found?.details['accel'] === 'kvm') return '';
+  return String(found?.details['accel_reason'] || found?.reason || 'reason unknown');
 }
+
+export const host_methods = {
+  /** This agent alone, without quorum. */
+  status: hostMethod({
+    params: no_params,
+    access: 'root',
+    run: (deps: HostDeps): Promise<AgentStatus> => agentStatus(deps),
+  }),
+  /** Whether this host is ready to run guests. What is not given comes from the cluster, or from the defaults. */
+  'host.check': hostMethod({
+    params: settings_schema,
+    help: 'skein host check --help',
+    access: 'root',
+    async run({ host, options, drivers, member }: HostDeps, given) {
+      const joined = member()?.state.get('cluster', 'cluster');
+      const settings = { ...(joined ? settingsOf(joined) : default_host_settings), ...given };
+      // A member listens on these ports itself.
+      const ports = joined ? [] : [Number(options.listen[0]?.split('/')[4]), options.gate_listen.port];
+      const findings = (await host.check?.(settings, { ports, kvmProblem: () => kvmProblem(drivers) })) ?? [];
+      return { findings: [...findings, ...(await switchFindings(drivers, member()))] };
+    },
+  }),
+  /** Hands the lead on, stops serving; guests go on. */
+  'agent.stop': hostMethod({
+    params: no_params,
+    access: 'root',
+    async run(deps: HostDeps) {
+      deps.env.after(20, () => deps.exit(0));
+      return null;
+    },
+  }),
+};

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import type { Instance, Node } from '../../../config/model.ts';
 import { findNamedInstance } from '../../../ops/engine/full-names.ts';
 import { diskProblems } from '../../../ops/opcodes/disk/disk-problems.ts';
+import { readsInstance } from '../../access/bearer.ts';
 import { checkLocalConsole, localConsoleLog, openLocalConsole } from '../../guests/console.ts';
 import { dryStartHere } from '../../guests/dry-start.ts';
 import { hypervisorOf } from '../../host/drivers.ts';
@@ -10,82 +11,103 @@ import type { Member } from '../../member-types.ts';
 import type { ByteStream } from '../../mesh/mesh-types.ts';
 import type { ConsoleCheck, PeerResult } from '../../mesh/methods.ts';
 import { unknownLines } from '../../query/condition.ts';
-import { ApiFailure, type ApiHandler } from '../api-server.ts';
+import { ApiFailure } from '../api-server.ts';
 import { awaitLink } from '../await-link.ts';
 import { formerName } from '../former-names.ts';
 import { whyLines } from '../instance-why.ts';
 import { read_timeout_ms } from '../member-calls.ts';
-import { methodTable } from '../method-table.ts';
+import { clusterMethod } from '../method.ts';
 import { readState } from '../read-state.ts';
 
 /** Long enough for the node to probe its accelerator and start QEMU once. */
 const owner_timeout_ms = 45_000;
 
 const one_instance = z.object({ instance: z.string().min(1) });
-const console_schema = z.object({ instance: z.string().min(1), attach: z.boolean() });
 
-export function instanceMethods(member: Member): ReadonlyMap<string, ApiHandler> {
-  const { state, env } = member;
-  const { methods, on } = methodTable();
-
-  on('instance.console-log', one_instance, async ({ instance: name }) => {
-    const { node, answer } = await askOwner(member, name, 'console.log', (instance) =>
-      localConsoleLog(hypervisorOf(member.drivers, instance.hypervisor), instance.name),
-    );
-    return { node, base64: answer };
-  });
-
-  on('instance.dry-start', one_instance, async ({ instance: name }) => {
-    const here = (instance: Instance) => dryStartHere({ state, drivers: member.drivers }, instance);
-    return (await askOwner(member, name, 'instance.dry-start', here)).answer;
-  });
-
-  on('instance.console', console_schema, async ({ instance: name, attach }, ctx) => {
-    const { instance, node } = await withOwner(member, name);
-    const message = `serial console of ${instance.name} on ${node.name}`;
-    const where = { node: node.name, kind: 'serial', message };
-    if (attach) {
-      try {
-        const { stream, started_paused } = await openConsole(member, instance, node.member);
-        ctx.upgrade(stream);
-        if (started_paused) return { ...where, started_paused };
-      } catch (error) {
-        const next = instance.admin_state === 'up' ? 'info' : 'startup';
-        throw new ApiFailure(
-          'unavailable',
-          `cannot open the console of ${instance.name} on ${node.name}: ${(error as Error).message}`,
-          `skein instance ${next} ${instance.name}`,
-        );
+export const instance_methods = {
+  /** The end of what the guest has written to its serial console on its present node. */
+  'instance.console-log': clusterMethod({
+    params: one_instance,
+    access: 'root',
+    async run(member, { instance: name }) {
+      const { node, answer } = await askOwner(member, name, 'console.log', (instance) =>
+        localConsoleLog(hypervisorOf(member.drivers, instance.hypervisor), instance.name),
+      );
+      return { node, base64: answer };
+    },
+  }),
+  /** Whether the hypervisor on the instance's node accepts its parameters. Nothing is started. */
+  'instance.dry-start': clusterMethod({
+    params: one_instance,
+    access: 'root',
+    async run(member, { instance: name }) {
+      const here = (instance: Instance) => dryStartHere(member, instance);
+      return (await askOwner(member, name, 'instance.dry-start', here)).answer;
+    },
+  }),
+  /**
+   * With `attach`, the connection becomes the console's byte stream after the answer, wherever the guest runs.
+   * `started_paused` means that the guest was started paused and has not run yet.
+   */
+  'instance.console': clusterMethod({
+    params: z.object({ instance: z.string().min(1), attach: z.boolean() }),
+    access: 'root',
+    async run(
+      member,
+      { instance: name, attach },
+      ctx,
+    ): Promise<{ node: string; kind: string; message: string; started_paused?: true }> {
+      const { instance, node } = await withOwner(member, name);
+      const message = `serial console of ${instance.name} on ${node.name}`;
+      const where = { node: node.name, kind: 'serial', message };
+      if (attach) {
+        try {
+          const { stream, started_paused } = await openConsole(member, instance, node.member);
+          ctx.upgrade(stream);
+          if (started_paused) return { ...where, started_paused };
+        } catch (error) {
+          const next = instance.admin_state === 'up' ? 'info' : 'startup';
+          throw new ApiFailure(
+            'unavailable',
+            `cannot open the console of ${instance.name} on ${node.name}: ${(error as Error).message}`,
+            `skein instance ${next} ${instance.name}`,
+          );
+        }
       }
-    }
-    return where;
-  });
-
-  on('instance.why', one_instance, async ({ instance: name }) => {
-    await readState(member, false, true);
-    const instance = findNamedInstance(state, name);
-    if (!instance)
-      throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
-    const troubles = diskProblems(state, instance, member.liveNodes().get(instance.owner.node));
-    const nodeName = (uuid: string | undefined) =>
-      uuid === undefined
-        ? ''
-        : (state.get('nodes', uuid)?.name ?? `${formerName(instance.owner_log, uuid) ?? uuid} (removed)`);
-    const log = instance.owner_log.map((change) => ({
-      time: change.time,
-      epoch: change.epoch,
-      from: nodeName(change.from?.node),
-      to: nodeName(change.node),
-      evidence: change.evidence,
-    }));
-    const [first = '', ...others] = whyLines(state, instance, env.wall_s());
-    const unknown = unknownLines({ state, live: member.liveNodes(), wall_s: env.wall_s() }, instance);
-    const held = [member.repairHeld()].filter((text) => text !== '');
-    return { lines: [first, ...troubles.map((text) => `it ${text}`), ...others, ...unknown, ...held], log };
-  });
-
-  return methods;
-}
+      return where;
+    },
+  }),
+  'instance.why': clusterMethod({
+    params: one_instance,
+    access: readsInstance,
+    async run(member, { instance: name }) {
+      const { state } = member;
+      await readState(member, false, true);
+      const instance = findNamedInstance(state, name);
+      if (!instance)
+        throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
+      const troubles = diskProblems(state, instance, member.liveNodes().get(instance.owner.node));
+      const nodeName = (uuid: string | undefined) =>
+        uuid === undefined
+          ? ''
+          : (state.get('nodes', uuid)?.name ?? `${formerName(instance.owner_log, uuid) ?? uuid} (removed)`);
+      const log = instance.owner_log.map((change) => ({
+        time: change.time,
+        epoch: change.epoch,
+        from: nodeName(change.from?.node),
+        to: nodeName(change.node),
+        evidence: change.evidence,
+      }));
+      const [first = '', ...others] = whyLines(state, instance, member.env.wall_s());
+      const unknown = unknownLines(
+        { state, live: member.liveNodes(), wall_s: member.env.wall_s() },
+        instance,
+      );
+      const held = [member.repairHeld()].filter((text) => text !== '');
+      return { lines: [first, ...troubles.map((text) => `it ${text}`), ...others, ...unknown, ...held], log };
+    },
+  }),
+};
 
 /** Finds an instance by its name or UUID, with its primary node. */
 export async function withOwner(member: Member, name: string): Promise<{ instance: Instance; node: Node }> {

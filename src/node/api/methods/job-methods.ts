@@ -1,18 +1,21 @@
 /** API methods that submit, watch and control single jobs. */
 import * as z from 'zod';
 import { jobKey } from '../../../config/keys.ts';
+import type { Job } from '../../../config/model.ts';
 import { checkId } from '../../../config/validate.ts';
 import { withLookedUpNames } from '../../../ops/engine/looked-up-names.ts';
 import { maintenance_id } from '../../../ops/opcodes/node/maintenance-run.ts';
+import { needs } from '../../access/bearer.ts';
+import { needJob, permitJobs } from '../../access/token-jobs.ts';
 import { within } from '../../host/within.ts';
 import type { Member } from '../../member-types.ts';
 import type { PeerParams } from '../../mesh/methods.ts';
-import { ApiFailure, type ApiHandler } from '../api-server.ts';
-import type { JobEvent } from '../api-types.ts';
+import type { JobEvent } from '../api-data.ts';
+import { ApiFailure } from '../api-server.ts';
 import { jobOf, watchJob } from '../job-watch.ts';
 import { stepsUnderWay } from '../job-why.ts';
 import { propose, read_timeout_ms, submit_timeout_ms } from '../member-calls.ts';
-import { methodTable } from '../method-table.ts';
+import { clusterMethod } from '../method.ts';
 import { readState } from '../read-state.ts';
 
 /** For all names of one submission. */
@@ -48,87 +51,118 @@ const submit_schema = z.object({
     .max(1000),
 });
 const job_schema = z.object({ job: z.number().int().positive() });
-const cancel_schema = job_schema.extend({ unless_begun: z.boolean().optional() });
-const priority_schema = job_schema.extend({ priority: z.number().int().min(-20).max(19) });
-const hold_schema = job_schema.extend({ why: z.string().min(1).max(1_000).nullable() });
-const archive_schema = z.object({ jobs: z.array(z.number().int().positive()).min(1).max(10_000) });
 
-export function jobMethods(member: Member): ReadonlyMap<string, ApiHandler> {
-  const { state, leader, env } = member;
-  const { methods, on } = methodTable();
-
-  on('submit', submit_schema, async ({ request_id, jobs }) => {
-    const request = { request_id, jobs: await prepareJobs(member, jobs) };
-    // The request ID makes this safe to repeat across leaders.
-    return {
-      jobs: await leader.call('lead.submit', request, { timeout_ms: submit_timeout_ms, repeat: true }),
-    };
-  });
-
-  on('job.watch', job_schema, async ({ job: id }, ctx) => {
-    await readState(member, false);
-    if (member.archive && state.get('jobs', jobKey(id)) === undefined) {
-      const [job] = await member.archive.read([id], null);
-      if (job) {
-        ctx.event({ type: 'job', job } satisfies JobEvent);
-        return job;
-      }
-    }
-    return watchJob(member, id, (event) => ctx.event(event), ctx.signal);
-  });
-
-  on('job.cancel', cancel_schema, async ({ job, unless_begun }) => {
-    await readState(member, false);
-    const before = jobOf(member, job);
-    if (before.end_timestamp !== null)
-      return { canceled: false, message: `job ${job} has already finished (${before.status})` };
-    // Whether it has begun is for the log to say: it may do so before this entry.
-    const only = unless_begun ? { unless_begun } : {};
-    const { value } = await propose(member, { type: 'job-cancel', time: env.wall_s(), job, ...only });
-    if (value === 'running')
+export const job_methods = {
+  submit: clusterMethod({
+    params: submit_schema,
+    access: (who, params, pass) => pass(permitJobs(who, params)),
+    async run(member, { request_id, jobs }) {
+      const request = { request_id, jobs: await prepareJobs(member, jobs) };
+      // The request ID makes this safe to repeat across leaders.
       return {
-        canceled: false,
-        message: `job ${job} is no longer waiting in the queue; to stop it and roll it back: skein job cancel ${job}`,
+        jobs: await member.leader.call('lead.submit', request, {
+          timeout_ms: submit_timeout_ms,
+          repeat: true,
+        }),
       };
-    return { canceled: true, message: `job ${job} is ${value === 'canceled' ? '' : 'being '}canceled` };
-  });
-
-  on('job.priority', priority_schema, async ({ job, priority }) => {
-    await readState(member, false);
-    jobOf(member, job);
-    await propose(member, { type: 'job-priority', time: env.wall_s(), job, priority });
-    return null;
-  });
-
-  on('job.hold', hold_schema, async ({ job, why }) => {
-    await readState(member, false);
-    if (!jobOf(member, job).ops.some(({ input }) => input.OP_ID === maintenance_id))
-      throw new ApiFailure(
-        'invalid',
-        `job ${job} is not a maintenance job; only maintenance jobs can be paused`,
-        'skein job list',
-      );
-    await propose(member, { type: 'job-hold', time: env.wall_s(), job, why });
-    return null;
-  });
-
-  on('job.archive', archive_schema, async ({ jobs }) => {
-    await readState(member, false);
-    for (const job of jobs) jobOf(member, job);
-    await propose(member, { type: 'job-archive', time: env.wall_s(), jobs });
-    return { archived: jobs.length };
-  });
-
-  on('job.why', job_schema, async ({ job }) => {
-    await readState(member, false);
-    jobOf(member, job);
-    const question = { timeout_ms: read_timeout_ms, repeat: true };
-    const { why, doing } = await leader.call('lead.why', { job }, question);
-    return { why: why ?? stepsUnderWay(state, job) ?? doing ?? null };
-  });
-
-  return methods;
-}
+    },
+  }),
+  /** Streams {@link JobEvent}s until the job has ended; result is the job. */
+  'job.watch': clusterMethod({
+    params: job_schema,
+    access: (who, params, pass) => {
+      needJob(who, 'read', params.job);
+      return pass(params);
+    },
+    async run(member, { job: id }, ctx): Promise<Job> {
+      await readState(member, false);
+      if (member.archive && member.state.get('jobs', jobKey(id)) === undefined) {
+        const [job] = await member.archive.read([id], null);
+        if (job) {
+          ctx.event({ type: 'job', job } satisfies JobEvent);
+          return job;
+        }
+      }
+      return watchJob(member, id, (event) => ctx.event(event), ctx.signal);
+    },
+  }),
+  /** `unless_begun`: one that runs goes on, as in Ganeti. */
+  'job.cancel': clusterMethod({
+    params: job_schema.extend({ unless_begun: z.boolean().optional() }),
+    access: (who, params, pass) => {
+      needJob(who, 'cancel', params.job);
+      return pass(params);
+    },
+    async run(member, { job, unless_begun }) {
+      await readState(member, false);
+      const before = jobOf(member, job);
+      if (before.end_timestamp !== null)
+        return { canceled: false, message: `job ${job} has already finished (${before.status})` };
+      // Whether it has begun is for the log to say: it may do so before this entry.
+      const only = unless_begun ? { unless_begun } : {};
+      const { value } = await propose(member, {
+        type: 'job-cancel',
+        time: member.env.wall_s(),
+        job,
+        ...only,
+      });
+      if (value === 'running')
+        return {
+          canceled: false,
+          message: `job ${job} is no longer waiting in the queue; to stop it and roll it back: skein job cancel ${job}`,
+        };
+      return { canceled: true, message: `job ${job} is ${value === 'canceled' ? '' : 'being '}canceled` };
+    },
+  }),
+  'job.priority': clusterMethod({
+    params: job_schema.extend({ priority: z.number().int().min(-20).max(19) }),
+    access: 'root',
+    async run(member, { job, priority }) {
+      await readState(member, false);
+      jobOf(member, job);
+      await propose(member, { type: 'job-priority', time: member.env.wall_s(), job, priority });
+      return null;
+    },
+  }),
+  /** Pauses a maintenance job at its next opportunity, or resumes it if `why` is null. */
+  'job.hold': clusterMethod({
+    params: job_schema.extend({ why: z.string().min(1).max(1_000).nullable() }),
+    access: needs(['cluster'], 'modify', 'pausing or resuming a maintenance'),
+    async run(member, { job, why }) {
+      await readState(member, false);
+      if (!jobOf(member, job).ops.some(({ input }) => input.OP_ID === maintenance_id))
+        throw new ApiFailure(
+          'invalid',
+          `job ${job} is not a maintenance job; only maintenance jobs can be paused`,
+          'skein job list',
+        );
+      await propose(member, { type: 'job-hold', time: member.env.wall_s(), job, why });
+      return null;
+    },
+  }),
+  'job.archive': clusterMethod({
+    params: z.object({ jobs: z.array(z.number().int().positive()).min(1).max(10_000) }),
+    access: 'root',
+    async run(member, { jobs }) {
+      await readState(member, false);
+      for (const job of jobs) jobOf(member, job);
+      await propose(member, { type: 'job-archive', time: member.env.wall_s(), jobs });
+      return { archived: jobs.length };
+    },
+  }),
+  /** The answer may name other jobs and the objects that they have locked. */
+  'job.why': clusterMethod({
+    params: job_schema,
+    access: needs(['job'], 'read', 'the reason why a job waits'),
+    async run(member, { job }) {
+      await readState(member, false);
+      jobOf(member, job);
+      const question = { timeout_ms: read_timeout_ms, repeat: true };
+      const { why, doing } = await member.leader.call('lead.why', { job }, question);
+      return { why: why ?? stepsUnderWay(member.state, job) ?? doing ?? null };
+    },
+  }),
+};
 
 /** Rejects unknown opcodes, fills in defaults and resolves host names. */
 function prepareJobs(

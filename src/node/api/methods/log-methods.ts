@@ -4,8 +4,9 @@ import type { LogPage } from '../../../drivers/host/log-file.ts';
 import { findNamed } from '../../../ops/engine/full-names.ts';
 import type { Host } from '../../host/host.ts';
 import type { Member } from '../../member-types.ts';
-import { ApiFailure, type ApiHandler } from '../api-server.ts';
+import { ApiFailure } from '../api-server.ts';
 import { awaitLink } from '../await-link.ts';
+import { hostMethod } from '../method.ts';
 
 const peer_timeout_ms = 10_000;
 
@@ -28,25 +29,38 @@ export async function readOwnLog(host: Pick<Host, 'readLog'>, params: unknown): 
   return host.readLog(cursor, lines);
 }
 
-/** @param current null while this host is in no cluster */
-export function logMethod(host: Host, own_name: string, current: () => Member | null): ApiHandler {
-  return async (params, { signal }) => {
-    const { node: name, ...request } = parseRequest(params);
-    const here = current();
-    if (name === undefined || (here === null && name === own_name)) return readOwnLog(host, request);
-    const node = findNamed(here?.state.list('nodes') ?? [], name);
-    if (!here || !node)
-      throw new ApiFailure('not-found', `node ${JSON.stringify(name)} does not exist`, 'skein node list');
-    if (node.uuid === here.node_uuid) return readOwnLog(host, request);
-    try {
-      await awaitLink(here, node.member);
-      return await here.mesh.call(node.member, 'log.read', request, { timeout_ms: peer_timeout_ms, signal });
-    } catch (error) {
-      throw new ApiFailure(
-        'unavailable',
-        `cannot read the log of ${node.name}: ${(error as Error).message}`,
-        `on ${node.name}: journalctl -u skeind`,
-      );
-    }
-  };
+interface LogDeps {
+  readonly host: Host;
+  readonly options: { readonly name: string };
+  member(): Member | null;
 }
+
+export const log_methods = {
+  /** The last `lines` JSON lines of an agent's log, or those after `cursor`. Needs no leader. */
+  'node.log': hostMethod({
+    params: request_schema,
+    help: 'skein logs --help',
+    access: 'root',
+    async run({ host, options, member }: LogDeps, { node: name, ...request }, { signal }): Promise<LogPage> {
+      const here = member();
+      if (name === undefined || (here === null && name === options.name)) return readOwnLog(host, request);
+      const node = findNamed(here?.state.list('nodes') ?? [], name);
+      if (!here || !node)
+        throw new ApiFailure('not-found', `node ${JSON.stringify(name)} does not exist`, 'skein node list');
+      if (node.uuid === here.node_uuid) return readOwnLog(host, request);
+      try {
+        await awaitLink(here, node.member);
+        return await here.mesh.call(node.member, 'log.read', request, {
+          timeout_ms: peer_timeout_ms,
+          signal,
+        });
+      } catch (error) {
+        throw new ApiFailure(
+          'unavailable',
+          `cannot read the log of ${node.name}: ${(error as Error).message}`,
+          `on ${node.name}: journalctl -u skeind`,
+        );
+      }
+    },
+  }),
+};

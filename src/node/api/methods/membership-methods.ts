@@ -3,6 +3,7 @@
  * the way leaves a host that is in no cluster and can try again.
  */
 
+import * as z from 'zod';
 import type { AgentOptions } from '../../agent-options.ts';
 import type { Drivers } from '../../host/drivers.ts';
 import type { Env } from '../../host/env.ts';
@@ -10,11 +11,13 @@ import type { Host } from '../../host/host.ts';
 import type { KeeperClient } from '../../keeper/keeper-client.ts';
 import type { Member } from '../../member-types.ts';
 import { found } from '../../membership/bootstrap.ts';
-import { joinCluster, parseJoining } from '../../membership/joining.ts';
-import { parseLeave, refuseWhileKnown } from '../../membership/leave-check.ts';
+import type { init_schema } from '../../membership/init-command.ts';
+import { type join_schema, joinCluster, parseJoining } from '../../membership/joining.ts';
+import { refuseWhileKnown } from '../../membership/leave-check.ts';
 import { type MemberFile, removeMemberFile } from '../../membership/member-file.ts';
 import { superseded_next, supersededText } from '../../recovery/recover-api.ts';
 import { ApiFailure, type ApiHandler } from '../api-server.ts';
+import { bindMethods, hostMethod, type Input } from '../method.ts';
 
 const join_timeout_ms = 60_000;
 const init_timeout_ms = 20_000;
@@ -36,96 +39,116 @@ export interface MembershipMethodsDeps {
   exit(code: number): void;
 }
 
-export function membershipMethods(deps: MembershipMethodsDeps): ReadonlyMap<string, ApiHandler> {
-  const { options, env, host, keeper } = deps;
+interface Membership extends MembershipMethodsDeps {
   /** Whether this host is creating or joining a cluster right now. */
-  let changing = false;
+  changing: boolean;
   /** See JoiningDeps. */
-  let life = env.uuid();
-
-  /** A membership that cannot begin here (its port is taken, say) is none: the next start must not try it again. */
-  async function beginNew(file: MemberFile): Promise<Member> {
-    try {
-      return await deps.begin(file);
-    } catch (error) {
-      await removeMemberFile(host.membership);
-      // What it had opened already is closed by a new start.
-      env.after(100, () => deps.exit(1));
-      throw new ApiFailure(
-        'unavailable',
-        `the agent cannot start as a cluster member: ${(error as Error).message}`,
-      );
-    }
-  }
-
-  const leaveCluster: ApiHandler = async (params) => {
-    const { force } = parseLeave(params);
-    const [member, stood] = [deps.member(), deps.stood()];
-    const file = member?.file ?? stood;
-    if (!file) throw new ApiFailure('no-cluster', 'this host is not in a cluster', 'skein status');
-    const { cluster_name, node_name } = file;
-    if (!force && member) await refuseWhileKnown(member);
-    if (!force && stood) throw new ApiFailure('refused', supersededText(stood), superseded_next);
-    await deps
-      .leave(`requested on this host${force ? ' with --force' : ''}`, leave_tries)
-      .catch((error: Error) => {
-        // It was put out of action before: a new start makes a whole member of it again.
-        env.after(100, () => deps.exit(1));
-        throw new ApiFailure(
-          'refused',
-          `this host is still in cluster ${cluster_name}: ${error.message}`,
-          'skein node leave',
-        );
-      });
-    return { cluster_name, name: node_name };
-  };
-
-  async function exclusively<T>(act: () => Promise<T>): Promise<T> {
-    const [member, stood] = [deps.member(), deps.stood()];
-    if (member)
-      throw new ApiFailure(
-        'exists',
-        `this host is already a member of cluster ${member.file.cluster_name}`,
-        'skein status; if it was removed from that cluster while it was down: skein node leave --force',
-      );
-    if (stood) throw new ApiFailure('exists', supersededText(stood), superseded_next);
-    if (changing || deps.restarting())
-      throw new ApiFailure('refused', 'this host is being set up by another command', 'skein status');
-    changing = true;
-    try {
-      return await act();
-    } finally {
-      changing = false;
-    }
-  }
-
-  const initCluster: ApiHandler = (params) =>
-    exclusively(async () => {
-      const file = await found({ options, env, host, drivers: deps.drivers, boot: keeper.boot }, params);
-      const started = await beginNew(file);
-      const founded = () => started.state.get('cluster', 'cluster') !== undefined;
-      await until(started, init_timeout_ms, founded, 'the cluster to be created');
-      return { uuid: file.cluster_uuid, primary_ip: started.state.get('nodes', file.node_uuid)?.primary_ip };
-    });
-
-  const joinThis: ApiHandler = (params) =>
-    exclusively(async () => {
-      const joining = parseJoining({ options, env }, params);
-      const file = await joinCluster({ options, env, host, boot: keeper.boot, life }, joining);
-      // From here on it may vote under that number.
-      life = env.uuid();
-      const started = await beginNew(file);
-      const arrived = () => started.state.get('nodes', file.node_uuid) !== undefined;
-      await until(started, joining.timeout_ms ?? join_timeout_ms, arrived, 'the cluster configuration');
-      return { name: file.node_name, member: file.member, cluster_name: file.cluster_name };
-    });
-
-  return new Map([
-    ['cluster.init', initCluster],
-    ['cluster.join', joinThis],
-    ['cluster.leave', leaveCluster],
-  ]);
+  life: string;
 }
+
+export function membershipMethods(deps: MembershipMethodsDeps): ReadonlyMap<string, ApiHandler> {
+  return bindMethods(membership_methods, { ...deps, changing: false, life: deps.env.uuid() });
+}
+
+/** A membership that cannot begin here (its port is taken, say) is none: the next start must not try it again. */
+async function beginNew(deps: Membership, file: MemberFile): Promise<Member> {
+  try {
+    return await deps.begin(file);
+  } catch (error) {
+    await removeMemberFile(deps.host.membership);
+    // What it had opened already is closed by a new start.
+    deps.env.after(100, () => deps.exit(1));
+    throw new ApiFailure(
+      'unavailable',
+      `the agent cannot start as a cluster member: ${(error as Error).message}`,
+    );
+  }
+}
+
+async function exclusively<T>(deps: Membership, act: () => Promise<T>): Promise<T> {
+  const [member, stood] = [deps.member(), deps.stood()];
+  if (member)
+    throw new ApiFailure(
+      'exists',
+      `this host is already a member of cluster ${member.file.cluster_name}`,
+      'skein status; if it was removed from that cluster while it was down: skein node leave --force',
+    );
+  if (stood) throw new ApiFailure('exists', supersededText(stood), superseded_next);
+  if (deps.changing || deps.restarting())
+    throw new ApiFailure('refused', 'this host is being set up by another command', 'skein status');
+  deps.changing = true;
+  try {
+    return await act();
+  } finally {
+    deps.changing = false;
+  }
+}
+
+export const membership_methods = {
+  /** Creates a cluster of one. Like `cluster.join`, it refuses a member before it validates the parameters. */
+  'cluster.init': hostMethod({
+    params: z.custom<Input<typeof init_schema>>(),
+    access: 'root',
+    run: (deps: Membership, params): Promise<{ uuid: string; primary_ip?: string | undefined }> =>
+      exclusively(deps, async () => {
+        const { options, env, host, keeper } = deps;
+        const file = await found({ options, env, host, drivers: deps.drivers, boot: keeper.boot }, params);
+        const started = await beginNew(deps, file);
+        const founded = () => started.state.get('cluster', 'cluster') !== undefined;
+        await until(started, init_timeout_ms, founded, 'the cluster to be created');
+        return {
+          uuid: file.cluster_uuid,
+          primary_ip: started.state.get('nodes', file.node_uuid)?.primary_ip,
+        };
+      }),
+  }),
+  /** Joins this host to the cluster that made the token. Resolves when it is a member and has caught up. */
+  'cluster.join': hostMethod({
+    params: z.custom<Input<typeof join_schema>>(),
+    access: 'root',
+    run: (deps: Membership, params) =>
+      exclusively(deps, async () => {
+        const { options, env, host, keeper, life } = deps;
+        const joining = parseJoining({ options, env }, params);
+        const file = await joinCluster({ options, env, host, boot: keeper.boot, life }, joining);
+        // From here on it may vote under that number.
+        deps.life = env.uuid();
+        const started = await beginNew(deps, file);
+        const arrived = () => started.state.get('nodes', file.node_uuid) !== undefined;
+        await until(started, joining.timeout_ms ?? join_timeout_ms, arrived, 'the cluster configuration');
+        return { name: file.node_name, member: file.member, cluster_name: file.cluster_name };
+      }),
+  }),
+  /**
+   * Ends all guests of this host and forgets its membership. Refused while the cluster knows this host, or cannot be
+   * asked, unless `force`.
+   */
+  'cluster.leave': hostMethod({
+    params: z.object({ force: z.boolean().optional() }),
+    help: 'skein node leave --help',
+    access: 'root',
+    async run(deps: Membership, { force }) {
+      const [member, stood] = [deps.member(), deps.stood()];
+      const file = member?.file ?? stood;
+      if (!file) throw new ApiFailure('no-cluster', 'this host is not in a cluster', 'skein status');
+      const { cluster_name, node_name } = file;
+      if (!force && member) await refuseWhileKnown(member);
+      if (!force && stood) throw new ApiFailure('refused', supersededText(stood), superseded_next);
+      await deps
+        .leave(`requested on this host${force ? ' with --force' : ''}`, leave_tries)
+        .catch((error: Error) => {
+          // It was put out of action before: a new start makes a whole member of it again.
+          deps.env.after(100, () => deps.exit(1));
+          throw new ApiFailure(
+            'refused',
+            `this host is still in cluster ${cluster_name}: ${error.message}`,
+            'skein node leave',
+          );
+        });
+      return { cluster_name, name: node_name };
+    },
+  }),
+};
 
 function until(started: Member, timeout_ms: number, reached: () => boolean, what: string): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -148,65 +171,4 @@ function until(started: Member, timeout_ms: number, reached: () => boolean, what
     });
     check();
   });
-}
-
-const cluster_methods = [
-  'query',
-  'query2',
-  'query.fields',
-  'cluster.info',
-  'config.get',
-  'submit',
-  'job.watch',
-  'job.cancel',
-  'job.priority',
-  'job.archive',
-  'job.hold',
-  'maintenance.plan',
-  'balance.plan',
-  'placement.cluster',
-  'evacuation.plan',
-  'job.why',
-  'token.create',
-  'token.revoke',
-  'user.add',
-  'user.set',
-  'user.remove',
-  'user.list',
-  'user.totp-offer',
-  'ha.status',
-  'ha.disarm',
-  'ha.arm',
-  'ha.lift-brake',
-  'events',
-  'instance.console',
-  'instance.consoles',
-  'instance.console-log',
-  'instance.dry-start',
-  'instance.why',
-  'cluster.capacity',
-  'health',
-  'alert.list',
-  'alert.test',
-  'alert.target-add',
-  'alert.target-remove',
-  'raft.status',
-  'raft.transfer',
-  'test.propose',
-  'test.flush',
-  'test.crash',
-];
-
-/** Answers the methods that need a cluster on a host that has none. */
-export function withoutCluster(superseded: () => MemberFile | null): ReadonlyMap<string, ApiHandler> {
-  const refuse: ApiHandler = async () => {
-    const stood = superseded();
-    if (stood) throw new ApiFailure('refused', supersededText(stood), superseded_next);
-    throw new ApiFailure(
-      'no-cluster',
-      'this host is not in a cluster',
-      'skein cluster init --help, or skein join TOKEN',
-    );
-  };
-  return new Map(cluster_methods.map((name) => [name, refuse]));
 }

@@ -4,10 +4,11 @@ import type { Command } from '../../../config/commands.ts';
 import { meta_key } from '../../../config/keys.ts';
 import { endedBefore } from '../../../ops/engine/archiver.ts';
 import { byPriority } from '../../../ops/engine/queue-rules.ts';
+import { needs } from '../../access/bearer.ts';
 import type { Member } from '../../member-types.ts';
-import { ApiFailure, type ApiHandler } from '../api-server.ts';
-import { read_timeout_ms } from '../member-calls.ts';
-import { methodTable, no_params } from '../method-table.ts';
+import { ApiFailure } from '../api-server.ts';
+import { clusterMethod, no_params } from '../method.ts';
+import { readState } from '../read-state.ts';
 
 const propose_timeout_ms = 30_000;
 
@@ -20,51 +21,79 @@ const filter_schema = z.object({
   reason: z.array(z.unknown()).default([]),
 });
 
-export function queueMethods(member: Member): ReadonlyMap<string, ApiHandler> {
-  const { state, env, leader } = member;
-  const { methods, on } = methodTable(() => member.readBarrier(read_timeout_ms, false));
-  /** None of these does harm when it is done twice. */
-  const propose = (command: Command) =>
-    leader.call('lead.propose', { command }, { timeout_ms: propose_timeout_ms, repeat: true });
+/** None of these does harm when it is done twice. */
+const propose = ({ leader }: Member, command: Command) =>
+  leader.call('lead.propose', { command }, { timeout_ms: propose_timeout_ms, repeat: true });
 
-  on('filter.list', no_params, async () => ({ filters: [...state.list('filters')].sort(byPriority) }));
-
-  on('filter.set', filter_schema, async ({ uuid = env.uuid(), reason, ...rest }) => {
-    const filter = { ...rest, uuid, reason_trail: reason };
-    await propose({ type: 'filter-set', time: env.wall_s(), filter } as Command);
-    return { uuid };
-  });
-
-  on('filter.delete', z.object({ uuid: z.string().min(1) }), async ({ uuid }) => {
-    if (state.get('filters', uuid) === undefined)
-      throw new ApiFailure(
-        'not-found',
-        `job filter ${JSON.stringify(uuid)} does not exist`,
-        'skein filter list',
-      );
-    await propose({ type: 'filter-remove', time: env.wall_s(), uuid });
-    return null;
-  });
-
-  on('queue.info', no_params, async () => {
-    const open = state.find('jobs', 'open');
-    return {
-      drained: state.get('meta', meta_key)?.queue_drained === true,
-      running: open.filter((job) => job.start_timestamp !== null).length,
-      waiting: open.filter((job) => job.start_timestamp === null).length,
-    };
-  });
-
-  on('queue.drain', z.object({ drained: z.boolean() }), async ({ drained }) => {
-    await propose({ type: 'queue-drain', time: env.wall_s(), drained });
-    return null;
-  });
-
-  on('job.autoarchive', z.object({ age_s: z.number().min(0) }), async ({ age_s }) => {
-    const jobs = endedBefore(state, env.wall_s() - age_s);
-    if (jobs.length > 0) await propose({ type: 'job-archive', time: env.wall_s(), jobs });
-    return { archived: jobs.length };
-  });
-
-  return methods;
-}
+export const queue_methods = {
+  /** In the order in which they are looked at. */
+  'filter.list': clusterMethod({
+    params: no_params,
+    access: 'root',
+    async run(member) {
+      await readState(member, false);
+      return { filters: [...member.state.list('filters')].sort(byPriority) };
+    },
+  }),
+  /** Makes a rule of the job queue, or replaces the one with that uuid. */
+  'filter.set': clusterMethod({
+    params: filter_schema,
+    access: needs(['cluster'], 'modify', 'job filters'),
+    async run(member, given) {
+      await readState(member, false);
+      const { uuid = member.env.uuid(), reason, ...rest } = given;
+      const filter = { ...rest, uuid, reason_trail: reason };
+      await propose(member, { type: 'filter-set', time: member.env.wall_s(), filter } as Command);
+      return { uuid };
+    },
+  }),
+  'filter.delete': clusterMethod({
+    params: z.object({ uuid: z.string().min(1) }),
+    access: needs(['cluster'], 'modify', 'job filters'),
+    async run(member, { uuid }) {
+      await readState(member, false);
+      if (member.state.get('filters', uuid) === undefined)
+        throw new ApiFailure(
+          'not-found',
+          `job filter ${JSON.stringify(uuid)} does not exist`,
+          'skein filter list',
+        );
+      await propose(member, { type: 'filter-remove', time: member.env.wall_s(), uuid });
+      return null;
+    },
+  }),
+  'queue.info': clusterMethod({
+    params: no_params,
+    access: 'root',
+    async run(member) {
+      await readState(member, false);
+      const open = member.state.find('jobs', 'open');
+      return {
+        drained: member.state.get('meta', meta_key)?.queue_drained === true,
+        running: open.filter((job) => job.start_timestamp !== null).length,
+        waiting: open.filter((job) => job.start_timestamp === null).length,
+      };
+    },
+  }),
+  /** A drained queue takes no new jobs but the cluster's own. */
+  'queue.drain': clusterMethod({
+    params: z.object({ drained: z.boolean() }),
+    access: 'root',
+    async run(member, { drained }) {
+      await readState(member, false);
+      await propose(member, { type: 'queue-drain', time: member.env.wall_s(), drained });
+      return null;
+    },
+  }),
+  /** Those that ended at least so long ago, and on which no other waits. */
+  'job.autoarchive': clusterMethod({
+    params: z.object({ age_s: z.number().min(0) }),
+    access: 'root',
+    async run(member, { age_s }) {
+      await readState(member, false);
+      const jobs = endedBefore(member.state, member.env.wall_s() - age_s);
+      if (jobs.length > 0) await propose(member, { type: 'job-archive', time: member.env.wall_s(), jobs });
+      return { archived: jobs.length };
+    },
+  }),
+};

@@ -1,47 +1,52 @@
 /** API methods on the Raft group and on the events that its log produces. */
 import * as z from 'zod';
 import type { Node } from '../../../config/model.ts';
+import { needs } from '../../access/bearer.ts';
 import type { Member } from '../../member-types.ts';
-import { ApiFailure, type ApiHandler } from '../api-server.ts';
+import type { RaftStatus } from '../api-data.ts';
+import { ApiFailure } from '../api-server.ts';
 import { needNode, read_timeout_ms } from '../member-calls.ts';
-import { methodTable, no_params } from '../method-table.ts';
+import { clusterMethod, no_params } from '../method.ts';
 import { readState } from '../read-state.ts';
 
-const transfer_schema = z.object({ to: z.string().optional() });
-const events_schema = z.object({ since: z.number().int().nonnegative().optional() });
-
-export function raftMethods(member: Member): ReadonlyMap<string, ApiHandler> {
-  const { leader } = member;
-  const { methods, on } = methodTable();
-
-  on('raft.status', no_params, () =>
-    leader.call('lead.standings', {}, { timeout_ms: read_timeout_ms, repeat: true }),
-  );
-
-  on('raft.transfer', transfer_schema, async ({ to }) => {
-    await readState(member, false);
-    const node = to === undefined ? undefined : needNode(member, to);
-    if (node) checkNewLeader(member, node);
-    await leader.call(
-      'lead.transfer',
-      { to: node?.member ?? null },
-      { timeout_ms: read_timeout_ms, repeat: false },
-    );
-    return null;
-  });
-
-  on('events', events_schema, ({ since }, ctx) => {
-    return new Promise((resolve) => {
-      const stop = member.events.follow(since ?? 0, (event) => ctx.event(event));
-      ctx.signal.addEventListener('abort', () => {
-        stop();
-        resolve(null);
+export const raft_methods = {
+  /** As the leader sees the group. */
+  'raft.status': clusterMethod({
+    params: no_params,
+    access: 'root',
+    run: (member): Promise<RaftStatus> =>
+      member.leader.call('lead.standings', {}, { timeout_ms: read_timeout_ms, repeat: true }),
+  }),
+  'raft.transfer': clusterMethod({
+    params: z.object({ to: z.string().optional() }),
+    access: 'root',
+    async run(member, { to }) {
+      await readState(member, false);
+      const node = to === undefined ? undefined : needNode(member, to);
+      if (node) checkNewLeader(member, node);
+      await member.leader.call(
+        'lead.transfer',
+        { to: node?.member ?? null },
+        { timeout_ms: read_timeout_ms, repeat: false },
+      );
+      return null;
+    },
+  }),
+  /** Streams {@link ClusterEvent}s from `since` (log index; 0: from now) until the client goes. */
+  events: clusterMethod({
+    params: z.object({ since: z.number().int().nonnegative().optional() }),
+    access: needs('*', 'read', 'events'),
+    run(member, { since }, ctx) {
+      return new Promise((resolve) => {
+        const stop = member.events.follow(since ?? 0, (event) => ctx.event(event));
+        ctx.signal.addEventListener('abort', () => {
+          stop();
+          resolve(null);
+        });
       });
-    });
-  });
-
-  return methods;
-}
+    },
+  }),
+};
 
 /** Refuses what consensus would, in the operator's words. */
 function checkNewLeader(member: Member, node: Node): void {

@@ -8,7 +8,7 @@ import { policy_template_names, toGanetiTemplate } from '../../../config/disk-te
 import { default_hvparams, hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import type { Cluster } from '../../../config/model.ts';
 import { fillDiskParams, withoutMemoryAlias } from '../../../config/params.ts';
-import { ganeti_version } from '../../api/api-types.ts';
+import { ganeti_version } from '../../api/api-data.ts';
 import { policyForClients } from './field-sets.ts';
 
 const ganeti = { version: ganeti_version, config_version: 3_000_000, os_api: 20 } as const;

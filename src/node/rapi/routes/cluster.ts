@@ -1,9 +1,9 @@
 /** The cluster itself: rows of the table of resources. */
 
 import type { Cluster } from '../../../config/model.ts';
+import { HttpError } from '../../api/http-error.ts';
 import { infoSchema, listOf, rowOf, text } from '../answer-schema.ts';
 import type { ClusterApi } from '../cluster-api.ts';
-import { HttpError } from '../http-error.ts';
 import { dictBody, type RapiRequest } from '../request.ts';
 import { get, type Resource, submits } from '../resource.ts';
 import { clusterInfo } from './cluster-info.ts';

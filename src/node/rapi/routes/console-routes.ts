@@ -1,10 +1,10 @@
 /** Which consoles an instance has, and the file for a SPICE client. The WebSockets are in console-socket.ts. */
 import { isAmong, namesAllowed, namesConsole } from '../../../config/access/api-token.ts';
 import type { Caller } from '../../access/caller.ts';
-import type { InstanceConsoles } from '../../api/api-types.ts';
+import type { InstanceConsoles } from '../../api/api-data.ts';
+import { HttpError } from '../../api/http-error.ts';
 import { having, text } from '../answer-schema.ts';
 import type { ClusterApi } from '../cluster-api.ts';
-import { HttpError } from '../http-error.ts';
 import type { RapiRequest } from '../request.ts';
 import { get, type Resource } from '../resource.ts';
 

@@ -1,10 +1,10 @@
 /** `/2/filters`, the rules of the job queue: rows of the table of resources. They are changed at once, not by a job. */
 
+import { HttpError, shortened } from '../../api/http-error.ts';
 import { rowOf, shortOrBulk, text } from '../answer-schema.ts';
 import { objectOf } from '../body-schema.ts';
 import type { ClusterApi } from '../cluster-api.ts';
-import { HttpError } from '../http-error.ts';
-import { dictBody, type RapiRequest, shortened } from '../request.ts';
+import { dictBody, type RapiRequest } from '../request.ts';
 import { get, type Resource } from '../resource.ts';
 import { field_sets } from './field-sets.ts';
 

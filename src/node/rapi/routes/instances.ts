@@ -1,8 +1,9 @@
 /** `/2/instances`: rows of the table of resources. */
+
+import { HttpError, shortened } from '../../api/http-error.ts';
 import { listOf, text } from '../answer-schema.ts';
 import { bodyOf, objectOf } from '../body-schema.ts';
-import { HttpError } from '../http-error.ts';
-import { type Dict, dictBody, isDict, type RapiRequest, shortened } from '../request.ts';
+import { type Dict, dictBody, isDict, type RapiRequest } from '../request.ts';
 import {
   fillOpcode,
   get,

@@ -1,12 +1,12 @@
 /** `/2/jobs`: rows of the table of resources. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { JobEvent } from '../../api/api-types.ts';
+import type { JobEvent } from '../../api/api-data.ts';
+import { HttpError, shortened } from '../../api/http-error.ts';
 import { having, listOf, rowOf, shortOrBulk, text } from '../answer-schema.ts';
 import { objectOf } from '../body-schema.ts';
 import type { ClusterApi } from '../cluster-api.ts';
-import { HttpError } from '../http-error.ts';
-import { type Dict, dictBody, type RapiRequest, shortened } from '../request.ts';
+import { type Dict, dictBody, type RapiRequest } from '../request.ts';
 import { get, type Resource } from '../resource.ts';
 import { job_fields } from './field-sets.ts';
 

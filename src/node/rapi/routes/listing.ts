@@ -1,9 +1,9 @@
 /** Lists of objects, single objects and their tags: the same for every kind. */
 
+import { HttpError } from '../../api/http-error.ts';
 import type { QueryFilter } from '../../query/types.ts';
 import { listOf, rowOf, shortOrBulk, text } from '../answer-schema.ts';
 import type { ClusterApi } from '../cluster-api.ts';
-import { HttpError } from '../http-error.ts';
 import type { Dict, RapiRequest } from '../request.ts';
 import { get, type Resource, submits } from '../resource.ts';
 import { adapted, field_sets } from './field-sets.ts';

@@ -1,7 +1,8 @@
 /** `/2/nodes`: rows of the table of resources. */
+
+import { HttpError, shortened } from '../../api/http-error.ts';
 import { bodyOf } from '../body-schema.ts';
-import { HttpError } from '../http-error.ts';
-import { dictBody, shortened } from '../request.ts';
+import { dictBody } from '../request.ts';
 import {
   fillOpcode,
   get,

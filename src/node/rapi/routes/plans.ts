@@ -1,9 +1,9 @@
 /** Routes that show what a drain, a rebalance or a rolling reboot would do, and that pause a rolling reboot. */
 import { max_given_moves } from '../../../ops/planning/given-moves.ts';
+import { HttpError, shortened } from '../../api/http-error.ts';
 import type { Plan } from '../../api/plan-types.ts';
 import { having, listOf, text } from '../answer-schema.ts';
-import { HttpError } from '../http-error.ts';
-import { type QueryArgs, shortened } from '../request.ts';
+import type { QueryArgs } from '../request.ts';
 import { get, type Resource } from '../resource.ts';
 import { balanceSteps, drainSteps, maintenanceSteps } from './plan-steps.ts';
 

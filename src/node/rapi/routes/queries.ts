@@ -1,11 +1,11 @@
 /** `/2/query`: rows of the table of resources. */
 
+import { HttpError, shortened } from '../../api/http-error.ts';
 import type { QueryFilter, QueryKind } from '../../query/types.ts';
 import { query_kinds } from '../../query/types.ts';
 import { definitions, having, listOf } from '../answer-schema.ts';
 import { objectOf } from '../body-schema.ts';
-import { HttpError } from '../http-error.ts';
-import { dictBody, type RapiRequest, shortened } from '../request.ts';
+import { dictBody, type RapiRequest } from '../request.ts';
 import { get, type Resource } from '../resource.ts';
 
 function kindOf({ path }: RapiRequest): QueryKind {

@@ -7,8 +7,8 @@ import { verify } from '../../access/credentials.ts';
 import { hashPassword, max_password_chars } from '../../access/passwords.ts';
 import { csrfTokenOf, isDenied, type Sessions } from '../../access/sessions.ts';
 import { confirmTotp, offerTotp } from '../../access/totp.ts';
+import { HttpError } from '../../api/http-error.ts';
 import { sessionCookie } from '../browser-guards.ts';
-import { HttpError } from '../http-error.ts';
 import type { RapiRequest } from '../request.ts';
 import type { Method, Resource } from '../resource.ts';
 

@@ -1,7 +1,7 @@
 /** `/skein/v1`: what Ganeti's interface has no place for. */
-import type { ClusterEvent, JobEvent } from '../../api/api-types.ts';
+import type { ClusterEvent, JobEvent } from '../../api/api-data.ts';
+import { HttpError } from '../../api/http-error.ts';
 import { having, listOf, streamOf, text } from '../answer-schema.ts';
-import { HttpError } from '../http-error.ts';
 import type { RapiRequest } from '../request.ts';
 import { get, type Resource } from '../resource.ts';
 import { jobRow } from './jobs.ts';

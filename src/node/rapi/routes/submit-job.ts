@@ -1,8 +1,9 @@
 /** `POST /skein/v1/jobs`: submits opcodes directly, including those for which Ganeti's API has no route. */
+
+import { HttpError, shortened } from '../../api/http-error.ts';
 import { objectOf } from '../body-schema.ts';
-import { HttpError } from '../http-error.ts';
 import { public_opcodes, readPublicOpcode } from '../public-opcodes.ts';
-import { dictBody, shortened } from '../request.ts';
+import { dictBody } from '../request.ts';
 import type { Resource } from '../resource.ts';
 
 const max_opcodes = 100;

@@ -1,18 +1,8 @@
-/** The resources for what hosts and guests use, and how much of that a token may see. */
-import { isAmong, namesAllowed } from '../../../config/access/api-token.ts';
-import { type Bearer, lacks, pinned } from '../../access/token-ops.ts';
-import type { ApiMethods } from '../../api/api-types.ts';
-import type { NodeFacts } from '../../monitor/prometheus/fact-types.ts';
-import {
-  type History,
-  instance_series,
-  max_history_s,
-  node_series,
-  type Usage,
-} from '../../monitor/usage-types.ts';
+/** The resources for what hosts and guests use. */
+import { HttpError, shortened } from '../../api/http-error.ts';
+import { instance_series, max_history_s, node_series } from '../../monitor/usage-types.ts';
 import { having, listOf, text } from '../answer-schema.ts';
-import { HttpError } from '../http-error.ts';
-import { type RapiRequest, shortened } from '../request.ts';
+import type { RapiRequest } from '../request.ts';
 import { get, type Resource } from '../resource.ts';
 
 const default_history_s = 3_600;
@@ -72,48 +62,3 @@ export const usage_resources: readonly Resource[] = [
   history('node', node_series),
   history('instance', instance_series),
 ].map((resource) => ({ ...resource, stale_ok: true }));
-
-function mayRead({ token }: Bearer, kind: 'node' | 'instance'): (name: string) => boolean {
-  const allowed = namesAllowed(token.rights, kind, 'read');
-  return (name) => isAmong(name, allowed);
-}
-
-/** @throws HttpError 403 if the token may read neither a node nor an instance */
-function needSomething(who: Bearer): void {
-  const kinds = ['node', 'instance'] as const;
-  if (kinds.every((kind) => namesAllowed(who.token.rights, kind, 'read').length === 0))
-    throw lacks(who, 'instance', 'read', 'any of them');
-}
-
-export async function guardNodeFacts(who: Bearer, pass: () => Promise<unknown>): Promise<NodeFacts> {
-  needSomething(who);
-  const facts = (await pass()) as NodeFacts;
-  const isInstance = mayRead(who, 'instance');
-  return {
-    ...facts,
-    host: mayRead(who, 'node')(facts.node) ? facts.host : null,
-    instances: facts.instances.filter(({ name }) => isInstance(name)),
-  };
-}
-
-export async function guardUsage(who: Bearer, pass: () => Promise<unknown>): Promise<Usage> {
-  needSomething(who);
-  const { time, unreachable, nodes, instances } = (await pass()) as Usage;
-  const [isNode, isInstance] = [mayRead(who, 'node'), mayRead(who, 'instance')];
-  return {
-    time,
-    unreachable: unreachable.filter(isNode),
-    nodes: nodes.filter(({ name }) => isNode(name)),
-    instances: instances.filter(({ name }) => isInstance(name)),
-  };
-}
-
-/** @throws HttpError 403 unless the token may read the node or instance */
-export async function guardHistory(
-  who: Bearer,
-  params: ApiMethods['usage.history']['params'],
-  pass: (params: object) => Promise<unknown>,
-): Promise<History> {
-  const found = (await pass({ ...params, name: pinned(who, params.kind, 'read', params.name) })) as History;
-  return { ...found, unreachable: found.unreachable.filter(mayRead(who, 'node')) };
-}

@@ -5,13 +5,14 @@ import type { Command } from '../../../config/commands.ts';
 import { accept, apply, init, instanceAdd, stateWith } from '../../../config/testing/fixtures.ts';
 import { LoginLimits } from '../../access/login-limits.ts';
 import { Sessions } from '../../access/sessions.ts';
+import { parseUsers } from '../../access/users.ts';
+import type { InstanceConsoles } from '../../api/api-data.ts';
 import { ApiFailure, type ApiHandler } from '../../api/api-server.ts';
-import type { ApiMethods, InstanceConsoles } from '../../api/api-types.ts';
+import type { ApiMethods } from '../../api/api-types.ts';
 import type { FlowStream } from '../../mesh/flow.ts';
 import { createTestEnv } from '../../testing/env.ts';
 import { createClusterApi } from '../cluster-api.ts';
 import { startRapiServer } from '../server.ts';
-import { parseUsers } from '../users.ts';
 import { Browser } from './browser.ts';
 
 export const password = 'correct horse';

@@ -53,3 +53,9 @@ export function errorBody({ status, message, extras }: HttpError) {
     ...extras.body,
   };
 }
+
+/** A value as an error message quotes it. */
+export function shortened(value: unknown): string {
+  const text = JSON.stringify(value) ?? 'nothing';
+  return text.length > 80 ? `${text.slice(0, 77)}...` : text;
+}

@@ -1,0 +1,36 @@
+/** Which jobs a token may submit, and which are its own. Pure. */
+
+import { token_source, user_source } from '../../config/jobs/reason-trail.ts';
+import { jobKey } from '../../config/keys.ts';
+import type { Job, OpInput } from '../../config/model.ts';
+import { type Bearer, needAll } from './bearer.ts';
+import { permitOp } from './token-ops.ts';
+
+interface NewJob {
+  readonly ops: readonly OpInput[];
+  readonly priority?: number | undefined;
+  readonly depends?: readonly { readonly job: number }[] | undefined;
+  readonly reason?: Job['reason'] | undefined;
+}
+
+const markOf = ({ token }: Bearer) => `${token.name} ${token.uuid}`;
+const sourceOf = ({ is_user }: Bearer) => (is_user ? user_source : token_source);
+export const isOwn = (who: Bearer, reason: Job['reason']) =>
+  reason.some(([from, text]) => from === sourceOf(who) && text === markOf(who));
+
+export function needJob(who: Bearer, verb: 'read' | 'cancel', id: number): void {
+  const job = id > 0 ? who.state.get('jobs', jobKey(id)) : undefined;
+  if (!job || !isOwn(who, job.reason)) needAll(who, 'job', verb, `job ${id}`);
+}
+
+/** Checks the jobs, and records in each who has submitted it. @throws HttpError 403 */
+export function permitJobs<P extends { jobs: readonly NewJob[] }>(who: Bearer, params: P): P {
+  const jobs = params.jobs.map((job) => {
+    const { priority = 0, depends = [], reason = [] } = job;
+    if (priority < 0) needAll(who, 'cluster', 'modify', `the priority ${priority}`);
+    for (const other of depends) needJob(who, 'read', other.job);
+    const mark = [sourceOf(who), markOf(who), reason.at(-1)?.[2] ?? 0] as const;
+    return { ...job, ops: job.ops.map((op) => permitOp(who, op)), reason: [...reason, mark] };
+  });
+  return { ...params, jobs };
+}

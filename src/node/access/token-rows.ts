@@ -1,0 +1,31 @@
+/** Limits a query to the rows that a token may read, as the resource's `access` declares. Pure. */
+import { isAmong, namesAllowed } from '../../config/access/api-token.ts';
+import type { Job } from '../../config/model.ts';
+import { resources } from '../query/resources.ts';
+import type { QueryAnswer, QueryKind } from '../query/types.ts';
+import { type Bearer, lacks, mayAll, needs, type Pass } from './bearer.ts';
+import { isOwn } from './token-jobs.ts';
+
+export async function guardRows<P extends { what: QueryKind; fields?: readonly string[] | undefined }>(
+  who: Bearer,
+  params: P,
+  pass: Pass<P>,
+): Promise<unknown> {
+  const { what, fields = [] } = params;
+  async function only(field: string, keep: (value: unknown) => boolean) {
+    const found = (await pass({ ...params, fields: [field, ...fields] })) as QueryAnswer;
+    const data = found.data.filter(([cell]) => keep(cell?.[1])).map((row) => row.slice(1));
+    return { ...found, fields: found.fields.slice(1), data };
+  }
+  const access = Object.hasOwn(resources, what) ? resources[what].access : 'everything';
+  if (access === 'cluster' || access === 'everything')
+    return needs(access === 'cluster' ? [access] : '*', 'read', `a query of ${what}`)(who, params, pass);
+  const { kind, field } = access;
+  if (kind === 'job')
+    return mayAll(who, kind, 'read')
+      ? pass(params)
+      : only(field, (reason) => isOwn(who, reason as Job['reason']));
+  const allowed = namesAllowed(who.token.rights, kind, 'read');
+  if (allowed.length === 0) throw lacks(who, kind, 'read', 'any of them');
+  return only(field, (name) => isAmong(String(name), allowed));
+}
