@@ -37,7 +37,7 @@ export const raft_methods = {
     params: z.object({ since: z.number().int().nonnegative().optional() }),
     access: needs('*', 'read', 'events'),
     run(member, { since }, ctx) {
-      return new Promise((resolve) => {
+      return new Promise<null>((resolve) => {
         const stop = member.events.follow(since ?? 0, (event) => ctx.event(event));
         ctx.signal.addEventListener('abort', () => {
           stop();
