@@ -70,7 +70,7 @@ export const subjects = {
   source: ['src', 'sim/mutants'],
   ui: ['ui'],
   upgrades: [
-    'src/config/{levels.ts,store,*/apply-*,*/commands.ts,*/tables.ts}',
+    'src/config/{levels.ts,commands.ts,tables.ts,store,*/apply-*,*/commands.ts,*/tables.ts}',
     'src/node/keeper',
     'bin/skeind',
   ],

@@ -4,7 +4,7 @@
 
 import type { ApplyResult, Command } from './commands.ts';
 import type { TableName, Tables } from './model.ts';
-import type { Indexed, Term } from './store/index-keys.ts';
+import type { TableReader } from './store/table-reader.ts';
 
 export interface Change<T extends TableName = TableName> {
   readonly table: T;
@@ -14,19 +14,9 @@ export interface Change<T extends TableName = TableName> {
 }
 
 /** Reads of a consistent state. Objects are immutable and may be kept. */
-export interface StateView {
+export interface StateView extends TableReader {
   /** Index of the last applied entry. */
   readonly index: number;
-  get<T extends TableName>(table: T, key: string): Tables[T] | undefined;
-  /** In key order (jobs: by id). */
-  list<T extends TableName>(table: T): readonly Tables[T][];
-  /**
-   * Those that have a term, in key order; the size of the table does not matter. Whoever is given the same array as before
-   * knows that none of them has changed, come or gone; nor, of instances, any of their disks.
-   */
-  find<T extends Indexed>(table: T, term: Term): readonly Tables[T][];
-  /** Number of objects. */
-  count(table: TableName): number;
   /** What would come of a command now. Changes nothing. */
   foresee(command: Command): ApplyResult;
 }

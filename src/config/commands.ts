@@ -1,22 +1,105 @@
-/** The types of commands and of their results. command-schemas.ts describes each command. */
+/**
+ * The commands that change the replicated state, gathered from all subjects. Each is validated before it
+ * is proposed, and again when it is applied. Times, uuids and every other choice are in the command, so applying it is a pure
+ * function of state and command. A command whose condition does not hold changes nothing and says why.
+ */
 
-import type { Command } from './command-schemas.ts';
+import * as z from 'zod';
+import * as access from './access/commands.ts';
+import * as alerts from './alerts/commands.ts';
+import * as backups from './backups/commands.ts';
+import * as cluster from './cluster/commands.ts';
+import * as disks from './disks/commands.ts';
+import * as is from './field-schemas.ts';
+import * as ha from './ha/commands.ts';
+import * as images from './images/commands.ts';
+import * as instances from './instances/commands.ts';
+import * as jobs from './jobs/commands.ts';
+import * as networks from './networks/commands.ts';
+import * as nodes from './nodes/commands.ts';
+import * as snapshots from './snapshots/commands.ts';
+import { checkShape } from './store/check-shape.ts';
+import type { CommandWith } from './store/declare-command.ts';
+import { type CommandDeclaration, command, type Subject } from './store/declare-command.ts';
+import { mergeUnique } from './store/merge-unique.ts';
 import type { Refusal } from './store/refused.ts';
+import { refuse, shown } from './store/refused.ts';
 
-export type { Command, Refusal };
+export type { Refusal };
 
 export const command_version = 1;
 
-export type TagKind = Extract<Command, { type: 'tags' }>['kind'];
+export const subjects = [
+  access,
+  alerts,
+  backups,
+  cluster,
+  disks,
+  ha,
+  images,
+  instances,
+  jobs,
+  networks,
+  nodes,
+  snapshots,
+] as const satisfies readonly Subject[];
 
-/** The part of a command that keeps the serial numbers and times of imported objects. */
-export type Kept = Pick<Extract<Command, { type: 'group-add' }>, 'kept'>;
+/** Applies all of the commands or none. */
+const batch = command({
+  level: 1,
+  without_cluster: true,
+  fields: { commands: is.innerCommands },
+  apply: (_draft, { commands }, { applyAll }) => applyAll(commands),
+});
 
-export interface NodeJoined {
-  readonly uuid: string;
-  readonly member: number;
+const declared = mergeUnique([...subjects.map(({ commands }) => commands), { batch }]);
+
+type Declared = typeof declared;
+type Checked<T extends keyof Declared> = CommandWith<Declared[T]['fields'], T>;
+
+// A schema cannot have a type that is derived from itself, so the nested commands get their type here.
+interface StepEnd extends Checked<'step-end'> {
+  readonly commands: readonly Command[];
 }
+interface Batch extends Checked<'batch'> {
+  readonly commands: readonly Command[];
+}
+type Simple = Exclude<keyof Declared, 'step-end' | 'batch'>;
+
+export type Command = { [T in Simple]: Checked<T> }[Simple] | StepEnd | Batch;
+
+export type TagKind = Checked<'tags'>['kind'];
 
 export type ApplyResult =
   | { readonly ok: true; readonly value: unknown }
   | { readonly ok: false; readonly error: Refusal };
+
+/** The compiler cannot tell that a command has the fields of the declaration that its type selects. */
+export const declarations = declared as unknown as Readonly<
+  Record<Command['type'], CommandDeclaration<Record<never, never>>>
+>;
+
+/** Whether a cluster at this feature level accepts the command. */
+export function levelHasCommand(level: number, type: Command['type']): boolean {
+  return declarations[type].level <= level;
+}
+
+const schemas: ReadonlyMap<unknown, z.ZodType> = new Map(
+  Object.entries(declarations).map(([type, { fields }]) => [
+    type,
+    z.strictObject({ type: z.literal(type), time: is.time, ...fields }),
+  ]),
+);
+
+/** Throws `Refused` ('invalid') naming the field, its value and what was expected. */
+export function checkCommand(value: unknown): Command {
+  const type = typeof value === 'object' && value !== null && 'type' in value ? value.type : undefined;
+  const schema = schemas.get(type);
+  if (schema === undefined)
+    return refuse(
+      'invalid',
+      `unknown command ${shown(type)}: expected one of ${[...schemas.keys()].join(', ')}`,
+    );
+  checkShape(schema, value, String(type));
+  return value as Command;
+}

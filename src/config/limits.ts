@@ -1,6 +1,6 @@
 /**
- * Every bound of the replicated state, in one table. A command that would pass one of them is refused; nothing in the
- * state can grow without end. Ganeti's own limits where it has one.
+ * The bounds of the replicated state, besides those that tables declare. A command that would pass one is refused, so
+ * nothing in the state can grow without end. Where Ganeti has a limit, it is the same here.
  */
 
 export const limits = {
@@ -47,17 +47,12 @@ export const limits = {
   /** 1 PiB in MiB: a disk that is larger is a slip of the pen. */
   disk_mib: 1024 * 1024 * 1024,
 
-  backup_targets: 64,
   /** Of one instance. The backups under older names are found only by those names. */
   former_names: 8,
-  users: 1_000,
   /** A further login ends the oldest session. */
   sessions: 2_000,
   sessions_of_user: 20,
-  backup_schedules: 64,
-  images: 1_000,
   snapshots_per_instance: 32,
-  alert_targets: 20,
   /** Active alerts, and resolved ones that a target has not been told of. */
   alerts: 5_000,
   /** Raised by one command, and resolved by one. */
@@ -86,7 +81,7 @@ export const limits = {
   /** Of a query that is a job, as JSON. */
   query_result_chars: 64 * 1024,
   steps_per_op: 100_000,
-  /** To join; and as many of the remote API. */
+  /** Join tokens. */
   tokens: 1_000,
   rights_per_token: 100,
   /** Rules of the job queue, and what each may consist of. */

@@ -1,7 +1,7 @@
 /**
  * Inheritance of parameters: what is in force for an object, every layer taken into account. Later layers win.
  */
-import type { StateView } from './api.ts';
+
 import {
   type BeParams,
   default_beparams,
@@ -14,6 +14,7 @@ import { disk_roles } from './disks/state-disks.ts';
 import { default_hvparams } from './hypervisors/index.ts';
 import { cluster_key } from './keys.ts';
 import type { Cluster, Disk, Instance, Nic, Node, NodeGroup, Params } from './model.ts';
+import type { TableReader } from './store/table-reader.ts';
 
 /** `debian+minimal` is variant `minimal` of the OS `debian`. */
 export function osBase(os: string): string {
@@ -84,7 +85,7 @@ export function fillDiskParams(
 
 /** What a disk inherits on `node`, with its own parameters on top. */
 export function paramsOfDisk(
-  state: Pick<StateView, 'get'>,
+  state: Pick<TableReader, 'get'>,
   disk: Pick<Disk, 'dev_type' | 'params'>,
   node: string,
 ): Params {

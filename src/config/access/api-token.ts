@@ -1,11 +1,6 @@
 /** Tokens of the remote API and their rights (docs/reference/remote-api.md). The state holds the hash of a token, never the token. */
 
-import type { Command } from '../commands.ts';
-import { limits } from '../limits.ts';
-import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
-
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 
 const verbs_of = {
   instance: ['read', 'create', 'modify', 'remove', 'tag', 'power', 'move', 'export', 'console'],
@@ -82,23 +77,4 @@ export function checkRights(rights: readonly string[], level: number): void {
       'invalid',
       `the right instance:console needs feature level 3, but the cluster is at level ${level}; run skein cluster upgrade`,
     );
-}
-
-/** Value: null. */
-export function applyApiTokenAdd(draft: Draft, { token }: Of<'api-token-add'>): null {
-  checkRights(token.rights, draft.cluster().feature_level);
-  if (draft.get('api_tokens', token.name) !== undefined)
-    refuse('exists', `API token ${token.name} already exists`);
-  if (draft.count('api_tokens') >= limits.tokens)
-    refuse('full', `the limit of ${limits.tokens} API tokens is reached; remove some first`);
-  draft.put('api_tokens', token.name, token);
-  return null;
-}
-
-/** Value: null. */
-export function applyApiTokenRemove(draft: Draft, { name }: Of<'api-token-remove'>): null {
-  if (draft.get('api_tokens', name) === undefined)
-    refuse('not-found', `there is no API token ${shown(name)}`);
-  draft.delete('api_tokens', name);
-  return null;
 }

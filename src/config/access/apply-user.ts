@@ -1,13 +1,14 @@
 /** Commands on users and their sessions. The state holds neither a password nor a session's cookie, only their hashes. */
 
-import type { Command } from '../commands.ts';
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
+import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import { checkRights } from './api-token.ts';
 import type { LoginProof, Session, User } from './user-schemas.ts';
-
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
+import { loginProof, session, user } from './user-schemas.ts';
 
 function needUser(draft: Draft, name: string): User {
   return draft.get('users', name) ?? refuse('not-found', `there is no user ${shown(name)}`);
@@ -36,56 +37,73 @@ function makeRoom(draft: Draft, sessions: readonly Session[], limit: number): vo
   endSessions(draft, newest_first.slice(limit - 1));
 }
 
-/** Value: null. */
-export function applyUserAdd(draft: Draft, { user }: Of<'user-add'>): null {
-  checkRights(user.rights, draft.cluster().feature_level);
-  if (draft.get('users', user.name) !== undefined) refuse('exists', `user ${user.name} already exists`);
-  if (draft.count('users') >= limits.users)
-    refuse('full', `the limit of ${limits.users} users is reached; remove some first`);
-  // The new user hides an entry of the users file with the same name.
-  endSessions(draft, sessionsOf(draft, user.name));
-  draft.put('users', user.name, user);
-  return null;
-}
-
-/** Value: null. */
-export function applyUserSet(draft: Draft, { name, changes, proof }: Of<'user-set'>): null {
-  const user = needUser(draft, name);
-  if (changes.rights) checkRights(changes.rights, draft.cluster().feature_level);
-  // Only a change of the second factor needs a code.
-  if (proof) withProof('totp' in changes ? user : { ...user, totp: null }, proof);
-  draft.put('users', name, { ...user, ...changes });
-  if (changes.password_hash !== undefined) endSessions(draft, sessionsOf(draft, name));
-  return null;
-}
-
-/** Value: null. */
-export function applyUserRemove(draft: Draft, { name }: Of<'user-remove'>): null {
-  needUser(draft, name);
-  endSessions(draft, sessionsOf(draft, name));
-  draft.delete('users', name);
-  return null;
-}
-
-/** Value: null. Also removes the sessions that have expired. */
-export function applySessionAdd(draft: Draft, { session, proof, time }: Of<'session-add'>): null {
-  draft.cluster();
-  if (draft.get('sessions', session.id) !== undefined) return null;
-  if ((proof === null) === (session.file_entry === null))
-    refuse('invalid', 'a session needs either a proof or an entry of the users file');
-  const user = draft.get('users', session.user);
-  if (user && proof) draft.put('users', user.name, withProof(user, proof));
-  else if (user || proof) refuse('denied', `user ${shown(session.user)} was added or removed`);
-  const expired = [...draft.values('sessions')].filter(({ expires }) => expires <= time);
-  endSessions(draft, expired);
-  makeRoom(draft, sessionsOf(draft, session.user), limits.sessions_of_user);
-  makeRoom(draft, [...draft.values('sessions')], limits.sessions);
-  draft.put('sessions', session.id, session);
-  return null;
-}
-
-/** Value: null. */
-export function applySessionRemove(draft: Draft, { id }: Of<'session-remove'>): null {
-  if (draft.get('sessions', id) !== undefined) draft.delete('sessions', id);
-  return null;
-}
+export const user_commands = {
+  'user-add': command({
+    level: 3,
+    fields: { user },
+    apply(draft, { user }): void {
+      checkRights(user.rights, draft.cluster().feature_level);
+      if (draft.get('users', user.name) !== undefined) refuse('exists', `user ${user.name} already exists`);
+      draft.checkLimit('users');
+      // The new user hides an entry of the users file with the same name.
+      endSessions(draft, sessionsOf(draft, user.name));
+      draft.put('users', user.name, user);
+    },
+  }),
+  /** A new password ends all sessions of the user. `proof` is given when users change their own account. */
+  'user-set': command({
+    level: 3,
+    fields: {
+      name: is.name,
+      changes: z.strictObject({
+        rights: z.exactOptional(user.shape.rights),
+        password_hash: z.exactOptional(user.shape.password_hash),
+        totp: z.exactOptional(user.shape.totp),
+      }),
+      proof: z.exactOptional(loginProof),
+    },
+    apply(draft, { name, changes, proof }): void {
+      const user = needUser(draft, name);
+      if (changes.rights) checkRights(changes.rights, draft.cluster().feature_level);
+      // Only a change of the second factor needs a code.
+      if (proof) withProof('totp' in changes ? user : { ...user, totp: null }, proof);
+      draft.put('users', name, { ...user, ...changes });
+      if (changes.password_hash !== undefined) endSessions(draft, sessionsOf(draft, name));
+    },
+  }),
+  'user-remove': command({
+    level: 3,
+    fields: { name: is.name },
+    apply(draft, { name }): void {
+      needUser(draft, name);
+      endSessions(draft, sessionsOf(draft, name));
+      draft.delete('users', name);
+    },
+  }),
+  /** `proof` is null for a user of the users file. Also removes the sessions that have expired. */
+  'session-add': command({
+    level: 3,
+    fields: { session, proof: z.nullable(loginProof) },
+    apply(draft, { session, proof, time }): void {
+      draft.cluster();
+      if (draft.get('sessions', session.id) !== undefined) return;
+      if ((proof === null) === (session.file_entry === null))
+        refuse('invalid', 'a session needs either a proof or an entry of the users file');
+      const user = draft.get('users', session.user);
+      if (user && proof) draft.put('users', user.name, withProof(user, proof));
+      else if (user || proof) refuse('denied', `user ${shown(session.user)} was added or removed`);
+      const expired = [...draft.values('sessions')].filter(({ expires }) => expires <= time);
+      endSessions(draft, expired);
+      makeRoom(draft, sessionsOf(draft, session.user), limits.sessions_of_user);
+      makeRoom(draft, [...draft.values('sessions')], limits.sessions);
+      draft.put('sessions', session.id, session);
+    },
+  }),
+  'session-remove': command({
+    level: 3,
+    fields: { id: is.secretHash },
+    apply(draft, { id }): void {
+      if (draft.get('sessions', id) !== undefined) draft.delete('sessions', id);
+    },
+  }),
+};

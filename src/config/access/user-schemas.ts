@@ -1,9 +1,8 @@
-/** Users and their sessions as the state holds them, and the commands that change them (docs/guide/users.md). */
+/** Users and their sessions as the state holds them (docs/guide/users.md). */
 import * as z from 'zod';
-import * as is from '../object-schemas.ts';
+import * as is from '../field-schemas.ts';
 import type { Infer } from '../table-schema.ts';
-
-const rights = is.apiToken.shape.rights;
+import { apiToken } from './token-schemas.ts';
 
 /** It is stored under its name. */
 export const user = z.strictObject({
@@ -13,7 +12,7 @@ export const user = z.strictObject({
   /** Distinguishes its jobs from those of an earlier user with the same name. */
   uuid: is.id,
   password_hash: is.text,
-  rights,
+  rights: apiToken.shape.rights,
   /** The sealed TOTP secret, and the last time step whose code was accepted. Null if TOTP is off. */
   totp: z.nullable(z.strictObject({ secret: is.text, step: is.count })),
 });
@@ -30,24 +29,6 @@ export const session = z.strictObject({
 
 /** What the proposer has verified. The command is refused if that is out of date when it is applied. */
 export const loginProof = z.strictObject({ password_hash: is.text, totp_step: z.nullable(is.count) });
-
-export const user_commands = {
-  'user-add': { user },
-  /** A new password ends all sessions of the user. `proof` is given when users change their own account. */
-  'user-set': {
-    name: is.name,
-    changes: z.strictObject({
-      rights: z.exactOptional(rights),
-      password_hash: z.exactOptional(user.shape.password_hash),
-      totp: z.exactOptional(user.shape.totp),
-    }),
-    proof: z.exactOptional(loginProof),
-  },
-  'user-remove': { name: is.name },
-  /** `proof` is null for a user of the users file. */
-  'session-add': { session, proof: z.nullable(loginProof) },
-  'session-remove': { id: is.secretHash },
-};
 
 export type User = Infer<typeof user>;
 export type Session = Infer<typeof session>;

@@ -1,7 +1,7 @@
 /** Alert targets and alerts as commands carry them, and as the state holds them (feature level 3). */
 import * as z from 'zod';
+import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
-import * as is from '../object-schemas.ts';
 import type { Infer } from '../table-schema.ts';
 
 export const severity = z.enum(['warning', 'critical']);

@@ -1,13 +1,13 @@
 /** Commands on the schedules of backups. */
 
-import type { Command } from '../commands.ts';
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
 import { applyJobSubmit } from '../jobs/apply-job.ts';
-import { limits } from '../limits.ts';
+import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import type { BackupSchedule } from './backup-schedule.ts';
-
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
+import { backupSchedule } from './backup-schedule.ts';
 
 function scheduleOf(draft: Draft, name: string): BackupSchedule {
   return (
@@ -15,40 +15,50 @@ function scheduleOf(draft: Draft, name: string): BackupSchedule {
   );
 }
 
-/** Adds or replaces a schedule. Value: null. */
-export function applyBackupSchedulePut(draft: Draft, { schedule, time }: Of<'backup-schedule-put'>): null {
-  const earlier = draft.get('backup_schedules', schedule.name);
-  if (earlier === undefined && draft.count('backup_schedules') >= limits.backup_schedules)
-    refuse('full', `the limit of ${limits.backup_schedules} backup schedules is reached; remove some first`);
-  if (draft.get('backup_targets', schedule.target) === undefined)
-    refuse('not-found', `there is no backup target ${shown(schedule.target)}`);
-  const last_run = earlier?.last_run ?? null;
-  draft.put('backup_schedules', schedule.name, { ...schedule, mtime: time, last_run });
-  return null;
-}
-
-/** Value: null. */
-export function applyBackupScheduleRemove(draft: Draft, { name }: Of<'backup-schedule-remove'>): null {
-  draft.delete('backup_schedules', scheduleOf(draft, name).name);
-  return null;
-}
-
-/** One entry both submits the job and moves the due time on, so a run starts once, whichever host leads. Value: null. */
-export function applyBackupScheduleDue(draft: Draft, command: Of<'backup-schedule-due'>): null {
-  const { name, if_due, due, run, time } = command;
-  const schedule = scheduleOf(draft, name);
-  if (schedule.due !== if_due || schedule.paused) return null;
-  let { last_run } = schedule;
-  if (run) {
-    const ops = [{ OP_ID: 'OP_BACKUP_SCHEDULE_RUN', schedule_name: name }];
-    const [job] = applyJobSubmit(draft, {
-      type: 'job-submit',
-      time,
-      request_id: `schedule-${draft.index}`,
-      jobs: [{ ops, priority: 0, depends: [], reason: [['skein', `backup schedule ${name}`, 0]] }],
-    });
-    last_run = { job: job!, time };
-  }
-  draft.put('backup_schedules', name, { ...schedule, due, last_run });
-  return null;
-}
+export const backup_schedule_commands = {
+  /** Adds or replaces a schedule. */
+  'backup-schedule-put': command({
+    level: 3,
+    fields: { schedule: backupSchedule },
+    apply(draft, { schedule, time }): void {
+      const earlier = draft.get('backup_schedules', schedule.name);
+      if (earlier === undefined) draft.checkLimit('backup_schedules');
+      if (draft.get('backup_targets', schedule.target) === undefined)
+        refuse('not-found', `there is no backup target ${shown(schedule.target)}`);
+      const last_run = earlier?.last_run ?? null;
+      draft.put('backup_schedules', schedule.name, { ...schedule, mtime: time, last_run });
+    },
+  }),
+  'backup-schedule-remove': command({
+    level: 3,
+    fields: { name: is.name },
+    apply(draft, { name }): void {
+      draft.delete('backup_schedules', scheduleOf(draft, name).name);
+    },
+  }),
+  /**
+   * Sets when a schedule is due next, unless that has changed meanwhile. With `run`, it also submits the job of a run.
+   * One entry both submits the job and moves the due time on, so a run starts once, whichever host leads.
+   */
+  'backup-schedule-due': command({
+    level: 3,
+    fields: { name: is.name, if_due: is.time, due: is.time, run: z.boolean() },
+    apply(draft, command): void {
+      const { name, if_due, due, run, time } = command;
+      const schedule = scheduleOf(draft, name);
+      if (schedule.due !== if_due || schedule.paused) return;
+      let { last_run } = schedule;
+      if (run) {
+        const ops = [{ OP_ID: 'OP_BACKUP_SCHEDULE_RUN', schedule_name: name }];
+        const [job] = applyJobSubmit(draft, {
+          type: 'job-submit',
+          time,
+          request_id: `schedule-${draft.index}`,
+          jobs: [{ ops, priority: 0, depends: [], reason: [['skein', `backup schedule ${name}`, 0]] }],
+        });
+        last_run = { job: job!, time };
+      }
+      draft.put('backup_schedules', name, { ...schedule, due, last_run });
+    },
+  }),
+};

@@ -1,11 +1,11 @@
 /** Which instances the schedules cover, what they keep, and which backups are overdue. */
 
-import type { StateView } from '../api.ts';
 import type { Instance } from '../model.ts';
+import type { TableReader } from '../store/table-reader.ts';
 import { type Retention, retention_rules, type ScheduleSettings } from './backup-schedule.ts';
 import { backupStatusKey } from './backups.ts';
 
-type State = Pick<StateView, 'get' | 'list'>;
+type State = Pick<TableReader, 'get' | 'list'>;
 
 export function covers(state: State, { tags, groups }: ScheduleSettings, instance: Instance): boolean {
   if (instance.disks.length === 0 || instance.forthcoming) return false;

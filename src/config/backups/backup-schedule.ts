@@ -1,7 +1,7 @@
 /** A schedule of backups, as it is stored. */
 
 import * as z from 'zod';
-import * as is from '../object-schemas.ts';
+import * as is from '../field-schemas.ts';
 import { checkTargetName } from './backups.ts';
 
 export const retention_rules = ['last', 'daily', 'weekly', 'monthly'] as const;

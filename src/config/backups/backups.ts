@@ -4,8 +4,8 @@
  */
 
 import * as z from 'zod';
+import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
-import * as is from '../object-schemas.ts';
 import { checkDirectory, type Verdict } from '../validate.ts';
 
 export const backup_target_kinds = ['local', 'shared', 's3'] as const;

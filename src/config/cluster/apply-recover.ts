@@ -4,60 +4,74 @@
  * or its boot number, only on out-of-band power or an operator's word.
  */
 
-import type { Command } from '../commands.ts';
+import * as z from 'zod';
 import { endDoubts, epochs_per_generation, recoverMirrors } from '../disks/apply-mirror.ts';
+import * as is from '../field-schemas.ts';
 import { cluster_key, meta_key } from '../keys.ts';
 import type { Evidence, Meta, Recovery } from '../model.ts';
+import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
-
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 
 /** This text is part of the replicated state. Every version must write exactly the same one. */
 const unseen_reason = 'not seen since the cluster was recovered';
 
-/** The first command of a generation. Every node but the recovered one counts as not seen. Value: null. */
-export function applyClusterRecover(draft: Draft, command: Of<'cluster-recover'>): null {
-  const before = draft.cluster();
-  const { generation, node, words, time } = command;
-  if (generation <= before.generation)
-    refuse('stale', `generation ${generation} is not higher than the current ${before.generation}`);
-  draft.node(node);
-  const others = [...draft.values('nodes')].filter((other) => other.uuid !== node);
-  const unseen = others.map(({ uuid }) => ({ node: uuid, word: words.includes(uuid) }));
-  for (const other of others) {
-    const lost = { health: 'lost', health_since: time, health_reason: unseen_reason } as const;
-    draft.put('nodes', other.uuid, touched({ ...other, ...lost }, time));
-  }
-  recoverMirrors(draft, node, time);
-  // The lost voters may have named epochs that no log here tells of.
-  for (const instance of [...draft.values('instances')]) {
-    const { owner } = instance;
-    const last_epoch = Math.max(owner.epoch, instance.last_epoch ?? 0) + epochs_per_generation;
-    draft.put('instances', instance.uuid, touched({ ...instance, last_epoch }, time));
-  }
-  draft.put('cluster', cluster_key, touched({ ...before, generation }, time));
-  draft.put('meta', meta_key, { ...draft.meta(), recovery: { generation, time, node, unseen } });
-  return null;
-}
+export const recover_commands = {
+  /**
+   * The first command of a new generation. `cluster recover` writes it into the Raft log. Every node but the recovered
+   * one counts as not seen.
+   */
+  'cluster-recover': command({
+    level: 1,
+    fields: {
+      generation: is.count,
+      node: is.id,
+      /** The nodes that the operator has confirmed to be powered off. */
+      words: z.array(is.id).max(1_000),
+    },
+    apply(draft, command): void {
+      const before = draft.cluster();
+      const { generation, node, words, time } = command;
+      if (generation <= before.generation)
+        refuse('stale', `generation ${generation} is not higher than the current ${before.generation}`);
+      draft.node(node);
+      const others = [...draft.values('nodes')].filter((other) => other.uuid !== node);
+      const unseen = others.map(({ uuid }) => ({ node: uuid, word: words.includes(uuid) }));
+      for (const other of others) {
+        const lost = { health: 'lost', health_since: time, health_reason: unseen_reason } as const;
+        draft.put('nodes', other.uuid, touched({ ...other, ...lost }, time));
+      }
+      recoverMirrors(draft, node, time);
+      // The lost voters may have named epochs that no log here tells of.
+      for (const instance of [...draft.values('instances')]) {
+        const { owner } = instance;
+        const last_epoch = Math.max(owner.epoch, instance.last_epoch ?? 0) + epochs_per_generation;
+        draft.put('instances', instance.uuid, touched({ ...instance, last_epoch }, time));
+      }
+      draft.put('cluster', cluster_key, touched({ ...before, generation }, time));
+      draft.put('meta', meta_key, { ...draft.meta(), recovery: { generation, time, node, unseen } });
+    },
+  }),
+  /** The node was reachable for the first time in this generation. */
+  'node-seen': command({
+    level: 1,
+    fields: { uuid: is.id },
+    apply(draft, command): void {
+      forgetUnseen(draft, command.uuid);
+      endDoubts(draft, command.uuid, command.time);
+    },
+  }),
+};
 
-/** A node renewed its lease in this generation. Known already: no change. Value: null. */
-export function applyNodeSeen(draft: Draft, command: Of<'node-seen'>): null {
-  forgetUnseen(draft, command.uuid);
-  endDoubts(draft, command.uuid, command.time);
-  return null;
-}
-
-/** An operator says that the node is off, and stays so until it has left the cluster. Value: null. */
-export function applyNodeWord(draft: Draft, command: Of<'node-word'>): null {
-  const { name, uuid } = draft.node(command.uuid);
+/** An operator says that the node is off, and stays so until it has left the cluster. */
+export function applyNodeWord(draft: Draft, uuid: string): void {
+  const { name } = draft.node(uuid);
   const meta = draft.meta();
   const { recovery } = meta;
   if (recovery?.unseen.every((other) => other.node !== uuid) !== false)
-    return refuse('invalid', `node ${name} needs no fence confirmation: no recovery is waiting for it`);
+    refuse('invalid', `node ${name} needs no fence confirmation: no recovery is waiting for it`);
   const unseen = recovery.unseen.map((other) => (other.node === uuid ? { node: uuid, word: true } : other));
   draft.put('meta', meta_key, { ...meta, recovery: { ...recovery, unseen } });
-  return null;
 }
 
 /** Takes a node that was seen, or removed, off the list. */

@@ -1,30 +1,49 @@
 /**
  * Tags on any object that carries them.
  */
-import type { Command, TagKind } from '../commands.ts';
+
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
 import { cluster_key } from '../keys.ts';
+import type { CommandWith } from '../store/declare-command.ts';
+import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import { checkTagCount } from '../validate.ts';
 
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
+const tags_fields = {
+  kind: z.enum(['cluster', 'nodegroup', 'node', 'instance', 'network']),
+  uuid: z.union([z.literal(''), is.id]),
+  add: is.tags,
+  remove: is.tags,
+};
 
-/** Adds, then removes. A tag to remove that is not there is refused, one to add that is there is fine. Value: the tags. */
-export function applyTags(draft: Draft, command: Of<'tags'>): readonly string[] {
-  const before = tagsOf(draft, command.kind, command.uuid);
-  const tags = new Set([...before, ...command.add]);
-  const wrong = checkTagCount(command.kind, tags.size);
-  if (wrong !== null) refuse('invalid', wrong);
-  for (const tag of command.remove) {
-    if (!tags.delete(tag)) refuse('not-found', `the ${command.kind} has no tag ${shown(tag)}`);
-  }
-  const after = [...tags].sort();
-  const same = after.length === before.length && after.every((tag, at) => tag === before[at]);
-  if (!same) putTags(draft, command, after);
-  return after;
-}
+export const tags_commands = {
+  /** Adds first, then removes. Removing a missing tag is refused. Result: the tags. */
+  tags: command({
+    level: 1,
+    fields: tags_fields,
+    apply(draft, command): readonly string[] {
+      const before = tagsOf(draft, command.kind, command.uuid);
+      const tags = new Set([...before, ...command.add]);
+      const wrong = checkTagCount(command.kind, tags.size);
+      if (wrong !== null) refuse('invalid', wrong);
+      for (const tag of command.remove) {
+        if (!tags.delete(tag)) refuse('not-found', `the ${command.kind} has no tag ${shown(tag)}`);
+      }
+      const after = [...tags].sort();
+      const same = after.length === before.length && after.every((tag, at) => tag === before[at]);
+      if (!same) putTags(draft, command, after);
+      return after;
+    },
+  }),
+};
 
-function tagsOf(draft: Draft, kind: TagKind, uuid: string): readonly string[] {
+function tagsOf(
+  draft: Draft,
+  kind: CommandWith<typeof tags_fields>['kind'],
+  uuid: string,
+): readonly string[] {
   switch (kind) {
     case 'cluster': {
       const cluster = draft.cluster();
@@ -45,7 +64,7 @@ function tagsOf(draft: Draft, kind: TagKind, uuid: string): readonly string[] {
   }
 }
 
-function putTags(draft: Draft, command: Of<'tags'>, tags: readonly string[]): void {
+function putTags(draft: Draft, command: CommandWith<typeof tags_fields>, tags: readonly string[]): void {
   const { kind, uuid, time } = command;
   switch (kind) {
     case 'cluster':

@@ -3,9 +3,9 @@ import { test } from 'node:test';
 import type { Command } from '../commands.ts';
 import { default_ha } from '../defaults.ts';
 import { known_levels } from '../levels.ts';
-import { cluster_fields, haParams } from '../object-schemas.ts';
 import { accept, init, refuses, stateWith, now as time } from '../testing/fixtures.ts';
 import { cluster_parameter_list, clusterParameter } from './cluster-parameters.ts';
+import { cluster_fields, haParams } from './cluster-schemas.ts';
 
 const set = (changes: object): Command => ({ type: 'cluster-set', time, changes });
 

@@ -1,8 +1,8 @@
 /** The directories that a cluster keeps disks in. Pure. */
 
-import type { StateView } from '../api.ts';
 import { isPoolEnabled, storage_pools, templateOf } from '../disk-templates.ts';
 import { cluster_key } from '../keys.ts';
+import type { TableReader } from '../store/table-reader.ts';
 
 export interface StorageDir {
   readonly path: string;
@@ -14,7 +14,7 @@ export interface StorageDir {
 }
 
 /** The volume group that a node needs; undefined if no enabled disk template uses one, or the node runs no guests. */
-export function volumeGroupOf(state: Pick<StateView, 'get'>, node_uuid: string): string | undefined {
+export function volumeGroupOf(state: Pick<TableReader, 'get'>, node_uuid: string): string | undefined {
   const cluster = state.get('cluster', cluster_key);
   const needed =
     cluster && state.get('nodes', node_uuid)?.vm_capable && isPoolEnabled(cluster, 'volume-group');
@@ -23,7 +23,7 @@ export function volumeGroupOf(state: Pick<StateView, 'get'>, node_uuid: string):
 
 /** Those of the enabled disk templates; none on a node that runs no guests. */
 export function storageDirsOf(
-  state: Pick<StateView, 'get' | 'list'>,
+  state: Pick<TableReader, 'get' | 'list'>,
   node_uuid: string,
 ): readonly StorageDir[] {
   const cluster = state.get('cluster', cluster_key);

@@ -7,18 +7,20 @@
  */
 
 import { unseenNodes } from '../cluster/apply-recover.ts';
-import type { Command } from '../commands.ts';
 import { detachedTemplate, isShared } from '../disk-templates.ts';
+import * as is from '../field-schemas.ts';
 import { checkLevel } from '../levels.ts';
 import type { Disk, Instance } from '../model.ts';
+import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
+import type { Infer } from '../table-schema.ts';
+import type * as schemas from './disk-schemas.ts';
 
-type DisksSet = Required<Extract<Command, { type: 'disks-set' }>>;
 /** A disk that an instance gets with its data. */
-export type Attached = DisksSet['attach'][number];
+export type Attached = Infer<typeof schemas.attached>;
 /** A disk whose data is kept when its instance loses it. */
-export type Detached = DisksSet['detach'][number];
+export type Detached = Infer<typeof schemas.detached>;
 
 /** How messages call it. */
 export const diskLabel = ({ name, uuid }: Pick<Disk, 'name' | 'uuid'>): string =>
@@ -83,7 +85,7 @@ function checkCopy(draft: Draft, instance: Instance, copy: string | undefined): 
   }
 }
 
-type Seen = Pick<Extract<Command, { type: 'disk-remove' }>, 'uuid' | 'if_serial'>;
+type Seen = Pick<Attached, 'uuid' | 'if_serial'>;
 
 /** As {@link detachDisk}. */
 export function attachDisk(draft: Draft, instance: Instance, seen: Attached): void {
@@ -104,11 +106,16 @@ export function attachDisk(draft: Draft, instance: Instance, seen: Attached): vo
   if (seen.copy === undefined) draft.put('disks', disk.uuid, { ...disk, instance: instance.uuid });
 }
 
-/** Value: null. */
-export function applyDiskRemove(draft: Draft, seen: Seen): null {
-  draft.delete('disks', unusedDisk(draft, seen).uuid);
-  return null;
-}
+export const detached_commands = {
+  /** Deletes a detached disk from the state, unless it has changed since it had that serial number. */
+  'disk-remove': command({
+    level: 2,
+    fields: { uuid: is.id, if_serial: is.count },
+    apply(draft, seen): void {
+      draft.delete('disks', unusedDisk(draft, seen).uuid);
+    },
+  }),
+};
 
 function unusedDisk(draft: Draft, { uuid, if_serial }: Seen): Disk {
   const disk = draft.get('disks', uuid) ?? refuse('not-found', `there is no disk ${uuid}`);

@@ -3,37 +3,50 @@
  * uses it, so that no file is ever larger than its disk, nor one that is used smaller.
  */
 
-import type { Command } from '../commands.ts';
+import * as z from 'zod';
 import { usesDrbd } from '../disk-templates.ts';
+import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
 import type { DiskMirror } from '../model.ts';
-import { type Draft, touched } from '../store/draft.ts';
+import { command } from '../store/declare-command.ts';
+import { touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { keepSoundCopy } from './apply-mirror.ts';
 
-/** Value: null. */
-export function applyDiskGrow(draft: Draft, command: Extract<Command, { type: 'disk-grow' }>): null {
-  const { if_epoch, size, time } = command;
-  const instance = draft.instance(command.uuid);
-  const { name, owner, disks } = instance;
-  if (owner.epoch !== if_epoch)
-    refuse('stale', `instance ${name} is in epoch ${owner.epoch}: expected ${if_epoch}`);
-  const disk = disks.includes(command.disk) ? draft.get('disks', command.disk) : undefined;
-  if (disk === undefined) return refuse('not-found', `instance ${name} has no disk ${command.disk}`);
-  if (size <= disk.size || size > limits.disk_mib)
-    refuse(
-      'invalid',
-      `${disk.iv_name} of ${name} cannot grow to ${size} MiB: expected more than its current ${disk.size} MiB, and at most ${limits.disk_mib} MiB`,
-    );
-  keepSoundCopy(draft, instance);
-  const mirror = disk.mirror && grown(disk.mirror, owner.node, disk.dev_type);
-  draft.put(
-    'disks',
-    disk.uuid,
-    touched({ ...disk, size, ...(mirror === undefined ? {} : { mirror }) }, time),
-  );
-  return null;
-}
+export const disk_commands = {
+  /** Records a larger size for a disk of the instance `uuid`. Its replicas are grown afterwards. */
+  'disk-grow': command({
+    level: 1,
+    fields: {
+      uuid: is.id,
+      if_epoch: is.ordinal,
+      disk: is.id,
+      /** MiB. */
+      size: z.int().min(1).max(limits.disk_mib),
+    },
+    apply(draft, command): void {
+      const { if_epoch, size, time } = command;
+      const instance = draft.instance(command.uuid);
+      const { name, owner, disks } = instance;
+      if (owner.epoch !== if_epoch)
+        refuse('stale', `instance ${name} is in epoch ${owner.epoch}: expected ${if_epoch}`);
+      const disk = disks.includes(command.disk) ? draft.get('disks', command.disk) : undefined;
+      if (disk === undefined) refuse('not-found', `instance ${name} has no disk ${command.disk}`);
+      if (size <= disk.size || size > limits.disk_mib)
+        refuse(
+          'invalid',
+          `${disk.iv_name} of ${name} cannot grow to ${size} MiB: expected more than its current ${disk.size} MiB, and at most ${limits.disk_mib} MiB`,
+        );
+      keepSoundCopy(draft, instance);
+      const mirror = disk.mirror && grown(disk.mirror, owner.node, disk.dev_type);
+      draft.put(
+        'disks',
+        disk.uuid,
+        touched({ ...disk, size, ...(mirror === undefined ? {} : { mirror }) }, time),
+      );
+    },
+  }),
+};
 
 /**
  * Two copies that are the same grow alike: both get zeros. Otherwise the guest may run, and its hypervisor cannot go on

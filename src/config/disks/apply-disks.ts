@@ -1,66 +1,99 @@
 /** Which disks an instance has. A disk belongs to one instance at most, and is entered before anything of it is made. */
 
-import type { Command } from '../commands.ts';
+import * as z from 'zod';
 import { hasDisks, isReplicated } from '../disk-templates.ts';
+import * as is from '../field-schemas.ts';
 import { checkNewDisks } from '../instances/apply-instance.ts';
 import { checkEpoch } from '../instances/epoch.ts';
 import { checkLevel } from '../levels.ts';
+import { limits } from '../limits.ts';
 import type { Disk } from '../model.ts';
 import { refuseWithSnapshots } from '../snapshots/apply-snapshot.ts';
+import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { attachDisk, detachDisk } from './apply-detached.ts';
 import { releaseIfInSync } from './apply-kept.ts';
 import { keepSoundCopy } from './apply-mirror.ts';
+import * as schemas from './disk-schemas.ts';
 
-/** Value: null. */
-export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'disks-set' }>): null {
-  const { uuid, if_epoch, disks, attach = [], detach = [], time } = command;
-  const instance = draft.instance(uuid);
-  const { name, disk_template } = instance;
-  checkEpoch(instance, if_epoch);
-  if (instance.migration !== undefined) refuse('in-use', `instance ${name} is being migrated`);
-  if (disks.length === 0 && hasDisks(disk_template))
-    refuse(
-      'invalid',
-      `instance ${name} would have no disks, but disk template ${disk_template} needs at least one`,
-    );
-  const uuids = disks.map((disk) => disk.uuid);
-  if (new Set(uuids).size !== uuids.length) refuse('exists', `two disks of ${name} have the same UUID`);
-  refuseWithSnapshots(
-    draft,
-    instance,
-    'lose a disk',
-    instance.disks.filter((disk) => !uuids.includes(disk)),
-  );
-  const handed = [...attach, ...detach];
-  if (
-    attach.some((disk) => !uuids.includes(disk.copy ?? disk.uuid)) ||
-    detach.some((disk) => uuids.includes(disk.uuid))
-  )
-    refuse('invalid', `the new disk list of ${name} must include every attached disk and no detached one`);
-  if (new Set(handed.map((disk) => disk.uuid)).size !== handed.length)
-    refuse('invalid', `a disk of ${name} is attached or detached more than once`);
-  const kept = handed.filter(({ copy }) => copy === undefined).map((disk) => disk.uuid);
-  for (const seen of attach) attachDisk(draft, instance, seen);
-  for (const disk of detach) detachDisk(draft, instance, disk, time);
-  const added = disks.filter((disk) => !instance.disks.includes(disk.uuid) && !kept.includes(disk.uuid));
-  // The other node would lack the new disk, and its better copies be of no use.
-  if (added.length > 0) keepSoundCopy(draft, instance);
-  checkNewDisks(draft, { instance: { ...instance, disks: added.map((disk) => disk.uuid) }, disks: added });
-  for (const [index, given] of disks.entries()) {
-    const disk = { ...given, iv_name: `disk/${index}` };
-    const had = draft.get('disks', disk.uuid);
-    if (had !== undefined) changeDisk(draft, had, disk, time);
-    else draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
-  }
-  for (const gone of [...instance.disks, ...attach.map((disk) => disk.uuid)])
-    if (!uuids.includes(gone) && !kept.includes(gone)) draft.delete('disks', gone);
-  draft.put('instances', uuid, touched({ ...instance, disks: uuids }, time));
-  // The only disk that was out of sync may be gone now.
-  releaseIfInSync(draft, draft.instance(uuid), time);
-  return null;
-}
+export const disks_commands = {
+  /**
+   * Sets the instance's disks and their order. New ones are added, and those left out are deleted from the state. The
+   * name, mode and size of an existing disk may change.
+   */
+  'disks-set': command({
+    level: 1,
+    fields: {
+      uuid: is.id,
+      if_epoch: is.ordinal,
+      disks: z.array(schemas.newDisk).max(limits.disks_per_instance),
+      /**
+       * Those of `disks` that were detached, and have not changed since they had that serial number. For a mirrored
+       * instance, `copy` is the new disk in `disks` that has the data, and the detached disk is deleted from the
+       * state.
+       */
+      attach: z.exactOptional(z.array(schemas.attached).max(limits.disks_per_instance)),
+      /**
+       * Disks that are left out but kept, detached, with that name and mode. A mirrored disk is deleted from the
+       * state, and `copy` is the `file` disk with the data of the owner's replica that is kept instead.
+       */
+      detach: z.exactOptional(z.array(schemas.detached).max(limits.disks_per_instance)),
+    },
+    apply(draft, command): void {
+      const { uuid, if_epoch, disks, attach = [], detach = [], time } = command;
+      const instance = draft.instance(uuid);
+      const { name, disk_template } = instance;
+      checkEpoch(instance, if_epoch);
+      if (instance.migration !== undefined) refuse('in-use', `instance ${name} is being migrated`);
+      if (disks.length === 0 && hasDisks(disk_template))
+        refuse(
+          'invalid',
+          `instance ${name} would have no disks, but disk template ${disk_template} needs at least one`,
+        );
+      const uuids = disks.map((disk) => disk.uuid);
+      if (new Set(uuids).size !== uuids.length) refuse('exists', `two disks of ${name} have the same UUID`);
+      refuseWithSnapshots(
+        draft,
+        instance,
+        'lose a disk',
+        instance.disks.filter((disk) => !uuids.includes(disk)),
+      );
+      const handed = [...attach, ...detach];
+      if (
+        attach.some((disk) => !uuids.includes(disk.copy ?? disk.uuid)) ||
+        detach.some((disk) => uuids.includes(disk.uuid))
+      )
+        refuse(
+          'invalid',
+          `the new disk list of ${name} must include every attached disk and no detached one`,
+        );
+      if (new Set(handed.map((disk) => disk.uuid)).size !== handed.length)
+        refuse('invalid', `a disk of ${name} is attached or detached more than once`);
+      const kept = handed.filter(({ copy }) => copy === undefined).map((disk) => disk.uuid);
+      for (const seen of attach) attachDisk(draft, instance, seen);
+      for (const disk of detach) detachDisk(draft, instance, disk, time);
+      const added = disks.filter((disk) => !instance.disks.includes(disk.uuid) && !kept.includes(disk.uuid));
+      // The other node would lack the new disk, and its better copies be of no use.
+      if (added.length > 0) keepSoundCopy(draft, instance);
+      checkNewDisks(draft, {
+        instance: { ...instance, disks: added.map((disk) => disk.uuid) },
+        disks: added,
+      });
+      for (const [index, given] of disks.entries()) {
+        const disk = { ...given, iv_name: `disk/${index}` };
+        const had = draft.get('disks', disk.uuid);
+        if (had !== undefined) changeDisk(draft, had, disk, time);
+        else draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
+      }
+      for (const gone of [...instance.disks, ...attach.map((disk) => disk.uuid)])
+        if (!uuids.includes(gone) && !kept.includes(gone)) draft.delete('disks', gone);
+      draft.put('instances', uuid, touched({ ...instance, disks: uuids }, time));
+      // The only disk that was out of sync may be gone now.
+      releaseIfInSync(draft, draft.instance(uuid), time);
+    },
+  }),
+};
 
 function changeDisk(
   draft: Draft,

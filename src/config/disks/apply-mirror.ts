@@ -5,11 +5,14 @@
  * leaves it in favour of one that has failed.
  */
 
-import type { Command } from '../commands.ts';
+import * as z from 'zod';
 import { isReplicated, usesDrbd } from '../disk-templates.ts';
+import * as is from '../field-schemas.ts';
 import { contestedCopy, openChoice, soundNodeIn } from '../ha/good-replica.ts';
 import { checkLevel } from '../levels.ts';
+import { limits } from '../limits.ts';
 import type { Disk, DiskMirror, Instance, Node } from '../model.ts';
+import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import { checkDrbdDisks } from './apply-drbd.ts';
@@ -17,48 +20,154 @@ import { formerReplicas, releaseIfInSync } from './apply-kept.ts';
 import { withReplicaOn } from './drbd.ts';
 import { isKeptOn, isReusable } from './kept-replicas.ts';
 
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 type MirroredDisk = Disk & { readonly mirror: DiskMirror };
 
 /** More than a disk, or an instance, can have had since the last entry that a recovered host knows. */
 export const epochs_per_generation = 1_000_000;
 
-/** Value: null. */
-export function applyMirrorAlone(draft: Draft, command: Of<'mirror-alone'>): null {
-  const instance = inEpoch(draft, command.uuid, command.if_epoch);
-  keepSoundCopy(draft, instance);
-  const { activated } = command;
-  if (activated) checkLevel('syncing a stopped instance', draft.cluster().feature_level);
-  for (const { uuid, if_epoch } of command.disks) {
-    const disk = diskOf(draft, instance, uuid, if_epoch);
-    const { activated: _before, ...known } = disk.mirror;
-    const mirror = { ...known, ...(activated && { activated }) };
-    putAlone(draft, { ...disk, mirror }, instance.owner.node, command.time);
-  }
-  return null;
-}
+const disksInEpoch = z
+  .array(z.strictObject({ uuid: is.id, if_epoch: is.ordinal }))
+  .min(1)
+  .max(limits.disks_per_instance);
 
-/** Value: null. */
-export function applyMirrorEven(draft: Draft, command: Of<'mirror-even'>): null {
-  const instance = inEpoch(draft, command.uuid, command.if_epoch);
-  for (const { uuid, if_epoch } of command.disks) {
-    const disk = diskOf(draft, instance, uuid, if_epoch);
-    if (disk.mirror.in_sync.length < 2)
-      refuse('invalid', `${disk.iv_name} of ${instance.name} has only one replica in sync: expected two`);
-    draft.put('disks', disk.uuid, touched({ ...disk, mirror: { ...disk.mirror, even: true } }, command.time));
-  }
-  return null;
-}
-
-/** Value: null. */
-export function applyMirrorFailed(draft: Draft, command: Of<'mirror-failed'>): null {
-  const instance = inEpoch(draft, command.uuid, command.if_epoch);
-  // It is so whichever copies count by now.
-  const disk = diskOf(draft, instance, command.disk, null);
-  const { even: _not_known, ...known } = disk.mirror;
-  draft.put('disks', disk.uuid, touched({ ...disk, mirror: { ...known, own_failed: true } }, command.time));
-  return null;
-}
+export const mirror_commands = {
+  /**
+   * Only the owner's replicas of these disks are in sync from now on, each under a new epoch. Refused unless the
+   * instance and every disk are in the epochs named.
+   */
+  'mirror-alone': command({
+    level: 1,
+    fields: {
+      uuid: is.id,
+      if_epoch: is.ordinal,
+      disks: disksInEpoch,
+      /** Sets `activated` of these disks. Without it, that mark is cleared. */
+      activated: z.exactOptional(z.literal(true)),
+    },
+    apply(draft, command): void {
+      const instance = inEpoch(draft, command.uuid, command.if_epoch);
+      keepSoundCopy(draft, instance);
+      const { activated } = command;
+      if (activated) checkLevel('syncing a stopped instance', draft.cluster().feature_level);
+      for (const { uuid, if_epoch } of command.disks) {
+        const disk = diskOf(draft, instance, uuid, if_epoch);
+        const { activated: _before, ...known } = disk.mirror;
+        const mirror = { ...known, ...(activated && { activated }) };
+        putAlone(draft, { ...disk, mirror }, instance.owner.node, command.time);
+      }
+    },
+  }),
+  /** Both replicas of these disks are identical: the guest was paused with no write in flight, and has stopped. */
+  'mirror-even': command({
+    level: 1,
+    fields: { uuid: is.id, if_epoch: is.ordinal, disks: disksInEpoch },
+    apply(draft, command): void {
+      const instance = inEpoch(draft, command.uuid, command.if_epoch);
+      for (const { uuid, if_epoch } of command.disks) {
+        const disk = diskOf(draft, instance, uuid, if_epoch);
+        if (disk.mirror.in_sync.length < 2)
+          refuse('invalid', `${disk.iv_name} of ${instance.name} has only one replica in sync: expected two`);
+        draft.put(
+          'disks',
+          disk.uuid,
+          touched({ ...disk, mirror: { ...disk.mirror, even: true } }, command.time),
+        );
+      }
+    },
+  }),
+  /** The owner's replica of this disk has returned an I/O error. */
+  'mirror-failed': command({
+    level: 1,
+    fields: { uuid: is.id, if_epoch: is.ordinal, disk: is.id },
+    apply(draft, command): void {
+      const instance = inEpoch(draft, command.uuid, command.if_epoch);
+      // It is so whichever copies count by now.
+      const disk = diskOf(draft, instance, command.disk, null);
+      const { even: _not_known, ...known } = disk.mirror;
+      draft.put(
+        'disks',
+        disk.uuid,
+        touched({ ...disk, mirror: { ...known, own_failed: true } }, command.time),
+      );
+    },
+  }),
+  /** Both replicas have every acknowledged write, and in this epoch no write is acknowledged before both have it. */
+  'mirror-in-sync': command({
+    level: 1,
+    fields: { uuid: is.id, if_epoch: is.ordinal, disk: is.id, if_disk_epoch: is.ordinal },
+    apply(draft, command): void {
+      const instance = inEpoch(draft, command.uuid, command.if_epoch);
+      const disk = diskOf(draft, instance, command.disk, command.if_disk_epoch);
+      if (disk.mirror.nodes.length < 2)
+        refuse('invalid', `${disk.iv_name} of ${instance.name} has no secondary replica`);
+      const { even: _written_since, activated: _by_a_guest, ...known } = disk.mirror;
+      const mirror = { ...known, in_sync: known.nodes };
+      draft.put('disks', disk.uuid, touched({ ...disk, mirror }, command.time));
+      releaseIfInSync(draft, instance, command.time);
+    },
+  }),
+  /**
+   * Moves the secondary replicas of all the instance's disks to `node`, or drops them if that is null. The new
+   * replicas start out of sync.
+   */
+  'mirror-secondary': command({
+    level: 1,
+    fields: {
+      uuid: is.id,
+      if_epoch: is.ordinal,
+      node: z.nullable(is.id),
+      /** Which former replicas are kept until the new ones are in sync (apply-kept.ts). Absent: none. */
+      keep: z.exactOptional(z.enum(['all', 'earlier'])),
+    },
+    apply(draft, command): void {
+      const instance = inEpoch(draft, command.uuid, command.if_epoch);
+      if (command.keep) checkLevel('a kept replica', draft.cluster().feature_level);
+      // This is one of the two answers; repair never gives it.
+      if (openChoice(draft, instance) === null) keepSoundCopy(draft, instance);
+      const { owner } = instance;
+      const node = command.node === null ? null : draft.node(command.node);
+      if (node !== null) checkHolder(node);
+      if (node?.uuid === owner.node)
+        refuse(
+          'invalid',
+          `instance ${instance.name} has ${node.name} as its primary node; the secondary replica needs a different node`,
+        );
+      for (const disk of mirroredDisks(draft, instance)) {
+        const nodes = node === null ? [owner.node] : [owner.node, node.uuid];
+        // What it removes may be what was made for this.
+        if (node !== null && disk.mirror.stale?.includes(node.uuid) === true && !isReusable(disk, node.uuid))
+          refuse(
+            'in-use',
+            `node ${node.name} has not yet removed its old replica of ${disk.iv_name} of ${instance.name}`,
+          );
+        const epoch = disk.mirror.epoch + 1;
+        const mirror: DiskMirror = {
+          ...{ nodes, epoch, in_sync: [owner.node], since: epoch },
+          ...formerReplicas(disk, instance.name, nodes, command.keep, command.time),
+          ...(disk.mirror.activated && { activated: true }),
+        };
+        const moves = node !== null && usesDrbd(disk.dev_type);
+        const logical_id = moves ? withReplicaOn(disk.logical_id, node.uuid, owner.node) : disk.logical_id;
+        const after = { ...disk, logical_id, mirror };
+        checkDrbdDisks(draft, [after]);
+        draft.put('disks', disk.uuid, touched(after, command.time));
+      }
+    },
+  }),
+  /** The node has removed its stale replica of the disk. Does nothing if it had none, or the disk is gone. */
+  'mirror-copy-gone': command({
+    level: 1,
+    fields: { disk: is.id, node: is.id },
+    apply(draft, { disk: uuid, node, time }): void {
+      const disk = draft.get('disks', uuid);
+      if (disk?.mirror?.stale?.includes(node) !== true || isKeptOn(disk.mirror, node)) return;
+      const { stale, ...rest } = disk.mirror;
+      const left = stale.filter((other) => other !== node);
+      const mirror = left.length === 0 ? rest : { ...rest, stale: left };
+      draft.put('disks', uuid, touched({ ...disk, mirror }, time));
+    },
+  }),
+};
 
 /**
  * Before the owner's copies are to count alone, after which the others are overwritten with them, or removed.
@@ -73,67 +182,6 @@ export function keepSoundCopy(draft: Draft, instance: Instance): void {
     'denied',
     `a disk of instance ${instance.name} has failed on its primary node, and the only good replica is on node ${sound.name}; fail the instance over first, or mark ${sound.name} offline`,
   );
-}
-
-/** Value: null. */
-export function applyMirrorInSync(draft: Draft, command: Of<'mirror-in-sync'>): null {
-  const instance = inEpoch(draft, command.uuid, command.if_epoch);
-  const disk = diskOf(draft, instance, command.disk, command.if_disk_epoch);
-  if (disk.mirror.nodes.length < 2)
-    refuse('invalid', `${disk.iv_name} of ${instance.name} has no secondary replica`);
-  const { even: _written_since, activated: _by_a_guest, ...known } = disk.mirror;
-  const mirror = { ...known, in_sync: known.nodes };
-  draft.put('disks', disk.uuid, touched({ ...disk, mirror }, command.time));
-  releaseIfInSync(draft, instance, command.time);
-  return null;
-}
-
-/** Value: null. */
-export function applyMirrorSecondary(draft: Draft, command: Of<'mirror-secondary'>): null {
-  const instance = inEpoch(draft, command.uuid, command.if_epoch);
-  if (command.keep) checkLevel('a kept replica', draft.cluster().feature_level);
-  // This is one of the two answers; repair never gives it.
-  if (openChoice(draft, instance) === null) keepSoundCopy(draft, instance);
-  const { owner } = instance;
-  const node = command.node === null ? null : draft.node(command.node);
-  if (node !== null) checkHolder(node);
-  if (node?.uuid === owner.node)
-    refuse(
-      'invalid',
-      `instance ${instance.name} has ${node.name} as its primary node; the secondary replica needs a different node`,
-    );
-  for (const disk of mirroredDisks(draft, instance)) {
-    const nodes = node === null ? [owner.node] : [owner.node, node.uuid];
-    // What it removes may be what was made for this.
-    if (node !== null && disk.mirror.stale?.includes(node.uuid) === true && !isReusable(disk, node.uuid))
-      refuse(
-        'in-use',
-        `node ${node.name} has not yet removed its old replica of ${disk.iv_name} of ${instance.name}`,
-      );
-    const epoch = disk.mirror.epoch + 1;
-    const mirror: DiskMirror = {
-      ...{ nodes, epoch, in_sync: [owner.node], since: epoch },
-      ...formerReplicas(disk, instance.name, nodes, command.keep, command.time),
-      ...(disk.mirror.activated && { activated: true }),
-    };
-    const moves = node !== null && usesDrbd(disk.dev_type);
-    const logical_id = moves ? withReplicaOn(disk.logical_id, node.uuid, owner.node) : disk.logical_id;
-    const after = { ...disk, logical_id, mirror };
-    checkDrbdDisks(draft, [after]);
-    draft.put('disks', disk.uuid, touched(after, command.time));
-  }
-  return null;
-}
-
-/** Value: null. */
-export function applyMirrorCopyGone(draft: Draft, { disk: uuid, node, time }: Of<'mirror-copy-gone'>): null {
-  const disk = draft.get('disks', uuid);
-  if (disk?.mirror?.stale?.includes(node) !== true || isKeptOn(disk.mirror, node)) return null;
-  const { stale, ...rest } = disk.mirror;
-  const left = stale.filter((other) => other !== node);
-  const mirror = left.length === 0 ? rest : { ...rest, stale: left };
-  draft.put('disks', uuid, touched({ ...disk, mirror }, time));
-  return null;
 }
 
 /**

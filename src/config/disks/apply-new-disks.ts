@@ -3,55 +3,76 @@
  * One entry, so that at any index it has the former ones or the new ones, all of them.
  */
 
+import * as z from 'zod';
 import { refuseUnseen } from '../cluster/apply-recover.ts';
-import type { Command } from '../commands.ts';
 import { isReplicated } from '../disk-templates.ts';
+import * as is from '../field-schemas.ts';
 import { isDataLost } from '../ha/protected.ts';
 import { checkNewDisks, giveTo, ownerNode } from '../instances/apply-instance.ts';
 import { checkEpoch } from '../instances/epoch.ts';
+import { evidence } from '../instances/instance-schemas.ts';
 import { checkLevel } from '../levels.ts';
+import { limits } from '../limits.ts';
 import type { Evidence, Instance, Owner } from '../model.ts';
 import { followNewDisks, refuseWithSnapshots } from '../snapshots/apply-snapshot.ts';
+import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
+import * as schemas from './disk-schemas.ts';
 
-/** Value: the {@link Owner}. */
-export function applyInstanceDisks(
-  draft: Draft,
-  command: Extract<Command, { type: 'instance-disks' }>,
-): Owner {
-  const { disks, disk_template, owner, time } = command;
-  const before = draft.instance(command.uuid);
-  checkEpoch(before, command.if_epoch);
-  if (command.live) checkLevel('converting a running instance', draft.cluster().feature_level);
-  const live = command.live && !before.migration && ![before.disk_template, disk_template].some(isReplicated);
-  if (owner === undefined && before.admin_state === 'up' && !live)
-    refuse('invalid', `instance ${before.name} must be stopped before its disks are replaced`);
-  const primary_node = owner?.node ?? before.owner.node;
-  const after: Instance = { ...before, disk_template, disks: disks.map(({ uuid }) => uuid) };
-  checkNewDisks(draft, { instance: { ...after, primary_node }, disks });
-  if (owner !== undefined) {
-    refuseUnseen(draft, before.owner.node, owner.evidence);
-    checkLost(draft, before, owner.evidence);
-  }
-  if (owner === undefined) refuseWithSnapshots(draft, before, 'be converted');
-  else followNewDisks(draft, before, disks);
-  for (const uuid of before.disks) draft.delete('disks', uuid);
-  for (const disk of disks)
-    draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
-  if (owner === undefined) {
-    draft.put('instances', before.uuid, touched(after, time));
-    return before.owner;
-  }
-  const { overwritten_by: _of_the_lost_disks, ...remade } = after;
-  return giveTo(
-    draft,
-    remade,
-    ownerNode(draft, owner.node, owner.boot, before),
-    { time, evidence: owner.evidence },
-    null,
-  );
-}
+export const new_disks_commands = {
+  /**
+   * Replaces the instance's disks with others that are complete, or new and empty. Without `owner`, the instance stays
+   * on its node and must not be up. With `owner`, it moves to that node, which is refused unless its old data is given
+   * up (`isDataLost` in protected.ts). Result: the `Owner`.
+   */
+  'instance-disks': command({
+    level: 1,
+    fields: {
+      uuid: is.id,
+      if_epoch: is.ordinal,
+      disk_template: is.name,
+      disks: z.array(schemas.newDisk).min(1).max(limits.disks_per_instance),
+      owner: z.exactOptional(z.strictObject({ node: is.id, boot: is.count, evidence: evidence })),
+      /** The instance may be up, because its guest writes to the old and the new disks (feature level 3). */
+      live: z.exactOptional(z.literal(true)),
+    },
+    apply(draft, command): Owner {
+      const { disks, disk_template, owner, time } = command;
+      const before = draft.instance(command.uuid);
+      checkEpoch(before, command.if_epoch);
+      if (command.live) checkLevel('converting a running instance', draft.cluster().feature_level);
+      const live =
+        command.live && !before.migration && ![before.disk_template, disk_template].some(isReplicated);
+      if (owner === undefined && before.admin_state === 'up' && !live)
+        refuse('invalid', `instance ${before.name} must be stopped before its disks are replaced`);
+      const primary_node = owner?.node ?? before.owner.node;
+      const after: Instance = { ...before, disk_template, disks: disks.map(({ uuid }) => uuid) };
+      checkNewDisks(draft, { instance: { ...after, primary_node }, disks });
+      if (owner !== undefined) {
+        refuseUnseen(draft, before.owner.node, owner.evidence);
+        checkLost(draft, before, owner.evidence);
+      }
+      if (owner === undefined) refuseWithSnapshots(draft, before, 'be converted');
+      else followNewDisks(draft, before, disks);
+      for (const uuid of before.disks) draft.delete('disks', uuid);
+      for (const disk of disks)
+        draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
+      if (owner === undefined) {
+        draft.put('instances', before.uuid, touched(after, time));
+        return before.owner;
+      }
+      const { overwritten_by: _of_the_lost_disks, ...remade } = after;
+      return giveTo(
+        draft,
+        remade,
+        ownerNode(draft, owner.node, owner.boot, before),
+        { time, evidence: owner.evidence },
+        null,
+      );
+    },
+  }),
+};
 
 /** @throws a refusal if a host that has any of the data may come back with it */
 function checkLost(draft: Draft, instance: Instance, { kind }: Evidence): void {

@@ -1,27 +1,31 @@
 /** A rollback or a restore in place overwrites the disks of a stopped instance. Until it is complete, the guest must not start. */
 
-import type { Command } from '../commands.ts';
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
 import { checkEpoch } from '../instances/epoch.ts';
-import { type Draft, touched } from '../store/draft.ts';
+import { command } from '../store/declare-command.ts';
+import { touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { keepSoundCopy, leaveOwnerAlone } from './apply-mirror.ts';
 
-/** Value: null. */
-export function applyInstanceOverwrite(
-  draft: Draft,
-  { uuid, if_epoch, by, time }: Extract<Command, { type: 'instance-overwrite' }>,
-): null {
-  const instance = draft.instance(uuid);
-  checkEpoch(instance, if_epoch);
-  const { overwritten_by: _earlier, ...rest } = instance;
-  if (by === null) {
-    draft.put('instances', uuid, touched(rest, time));
-    return null;
-  }
-  if (instance.admin_state === 'up')
-    refuse('invalid', `instance ${instance.name} must be stopped before its disks are overwritten`);
-  keepSoundCopy(draft, instance);
-  leaveOwnerAlone(draft, instance, time);
-  draft.put('instances', uuid, touched({ ...rest, overwritten_by: by }, time));
-  return null;
-}
+export const overwrite_commands = {
+  /** Sets `overwritten_by` and marks the secondary replicas out of sync. With null, it clears the field. */
+  'instance-overwrite': command({
+    level: 3,
+    fields: { uuid: is.id, if_epoch: is.ordinal, by: z.nullable(is.text) },
+    apply(draft, { uuid, if_epoch, by, time }): void {
+      const instance = draft.instance(uuid);
+      checkEpoch(instance, if_epoch);
+      const { overwritten_by: _earlier, ...rest } = instance;
+      if (by === null) {
+        draft.put('instances', uuid, touched(rest, time));
+        return;
+      }
+      if (instance.admin_state === 'up')
+        refuse('invalid', `instance ${instance.name} must be stopped before its disks are overwritten`);
+      keepSoundCopy(draft, instance);
+      leaveOwnerAlone(draft, instance, time);
+      draft.put('instances', uuid, touched({ ...rest, overwritten_by: by }, time));
+    },
+  }),
+};

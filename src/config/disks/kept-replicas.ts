@@ -1,8 +1,8 @@
 /** Replaced replicas that are kept until their successor is in sync (docs/internals/deletion.md). Pure. */
 
-import type { StateView } from '../api.ts';
 import { usesDiskGate } from '../disk-templates.ts';
 import type { Disk, DiskMirror, Instance, KeptReplica } from '../model.ts';
+import type { TableReader } from '../store/table-reader.ts';
 
 export function isKeptOn(mirror: DiskMirror | undefined, node: string): boolean {
   return mirror?.kept?.some((replica) => replica.node === node) === true;
@@ -15,7 +15,7 @@ export function isReleasedOn(mirror: DiskMirror | undefined, node: string): bool
 
 /** One entry for each node, the oldest first. It is `in_sync` if all disks were. */
 export function keptReplicas(
-  state: Pick<StateView, 'get'>,
+  state: Pick<TableReader, 'get'>,
   { disks }: Pick<Instance, 'disks'>,
 ): readonly KeptReplica[] {
   const all = disks.flatMap((uuid) => state.get('disks', uuid)?.mirror?.kept ?? []);

@@ -1,12 +1,12 @@
 /** When the mirrored disks of a stopped instance are synchronized (docs/internals/mirror.md, "Stopped instances"). Pure. */
 
-import type { StateView } from '../api.ts';
 import { cluster_key } from '../keys.ts';
 import { levelHas } from '../levels.ts';
 import type { Instance } from '../model.ts';
+import type { TableReader } from '../store/table-reader.ts';
 
 /** Why they are not, as a clause that follows "because"; null if they are. */
-export function stoppedSyncObstacle(state: Pick<StateView, 'get'>, instance: Instance): string | null {
+export function stoppedSyncObstacle(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
   if (!levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'syncing a stopped instance'))
     return 'the cluster has not been upgraded (skein cluster upgrade)';
   if (instance.forthcoming) return 'it has no disks yet';

@@ -1,8 +1,8 @@
 /** Mirrored disks whose owner's copy has failed: where the better one is (docs/internals/mirror.md, "Disk errors"). Pure. */
 
-import type { StateView } from '../api.ts';
 import { halfWritten } from '../disks/overwrite.ts';
 import type { Disk, Instance, Node } from '../model.ts';
+import type { TableReader } from '../store/table-reader.ts';
 
 /**
  * The node that has all of a disk whose owner's copy may not; null: there is none, or it was marked offline, which gives up
@@ -23,7 +23,7 @@ export function soundNode(
 }
 
 /** {@link soundNode}, by a state or a draft of one. */
-export function soundNodeIn(state: Pick<StateView, 'get'>, instance: Instance): Node | null {
+export function soundNodeIn(state: Pick<TableReader, 'get'>, instance: Instance): Node | null {
   return soundNode(
     instance,
     (uuid) => state.get('disks', uuid),
@@ -45,7 +45,7 @@ export function contestedCopy(
 }
 
 /** The choice that a person has to make of a {@link contestedCopy}; null: none, or its node is marked offline. */
-export function openChoice(state: Pick<StateView, 'get'>, instance: Instance): string | null {
+export function openChoice(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
   const node = state.get('nodes', contestedCopy(instance, (uuid) => state.get('disks', uuid)) ?? '');
   if (node?.offline !== false) return null;
   const { name } = instance;
@@ -53,7 +53,7 @@ export function openChoice(state: Pick<StateView, 'get'>, instance: Instance): s
 }
 
 /** Why the owner's copies are not to be read for a backup or the like; null if they can be. */
-export function unfitSource(state: Pick<StateView, 'get'>, instance: Instance): string | null {
+export function unfitSource(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
   const sound = soundNodeIn(state, instance);
   if (sound === null) return openChoice(state, instance) ?? halfWritten(instance);
   return `a disk of instance ${instance.name} has failed on its primary node, and the only good replica is on node ${sound.name}; run skein instance failover ${instance.name} first`;

@@ -1,6 +1,7 @@
 /** A drained or returning node takes no instances, unless it has the only replica from which a guest can be started. Pure. */
-import type { StateView } from '../api.ts';
+
 import type { Instance, Node } from '../model.ts';
+import type { TableReader } from '../store/table-reader.ts';
 import { nodesInSync } from './protected.ts';
 
 /**
@@ -8,7 +9,7 @@ import { nodesInSync } from './protected.ts';
  * @param wanted the UUID of the only node that will do, or null
  */
 export function lastResort(
-  state: Pick<StateView, 'get'>,
+  state: Pick<TableReader, 'get'>,
   { disks, owner }: Instance,
   wanted: string | null,
 ): { readonly node: Node; readonly warning: string } | null {

@@ -4,9 +4,9 @@
  * it, and that these are marked offline.
  */
 
-import type { StateView } from '../api.ts';
 import { byUuid } from '../by-uuid.ts';
 import type { Cluster, Disk, Instance, Node, NodeGroup } from '../model.ts';
+import type { TableReader } from '../store/table-reader.ts';
 import { autorepairPolicy, isDataLost, isReachableEverywhere, permitsReinstall } from './protected.ts';
 
 export interface RemakeView {
@@ -39,7 +39,7 @@ export function remakeProblem(
 }
 
 /** What the tables say now. There has to be a cluster. */
-export function remakeView(cluster: Cluster, state: Pick<StateView, 'list'>): RemakeView {
+export function remakeView(cluster: Cluster, state: Pick<TableReader, 'list'>): RemakeView {
   return {
     cluster,
     groups: state.list('groups'),
@@ -51,7 +51,7 @@ export function remakeView(cluster: Cluster, state: Pick<StateView, 'list'>): Re
 /** Instances that should run, and whose data is given up once this node is vouched off and marked offline, and not before. */
 export function givenUpWith(
   cluster: Cluster,
-  state: Pick<StateView, 'list' | 'get' | 'find'>,
+  state: Pick<TableReader, 'list' | 'get' | 'find'>,
   node_uuid: string,
   time: number,
 ): readonly Instance[] {

@@ -3,14 +3,16 @@
  * raises the epoch and is conditional on the old one (docs/internals/fencing.md).
  */
 
+import * as z from 'zod';
 import { forgetBackupStatus } from '../backups/apply-backup.ts';
 import { refuseUnseen } from '../cluster/apply-recover.ts';
-import type { Command } from '../commands.ts';
 import { hasDisks, isLocal, isShared } from '../disk-templates.ts';
 import { checkDrbdDisks } from '../disks/apply-drbd.ts';
 import { promoteKept } from '../disks/apply-kept.ts';
 import { checkCopies, checkNewMirror, promoteDoubted, promoteMirrors } from '../disks/apply-mirror.ts';
+import { newDisk } from '../disks/disk-schemas.ts';
 import { halfWritten } from '../disks/overwrite.ts';
+import * as is from '../field-schemas.ts';
 import { recordOwner } from '../ha/apply-failovers.ts';
 import { isToBeGuarded } from '../ha/protected.ts';
 import { isActive } from '../jobs/job-status.ts';
@@ -21,132 +23,284 @@ import type { Instance, Migration, Nic, Node, Owner, OwnerChange } from '../mode
 import { refuseUnreached, withGivenAddresses } from '../networks/apply-network.ts';
 import { fillBeParams, withoutMemoryAlias } from '../params.ts';
 import { needSnapshotsOn, removeSnapshotsOf } from '../snapshots/apply-snapshot.ts';
+import { command } from '../store/declare-command.ts';
 import { born, type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
+import type { Infer } from '../table-schema.ts';
 import { detachRetired } from './apply-retired.ts';
 import { checkEpoch } from './epoch.ts';
+import * as schemas from './instance-schemas.ts';
 
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
-
-/** Creates instance and disks, owned under epoch 1. Value: the {@link Owner}. */
-export function applyInstanceAdd(draft: Draft, command: Of<'instance-add'>): Owner {
-  const { instance, disks, time } = command;
-  const cluster = draft.cluster();
-  if (!cluster.enabled_hypervisors.includes(instance.hypervisor)) {
-    refuse(
-      'invalid',
-      `hypervisor ${shown(instance.hypervisor)} is not enabled: expected ${cluster.enabled_hypervisors.join(' or ')}`,
-    );
-  }
-  const beparams = withoutMemoryAlias(instance.beparams);
-  checkBeParams(fillBeParams(cluster, { beparams }));
-  checkNewNames(draft, instance);
-  checkNewDisks(draft, command);
-
-  if (instance.name.includes('_')) checkLevel('an underscore in an instance name', cluster.feature_level);
-  checkHypervisorLevels([instance], cluster.feature_level);
-  checkRateLevel(instance.nics, cluster.feature_level);
-  if (instance.original_uuid) checkLevel('the original UUID of an instance', cluster.feature_level);
-  if (instance.forthcoming) checkLevel('a forthcoming instance', cluster.feature_level);
-  // Nothing runs under a reservation's epoch, and it must come back when its making fails because the host restarts.
-  const boot = instance.forthcoming ? draft.node(instance.primary_node).boot : command.boot;
-  const node = ownerNode(draft, instance.primary_node, boot, instance);
-  const owner: Owner = { node: node.uuid, boot: node.boot, epoch: 1 };
-  const first: OwnerChange = {
-    ...owner,
-    time,
-    from: null,
-    evidence: {
-      kind: 'create',
-      // These texts are part of the replicated state. Every version must write exactly the same ones.
-      text: command.kept === undefined ? 'created here' : 'taken over from another cluster',
+export const instance_commands = {
+  /**
+   * Creates the instance, with epoch 1, and its disks. Refused if a name, MAC address, uuid or network address is in
+   * use. The addresses `pool`, `pool4` and `pool6` stand for the next free address of the NIC's network. Result: the
+   * `Owner`.
+   */
+  'instance-add': command({
+    level: 1,
+    fields: {
+      instance: schemas.newInstance,
+      disks: z.array(newDisk).max(limits.disks_per_instance),
+      boot: is.count,
+      ...is.kept,
     },
-  };
-  for (const disk of disks) draft.put('disks', disk.uuid, { ...disk, ...born(command, disk.uuid) });
-  draft.put('instances', instance.uuid, {
-    ...instance,
-    ...born(command, instance.uuid),
-    nics: withGivenAddresses(draft, instance),
-    tags: [...new Set(instance.tags)].sort(),
-    beparams,
-    owner,
-    guarded: isGuarded(draft, instance, node, time),
-    owner_log: [first],
-  });
-  return owner;
-}
+    apply(draft, command): Owner {
+      const { instance, disks, time } = command;
+      const cluster = draft.cluster();
+      if (!cluster.enabled_hypervisors.includes(instance.hypervisor)) {
+        refuse(
+          'invalid',
+          `hypervisor ${shown(instance.hypervisor)} is not enabled: expected ${cluster.enabled_hypervisors.join(' or ')}`,
+        );
+      }
+      const beparams = withoutMemoryAlias(instance.beparams);
+      checkBeParams(fillBeParams(cluster, { beparams }));
+      checkNewNames(draft, instance);
+      checkNewDisks(draft, command);
 
-/** Parameter sets given replace the instance's own as a whole; `memory` stands for maxmem and minmem. Value: null. */
-export function applyInstanceSet(draft: Draft, command: Of<'instance-set'>): null {
-  const before = draft.instance(command.uuid);
-  checkEpoch(before, command.if_epoch);
-  const { home: had, ...rest } = before;
-  const { home = had ?? null, ...changes } = command.changes;
-  const after: Instance = { ...rest, ...changes, ...(home === null ? {} : { home }) };
-  const beparams = withoutMemoryAlias(after.beparams);
-  if (command.changes.beparams !== undefined) checkBeParams(fillBeParams(draft.cluster(), { beparams }));
-  checkHypervisorLevels([after], draft.cluster().feature_level);
-  if (after.forthcoming && after.admin_state !== 'down')
-    refuse('invalid', `instance ${before.name} is only a reservation (forthcoming) and cannot be started`);
-  const incomplete = halfWritten(after);
-  if (incomplete !== null && after.admin_state === 'up') refuse('invalid', incomplete);
-  if (after.admin_state === 'offline' && before.admin_state === 'up') {
-    refuse('invalid', `instance ${before.name} must be stopped before it is marked offline`);
-  }
-  draft.put('instances', before.uuid, touched({ ...after, beparams }, command.time));
-  return null;
-}
-
-/** Value: the NICs as they are now. */
-export function applyInstanceNics(draft: Draft, command: Of<'instance-nics'>): readonly Nic[] {
-  const before = draft.instance(command.uuid);
-  const after = { ...before, nics: command.nics };
-  checkRateLevel(command.nics, draft.cluster().feature_level);
-  refuseTakenMacs(draft, after);
-  const group = draft.group(draft.node(before.owner.node).group);
-  refuseUnreached(draft, after, group);
-  const nics = withGivenAddresses(draft, after);
-  draft.put('instances', before.uuid, touched({ ...after, nics }, command.time));
-  return nics;
-}
-
-/** Value: the new {@link Owner}. */
-export function applyInstanceOwner(draft: Draft, command: Of<'instance-owner'>): Owner {
-  const before = draft.instance(command.uuid);
-  checkEpoch(before, command.if_epoch);
-  refuseUnseen(draft, before.owner.node, command.evidence);
-  if (command.evidence.kind === 'horizon' && !before.guarded) {
-    refuse(
-      'invalid',
-      `instance ${before.name} is not HA-managed and may still be running on its unreachable node; the node must be fenced before a failover`,
-    );
-  }
-  const node = ownerNode(draft, command.node, command.boot, before);
-  const { kind } = command.evidence;
-  if (node.uuid !== before.owner.node && kind !== 'migrated' && isLocal(before.disk_template)) {
-    refuse(
-      'invalid',
-      `instance ${before.name} cannot run on another node: its ${before.disk_template} disks are local to its node`,
-    );
-  }
-  if (command.from_kept === true) promoteKept(draft, before, node, command.time);
-  else if (command.doubted === true) promoteDoubted(draft, before, node, command.time);
-  else promoteMirrors(draft, before, node, kind === 'migrated' && command.alone !== true, command.time);
-  const switched = kind === 'migrated' ? migrationTo(before, node) : null;
-  const owner = giveTo(draft, before, node, command, switched);
-  if (switched !== null && command.postcopy === true) {
-    const memory_from = { ...before.owner, job: switched.job };
-    draft.put('instances', before.uuid, { ...draft.instance(before.uuid), memory_from });
-  }
-  return owner;
-}
+      if (instance.name.includes('_')) checkLevel('an underscore in an instance name', cluster.feature_level);
+      checkHypervisorLevels([instance], cluster.feature_level);
+      checkRateLevel(instance.nics, cluster.feature_level);
+      if (instance.original_uuid) checkLevel('the original UUID of an instance', cluster.feature_level);
+      if (instance.forthcoming) checkLevel('a forthcoming instance', cluster.feature_level);
+      // Nothing runs under a reservation's epoch, and it must come back when its making fails because the host restarts.
+      const boot = instance.forthcoming ? draft.node(instance.primary_node).boot : command.boot;
+      const node = ownerNode(draft, instance.primary_node, boot, instance);
+      const owner: Owner = { node: node.uuid, boot: node.boot, epoch: 1 };
+      const first: OwnerChange = {
+        ...owner,
+        time,
+        from: null,
+        evidence: {
+          kind: 'create',
+          // These texts are part of the replicated state. Every version must write exactly the same ones.
+          text: command.kept === undefined ? 'created here' : 'taken over from another cluster',
+        },
+      };
+      for (const disk of disks) draft.put('disks', disk.uuid, { ...disk, ...born(command, disk.uuid) });
+      draft.put('instances', instance.uuid, {
+        ...instance,
+        ...born(command, instance.uuid),
+        nics: withGivenAddresses(draft, instance),
+        tags: [...new Set(instance.tags)].sort(),
+        beparams,
+        owner,
+        guarded: isGuarded(draft, instance, node, time),
+        owner_log: [first],
+      });
+      return owner;
+    },
+  }),
+  /** Parameter sets given replace the instance's own as a whole; `memory` stands for maxmem and minmem. */
+  'instance-set': command({
+    level: 1,
+    fields: {
+      uuid: is.id,
+      if_epoch: z.nullable(is.ordinal),
+      changes: z.strictObject({
+        admin_state: z.exactOptional(schemas.adminState),
+        admin_state_source: z.exactOptional(schemas.adminStateSource),
+        beparams: z.exactOptional(is.params),
+        hvparams: z.exactOptional(is.params),
+        osparams: z.exactOptional(is.params),
+        osparams_private: z.exactOptional(is.sealedParams),
+        os: z.exactOptional(is.text),
+        /** null: the instance belongs where it is. */
+        home: z.exactOptional(z.nullable(is.id)),
+      }),
+    },
+    apply(draft, command): void {
+      const before = draft.instance(command.uuid);
+      checkEpoch(before, command.if_epoch);
+      const { home: had, ...rest } = before;
+      const { home = had ?? null, ...changes } = command.changes;
+      const after: Instance = { ...rest, ...changes, ...(home === null ? {} : { home }) };
+      const beparams = withoutMemoryAlias(after.beparams);
+      if (command.changes.beparams !== undefined) checkBeParams(fillBeParams(draft.cluster(), { beparams }));
+      checkHypervisorLevels([after], draft.cluster().feature_level);
+      if (after.forthcoming && after.admin_state !== 'down')
+        refuse(
+          'invalid',
+          `instance ${before.name} is only a reservation (forthcoming) and cannot be started`,
+        );
+      const incomplete = halfWritten(after);
+      if (incomplete !== null && after.admin_state === 'up') refuse('invalid', incomplete);
+      if (after.admin_state === 'offline' && before.admin_state === 'up') {
+        refuse('invalid', `instance ${before.name} must be stopped before it is marked offline`);
+      }
+      draft.put('instances', before.uuid, touched({ ...after, beparams }, command.time));
+    },
+  }),
+  /** Sets the instance's NICs. Addresses are as in `instance-add`. Result: the NICs. */
+  'instance-nics': command({
+    level: 1,
+    fields: { uuid: is.id, nics: schemas.nics },
+    apply(draft, command): readonly Nic[] {
+      const before = draft.instance(command.uuid);
+      const after = { ...before, nics: command.nics };
+      checkRateLevel(command.nics, draft.cluster().feature_level);
+      refuseTakenMacs(draft, after);
+      const group = draft.group(draft.node(before.owner.node).group);
+      refuseUnreached(draft, after, group);
+      const nics = withGivenAddresses(draft, after);
+      draft.put('instances', before.uuid, touched({ ...after, nics }, command.time));
+      return nics;
+    },
+  }),
+  /**
+   * Gives the instance to `node` for its boot `boot`, under an epoch that was never used before, and ends any
+   * migration. Refused unless the epoch is `if_epoch` and `boot` is the node's current boot. With the evidence
+   * `migrated`, the node must also be the target of the migration. Result: the new `Owner`.
+   */
+  'instance-owner': command({
+    level: 1,
+    fields: {
+      uuid: is.id,
+      if_epoch: is.ordinal,
+      node: is.id,
+      boot: is.count,
+      evidence: schemas.evidence,
+      /** After a migration: only the new owner's replicas count as in sync, although the others are complete too. */
+      alone: z.exactOptional(z.literal(true)),
+      /** An operator has decided to continue from replicas whose state is uncertain since a recovery. */
+      doubted: z.exactOptional(z.literal(true)),
+      /** An operator has decided to continue from the replicas that `node` has kept. */
+      from_kept: z.exactOptional(z.literal(true)),
+      /** After a migration: not all memory has arrived, so the source process must stay until `migration-end`. */
+      postcopy: z.exactOptional(z.literal(true)),
+    },
+    apply(draft, command): Owner {
+      const before = draft.instance(command.uuid);
+      checkEpoch(before, command.if_epoch);
+      refuseUnseen(draft, before.owner.node, command.evidence);
+      if (command.evidence.kind === 'horizon' && !before.guarded) {
+        refuse(
+          'invalid',
+          `instance ${before.name} is not HA-managed and may still be running on its unreachable node; the node must be fenced before a failover`,
+        );
+      }
+      const node = ownerNode(draft, command.node, command.boot, before);
+      const { kind } = command.evidence;
+      if (node.uuid !== before.owner.node && kind !== 'migrated' && isLocal(before.disk_template)) {
+        refuse(
+          'invalid',
+          `instance ${before.name} cannot run on another node: its ${before.disk_template} disks are local to its node`,
+        );
+      }
+      if (command.from_kept === true) promoteKept(draft, before, node, command.time);
+      else if (command.doubted === true) promoteDoubted(draft, before, node, command.time);
+      else promoteMirrors(draft, before, node, kind === 'migrated' && command.alone !== true, command.time);
+      const switched = kind === 'migrated' ? migrationTo(before, node) : null;
+      const owner = giveTo(draft, before, node, command, switched);
+      if (switched !== null && command.postcopy === true) {
+        const memory_from = { ...before.owner, job: switched.job };
+        draft.put('instances', before.uuid, { ...draft.instance(before.uuid), memory_from });
+      }
+      return owner;
+    },
+  }),
+  /**
+   * Records that the guest is about to be migrated to `node`, in its boot `boot`. Result: the `Migration`, which is the
+   * same if the job repeats the command.
+   */
+  'migration-begin': command({
+    level: 1,
+    fields: { uuid: is.id, if_epoch: is.ordinal, node: is.id, boot: is.count, job: is.jobId },
+    apply(draft, command): Migration {
+      const before = draft.instance(command.uuid);
+      checkEpoch(before, command.if_epoch);
+      const node = ownerNode(draft, command.node, command.boot, before);
+      const { migration, memory_from: _over, ...rest } = before;
+      const under_way = migration ?? before.memory_from;
+      if (under_way !== undefined) {
+        if (migration?.job === command.job && migration.node === node.uuid && migration.boot === node.boot)
+          return migration;
+        const job = draft.get('jobs', jobKey(under_way.job));
+        if (job !== undefined && isActive(job.status))
+          refuse('in-use', `instance ${before.name} is being migrated by job ${under_way.job}`);
+      }
+      if (node.uuid === before.owner.node)
+        refuse('invalid', `instance ${before.name} is already on node ${node.name}`);
+      if (isLocal(before.disk_template)) needSnapshotsOn(draft, before, node);
+      checkCopies(draft, before, node);
+      const begun: Migration = {
+        job: command.job,
+        node: node.uuid,
+        boot: node.boot,
+        epoch: nextEpoch(before),
+        guarded: isGuarded(draft, before, node, command.time),
+      };
+      draft.put(
+        'instances',
+        before.uuid,
+        touched({ ...rest, migration: begun, last_epoch: begun.epoch }, command.time),
+      );
+      return begun;
+    },
+  }),
+  /**
+   * Before the switch: the guest stays where it is, and the target can never take it over. After the switch: the
+   * source process is no longer needed. Does nothing unless this job has a migration.
+   */
+  'migration-end': command({
+    level: 1,
+    fields: { uuid: is.id, job: is.jobId },
+    apply(draft, command): void {
+      const { migration, memory_from, ...rest } = draft.instance(command.uuid);
+      // There is never more than one of the two.
+      if ((migration ?? memory_from)?.job === command.job)
+        draft.put('instances', rest.uuid, touched(rest, command.time));
+    },
+  }),
+  /** Refused if the name is in use. The disks stay where they are. */
+  'instance-rename': command({
+    level: 1,
+    fields: { uuid: is.id, if_epoch: is.ordinal, name: is.instanceName },
+    apply(draft, command): void {
+      const { uuid, name, time } = command;
+      const before = draft.instance(uuid);
+      checkEpoch(before, command.if_epoch);
+      // Both hosts know its copies by the former name.
+      if (before.migration !== undefined) refuse('in-use', `instance ${before.name} is being migrated`);
+      if ((draft.holder('instances', `name ${name}`)?.uuid ?? uuid) !== uuid)
+        refuse('exists', `instance ${name} already exists`);
+      if (name.includes('_')) checkLevel('an underscore in an instance name', draft.cluster().feature_level);
+      // Its backups stay where they are, under the old name. A reservation has none, and `instance-add` must accept it again.
+      const remembers =
+        !before.forthcoming &&
+        levelHas(draft.cluster().feature_level, 'the former names of an instance') &&
+        (draft.count('backup_targets') > 0 || before.former_names !== undefined);
+      const former_names = [...(before.former_names ?? []), before.name]
+        .filter((each) => each !== name)
+        .slice(-limits.former_names);
+      draft.put('instances', uuid, touched({ ...before, name, ...(remembers && { former_names }) }, time));
+    },
+  }),
+  /** Removes the instance and its disks. */
+  'instance-remove': command({
+    level: 1,
+    fields: { uuid: is.id, if_epoch: z.nullable(is.ordinal) },
+    apply(draft, command): void {
+      const instance = draft.instance(command.uuid);
+      checkEpoch(instance, command.if_epoch);
+      removeSnapshotsOf(draft, instance);
+      for (const disk of instance.disks) draft.delete('disks', disk);
+      // Only where its node is lost are there any left: the log keeps track of their files.
+      for (const { uuid } of instance.retired?.disks ?? [])
+        detachRetired(draft, instance, uuid, command.time);
+      forgetBackupStatus(draft, instance.uuid);
+      draft.delete('instances', instance.uuid);
+    },
+  }),
+};
 
 /** From here on the instance is that node's, under an epoch of its own, and no migration is under way. */
 export function giveTo(
   draft: Draft,
   before: Instance,
   node: Node,
-  { time, evidence }: Pick<Of<'instance-owner'>, 'time' | 'evidence'>,
+  { time, evidence }: Pick<OwnerChange, 'time' | 'evidence'>,
   switched: Migration | null,
 ): Owner {
   recordOwner(draft, before, node, time, evidence);
@@ -169,83 +323,6 @@ function nextEpoch({ owner, last_epoch }: Pick<Instance, 'owner' | 'last_epoch'>
 function migrationTo({ name, migration }: Instance, node: Node): Migration {
   if (migration?.node === node.uuid && migration.boot === node.boot) return migration;
   return refuse('stale', `instance ${name} is not being migrated to node ${node.name} in boot ${node.boot}`);
-}
-
-/** Value: the {@link Migration}; once more by the same job to the same place: the same. */
-export function applyMigrationBegin(draft: Draft, command: Of<'migration-begin'>): Migration {
-  const before = draft.instance(command.uuid);
-  checkEpoch(before, command.if_epoch);
-  const node = ownerNode(draft, command.node, command.boot, before);
-  const { migration, memory_from: _over, ...rest } = before;
-  const under_way = migration ?? before.memory_from;
-  if (under_way !== undefined) {
-    if (migration?.job === command.job && migration.node === node.uuid && migration.boot === node.boot)
-      return migration;
-    const job = draft.get('jobs', jobKey(under_way.job));
-    if (job !== undefined && isActive(job.status))
-      refuse('in-use', `instance ${before.name} is being migrated by job ${under_way.job}`);
-  }
-  if (node.uuid === before.owner.node)
-    refuse('invalid', `instance ${before.name} is already on node ${node.name}`);
-  if (isLocal(before.disk_template)) needSnapshotsOn(draft, before, node);
-  checkCopies(draft, before, node);
-  const begun: Migration = {
-    job: command.job,
-    node: node.uuid,
-    boot: node.boot,
-    epoch: nextEpoch(before),
-    guarded: isGuarded(draft, before, node, command.time),
-  };
-  draft.put(
-    'instances',
-    before.uuid,
-    touched({ ...rest, migration: begun, last_epoch: begun.epoch }, command.time),
-  );
-  return begun;
-}
-
-/** Value: null. */
-export function applyMigrationEnd(draft: Draft, command: Of<'migration-end'>): null {
-  const { migration, memory_from, ...rest } = draft.instance(command.uuid);
-  // There is never more than one of the two.
-  if ((migration ?? memory_from)?.job === command.job)
-    draft.put('instances', rest.uuid, touched(rest, command.time));
-  return null;
-}
-
-/** Value: null. */
-export function applyInstanceRename(draft: Draft, command: Of<'instance-rename'>): null {
-  const { uuid, name, time } = command;
-  const before = draft.instance(uuid);
-  checkEpoch(before, command.if_epoch);
-  // Both hosts know its copies by the former name.
-  if (before.migration !== undefined) refuse('in-use', `instance ${before.name} is being migrated`);
-  if ((draft.holder('instances', `name ${name}`)?.uuid ?? uuid) !== uuid)
-    refuse('exists', `instance ${name} already exists`);
-  if (name.includes('_')) checkLevel('an underscore in an instance name', draft.cluster().feature_level);
-  // Its backups stay where they are, under the old name. A reservation has none, and `instance-add` must accept it again.
-  const remembers =
-    !before.forthcoming &&
-    levelHas(draft.cluster().feature_level, 'the former names of an instance') &&
-    (draft.count('backup_targets') > 0 || before.former_names !== undefined);
-  const former_names = [...(before.former_names ?? []), before.name]
-    .filter((each) => each !== name)
-    .slice(-limits.former_names);
-  draft.put('instances', uuid, touched({ ...before, name, ...(remembers && { former_names }) }, time));
-  return null;
-}
-
-/** The instance and its disks. Value: null. */
-export function applyInstanceRemove(draft: Draft, command: Of<'instance-remove'>): null {
-  const instance = draft.instance(command.uuid);
-  checkEpoch(instance, command.if_epoch);
-  removeSnapshotsOf(draft, instance);
-  for (const disk of instance.disks) draft.delete('disks', disk);
-  // Only where its node is lost are there any left: the log keeps track of their files.
-  for (const { uuid } of instance.retired?.disks ?? []) detachRetired(draft, instance, uuid, command.time);
-  forgetBackupStatus(draft, instance.uuid);
-  draft.delete('instances', instance.uuid);
-  return null;
 }
 
 /** A node that may own an instance, in that very boot: an epoch is good for one boot. */
@@ -298,7 +375,7 @@ function checkBeParams(filled: ReturnType<typeof fillBeParams>): void {
   }
 }
 
-function checkNewNames(draft: Draft, instance: Of<'instance-add'>['instance']): void {
+function checkNewNames(draft: Draft, instance: Infer<typeof schemas.newInstance>): void {
   if (draft.holder('instances', `name ${instance.name}`) !== undefined)
     refuse('exists', `instance ${instance.name} already exists`);
   const other = draft.get('instances', instance.uuid);
@@ -324,7 +401,8 @@ export function checkNewDisks(
   {
     instance,
     disks,
-  }: Pick<Of<'instance-add'>, 'disks'> & {
+  }: {
+    readonly disks: readonly Infer<typeof newDisk>[];
     readonly instance: Pick<Instance, 'uuid' | 'name' | 'disks' | 'disk_template' | 'primary_node'>;
   },
 ): void {

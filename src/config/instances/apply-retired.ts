@@ -3,61 +3,75 @@
  * stay the instance's until then, so that nobody else is given an address that is in use and no disk is deleted under the guest.
  */
 
-import type { Command } from '../commands.ts';
+import * as z from 'zod';
 import { isReplicated, isShared } from '../disk-templates.ts';
+import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
 import type { Instance } from '../model.ts';
 import { refuseWithSnapshots } from '../snapshots/apply-snapshot.ts';
+import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { checkEpoch } from './epoch.ts';
 
-/** Comes before the `disks-set` and `instance-nics` that take them, in the same entry. Value: null. */
-export function applyDevicesRetire(
-  draft: Draft,
-  command: Extract<Command, { type: 'devices-retire' }>,
-): null {
-  const instance = draft.instance(command.uuid);
-  const { name, retired } = instance;
-  checkEpoch(instance, command.if_epoch);
-  if (command.disks.length > 0 && isReplicated(instance.disk_template))
-    refuse('invalid', `instance ${name} has mirrored disks and must be stopped before one is removed`);
-  const foreign =
-    command.disks.find(({ uuid }) => !instance.disks.includes(uuid))?.uuid ??
-    command.nics.find((uuid) => !instance.nics.some((nic) => nic.uuid === uuid));
-  if (foreign !== undefined) refuse('not-found', `instance ${name} has no disk or NIC ${foreign}`);
-  refuseWithSnapshots(
-    draft,
-    instance,
-    'lose a disk',
-    command.disks.map(({ uuid }) => uuid),
-  );
-  const disks = [...(retired?.disks ?? []), ...command.disks];
-  const nics = [...(retired?.nics ?? []), ...instance.nics.filter(({ uuid }) => command.nics.includes(uuid))];
-  if (disks.length + nics.length > limits.retired_devices)
-    refuse(
-      'full',
-      `${disks.length + nics.length} changes of disks and NICs would wait for the next start of instance ${name}: expected ${limits.retired_devices} at most; restart it first: skein instance reboot ${name}`,
-    );
-  const left = instance.disks.filter((uuid) => !disks.some((disk) => disk.uuid === uuid));
-  draft.put('instances', instance.uuid, { ...instance, disks: left, retired: { disks, nics } });
-  return null;
-}
-
-/** The guest that used them has ended: addresses are free, and disks are detached or forgotten. Value: null. */
-export function applyDevicesRelease(
-  draft: Draft,
-  { uuid, time }: Extract<Command, { type: 'devices-release' }>,
-): null {
-  const { retired, ...instance } = draft.instance(uuid);
-  if (retired === undefined) return null;
-  for (const disk of retired.disks) {
-    if (disk.keep) detachRetired(draft, instance, disk.uuid, time);
-    else draft.delete('disks', disk.uuid);
-  }
-  draft.put('instances', uuid, touched(instance, time));
-  return null;
-}
+export const retired_commands = {
+  /**
+   * Keeps these disks and NICs, as they are now, for the guest that is still running with them. Comes before the
+   * `disks-set` and `instance-nics` that take them, in the same entry.
+   */
+  'devices-retire': command({
+    level: 3,
+    fields: {
+      uuid: is.id,
+      if_epoch: is.ordinal,
+      disks: z.array(z.strictObject({ uuid: is.id, keep: z.boolean() })).max(limits.disks_per_instance),
+      nics: z.array(is.id).max(limits.nics_per_instance),
+    },
+    apply(draft, command): void {
+      const instance = draft.instance(command.uuid);
+      const { name, retired } = instance;
+      checkEpoch(instance, command.if_epoch);
+      if (command.disks.length > 0 && isReplicated(instance.disk_template))
+        refuse('invalid', `instance ${name} has mirrored disks and must be stopped before one is removed`);
+      const foreign =
+        command.disks.find(({ uuid }) => !instance.disks.includes(uuid))?.uuid ??
+        command.nics.find((uuid) => !instance.nics.some((nic) => nic.uuid === uuid));
+      if (foreign !== undefined) refuse('not-found', `instance ${name} has no disk or NIC ${foreign}`);
+      refuseWithSnapshots(
+        draft,
+        instance,
+        'lose a disk',
+        command.disks.map(({ uuid }) => uuid),
+      );
+      const disks = [...(retired?.disks ?? []), ...command.disks];
+      const nics = [
+        ...(retired?.nics ?? []),
+        ...instance.nics.filter(({ uuid }) => command.nics.includes(uuid)),
+      ];
+      if (disks.length + nics.length > limits.retired_devices)
+        refuse(
+          'full',
+          `${disks.length + nics.length} changes of disks and NICs would wait for the next start of instance ${name}: expected ${limits.retired_devices} at most; restart it first: skein instance reboot ${name}`,
+        );
+      const left = instance.disks.filter((uuid) => !disks.some((disk) => disk.uuid === uuid));
+      draft.put('instances', instance.uuid, { ...instance, disks: left, retired: { disks, nics } });
+    },
+  }),
+  /** Frees the addresses that `devices-retire` has kept, and detaches or forgets its disks. */
+  'devices-release': command({
+    level: 3,
+    fields: { uuid: is.id },
+    apply(draft, { uuid, time }): void {
+      const { retired, ...instance } = draft.instance(uuid);
+      if (retired === undefined) return;
+      for (const disk of retired.disks) {
+        if (disk.keep) detachRetired(draft, instance, disk.uuid, time);
+        else draft.delete('disks', disk.uuid);
+      }
+      draft.put('instances', uuid, touched(instance, time));
+    },
+  }),
+};
 
 export function detachRetired(draft: Draft, instance: Instance, uuid: string, time: number): void {
   const disk = draft.get('disks', uuid)!;

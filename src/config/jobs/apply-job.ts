@@ -1,21 +1,201 @@
 /**
  * Commands on jobs as a whole: accepted once, started once, ended once.
  */
-import type { Command } from '../commands.ts';
+
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
 import { jobKey, meta_key, stepPrefix } from '../keys.ts';
 import { checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Job, JobOp, OpStatus } from '../model.ts';
+import type { CommandWith } from '../store/declare-command.ts';
+import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
+import * as schemas from './job-schemas.ts';
 import { isActive, isFinal, isPending, statusOfOps } from './job-status.ts';
 import { unpackLocks } from './packed-locks.ts';
 import { shownJob } from './secrets.ts';
 
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
+const job_submit_fields = {
+  request_id: is.id,
+  jobs: z
+    .array(
+      z.strictObject({
+        ops: z.array(schemas.opInput).min(1).max(limits.ops_per_job),
+        priority: is.priority,
+        depends: z.array(schemas.dependency).max(limits.depends_per_job),
+        reason: schemas.reasonTrail,
+      }),
+    )
+    .min(1)
+    .max(limits.jobs_per_submit),
+};
+
+export const job_commands = {
+  /**
+   * Result: the job ids, in order; for a known request id, the same ids as before. A negative `depends[].job` counts
+   * back within this request, so -1 is the previous job.
+   */
+  'job-submit': command({ level: 1, fields: job_submit_fields, apply: applyJobSubmit }),
+  /** Marks jobs that have not started as `waiting` for locks, or as `queued` again. The engine does not read it. */
+  'jobs-wait': command({
+    level: 2,
+    fields: { jobs: z.array(is.jobId).max(limits.pending_jobs), waiting: z.boolean() },
+    apply(draft, { jobs, waiting }): void {
+      draft.cluster();
+      const status = waiting ? 'waiting' : 'queued';
+      for (const id of jobs) {
+        const job = draft.get('jobs', jobKey(id));
+        if (job === undefined || !isPending(job.status)) continue;
+        putJob(draft, { ...job, status, ops: job.ops.map((op, at) => (at === 0 ? { ...op, status } : op)) });
+      }
+    },
+  }),
+  /** Starts a queued or waiting job, and records its locks. */
+  'job-start': command({
+    level: 1,
+    fields: {
+      job: is.jobId,
+      locks: z.array(schemas.lockRequest).max(limits.locks_per_job),
+      /** The UUIDs of further nodes whose locks it shares, separated by spaces. */
+      shared_nodes: z.exactOptional(
+        z
+          .string()
+          .min(1)
+          .max(40 * limits.locks_per_job),
+      ),
+    },
+    apply(draft, command): void {
+      const job = draft.job(command.job);
+      if (!isPending(job.status))
+        refuse('stale', `job ${job.id} is ${job.status}: expected queued or waiting`);
+      if (command.shared_nodes !== undefined)
+        checkLevel('a packed list of locks', draft.cluster().feature_level);
+      putJob(draft, {
+        ...job,
+        status: 'running',
+        start_timestamp: command.time,
+        locks: unpackLocks(command),
+      });
+    },
+  }),
+  /** A running job releases these locks. One that has ended meanwhile has no locks. */
+  'job-unlock': command({
+    level: 2,
+    fields: { job: is.jobId, locks: z.array(is.text) },
+    apply(draft, command): void {
+      const job = draft.job(command.job);
+      const spare = new Set(command.locks);
+      if (isActive(job.status))
+        putJob(draft, { ...job, locks: job.locks.filter(({ name }) => !spare.has(name)) });
+    },
+  }),
+  /**
+   * A job that has not started ends at once. Otherwise the request is recorded, and the engine rolls the job back.
+   * Result: the job's status from now on.
+   */
+  'job-cancel': command({
+    level: 1,
+    fields: {
+      job: is.jobId,
+      /** A job that has already ended is left unchanged, without an error. */
+      or_ended: z.exactOptional(z.literal(true)),
+      /** A job that has started is left unchanged, as in Ganeti. */
+      unless_begun: z.exactOptional(z.literal(true)),
+      /** Becomes the result of the opcodes that never started. */
+      why: z.exactOptional(is.text),
+    },
+    apply(draft, command): OpStatus {
+      const job = draft.job(command.job);
+      if (isFinal(job.status)) {
+        if (command.or_ended) return job.status;
+        refuse('stale', `job ${job.id} has already ended (${job.status})`);
+      }
+      if (isPending(job.status)) {
+        endJob(draft, job, 'canceled', command.time, command.why);
+        return 'canceled';
+      }
+      if (command.unless_begun) return job.status;
+      if (!job.cancel_requested) {
+        const ops = job.ops.map(
+          (op): JobOp => (op.status === 'running' ? { ...op, status: 'canceling' } : op),
+        );
+        putJob(draft, { ...job, ops, status: 'canceling', cancel_requested: true });
+      }
+      return 'canceling';
+    },
+  }),
+  /** For the ops that have not ended. */
+  'job-priority': command({
+    level: 1,
+    fields: { job: is.jobId, priority: is.priority },
+    apply(draft, command): void {
+      const job = draft.job(command.job);
+      if (isFinal(job.status)) refuse('stale', `job ${job.id} has already ended (${job.status})`);
+      const ops = job.ops.map((op) => (isFinal(op.status) ? op : { ...op, priority: command.priority }));
+      putJob(draft, { ...job, ops });
+    },
+  }),
+  /** Makes a job wait at its next hold point, if it has one, for the reason `why`. With null, it continues. */
+  'job-hold': command({
+    level: 1,
+    fields: { job: is.jobId, why: z.nullable(is.text) },
+    apply(draft, command): void {
+      const job = draft.job(command.job);
+      if (isFinal(job.status)) refuse('stale', `job ${job.id} has already ended (${job.status})`);
+      putJob(draft, command.why === null ? released(job) : { ...job, hold: command.why });
+    },
+  }),
+  /**
+   * Ends the job and removes its steps. Opcodes that have not ended become `canceled` or `error`. Result: the status
+   * that its ops give the job.
+   */
+  'job-end': command({
+    level: 1,
+    fields: { job: is.jobId, status: z.enum(['success', 'error', 'canceled']) },
+    apply(draft, command): OpStatus {
+      const job = draft.job(command.job);
+      if (isFinal(job.status)) refuse('stale', `job ${job.id} has already ended (${job.status})`);
+      const open = job.ops.findIndex((op) => !isFinal(op.status));
+      if (command.status === 'success' && open >= 0) {
+        refuse('invalid', `job ${job.id} cannot succeed: its opcode ${open} is ${job.ops[open]!.status}`);
+      }
+      return endJob(draft, job, command.status, command.time);
+    },
+  }),
+  /** Refused if one of the jobs has not ended. Result: the number of jobs that were still there. */
+  'job-archive': command({
+    level: 1,
+    fields: { jobs: z.array(is.jobId).max(limits.finished_jobs + limits.pending_jobs) },
+    apply(draft, command): number {
+      draft.cluster();
+      const needed = new Map<number, number>();
+      for (const job of draft.find('jobs', 'open')) {
+        for (const one of job.depends) needed.set(one.job, job.id);
+      }
+      let archived = 0;
+      for (const id of new Set(command.jobs)) {
+        const job = draft.get('jobs', jobKey(id));
+        if (job === undefined) continue;
+        if (!isFinal(job.status))
+          refuse('in-use', `job ${id} is ${job.status}: only jobs that have ended can be archived`);
+        const waiting = needed.get(id);
+        if (waiting !== undefined)
+          refuse('in-use', `job ${id} cannot be archived: job ${waiting} depends on it`);
+        draft.delete('jobs', jobKey(id));
+        archived += 1;
+      }
+      return archived;
+    },
+  }),
+};
 
 /** Value: the new ids, in order; for a request id that was accepted before, the ids of then, and nothing changes. */
-export function applyJobSubmit(draft: Draft, command: Of<'job-submit'>): readonly number[] {
+export function applyJobSubmit(
+  draft: Draft,
+  command: CommandWith<typeof job_submit_fields>,
+): readonly number[] {
   draft.cluster();
   const known = draft.get('requests', command.request_id);
   if (known !== undefined) return known.jobs;
@@ -97,89 +277,9 @@ function forgetOldestRequests(draft: Draft): void {
   for (const key of draft.oldest('requests', surplus)) draft.delete('requests', key);
 }
 
-/** For those who look on: the engine goes by its own table. A job that has begun or ended meanwhile stays as it is. Value: null. */
-export function applyJobsWait(draft: Draft, { jobs, waiting }: Of<'jobs-wait'>): null {
-  draft.cluster();
-  const status = waiting ? 'waiting' : 'queued';
-  for (const id of jobs) {
-    const job = draft.get('jobs', jobKey(id));
-    if (job === undefined || !isPending(job.status)) continue;
-    putJob(draft, { ...job, status, ops: job.ops.map((op, at) => (at === 0 ? { ...op, status } : op)) });
-  }
-  return null;
-}
-
-/** Its locks are granted: it runs. Value: null. */
-export function applyJobStart(draft: Draft, command: Of<'job-start'>): null {
-  const job = draft.job(command.job);
-  if (!isPending(job.status)) refuse('stale', `job ${job.id} is ${job.status}: expected queued or waiting`);
-  if (command.shared_nodes !== undefined) checkLevel('a packed list of locks', draft.cluster().feature_level);
-  putJob(draft, { ...job, status: 'running', start_timestamp: command.time, locks: unpackLocks(command) });
-  return null;
-}
-
-/** One that has ended meanwhile has no locks. Value: null. */
-export function applyJobUnlock(draft: Draft, command: Of<'job-unlock'>): null {
-  const job = draft.job(command.job);
-  const spare = new Set(command.locks);
-  if (isActive(job.status))
-    putJob(draft, { ...job, locks: job.locks.filter(({ name }) => !spare.has(name)) });
-  return null;
-}
-
-/**
- * A job that has not begun ends at once; of one that has, the wish is recorded and its engine undoes it.
- * Value: the job's status from now on, `canceled` or `canceling`; as it was, with `or_ended` or `unless_begun`.
- */
-export function applyJobCancel(draft: Draft, command: Of<'job-cancel'>): OpStatus {
-  const job = draft.job(command.job);
-  if (isFinal(job.status)) {
-    if (command.or_ended) return job.status;
-    refuse('stale', `job ${job.id} has already ended (${job.status})`);
-  }
-  if (isPending(job.status)) {
-    endJob(draft, job, 'canceled', command.time, command.why);
-    return 'canceled';
-  }
-  if (command.unless_begun) return job.status;
-  if (!job.cancel_requested) {
-    const ops = job.ops.map((op): JobOp => (op.status === 'running' ? { ...op, status: 'canceling' } : op));
-    putJob(draft, { ...job, ops, status: 'canceling', cancel_requested: true });
-  }
-  return 'canceling';
-}
-
-/** For the ops that have not ended. Value: null. */
-export function applyJobPriority(draft: Draft, command: Of<'job-priority'>): null {
-  const job = draft.job(command.job);
-  if (isFinal(job.status)) refuse('stale', `job ${job.id} has already ended (${job.status})`);
-  const ops = job.ops.map((op) => (isFinal(op.status) ? op : { ...op, priority: command.priority }));
-  putJob(draft, { ...job, ops });
-  return null;
-}
-
-/** Value: null. */
-export function applyJobHold(draft: Draft, command: Of<'job-hold'>): null {
-  const job = draft.job(command.job);
-  if (isFinal(job.status)) refuse('stale', `job ${job.id} has already ended (${job.status})`);
-  putJob(draft, command.why === null ? released(job) : { ...job, hold: command.why });
-  return null;
-}
-
 function released(job: Job): Job {
   const { hold: _hold, ...rest } = job;
   return rest;
-}
-
-/** Value: the status that its ops give the job. */
-export function applyJobEnd(draft: Draft, command: Of<'job-end'>): OpStatus {
-  const job = draft.job(command.job);
-  if (isFinal(job.status)) refuse('stale', `job ${job.id} has already ended (${job.status})`);
-  const open = job.ops.findIndex((op) => !isFinal(op.status));
-  if (command.status === 'success' && open >= 0) {
-    refuse('invalid', `job ${job.id} cannot succeed: its opcode ${open} is ${job.ops[open]!.status}`);
-  }
-  return endJob(draft, job, command.status, command.time);
 }
 
 /** @param why it never began */
@@ -216,27 +316,6 @@ function dropOldestFinished(draft: Draft, ended: Job): void {
   for (const { depends } of open) for (const { job } of depends) needed.add(jobKey(job));
   const spare = draft.oldest('jobs', surplus + needed.size).filter((key) => !needed.has(key));
   for (const key of spare.slice(0, surplus)) draft.delete('jobs', key);
-}
-
-/** Value: how many went. One that is not there (any more) is not counted; one that has not ended refuses them all. */
-export function applyJobArchive(draft: Draft, command: Of<'job-archive'>): number {
-  draft.cluster();
-  const needed = new Map<number, number>();
-  for (const job of draft.find('jobs', 'open')) {
-    for (const one of job.depends) needed.set(one.job, job.id);
-  }
-  let archived = 0;
-  for (const id of new Set(command.jobs)) {
-    const job = draft.get('jobs', jobKey(id));
-    if (job === undefined) continue;
-    if (!isFinal(job.status))
-      refuse('in-use', `job ${id} is ${job.status}: only jobs that have ended can be archived`);
-    const waiting = needed.get(id);
-    if (waiting !== undefined) refuse('in-use', `job ${id} cannot be archived: job ${waiting} depends on it`);
-    draft.delete('jobs', jobKey(id));
-    archived += 1;
-  }
-  return archived;
 }
 
 export function putJob(draft: Draft, job: Job): void {

@@ -3,64 +3,90 @@
  * that belong to it are one command, so no leader ever sees the one without the other.
  */
 
-import type { Command } from '../commands.ts';
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
 import { jobKey, stepKey } from '../keys.ts';
 import type { Step } from '../model.ts';
 import { sameData } from '../store/canonical.ts';
+import type { CommandWith } from '../store/declare-command.ts';
+import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
+import type { Infer } from '../table-schema.ts';
 import { activeJob } from './apply-job.ts';
 import { opOf } from './apply-op.ts';
+import * as schemas from './job-schemas.ts';
 import { isActive } from './job-status.ts';
 
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
-type NewStep = Of<'step-begin'>['step'];
+type NewStep = Infer<typeof schemas.newStep>;
 
-/** Value: null. Begun again with the same content while still open: fine, a retry of unknown outcome. */
-export function applyStepBegin(draft: Draft, command: Of<'step-begin'>): null {
-  const { step } = command;
-  const key = stepKey(step.job, step.op, step.step);
-  const opened = openedStep(step);
-  const present = draft.get('steps', key);
-  if (present !== undefined) {
-    if (sameData(present, opened)) return null;
-    refuse('stale', `step ${key} has already started, as ${present.name} (${present.status})`);
-  }
-  checkMayAct(draft, step);
-  draft.put('steps', key, opened);
-  return null;
-}
+const step_end_fields = {
+  ...schemas.opAt,
+  step: schemas.newStep.shape.step,
+  begin: z.nullable(schemas.newStep),
+  status: z.enum(['done', 'failed', 'node-lost', 'undone']),
+  result: schemas.anything,
+  commands: is.innerCommands,
+};
 
-/**
- * Ends a step, and applies `commands` with it. Value: the values of `commands`, in order; when `result` is null and
- * there are commands, those values are recorded as the step's result, so that a later leader can return them.
- * A `done`, `failed` or `node-lost` step may still become `undone`. The same end twice changes nothing.
- */
-export function applyStepEnd(
+export const step_commands = {
+  /** Begun again with the same content while still open: fine, a retry of unknown outcome. */
+  'step-begin': command({
+    level: 1,
+    fields: { step: schemas.newStep },
+    apply(draft, command): void {
+      const { step } = command;
+      const key = stepKey(step.job, step.op, step.step);
+      const opened = openedStep(step);
+      const present = draft.get('steps', key);
+      if (present !== undefined) {
+        if (sameData(present, opened)) return;
+        refuse('stale', `step ${key} has already started, as ${present.name} (${present.status})`);
+      }
+      checkMayAct(draft, step);
+      draft.put('steps', key, opened);
+    },
+  }),
+  /**
+   * Records the step's result together with its changes: either all `commands` are applied and the step has its result,
+   * or nothing changes. A step that only changes the configuration or records a value begins and ends in one entry, and
+   * is then given in `begin`. An ended step may still become `undone`, and a repeated end changes nothing. Result: the
+   * results of `commands`. They are recorded in place of a null `result`, for a later leader to return.
+   */
+  'step-end': command({
+    level: 1,
+    fields: step_end_fields,
+    apply(draft, command, { applyAll }): unknown {
+      const key = stepKey(command.job, command.op, command.step);
+      const { begin } = command;
+      if (begin !== null && stepKey(begin.job, begin.op, begin.step) !== key) {
+        refuse(
+          'invalid',
+          `step-end of ${key} begins another step, ${stepKey(begin.job, begin.op, begin.step)}`,
+        );
+      }
+      const present = draft.get('steps', key);
+      const repeated = present === undefined ? null : repeatedEnd(present, command);
+      if (repeated !== null) return repeated.values;
+      const step = stepToEnd(draft, key, command, present);
+
+      const values = applyAll(command.commands);
+      const given = command.result ?? null;
+      const result = given === null && command.commands.length > 0 ? values : given;
+      // `cluster-destroy` takes the job that asked for it along: there is nobody left to tell.
+      if (draft.get('jobs', jobKey(command.job)) === undefined) return values;
+      draft.put('steps', key, { ...step, status: command.status, result });
+      return values;
+    },
+  }),
+};
+
+function stepToEnd(
   draft: Draft,
-  command: Of<'step-end'>,
-  applyAll: (commands: readonly Command[]) => readonly unknown[],
-): unknown {
-  const key = stepKey(command.job, command.op, command.step);
-  const { begin } = command;
-  if (begin !== null && stepKey(begin.job, begin.op, begin.step) !== key) {
-    refuse('invalid', `step-end of ${key} begins another step, ${stepKey(begin.job, begin.op, begin.step)}`);
-  }
-  const present = draft.get('steps', key);
-  const repeated = present === undefined ? null : repeatedEnd(present, command);
-  if (repeated !== null) return repeated.values;
-  const step = stepToEnd(draft, key, command, present);
-
-  const values = applyAll(command.commands).map((value) => value ?? null);
-  const given = command.result ?? null;
-  const result = given === null && command.commands.length > 0 ? values : given;
-  // `cluster-destroy` takes the job that asked for it along: there is nobody left to tell.
-  if (draft.get('jobs', jobKey(command.job)) === undefined) return values;
-  draft.put('steps', key, { ...step, status: command.status, result });
-  return values;
-}
-
-function stepToEnd(draft: Draft, key: string, command: Of<'step-end'>, present: Step | undefined): Step {
+  key: string,
+  command: CommandWith<typeof step_end_fields>,
+  present: Step | undefined,
+): Step {
   if (command.begin !== null) {
     if (present !== undefined)
       refuse('stale', `step ${key} has already started, as ${present.name} (${present.status})`);
@@ -77,7 +103,10 @@ function stepToEnd(draft: Draft, key: string, command: Of<'step-end'>, present: 
 }
 
 /** Not null: this very end was applied before; with the values that it answered then, as far as they were recorded. */
-function repeatedEnd(present: Step, command: Of<'step-end'>): { readonly values: unknown } | null {
+function repeatedEnd(
+  present: Step,
+  command: CommandWith<typeof step_end_fields>,
+): { readonly values: unknown } | null {
   if (present.status !== command.status) return null;
   if (command.begin !== null && !sameData(withoutEnd(present), withoutEnd(openedStep(command.begin))))
     return null;

@@ -4,14 +4,17 @@
  * leader asked, and whatever it knew.
  */
 
-import type { Command } from '../commands.ts';
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
 import { cluster_key } from '../keys.ts';
 import { checkLevel, checkRateLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Instance, Network, Nic, NodeGroup } from '../model.ts';
+import { command } from '../store/declare-command.ts';
 import { born, type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import { canonical, parseRange } from './addresses.ts';
+import * as schemas from './network-schemas.ts';
 import { rate_names } from './nic-rates.ts';
 import {
   addressesInUse,
@@ -27,31 +30,106 @@ import {
   withAddresses,
 } from './pool.ts';
 
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
-
-/** Value: its uuid. */
-export function applyNetworkAdd(draft: Draft, command: Of<'network-add'>): string {
-  const { network } = command;
-  if (draft.get('networks', network.uuid) !== undefined)
-    refuse('exists', `the UUID ${network.uuid} is already used by another network`);
-  const tags = [...new Set(network.tags)].sort();
-  put(draft, { ...network, ...born(command, network.uuid), tags, reserved: [] }, network.reserved, []);
-  return network.uuid;
-}
-
-/** Value: null. */
-export function applyNetworkSet(draft: Draft, command: Of<'network-set'>): null {
-  const { uuid, changes, reserve, release, time } = command;
-  const cluster = draft.cluster();
-  if (changes.name !== undefined && cluster.instance_communication_network === draft.network(uuid).name)
-    draft.put(
-      'cluster',
-      cluster_key,
-      touched({ ...cluster, instance_communication_network: changes.name }, time),
-    );
-  put(draft, touched({ ...draft.network(uuid), ...changes }, time), reserve, release);
-  return null;
-}
+export const network_commands = {
+  /** Result: its uuid. */
+  'network-add': command({
+    level: 2,
+    fields: { network: schemas.newNetwork, ...is.kept },
+    apply(draft, command): string {
+      const { network } = command;
+      if (draft.get('networks', network.uuid) !== undefined)
+        refuse('exists', `the UUID ${network.uuid} is already used by another network`);
+      const tags = [...new Set(network.tags)].sort();
+      put(draft, { ...network, ...born(command, network.uuid), tags, reserved: [] }, network.reserved, []);
+      return network.uuid;
+    },
+  }),
+  /** Replaces the fields named. The addresses in `release` are freed first, then those in `reserve` are reserved. */
+  'network-set': command({
+    level: 2,
+    fields: {
+      uuid: is.id,
+      changes: z.strictObject({
+        name: z.exactOptional(schemas.network_fields.name),
+        gateway: z.exactOptional(schemas.network_fields.gateway),
+        network6: z.exactOptional(schemas.network_fields.network6),
+        gateway6: z.exactOptional(schemas.network_fields.gateway6),
+        mac_prefix: z.exactOptional(schemas.network_fields.mac_prefix),
+      }),
+      reserve: schemas.ranges,
+      release: schemas.ranges,
+    },
+    apply(draft, command): void {
+      const { uuid, changes, reserve, release, time } = command;
+      const cluster = draft.cluster();
+      if (changes.name !== undefined && cluster.instance_communication_network === draft.network(uuid).name)
+        draft.put(
+          'cluster',
+          cluster_key,
+          touched({ ...cluster, instance_communication_network: changes.name }, time),
+        );
+      put(draft, touched({ ...draft.network(uuid), ...changes }, time), reserve, release);
+    },
+  }),
+  /** Refused while a node group is connected to the network. */
+  'network-remove': command({
+    level: 2,
+    fields: { uuid: is.id },
+    apply(draft, command): void {
+      const { uuid, name } = draft.network(command.uuid);
+      for (const group of draft.values('groups')) {
+        if (group.networks?.[uuid] !== undefined)
+          refuse('in-use', `node group ${group.name} is connected to network ${name}`);
+      }
+      if (draft.cluster().instance_communication_network === name)
+        refuse('in-use', `network ${name} is the cluster's instance_communication_network`);
+      draft.delete('networks', uuid);
+    },
+  }),
+  /** Does nothing if the group is already connected with these parameters. */
+  'network-connect': command({
+    level: 2,
+    fields: { uuid: is.id, group: is.id, nicparams: is.params },
+    apply(draft, command): void {
+      const { uuid, nicparams, time } = command;
+      const network = draft.network(uuid);
+      const group = draft.group(command.group);
+      checkRateLevel([command], draft.cluster().feature_level);
+      const before = group.networks?.[uuid];
+      if (before !== undefined) {
+        const same = ['mode', 'link', 'vlan'].every((key) => before[key] === nicparams[key]);
+        if (!same)
+          refuse(
+            'exists',
+            `node group ${group.name} is already connected to network ${network.name}, with ${shown(before)}`,
+          );
+        // Only the rate limits of a connection can change.
+        if (rate_names.every((key) => before[key] === nicparams[key])) return;
+      }
+      const networks = { ...group.networks, [uuid]: nicparams };
+      draft.put('groups', group.uuid, touched({ ...group, networks }, time));
+    },
+  }),
+  /** Refused while an instance of the group uses the network. Does nothing if the group is not connected. */
+  'network-disconnect': command({
+    level: 2,
+    fields: { uuid: is.id, group: is.id },
+    apply(draft, command): void {
+      const { uuid, time } = command;
+      const { networks = {}, ...group } = draft.group(command.group);
+      if (networks[uuid] === undefined) return;
+      for (const { name, primary_node, migration } of draft.find('instances', `network ${uuid}`)) {
+        const there = [primary_node, migration?.node ?? primary_node].some(
+          (node) => draft.get('nodes', node)?.group === group.uuid,
+        );
+        if (there) refuse('in-use', `instance ${name} uses this network on a node of group ${group.name}`);
+      }
+      const { [uuid]: _gone, ...left } = networks;
+      const rest = Object.keys(left).length === 0 ? {} : { networks: left };
+      draft.put('groups', group.uuid, touched({ ...group, ...rest }, time));
+    },
+  }),
+};
 
 /** Enters a network as it is to be, if it may be so. */
 function put(draft: Draft, given: Network, reserve: readonly string[], release: readonly string[]): void {
@@ -87,58 +165,6 @@ function put(draft: Draft, given: Network, reserve: readonly string[], release: 
     );
   }
   draft.put('networks', network.uuid, { ...network, reserved });
-}
-
-/** Value: null. */
-export function applyNetworkRemove(draft: Draft, command: Of<'network-remove'>): null {
-  const { uuid, name } = draft.network(command.uuid);
-  for (const group of draft.values('groups')) {
-    if (group.networks?.[uuid] !== undefined)
-      refuse('in-use', `node group ${group.name} is connected to network ${name}`);
-  }
-  if (draft.cluster().instance_communication_network === name)
-    refuse('in-use', `network ${name} is the cluster's instance_communication_network`);
-  draft.delete('networks', uuid);
-  return null;
-}
-
-/** Value: null. */
-export function applyNetworkConnect(draft: Draft, command: Of<'network-connect'>): null {
-  const { uuid, nicparams, time } = command;
-  const network = draft.network(uuid);
-  const group = draft.group(command.group);
-  checkRateLevel([command], draft.cluster().feature_level);
-  const before = group.networks?.[uuid];
-  if (before !== undefined) {
-    const same = ['mode', 'link', 'vlan'].every((key) => before[key] === nicparams[key]);
-    if (!same)
-      refuse(
-        'exists',
-        `node group ${group.name} is already connected to network ${network.name}, with ${shown(before)}`,
-      );
-    // Only the rate limits of a connection can change.
-    if (rate_names.every((key) => before[key] === nicparams[key])) return null;
-  }
-  const networks = { ...group.networks, [uuid]: nicparams };
-  draft.put('groups', group.uuid, touched({ ...group, networks }, time));
-  return null;
-}
-
-/** Value: null. */
-export function applyNetworkDisconnect(draft: Draft, command: Of<'network-disconnect'>): null {
-  const { uuid, time } = command;
-  const { networks = {}, ...group } = draft.group(command.group);
-  if (networks[uuid] === undefined) return null;
-  for (const { name, primary_node, migration } of draft.find('instances', `network ${uuid}`)) {
-    const there = [primary_node, migration?.node ?? primary_node].some(
-      (node) => draft.get('nodes', node)?.group === group.uuid,
-    );
-    if (there) refuse('in-use', `instance ${name} uses this network on a node of group ${group.name}`);
-  }
-  const { [uuid]: _gone, ...left } = networks;
-  const rest = Object.keys(left).length === 0 ? {} : { networks: left };
-  draft.put('groups', group.uuid, touched({ ...group, ...rest }, time));
-  return null;
 }
 
 /** @throws a refusal unless nodes of the group reach every network that the instance is in */

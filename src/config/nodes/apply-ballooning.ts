@@ -1,11 +1,12 @@
 /** The replicated part of automatic ballooning: its parameters, and the changes that nodes announce. */
 
-import type { Command } from '../commands.ts';
+import * as is from '../field-schemas.ts';
 import { requireLevel } from '../levels.ts';
 import type { Params } from '../model.ts';
-import type { Draft } from '../store/draft.ts';
+import { command } from '../store/declare-command.ts';
 import { refuse } from '../store/refused.ts';
 import { balloon_level, setsBallooning } from './balloon-parameters.ts';
+import * as schemas from './node-schemas.ts';
 
 export function checkBalloonLevel(ndparams: Params, level: number): void {
   if (setsBallooning(ndparams)) requireLevel('automatic ballooning', balloon_level, level);
@@ -18,15 +19,17 @@ export function checkNodeBallooning(ndparams: Params, level: number): void {
     refuse('invalid', 'auto_balloon cannot be set for a single node; set it for its group or the cluster');
 }
 
-/** Value: null. Nobody has modified the node, so its serial number stays. */
-export function applyNodeBallooned(
-  draft: Draft,
-  { uuid, changes, time }: Extract<Command, { type: 'node-ballooned' }>,
-): null {
-  const node = draft.node(uuid);
-  draft.put('nodes', uuid, {
-    ...node,
-    ballooned: { serial: (node.ballooned?.serial ?? 0) + 1, time, changes },
-  });
-  return null;
-}
+export const ballooning_commands = {
+  /** Nobody has modified the node, so its serial number stays. */
+  'node-ballooned': command({
+    level: 3,
+    fields: { uuid: is.id, changes: schemas.balloonChanges },
+    apply(draft, { uuid, changes, time }): void {
+      const node = draft.node(uuid);
+      draft.put('nodes', uuid, {
+        ...node,
+        ballooned: { serial: (node.ballooned?.serial ?? 0) + 1, time, changes },
+      });
+    },
+  }),
+};

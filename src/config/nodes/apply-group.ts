@@ -2,42 +2,55 @@
  * Commands on node groups.
  */
 
+import * as z from 'zod';
 import { checkIPolicy, fillIPolicy } from '../cluster/ipolicy.ts';
-import type { Command } from '../commands.ts';
+import * as is from '../field-schemas.ts';
 import type { NodeGroup } from '../model.ts';
+import { command } from '../store/declare-command.ts';
 import { born, type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { checkBalloonLevel } from './apply-ballooning.ts';
+import * as schemas from './node-schemas.ts';
 
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
-
-/** Value: null. */
-export function applyGroupAdd(draft: Draft, command: Of<'group-add'>): null {
-  const { group } = command;
-  if (draft.get('groups', group.uuid) !== undefined)
-    refuse('exists', `node group ${group.uuid} already exists`);
-  putGroup(draft, { ...group, ...born(command, group.uuid) });
-  return null;
-}
-
-/** Replaces the fields named. Value: null. */
-export function applyGroupSet(draft: Draft, command: Of<'group-set'>): null {
-  putGroup(draft, touched({ ...draft.group(command.uuid), ...command.changes }, command.time));
-  return null;
-}
-
-/** Value: null. */
-export function applyGroupRemove(draft: Draft, command: Of<'group-remove'>): null {
-  const group = draft.group(command.uuid);
-  for (const node of draft.values('nodes')) {
-    if (node.group === group.uuid)
-      refuse('in-use', `node group ${group.name} cannot be removed: node ${node.name} is in it`);
-  }
-  if (draft.count('groups') === 1)
-    refuse('in-use', `node group ${group.name} cannot be removed: it is the last one`);
-  draft.delete('groups', group.uuid);
-  return null;
-}
+export const group_commands = {
+  /** Refused if the name is in use. */
+  'group-add': command({
+    level: 1,
+    fields: { group: schemas.newGroup, ...is.kept },
+    apply(draft, command): void {
+      const { group } = command;
+      if (draft.get('groups', group.uuid) !== undefined)
+        refuse('exists', `node group ${group.uuid} already exists`);
+      putGroup(draft, { ...group, ...born(command, group.uuid) });
+    },
+  }),
+  /** Replaces the fields named. */
+  'group-set': command({
+    level: 1,
+    fields: {
+      uuid: is.id,
+      changes: z.strictObject({ ...is.optional(schemas.group_fields), ...is.static_state }),
+    },
+    apply(draft, command): void {
+      putGroup(draft, touched({ ...draft.group(command.uuid), ...command.changes }, command.time));
+    },
+  }),
+  /** Refused if the group has nodes or is the last one. */
+  'group-remove': command({
+    level: 1,
+    fields: { uuid: is.id },
+    apply(draft, command): void {
+      const group = draft.group(command.uuid);
+      for (const node of draft.values('nodes')) {
+        if (node.group === group.uuid)
+          refuse('in-use', `node group ${group.name} cannot be removed: node ${node.name} is in it`);
+      }
+      if (draft.count('groups') === 1)
+        refuse('in-use', `node group ${group.name} cannot be removed: it is the last one`);
+      draft.delete('groups', group.uuid);
+    },
+  }),
+};
 
 /** A name that is another's uuid would make two groups answer to one word. */
 function putGroup(draft: Draft, group: NodeGroup): void {

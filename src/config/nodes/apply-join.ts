@@ -13,19 +13,50 @@
  * entry be a late one, of an asking that it gave up.
  */
 
+import * as z from 'zod';
 import { forgetUnseen, unseenNodes } from '../cluster/apply-recover.ts';
-import type { Command, NodeJoined } from '../commands.ts';
+import * as is from '../field-schemas.ts';
 import { horizonMs } from '../ha/failover-timeout.ts';
 import { meta_key } from '../keys.ts';
 import type { JoinToken, Node } from '../model.ts';
+import type { CommandWith } from '../store/declare-command.ts';
+import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { poolIsShort, refuseIfLastCandidate } from './apply-node.ts';
+import * as schemas from './node-schemas.ts';
 
-type NodeJoin = Extract<Command, { type: 'node-join' }>;
+type NodeJoin = CommandWith<typeof node_join_fields>;
+
+export interface NodeJoined {
+  readonly uuid: string;
+  readonly member: number;
+}
+
+const node_join_fields = {
+  token: is.id,
+  secret_hash: is.secretHash,
+  peer_id: is.id,
+  uuid: is.id,
+  name: is.hostName,
+  addresses: schemas.addresses,
+  primary_ip: is.ip,
+  boot: is.count,
+  /** Identifies the run of the joining agent, which started as a non-member. Absent in entries of early versions. */
+  life: z.exactOptional(is.id),
+};
+
+export const join_commands = {
+  /**
+   * Consumes the token if it is unused, has not expired by `time`, and matches `secret_hash`. If the same peer has
+   * used it before, in the same `life`, the result is the same member again. A host whose peer id already belongs to a
+   * node replaces that node. Result: `NodeJoined`.
+   */
+  'node-join': command({ level: 1, fields: node_join_fields, apply: applyNodeJoin }),
+};
 
 /** Uses up a join token. The token stays, bound to the peer that used it: this peer may ask again, and no other. */
-export function applyNodeJoin(draft: Draft, command: NodeJoin): NodeJoined {
+function applyNodeJoin(draft: Draft, command: NodeJoin): NodeJoined {
   draft.cluster();
   const token = tokenFor(draft, command);
   const present = nodeOf(draft, command.peer_id);

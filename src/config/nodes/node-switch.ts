@@ -1,9 +1,9 @@
 /** The Open vSwitch bridge that the node parameters `ovs`, `ovs_name` and `ovs_link` ask for. */
 
-import type { StateView } from '../api.ts';
 import { cluster_key } from '../keys.ts';
 import type { Cluster, Node, NodeGroup, Params } from '../model.ts';
 import { fillNdParams } from '../params.ts';
+import type { TableReader } from '../store/table-reader.ts';
 
 export interface NodeSwitch {
   readonly name: string;
@@ -45,7 +45,7 @@ export function switchOf(
 }
 
 /** {@link switchOf} a node in the current state. */
-export function switchOfNode(state: Pick<StateView, 'get'>, uuid: string): NodeSwitch | null {
+export function switchOfNode(state: Pick<TableReader, 'get'>, uuid: string): NodeSwitch | null {
   const cluster = state.get('cluster', cluster_key);
   const node = state.get('nodes', uuid);
   const group = node && state.get('groups', node.group);

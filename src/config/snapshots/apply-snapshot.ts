@@ -3,13 +3,16 @@
  * volumes. So no crash leaves a volume that the state does not know.
  */
 
-import type { Command } from '../commands.ts';
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
 import { checkEpoch } from '../instances/epoch.ts';
 import { levelHas } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Disk, Instance, Node, Snapshot } from '../model.ts';
+import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
+import { consistency, copyStatus, newSnapshot } from './snapshot-schemas.ts';
 import {
   checkSnapshotName,
   isOnSharedStorage,
@@ -18,80 +21,97 @@ import {
   snapshotsOf,
 } from './snapshots.ts';
 
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
-
 function needSnapshot(draft: Draft, uuid: string): Snapshot {
   return draft.get('snapshots', uuid) ?? refuse('not-found', `there is no snapshot ${uuid}`);
 }
 
-function store(draft: Draft, snapshot: Snapshot): null {
+function store(draft: Draft, snapshot: Snapshot): void {
   const is_gone = snapshot.status === 'removing' && Object.keys(snapshot.copies).length === 0;
   if (is_gone) draft.delete('snapshots', snapshot.uuid);
   else draft.put('snapshots', snapshot.uuid, snapshot);
-  return null;
 }
 
-export function applySnapshotAdd(draft: Draft, { snapshot, if_epoch, time }: Of<'snapshot-add'>): null {
-  const instance = draft.instance(snapshot.instance);
-  checkEpoch(instance, if_epoch);
-  const wrong = checkSnapshotName(snapshot.name);
-  if (wrong !== null) refuse('invalid', wrong);
-  const others = snapshotsOf(draft, instance.uuid);
-  if (others.some(({ name }) => name === snapshot.name) || draft.get('snapshots', snapshot.uuid))
-    refuse('exists', `instance ${instance.name} already has a snapshot ${snapshot.name}`);
-  if (others.length >= limits.snapshots_per_instance)
-    refuse(
-      'full',
-      `instance ${instance.name} has reached the limit of ${limits.snapshots_per_instance} snapshots; remove one first`,
-    );
-  const copies = { [instance.owner.node]: 'partial' } as const;
-  const is_known = levelHas(draft.cluster().feature_level, 'a snapshot that is known to be of one instant');
-  return store(draft, {
-    ...snapshot,
-    ctime: time,
-    status: 'creating',
-    copies,
-    ...(is_known && { one_instant: true }),
-  });
-}
-
-export function applySnapshotReady(
-  draft: Draft,
-  { uuid, consistency, paused_ms }: Of<'snapshot-ready'>,
-): null {
-  const snapshot = needSnapshot(draft, uuid);
-  if (snapshot.status !== 'creating' || nodesWith(snapshot, 'complete').length === 0)
-    refuse('stale', `snapshot ${snapshot.name} is not being created, or has no complete copy`);
-  return store(draft, { ...snapshot, status: 'ready', consistency, paused_ms });
-}
-
-/** A stale copy can only disappear, because its node may be deleting it. */
-export function applySnapshotCopy(draft: Draft, { uuid, node, status }: Of<'snapshot-copy'>): null {
-  const snapshot = draft.get('snapshots', uuid);
-  const { [node]: before, ...others } = snapshot?.copies ?? {};
-  if (status === null)
-    return snapshot && before === 'stale' ? store(draft, { ...snapshot, copies: others }) : null;
-  if (status === 'stale' && before === undefined) return null;
-  const found = needSnapshot(draft, uuid);
-  if (status !== 'stale' && (before === 'stale' || found.status === 'removing'))
-    refuse(
-      'in-use',
-      `node ${draft.node(node).name} has not yet removed its old copy of snapshot ${found.name}`,
-    );
-  const is_last = before === 'complete' && status !== 'complete' && nodesWith(found, 'complete').length === 1;
-  if (is_last) refuse('in-use', `node ${draft.node(node).name} has the only copy of snapshot ${found.name}`);
-  return store(draft, { ...found, copies: { ...others, [draft.node(node).uuid]: status } });
-}
+export const snapshot_commands = {
+  /** Enters a snapshot that the instance's primary node is about to take. */
+  'snapshot-add': command({
+    level: 3,
+    fields: { snapshot: newSnapshot, if_epoch: is.ordinal },
+    apply(draft, { snapshot, if_epoch, time }): void {
+      const instance = draft.instance(snapshot.instance);
+      checkEpoch(instance, if_epoch);
+      const wrong = checkSnapshotName(snapshot.name);
+      if (wrong !== null) refuse('invalid', wrong);
+      const others = snapshotsOf(draft, instance.uuid);
+      if (others.some(({ name }) => name === snapshot.name) || draft.get('snapshots', snapshot.uuid))
+        refuse('exists', `instance ${instance.name} already has a snapshot ${snapshot.name}`);
+      if (others.length >= limits.snapshots_per_instance)
+        refuse(
+          'full',
+          `instance ${instance.name} has reached the limit of ${limits.snapshots_per_instance} snapshots; remove one first`,
+        );
+      const copies = { [instance.owner.node]: 'partial' } as const;
+      const { feature_level } = draft.cluster();
+      const is_known = levelHas(feature_level, 'a snapshot that is known to be of one instant');
+      store(draft, {
+        ...snapshot,
+        ctime: time,
+        status: 'creating',
+        copies,
+        ...(is_known && { one_instant: true }),
+      });
+    },
+  }),
+  'snapshot-ready': command({
+    level: 3,
+    fields: { uuid: is.id, consistency, paused_ms: is.count },
+    apply(draft, { uuid, consistency, paused_ms }): void {
+      const snapshot = needSnapshot(draft, uuid);
+      if (snapshot.status !== 'creating' || nodesWith(snapshot, 'complete').length === 0)
+        refuse('stale', `snapshot ${snapshot.name} is not being created, or has no complete copy`);
+      store(draft, { ...snapshot, status: 'ready', consistency, paused_ms });
+    },
+  }),
+  /**
+   * Sets the status of a node's copy. With null, the node reports that it has deleted a stale one. A stale copy can
+   * only disappear, because its node may be deleting it.
+   */
+  'snapshot-copy': command({
+    level: 3,
+    fields: { uuid: is.id, node: is.id, status: z.nullable(copyStatus) },
+    apply(draft, { uuid, node, status }): void {
+      const snapshot = draft.get('snapshots', uuid);
+      const { [node]: before, ...others } = snapshot?.copies ?? {};
+      if (status === null) {
+        if (snapshot && before === 'stale') store(draft, { ...snapshot, copies: others });
+        return;
+      }
+      if (status === 'stale' && before === undefined) return;
+      const found = needSnapshot(draft, uuid);
+      if (status !== 'stale' && (before === 'stale' || found.status === 'removing'))
+        refuse(
+          'in-use',
+          `node ${draft.node(node).name} has not yet removed its old copy of snapshot ${found.name}`,
+        );
+      const is_last =
+        before === 'complete' && status !== 'complete' && nodesWith(found, 'complete').length === 1;
+      if (is_last)
+        refuse('in-use', `node ${draft.node(node).name} has the only copy of snapshot ${found.name}`);
+      store(draft, { ...found, copies: { ...others, [draft.node(node).uuid]: status } });
+    },
+  }),
+  /** Marks all copies as stale. The snapshot is forgotten with the last one. */
+  'snapshot-remove': command({ level: 3, fields: { uuid: is.id }, apply: applySnapshotRemove }),
+};
 
 /** It does nothing if the snapshot is gone. A complete snapshot on shared storage is deleted by the instance's primary node. */
-export function applySnapshotRemove(draft: Draft, { uuid }: Pick<Of<'snapshot-remove'>, 'uuid'>): null {
+function applySnapshotRemove(draft: Draft, { uuid }: Pick<Snapshot, 'uuid'>): void {
   const snapshot = draft.get('snapshots', uuid);
-  if (snapshot === undefined) return null;
+  if (snapshot === undefined) return;
   const owner = draft.get('instances', snapshot.instance)?.owner.node;
   const by_owner = owner !== undefined && isOnSharedStorage(snapshot) && snapshot.status !== 'creating';
   const nodes = by_owner ? [owner] : Object.keys(snapshot.copies);
   const copies = Object.fromEntries(nodes.map((node) => [node, 'stale'] as const));
-  return store(draft, { ...snapshot, status: 'removing', copies });
+  store(draft, { ...snapshot, status: 'removing', copies });
 }
 
 export function removeSnapshotsOf(draft: Draft, instance: Instance): void {

@@ -1,8 +1,8 @@
 /** The parts of a snapshot that commands carry. */
 
 import * as z from 'zod';
+import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
-import * as is from '../object-schemas.ts';
 import type { Infer } from '../table-schema.ts';
 
 /** The data of one disk in a snapshot. It has the same name on every node. */

@@ -1,8 +1,8 @@
 /** Snapshots in the replicated state: where their volumes are, and which nodes have them. Pure. */
 
-import type { StateView } from '../api.ts';
 import { detachedTemplate, isShared, templateOf, usesDrbd, volumeTemplate } from '../disk-templates.ts';
 import type { Disk, Instance, Snapshot } from '../model.ts';
+import type { TableReader } from '../store/table-reader.ts';
 import type { Verdict } from '../validate.ts';
 import type { CopyStatus, SnapshotVolume } from './snapshot-schemas.ts';
 
@@ -49,7 +49,7 @@ export function nodesWith({ copies }: Pick<Snapshot, 'copies'>, status: CopyStat
 }
 
 /** The instance's snapshots that are not being removed, oldest first. */
-export function snapshotsOf(state: Pick<StateView, 'find'>, instance: string): readonly Snapshot[] {
+export function snapshotsOf(state: Pick<TableReader, 'find'>, instance: string): readonly Snapshot[] {
   return state
     .find('snapshots', `instance ${instance}`)
     .filter(({ status }) => status !== 'removing')
@@ -62,7 +62,7 @@ export function snapshotsOf(state: Pick<StateView, 'find'>, instance: string): r
  * @param disks the uuids of the disks that are affected; all of them by default
  */
 export function snapshotsForbid(
-  state: Pick<StateView, 'find'>,
+  state: Pick<TableReader, 'find'>,
   { uuid, name }: Pick<Instance, 'uuid' | 'name'>,
   change: string,
   disks?: readonly string[],

@@ -3,8 +3,7 @@
  * every replica of the same version gives alike.
  */
 import { Packr } from 'msgpackr';
-import { checkCommand } from '../command-schemas.ts';
-import { type Command, command_version, type Refusal } from '../commands.ts';
+import { type Command, checkCommand, command_version, type Refusal } from '../commands.ts';
 import { limits } from '../limits.ts';
 import { deepFreeze, plainData } from './plain-data.ts';
 import { Refused, refuse, shown } from './refused.ts';

@@ -4,7 +4,6 @@
  * to undoing it.
  */
 
-import type { Kept } from '../commands.ts';
 import { cluster_key, jobKey, meta_key } from '../keys.ts';
 import type {
   Cluster,
@@ -15,58 +14,17 @@ import type {
   Network,
   Node,
   NodeGroup,
+  Stamps,
   TableName,
   Tables,
 } from '../model.ts';
+import { tables } from '../tables.ts';
 import { type Indexed, type Term, terms_of } from './index-keys.ts';
 import { byRank } from './ranking.ts';
 import { refuse } from './refused.ts';
 import type { Table } from './table.ts';
 
 export type TableSet = { readonly [T in TableName]: Table<Tables[T]> };
-
-export const table_names: readonly TableName[] = [
-  'cluster',
-  'groups',
-  'nodes',
-  'instances',
-  'disks',
-  'jobs',
-  'steps',
-  'tokens',
-  'filters',
-  'requests',
-  'meta',
-  'networks',
-  'api_tokens',
-  'users',
-  'sessions',
-  'snapshots',
-  'images',
-  'backup_targets',
-  'backup_status',
-  'backup_schedules',
-  'failovers',
-  'alert_targets',
-  'alerts',
-];
-
-/** Tables that states of early versions lack: an empty one is as none, or those would not hash to what they did. */
-export const later_tables: ReadonlySet<TableName> = new Set([
-  'snapshots',
-  'failovers',
-  'filters',
-  'alert_targets',
-  'alerts',
-  'networks',
-  'api_tokens',
-  'users',
-  'sessions',
-  'images',
-  'backup_targets',
-  'backup_status',
-  'backup_schedules',
-]);
 
 export interface DraftWrite {
   readonly table: TableName;
@@ -167,6 +125,13 @@ export class Draft {
     return count;
   }
 
+  /** Refuses if the table is at its declared limit. A command calls it before it adds an object. */
+  checkLimit(table: TableName): void {
+    const { limit = Infinity, what = table } = tables[table];
+    if (this.count(table) >= limit)
+      refuse('full', `the limit of ${limit} ${what} is reached; remove some first`);
+  }
+
   /** Keys that begin with `prefix`. */
   keysUnder(table: TableName, prefix: string): readonly string[] {
     const found = this.#tables[table].keysUnder(prefix).filter((key) => this.get(table, key) !== undefined);
@@ -241,9 +206,9 @@ export class Draft {
 
 /** What an object that is entered has of its past: what the command says that it keeps, or a beginning. */
 export function born(
-  { kept, time }: Kept & { readonly time: number },
+  { kept, time }: { readonly kept?: Readonly<Record<string, Stamps>>; readonly time: number },
   uuid: string,
-): { readonly serial_no: number; readonly ctime: number; readonly mtime: number } {
+): Stamps {
   if (kept !== undefined && Object.hasOwn(kept, uuid)) return kept[uuid]!;
   return { serial_no: 1, ctime: time, mtime: time };
 }

@@ -65,3 +65,11 @@ export const terms_of: { readonly [T in Indexed]: (object: Tables[T]) => readonl
   ],
   jobs: ({ status }) => (isFinal(status) ? [] : ['open']),
 };
+
+export type ByTable<Result> = { readonly [T in keyof Tables]?: (object: Tables[T]) => Result };
+
+/** The order of `Draft.oldest`, which leaves out objects whose rank is null. */
+export const rank_of: ByTable<number | null> = {
+  jobs: (job) => (isFinal(job.status) ? (job.end_timestamp ?? 0) : null),
+  requests: ({ index }) => index,
+};

@@ -7,15 +7,15 @@
 
 import { hash } from 'node:crypto';
 import type { Change, State } from '../api.ts';
-import { checkCommand } from '../command-schemas.ts';
 import type { ApplyResult, Command } from '../commands.ts';
-import { isFinal } from '../jobs/job-status.ts';
+import { checkCommand } from '../commands.ts';
 import type { Disk, TableName, Tables } from '../model.ts';
+import { table_names, tables } from '../tables.ts';
 import { applyCommand } from './apply.ts';
 import { sameData } from './canonical.ts';
 import { isDecoded } from './codec.ts';
-import { Draft, later_tables, type TableSet, table_names } from './draft.ts';
-import { type Indexed, type Term, terms_of } from './index-keys.ts';
+import { Draft, type TableSet } from './draft.ts';
+import { type ByTable, type Indexed, rank_of, type Term, terms_of } from './index-keys.ts';
 import { plainData } from './plain-data.ts';
 import { Refused } from './refused.ts';
 import { Table } from './table.ts';
@@ -25,33 +25,16 @@ export function createState(): State {
   return new ClusterState();
 }
 
-function emptyTables(): TableSet {
-  return {
-    cluster: new Table('cluster'),
-    groups: new Table('groups'),
-    nodes: new Table('nodes'),
-    instances: new Table('instances', terms_of.instances),
-    disks: new Table('disks', terms_of.disks),
-    jobs: new Table('jobs', terms_of.jobs, (job) => (isFinal(job.status) ? (job.end_timestamp ?? 0) : null)),
-    steps: new Table('steps'),
-    tokens: new Table('tokens'),
-    filters: new Table('filters'),
-    failovers: new Table('failovers'),
-    requests: new Table<Tables['requests']>('requests', undefined, ({ index }) => index),
-    meta: new Table('meta'),
-    networks: new Table('networks'),
-    alert_targets: new Table('alert_targets'),
-    alerts: new Table('alerts'),
-    users: new Table('users'),
-    sessions: new Table('sessions'),
-    api_tokens: new Table('api_tokens'),
-    backup_targets: new Table('backup_targets'),
-    backup_schedules: new Table('backup_schedules'),
-    backup_status: new Table('backup_status'),
-    snapshots: new Table('snapshots', terms_of.snapshots),
-    images: new Table('images'),
-  };
+function createTable<T extends TableName>(name: T): Table<Tables[T]> {
+  const terms: ByTable<readonly Term[]> = terms_of;
+  return new Table<Tables[T]>(name, terms[name], rank_of[name]);
 }
+
+const createTables = (): TableSet =>
+  Object.fromEntries(table_names.map((name) => [name, createTable(name)])) as TableSet;
+
+/** A table that early versions lack is left out while it is empty, so that their states keep their hashes. */
+const isAlwaysHashed = (name: TableName): boolean => tables[name].level === 1 && !tables[name].added_later;
 
 /**
  * Applies to the draft alone. An error that is no refusal is a mistake of ours, and the same on every replica: it is
@@ -61,7 +44,7 @@ function outcomeOf(draft: Draft, command: Command): ApplyResult {
   try {
     // What was decoded was checked then, and has been frozen since.
     const checked = isDecoded(command) ? command : checkCommand(plainData(command));
-    return { ok: true, value: applyCommand(draft, checked) ?? null };
+    return { ok: true, value: applyCommand(draft, checked) };
   } catch (error) {
     if (error instanceof Refused) return { ok: false, error: error.refusal };
     return { ok: false, error: { code: 'invalid', message: `the command failed: ${String(error)}` } };
@@ -70,7 +53,7 @@ function outcomeOf(draft: Draft, command: Command): ApplyResult {
 
 class ClusterState implements State {
   #index = 0;
-  #tables = emptyTables();
+  #tables = createTables();
   /** Keyed by table and key; a key that changes again moves to the end. */
   #changes = new Map<string, Change>();
   /** {@link ClusterState.hash} as of the last change; null: not asked since. */
@@ -122,7 +105,7 @@ class ClusterState implements State {
     this.#hash ??= hash(
       'sha256',
       table_names
-        .filter((name) => this.#tables[name].size > 0 || !later_tables.has(name))
+        .filter((name) => this.#tables[name].size > 0 || isAlwaysHashed(name))
         .map((name) => `${name}=${this.#tables[name].hash()};`)
         .join(''),
     );
@@ -150,7 +133,7 @@ class ClusterState implements State {
   /** What differs from before is reported by `takeChanges`, as if it had been applied. */
   load(index: number, entries: Iterable<Change>): void {
     const before = this.#tables;
-    const after = emptyTables();
+    const after = createTables();
     for (const { table, key, value } of entries) {
       if (value !== null) (after[table] as Table<Tables[TableName]>).put(key, value);
     }

@@ -3,8 +3,8 @@
  * same time cannot overwrite each other's claim: both see two owners, and both stop.
  */
 
+import { levelHasCommand } from '../../config/commands.ts';
 import { cluster_key } from '../../config/keys.ts';
-import { levelHas } from '../../config/levels.ts';
 import type { Cluster } from '../../config/model.ts';
 import type { BackupStore } from '../../drivers/backup-store/types.ts';
 import type { Actions, ActionWorld } from '../steps/types.ts';
@@ -73,7 +73,7 @@ export async function claimTarget(world: ActionWorld, series: OpenSeries): Promi
       if (attempt < claim_attempts) continue;
       // The node that has the directory may run an earlier release, which lets no other node write this file.
       const is_relayed = target.node !== null && target.node !== world.node_uuid;
-      if (!is_relayed || levelHas(clusterOf(world).feature_level, 'backup-target-set')) throw error;
+      if (!is_relayed || levelHasCommand(clusterOf(world).feature_level, 'backup-target-set')) throw error;
       return needWritable(world, series);
     }
   }

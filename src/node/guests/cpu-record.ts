@@ -1,7 +1,7 @@
 /** Keeps this node's CPU models up to date in the configuration, where `cpu_type=common` finds them. */
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
-import { levelHas } from '../../config/levels.ts';
+import { levelHasCommand } from '../../config/commands.ts';
 import type { CpuSupport } from '../../config/model.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
@@ -36,7 +36,7 @@ export function createCpuRecord({ env, state, drivers, node_uuid, ...deps }: Cpu
 
   return () => {
     const cluster = state.get('cluster', 'cluster');
-    if (env.now_ms() < next_ms || !cluster || !levelHas(cluster.feature_level, 'node-cpus')) return;
+    if (env.now_ms() < next_ms || !cluster || !levelHasCommand(cluster.feature_level, 'node-cpus')) return;
     const ask = cluster.enabled_hypervisors
       .map((name) => drivers.hypervisors.get(name)?.cpuSupport)
       .find(Boolean);

@@ -3,7 +3,7 @@
  * at a time, for all nodes; and a node is logged as suspect at most once in a calm time, however its link flaps.
  */
 import type { Command } from '../../config/commands.ts';
-import { levelHas } from '../../config/levels.ts';
+import { levelHasCommand } from '../../config/commands.ts';
 import type { Instance, Node, NodeNote } from '../../config/model.ts';
 import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import { pause_at } from '../lease/node-lease.ts';
@@ -59,7 +59,7 @@ export function createNodeNotes(propose: (command: Command) => Promise<void>): (
   const rests_until_ms = new Map<string, number>();
   let busy = false;
   return (world) => {
-    if (busy || !levelHas(world.cluster.feature_level, 'nodes-noted')) return;
+    if (busy || !levelHasCommand(world.cluster.feature_level, 'nodes-noted')) return;
     for (const [uuid, until_ms] of rests_until_ms) if (world.now_ms >= until_ms) rests_until_ms.delete(uuid);
     const notes = world.nodes
       .map((node) => noteOf(world, node))

@@ -7,9 +7,10 @@
 import { isIP } from 'node:net';
 import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
-import type { Command, NodeJoined } from '../../config/commands.ts';
+import type { Command } from '../../config/commands.ts';
 import { cluster_key } from '../../config/keys.ts';
 import { first_level, needKnownLevel } from '../../config/levels.ts';
+import type { NodeJoined } from '../../config/nodes/apply-join.ts';
 import type { Env } from '../host/env.ts';
 import type { LeaderClient } from '../leader/leader-client.ts';
 import { hashJoinSecret } from './join-token.ts';

@@ -1,7 +1,7 @@
 /** JSON Schemas of answers, from the definitions of the fields that they are made of. Pure. */
 import * as z from 'zod';
+import { cluster } from '../../config/cluster/cluster-schemas.ts';
 import type { Cluster } from '../../config/model.ts';
-import { cluster } from '../../config/object-schemas.ts';
 import { ipolicySchema } from '../../ops/opcodes/common/ipolicy-change.ts';
 import { params, paramsByName } from '../../ops/params.ts';
 import { resources } from '../query/resources.ts';

@@ -15,7 +15,7 @@ import { Packr } from 'msgpackr';
 import type { Change } from '../../config/api.ts';
 import type { TableName, Tables } from '../../config/model.ts';
 import { canonical } from '../../config/store/canonical.ts';
-import { table_names } from '../../config/store/draft.ts';
+import { table_names } from '../../config/tables.ts';
 import type { Configuration } from '../../consensus/types.ts';
 
 export const image_version = 1;

@@ -5,7 +5,7 @@
 import { Packr } from 'msgpackr';
 import type { Change } from '../../config/api.ts';
 import type { TableName, Tables } from '../../config/model.ts';
-import { table_names } from '../../config/store/draft.ts';
+import { table_names } from '../../config/tables.ts';
 
 const snapshot_version = 1;
 const length_bytes = 4;

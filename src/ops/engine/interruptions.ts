@@ -4,8 +4,8 @@
  */
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
+import { levelHasCommand } from '../../config/commands.ts';
 import { cluster_key, jobKey } from '../../config/keys.ts';
-import { levelHas } from '../../config/levels.ts';
 import type { Job } from '../../config/model.ts';
 import { diskLocks, findInstance } from '../opcodes/common/lookup.ts';
 import {
@@ -85,11 +85,11 @@ export function createInterruptions(
     const is_last_op = holder.ops.at(-1)!.start_timestamp !== null;
     const level = state.get('cluster', cluster_key)?.feature_level ?? 1;
     if ((is_last_op || holder.cancel_requested) && hookPhase(state, holder) === 'post')
-      return levelHas(level, 'job-unlock') ? running.unlock(holder.id, [lock]) : null;
+      return levelHasCommand(level, 'job-unlock') ? running.unlock(holder.id, [lock]) : null;
     // An op that does not need the instance may hang in a step that no cancellation ends.
     const name = instanceName(repair);
     const is_spare = lock === instanceLock(name) && holdsForOtherOps(opcodes, state, holder, name);
-    if ((is_last_op || holder.cancel_requested) && is_spare && levelHas(level, 'job-unlock'))
+    if ((is_last_op || holder.cancel_requested) && is_spare && levelHasCommand(level, 'job-unlock'))
       return running.unlock(holder.id, [lock]);
     return holder.cancel_requested ? null : cancel(holder, repair);
   }

@@ -1,7 +1,7 @@
 /** Decides which jobs run during one session. It is rebuilt from the state for each session. */
 import type { StateView } from '../../config/api.ts';
+import { levelHasCommand } from '../../config/commands.ts';
 import { cluster_key, meta_key } from '../../config/keys.ts';
-import { levelHas } from '../../config/levels.ts';
 import type { Opcode } from '../types.ts';
 import { createInterruptions } from './interruptions.ts';
 import { hasStarted, isFinal } from './job-runner.ts';
@@ -66,8 +66,8 @@ export function createScheduler(
     interrupt();
     const level = cluster?.feature_level ?? 1;
     const has_slot = running.ordinary() < limit;
-    if (levelHas(level, 'jobs-wait')) waiting.recordStatus(has_slot);
-    if (levelHas(level, 'job-unlock') && has_slot && waiting.jobs.values().some(wantsNode))
+    if (levelHasCommand(level, 'jobs-wait')) waiting.recordStatus(has_slot);
+    if (levelHasCommand(level, 'job-unlock') && has_slot && waiting.jobs.values().some(wantsNode))
       running.releaseSpareLocks();
   }
 

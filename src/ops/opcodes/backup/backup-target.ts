@@ -8,7 +8,7 @@ import {
   duplicateRefusal,
   duplicatesOf,
 } from '../../../config/backups/backups.ts';
-import { levelHas } from '../../../config/levels.ts';
+import { levelHasCommand } from '../../../config/commands.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { integer, name, nullable, oneOf, optional, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -34,7 +34,7 @@ function probingNodes(
   { state }: RunContext,
   { target, kind, location, node_name }: AddParams,
 ): readonly string[] {
-  if (!levelHas(clusterOf(state).feature_level, 'backup-target-add'))
+  if (!levelHasCommand(clusterOf(state).feature_level, 'backup-target-add'))
     throw wrongInput('backup targets need feature level 3; run skein cluster upgrade');
   if (state.get('backup_targets', target) !== undefined)
     throw new OpError('OpPrereqError', `backup target ${target} already exists`, 'already_exists');
@@ -102,7 +102,7 @@ export const backupTargetAdd: Opcode<AddParams> = {
 };
 
 function needLevel({ state }: RunContext, what: string): void {
-  if (!levelHas(clusterOf(state).feature_level, 'backup-target-set'))
+  if (!levelHasCommand(clusterOf(state).feature_level, 'backup-target-set'))
     throw wrongInput(`${what} needs feature level 4; run skein cluster upgrade`);
 }
 

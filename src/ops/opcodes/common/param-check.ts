@@ -4,6 +4,7 @@
  * yes and no.
  */
 
+import { levelHasCommand } from '../../../config/commands.ts';
 import {
   default_beparams,
   default_diskparams,
@@ -23,7 +24,6 @@ import { wantsCommonCpu } from '../../../config/hypervisors/common-cpu.ts';
 import { cpu_mask_grammar, cpuMaskProblem, parseCpuMask } from '../../../config/hypervisors/cpu-mask.ts';
 import { hypervisor_names, hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import { type ParameterTable, valueProblem } from '../../../config/hypervisors/parameter.ts';
-import { levelHas } from '../../../config/levels.ts';
 import type { Cluster, Instance, Params } from '../../../config/model.ts';
 import { onlyRates, parseRate, rate_grammar } from '../../../config/networks/nic-rates.ts';
 import { default_balloon_params } from '../../../config/nodes/balloon-parameters.ts';
@@ -160,7 +160,7 @@ export function checkHvConflicts(
     throw wrongInput(
       `instance ${instance.name}: security_model=pool needs a UID pool; set one: gnt-cluster modify --uid-pool FIRST-LAST`,
     );
-  if (wantsCommonCpu(filled) && !levelHas(cluster.feature_level, 'node-cpus'))
+  if (wantsCommonCpu(filled) && !levelHasCommand(cluster.feature_level, 'node-cpus'))
     throw wrongInput(
       `instance ${instance.name}: cpu_type=common needs feature level 3, but the cluster is at level ${cluster.feature_level}; run skein cluster upgrade`,
     );

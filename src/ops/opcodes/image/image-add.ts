@@ -1,6 +1,6 @@
 /** Adds an image to the catalog: one node fetches and checks it, and others copy it from there. */
 
-import { levelHas } from '../../../config/levels.ts';
+import { levelHasCommand } from '../../../config/commands.ts';
 import type { Node } from '../../../config/model.ts';
 import { checkImageName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -39,7 +39,7 @@ const isUsable = (node: Node): boolean => !node.offline && node.health === 'memb
 
 /** The node that fetches the image, and then those that copy it. Nodes with few images come first, then older members. */
 function chooseNodes({ state }: RunContext, { image_name, node_name, copies }: AddParams): readonly string[] {
-  if (!levelHas(clusterOf(state).feature_level, 'image-add'))
+  if (!levelHasCommand(clusterOf(state).feature_level, 'image-add'))
     throw wrongInput('the image catalog needs feature level 3; run skein cluster upgrade');
   if (state.get('images', image_name) !== undefined)
     throw new OpError('OpPrereqError', `image ${image_name} already exists`, 'already_exists');

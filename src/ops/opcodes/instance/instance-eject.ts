@@ -1,8 +1,8 @@
 /** Empties an instance's first CD-ROM drive, at once and for later starts. */
 
+import { levelHasCommand } from '../../../config/commands.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import { os_iso_param } from '../../../config/instances/os-parameters.ts';
-import { levelHas } from '../../../config/levels.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser, wrongInput } from '../../params.ts';
@@ -19,7 +19,7 @@ function planEject({ state }: RunContext, ref: string) {
   if (!hypervisorHas(hypervisor, 'media'))
     throw wrongInput(`the hypervisor ${hypervisor} cannot eject a CD-ROM`);
   // An older host could not receive a guest with an empty drive.
-  if (!levelHas(cluster.feature_level, 'image-add'))
+  if (!levelHasCommand(cluster.feature_level, 'image-add'))
     throw wrongInput('ejecting a CD-ROM needs feature level 3; run skein cluster upgrade');
   const { [os_iso_param]: _iso, ...osparams } = instance.osparams;
   const { cdrom_image_path, boot_order } = fillHvParams(cluster, instance);

@@ -4,8 +4,8 @@
  * (src/config/instances/apply-retired.ts).
  */
 
+import { levelHasCommand } from '../../../../config/commands.ts';
 import { isReplicated } from '../../../../config/disk-templates.ts';
-import { levelHas } from '../../../../config/levels.ts';
 import { isRateName } from '../../../../config/networks/nic-rates.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { OpError } from '../../../types.ts';
@@ -71,7 +71,7 @@ export async function whenToPlug(
   if (keepsDevices(given)) return down;
   const facts = await ctx.learn('guest', () => ({
     ...factsOfAny(ctx.state, instance),
-    may_retire: levelHas(clusterOf(ctx.state).feature_level, 'devices-retire'),
+    may_retire: levelHasCommand(clusterOf(ctx.state).feature_level, 'devices-retire'),
   }));
   if (facts.admin_state !== 'up') return down;
   const change = changeOf(given);

@@ -1,0 +1,16 @@
+/** The commands on tokens, users and sessions, and the rules for a downgrade. */
+
+import type { Obstacle } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
+import { mergeUnique } from '../store/merge-unique.ts';
+import { namesConsole } from './api-token.ts';
+import { token_commands } from './apply-token.ts';
+import { user_commands } from './apply-user.ts';
+
+export const commands = mergeUnique([token_commands, user_commands]);
+
+export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  for (const { rights } of draft.values('api_tokens'))
+    if (level < 3 && namesConsole(rights))
+      yield [3, 'API tokens with the right instance:console; change them first'];
+}

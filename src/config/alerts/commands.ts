@@ -1,0 +1,95 @@
+/**
+ * Commands on alerts and their targets. The table of alerts is also the queue of every target: a target is owed the
+ * alerts whose serial is above its own. A resolved alert stays until all targets have been told.
+ */
+
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import { limits } from '../limits.ts';
+import { command } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
+import { refuse, shown } from '../store/refused.ts';
+import * as schemas from './alert-schemas.ts';
+
+/** Without a target, active alerts go too, because nobody would resolve them. */
+function dropDelivered(draft: Draft): void {
+  const positions = [...draft.values('alert_targets')].map(({ delivered }) => delivered);
+  for (const { id, serial, resolved_at } of [...draft.values('alerts')])
+    if (positions.length === 0 || (resolved_at !== null && serial <= Math.min(...positions)))
+      draft.delete('alerts', id);
+}
+
+export const commands = {
+  /** A new target is told of all alerts that the table holds. */
+  'alert-target-add': command({
+    level: 3,
+    fields: { target: schemas.newAlertTarget },
+    apply(draft, { target }): void {
+      draft.cluster();
+      if (draft.get('alert_targets', target.name) !== undefined)
+        refuse('exists', `alert target ${target.name} already exists`);
+      draft.checkLimit('alert_targets');
+      draft.put('alert_targets', target.name, { ...target, delivered: 0, sent_at: null });
+    },
+  }),
+  'alert-target-remove': command({
+    level: 3,
+    fields: { name: is.name },
+    apply(draft, { name }): void {
+      if (draft.get('alert_targets', name) === undefined)
+        refuse('not-found', `there is no alert target ${shown(name)}`);
+      draft.delete('alert_targets', name);
+      dropDelivered(draft);
+    },
+  }),
+  /**
+   * An alert that is raised replaces the one with the same id. If the table overflows, the resolved alerts that have
+   * waited longest are dropped.
+   */
+  'alerts-change': command({
+    level: 3,
+    fields: {
+      raised: z.array(schemas.newAlert).max(limits.alerts_per_change),
+      resolved: z.array(schemas.alertId).max(limits.alerts_per_change),
+    },
+    apply(draft, { raised, resolved, time }): void {
+      if (draft.count('alert_targets') === 0) refuse('not-found', 'there is no alert target');
+      const used = [
+        ...[...draft.values('alerts')].map((alert) => alert.serial),
+        ...[...draft.values('alert_targets')].map((target) => target.delivered),
+      ];
+      const serial = Math.max(...used) + 1;
+      for (const id of resolved) {
+        const alert = draft.get('alerts', id);
+        if (alert?.resolved_at === null) draft.put('alerts', id, { ...alert, serial, resolved_at: time });
+      }
+      for (const alert of raised) draft.put('alerts', alert.id, { ...alert, serial, resolved_at: null });
+      const excess = draft.count('alerts') - limits.alerts;
+      if (excess <= 0) return;
+      const ended = [...draft.values('alerts')]
+        .filter(({ resolved_at }) => resolved_at !== null)
+        .sort((a, b) => a.serial - b.serial || (a.id < b.id ? -1 : 1));
+      if (ended.length < excess) refuse('full', `the limit of ${limits.alerts} active alerts is reached`);
+      for (const { id } of ended.slice(0, excess)) draft.delete('alerts', id);
+    },
+  }),
+  /**
+   * The target with this uuid is owed nothing up to `serial`. `sent` says whether that took a message. It changes
+   * nothing if the target has been removed, or is further already.
+   */
+  'alerts-delivered': command({
+    level: 3,
+    fields: { uuid: is.id, serial: is.count, sent: z.boolean() },
+    apply(draft, command): void {
+      const { uuid, serial, sent, time } = command;
+      const target = [...draft.values('alert_targets')].find((each) => each.uuid === uuid);
+      if (target === undefined || serial <= target.delivered) return;
+      draft.put('alert_targets', target.name, {
+        ...target,
+        delivered: serial,
+        sent_at: sent ? time : target.sent_at,
+      });
+      dropDelivered(draft);
+    },
+  }),
+};

@@ -1,0 +1,11 @@
+/** Backup targets, schedules and results as the state holds them. */
+
+import { table } from '../store/declare-table.ts';
+import type { BackupSchedule } from './backup-schedule.ts';
+import type { BackupStatus, BackupTarget } from './backups.ts';
+
+export const backup_tables = {
+  backup_targets: table<BackupTarget>({ level: 3, what: 'backup targets', limit: 64, order: 16 }),
+  backup_status: table<BackupStatus>({ level: 3, disposable: true }),
+  backup_schedules: table<BackupSchedule>({ level: 3, what: 'backup schedules', limit: 64, order: 15 }),
+};

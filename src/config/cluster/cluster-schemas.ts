@@ -1,0 +1,110 @@
+/** The cluster and its parameters as commands carry them. */
+
+import * as z from 'zod';
+import { checkVolumePattern } from '../disks/reserved-volumes.ts';
+import * as is from '../field-schemas.ts';
+import { ha_parameters } from '../ha/ha-parameters.ts';
+import { limits } from '../limits.ts';
+import { shapeOf } from '../table-schema.ts';
+import { checkDirectory, checkMacPrefix, checkVolumeGroupName } from '../validate.ts';
+import type { ClusterParameterWith } from './cluster-parameters.ts';
+import { cluster_parameters } from './cluster-parameters.ts';
+import type { GroupIPolicy, IPolicy } from './ipolicy.ts';
+import { checkIPolicyParts } from './ipolicy.ts';
+
+export const ha_fields = shapeOf(ha_parameters, {});
+
+/** A lease must outlast a few lost renewals, or one dropped packet pauses guests. */
+export const haParams = z.strictObject(ha_fields).refine((ha) => ha.lease_ms >= 3 * ha.renew_ms, {
+  message: 'lease_ms must be at least three times renew_ms',
+});
+
+/** Checks each part by itself. Applying the command checks that they fit together with the inherited parts. */
+function ipolicyParts<T>(of: 'cluster' | 'group'): z.ZodType<T> {
+  return z.custom<T>().check((context) => {
+    const wrong = checkIPolicyParts(context.value, of);
+    if (wrong !== null) context.issues.push({ code: 'custom', message: wrong, input: context.value });
+  });
+}
+
+const clusterIPolicy = ipolicyParts<Partial<IPolicy>>('cluster');
+export const groupIPolicy = ipolicyParts<GroupIPolicy>('group');
+const gain = z.number().min(0).max(1_000);
+/** The settings of automatic balancing. A gain is a decrease of the cluster's score. */
+export const balancing = z
+  .strictObject({
+    moves_per_hour: z.int().min(1).max(60),
+    /** Balancing starts when all moves together would gain this much, and continues while a move gains `min_gain`. */
+    start_gain: gain,
+    min_gain: gain,
+    /** The extra gain that a move needs for each GiB that it copies. */
+    gain_per_gib: gain,
+    /** The extra gain that a move needs for each second of downtime. */
+    gain_per_down_s: gain,
+    /** Instances that cannot be migrated may be stopped and started on another node. */
+    allow_restart: z.boolean(),
+  })
+  .refine((given) => given.start_gain >= given.min_gain, {
+    message: 'start_gain must not be less than min_gain',
+  });
+const osNames = z.array(is.name).max(limits.os_names);
+const sealed = z.string().max(limits.sealed_chars);
+
+const structured_parameters = {
+  enabled_hypervisors: z.array(is.name).min(1).max(16),
+  enabled_disk_templates: z.array(is.name).min(1).max(16),
+  hvparams: is.paramsByName,
+  os_hvp: z.record(is.shortKey, is.paramsByName),
+  beparams: is.params,
+  nicparams: is.params,
+  ndparams: is.params,
+  diskparams: is.paramsByName,
+  osparams: is.paramsByName,
+  hidden_os: osNames,
+  blacklisted_os: osNames,
+  uid_pool: z.array(z.tuple([z.int().min(1), z.int().min(1)])).max(limits.uid_ranges),
+  reserved_lvs: z.array(is.checked(checkVolumePattern)).max(100),
+  enabled_data_collectors: z.record(is.name, z.boolean()),
+  data_collector_interval: z.record(is.name, z.int().min(1)),
+  ha: haParams,
+  balancing: z.nullable(balancing),
+  ipolicy: clusterIPolicy,
+} satisfies Record<ClusterParameterWith<{ type: { kind: 'structured' } }>, z.ZodType>;
+
+/** The fields that `cluster-set` can change. */
+export const cluster_fields = {
+  cluster_name: is.hostName,
+  ...shapeOf(cluster_parameters, {
+    ...structured_parameters,
+    master_ip: z.union([z.literal(''), is.ip]),
+    mac_prefix: is.checked(checkMacPrefix),
+    file_storage_dir: is.checked(checkDirectory),
+    shared_file_storage_dir: is.checked(checkDirectory),
+    volume_group_name: is.checked(checkVolumeGroupName),
+    admission_loss: z
+      .string()
+      .max(cluster_parameters.admission_loss.type.max_chars)
+      .regex(/^([1-3]|[^:@\s\d][^:@\s]*)$/, 'expected 1 to 3, or a failure domain level such as rack'),
+  }),
+  ...is.static_state,
+  /** 2 (IPv4) or 10 (IPv6). */
+  primary_ip_family: z.literal([2, 10]),
+  /** True while the master IP is deactivated. */
+  master_ip_down: z.exactOptional(z.boolean()),
+  /** The CA certificate (PEM) of the remote API; its key is never stored here. Absent or '' until one is created. */
+  rapi_authority: z.exactOptional(is.text),
+  /** An operator's own certificate and key for the remote API, encrypted. A change to '' removes it. */
+  rapi_pem: z.exactOptional(sealed),
+  /** The public key with which secrets are encrypted for the nodes. Once set, it never changes. */
+  secrets_key: z.exactOptional(is.text),
+  /** The secret shared by clusters that move instances between them, encrypted. */
+  cluster_domain_secret: z.exactOptional(sealed),
+  /** Like `osparams`, with encrypted values. */
+  osparams_private_cluster: z.exactOptional(z.record(is.shortKey, is.sealedParams)),
+  /** Only `cluster recover` raises it. */
+  generation: is.count,
+  /** The feature level that an agent must support to take part. */
+  feature_level: is.count,
+};
+
+export const cluster = z.strictObject({ ...is.item, tags: is.tags, ...cluster_fields });

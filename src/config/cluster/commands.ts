@@ -1,0 +1,19 @@
+/** The commands on the cluster, and the rules for a downgrade. */
+
+import type { Obstacle } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
+import { mergeUnique } from '../store/merge-unique.ts';
+import { cluster_commands } from './apply-cluster.ts';
+import { recover_commands } from './apply-recover.ts';
+import { tags_commands } from './apply-tags.ts';
+import { cluster_parameter_list } from './cluster-parameters.ts';
+
+export const commands = mergeUnique([cluster_commands, recover_commands, tags_commands]);
+
+export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  for (const [name, { level: needed = 1 }] of cluster_parameter_list)
+    if (needed > 1 && level < needed && name in draft.cluster())
+      yield [11, `the cluster parameter ${name}; reset it first`];
+  if (level < 2 && 'rapi_pem' in draft.cluster())
+    yield [21, 'custom API certificates (renew-crypto --rapi-certificate); remove them first'];
+}

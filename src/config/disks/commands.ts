@@ -1,0 +1,42 @@
+/** The commands on disks, and the rules for a downgrade. */
+
+import { levelHas } from '../levels.ts';
+import type { Obstacle } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
+import { mergeUnique } from '../store/merge-unique.ts';
+import { detached_commands } from './apply-detached.ts';
+import { disk_commands } from './apply-disk.ts';
+import { disks_commands } from './apply-disks.ts';
+import { mirror_commands } from './apply-mirror.ts';
+import { new_disks_commands } from './apply-new-disks.ts';
+import { overwrite_commands } from './apply-overwrite.ts';
+import { setsLimits } from './disk-limits.ts';
+
+export const commands = mergeUnique([
+  detached_commands,
+  disk_commands,
+  disks_commands,
+  mirror_commands,
+  new_disks_commands,
+  overwrite_commands,
+]);
+
+export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  for (const { diskparams } of [draft.cluster(), ...draft.values('groups')])
+    if (level < 3 && setsLimits(diskparams)) yield [5, 'I/O limits in disk parameters; change them first'];
+  for (const disk of draft.values('disks')) {
+    if (level < 4 && disk.mirror?.kept) yield [1, 'kept replicas; wait until their successors are in sync'];
+    if (level < 2 && 'detached' in disk) yield [19, 'detached disks; remove them first'];
+    if (level < 3 && 'params' in disk) yield [25, 'disks with their own parameters; remove them first'];
+    if (level < 3 && 'role' in disk) yield [26, 'state disks for UEFI variables or a TPM; remove them first'];
+  }
+}
+
+export function forgetAbove(draft: Draft, level: number): void {
+  if (levelHas(level, 'syncing a stopped instance')) return;
+  for (const disk of [...draft.values('disks')]) {
+    if (disk.mirror?.activated === undefined) continue;
+    const { activated: _unknown, ...mirror } = disk.mirror;
+    draft.put('disks', disk.uuid, { ...disk, mirror });
+  }
+}

@@ -1,0 +1,42 @@
+/** Disks as the state holds them. */
+
+import type { Stamps } from '../cluster/tables.ts';
+import { table } from '../store/declare-table.ts';
+import type { Infer } from '../table-schema.ts';
+import type * as schemas from './disk-schemas.ts';
+
+export const disk_tables = {
+  disks: table<Disk>({ level: 1 }),
+};
+
+export interface DiskMirror extends Infer<typeof schemas.diskMirror> {
+  /**
+   * According to this Raft log, the secondary replica was in sync when the cluster was recovered, and the owner has not been
+   * seen since. An operator may start the guest from it. If the owner's replica has failed, the mark stays until an operator
+   * has chosen, even if the owner is seen.
+   */
+  readonly doubted?: true;
+  /** Those of the `stale` replicas that are not deleted yet, because no successor is in sync. */
+  readonly kept?: readonly KeptReplica[];
+  /** The administrator has activated the disk of a stopped instance, and may be writing the primary replica. */
+  readonly activated?: true;
+}
+
+export interface KeptReplica {
+  readonly node: string;
+  /** When it was replaced. */
+  readonly time: number;
+  /** It had every acknowledged write at that time. */
+  readonly in_sync: boolean;
+}
+
+export interface Disk extends Infer<typeof schemas.newDisk>, Stamps {
+  /** Set while no instance has it. */
+  readonly detached?: {
+    /** The uuid of the node that has its data; null if every node reaches it. */
+    readonly node: string | null;
+    /** The uuid of the last instance that had it, which may no longer exist. */
+    readonly from: string;
+  };
+  readonly mirror?: DiskMirror;
+}

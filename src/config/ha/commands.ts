@@ -1,0 +1,99 @@
+/** Commands that say what may be fenced, and by what (docs/internals/fencing.md). */
+
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import { meta_key } from '../keys.ts';
+import { watchdogTest } from '../nodes/node-schemas.ts';
+import { command } from '../store/declare-command.ts';
+import { touched } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+
+export const commands = {
+  /** Turns high availability off on every node for a limited time. From here on no node's silence proves anything. */
+  'ha-disarm': command({
+    level: 1,
+    fields: { id: is.id, for_s: z.int().min(1).max(86_400) },
+    apply(draft, { id, for_s, time }): void {
+      draft.put('meta', meta_key, { ...draft.meta(), disarmed: { id, time, for_s } });
+      for (const node of [...draft.values('nodes')])
+        draft.put('nodes', node.uuid, touched({ ...node, disarmed: id }, time));
+    },
+  }),
+  /** Turns high availability on again. Does nothing unless the disarming `id` is in effect. */
+  'ha-arm': command({
+    level: 1,
+    fields: { id: is.id },
+    apply(draft, { id }): void {
+      const { disarmed, ...meta } = draft.meta();
+      if (disarmed?.id === id) draft.put('meta', meta_key, meta);
+    },
+  }),
+  /** The node's keeper fences its guests again after the disarming `id`. Refused while that is in effect. */
+  'node-armed': command({
+    level: 1,
+    fields: { uuid: is.id, id: is.id },
+    apply(draft, { uuid, id, time }): void {
+      const { disarmed, ...node } = draft.node(uuid);
+      if (draft.meta().disarmed?.id === id)
+        refuse('stale', `node ${node.name} cannot be armed while HA is disarmed for the whole cluster`);
+      if (disarmed === id) draft.put('nodes', uuid, touched(node, time));
+    },
+  }),
+  /**
+   * The node has stopped these instances and will never start them again under these epochs. Instances that it does
+   * not own under that epoch are left unchanged.
+   */
+  'instances-released': command({
+    level: 1,
+    fields: {
+      node: is.id,
+      boot: is.count,
+      epochs: z.array(z.strictObject({ uuid: is.id, epoch: is.ordinal })).max(2_000),
+      text: is.text,
+    },
+    apply(draft, command): void {
+      const { node, boot, epochs, text, time } = command;
+      for (const { uuid, epoch } of epochs) {
+        const instance = draft.get('instances', uuid);
+        const owner = instance?.owner;
+        if (instance === undefined || owner?.node !== node || owner.boot !== boot || owner.epoch !== epoch)
+          continue;
+        draft.put('instances', uuid, touched({ ...instance, released: { epoch, text } }, time));
+      }
+    },
+  }),
+  /** Records the keeper's watchdog, or null for none. Refused in another boot. Within a boot, the timeout only rises. */
+  'node-watchdog': command({
+    level: 1,
+    fields: {
+      uuid: is.id,
+      boot: is.count,
+      watchdog: z.nullable(
+        z.strictObject({
+          identity: is.text,
+          timeout_ms: is.count,
+          time_only: is.text,
+          test: z.nullable(watchdogTest),
+        }),
+      ),
+    },
+    apply(draft, { uuid, boot, watchdog, time }): void {
+      const { watchdog: before, ...node } = draft.node(uuid);
+      if (node.boot !== boot) refuse('stale', `node ${node.name} is in boot ${node.boot}: expected ${boot}`);
+      if (watchdog?.test && watchdog.test.boot >= boot)
+        refuse(
+          'invalid',
+          `the watchdog of node ${node.name} was tested in boot ${watchdog.test.boot}: expected a boot before ${boot}`,
+        );
+      const held_ms = before?.boot === boot ? before.timeout_ms : 0;
+      const timeout_ms = Math.max(held_ms, watchdog?.timeout_ms ?? 0);
+      if (timeout_ms === 0) {
+        if (before !== undefined) draft.put('nodes', uuid, touched(node, time));
+        return;
+      }
+      const { identity = '', time_only = '', test = null } = watchdog ?? {};
+      const after = { identity, timeout_ms, boot, time_only, ...(test === null ? {} : { test }) };
+      draft.put('nodes', uuid, touched({ ...node, watchdog: after }, time));
+    },
+  }),
+};

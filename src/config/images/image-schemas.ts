@@ -1,0 +1,22 @@
+/** Images as commands carry them. */
+
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import { checkImageName } from '../validate.ts';
+
+/** A disk image or an ISO in the catalog. */
+export const image = z.strictObject({
+  /** Names its file on the nodes, so that a later image with the same name is not taken for it. */
+  uuid: is.id,
+  name: is.checked(checkImageName),
+  /** The URL or path that it was added from. */
+  source: is.text,
+  format: z.enum(['raw', 'qcow2', 'vmdk', 'vdi', 'vhd', 'vhdx', 'iso']),
+  /** Of the file, after it was unpacked. */
+  sha256: z.string().regex(/^[0-9a-f]{64}$/),
+  file_bytes: is.ordinal,
+  /** The size of the disk that it describes. */
+  disk_bytes: is.ordinal,
+  /** The uuids of the nodes that stored it when it was added. Others may have it too. */
+  nodes: z.array(is.id).max(16),
+});

@@ -1,0 +1,36 @@
+/** The commands on instances, and the rules for a downgrade. */
+
+import { wantsCommonCpu } from '../hypervisors/common-cpu.ts';
+import { hypervisorRequirements, hypervisorUses, levelHas } from '../levels.ts';
+import type { Obstacle } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
+import { mergeUnique } from '../store/merge-unique.ts';
+import { instance_commands } from './apply-instance.ts';
+import { retired_commands } from './apply-retired.ts';
+
+export const commands = mergeUnique([instance_commands, retired_commands]);
+
+export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  for (const instance of draft.values('instances')) {
+    if (level < 3 && instance.name.includes('_'))
+      yield [2, 'underscores in instance names; change them first'];
+    if (level < 2 && 'forthcoming' in instance) yield [20, 'forthcoming instances; remove them first'];
+    if (level < 3 && 'retired' in instance)
+      yield [22, 'disk or NIC changes that wait for the next start of their instance; remove them first'];
+    if (level < 3 && 'overwritten_by' in instance)
+      yield [24, 'instances with an unfinished rollback or restore; remove them first'];
+  }
+  const uses = [...hypervisorUses(draft.cluster()), ...draft.values('instances')];
+  // Older releases store this value like any other, so only a cluster that is at level 3 may refuse it.
+  const loses_cpus = draft.cluster().feature_level >= 3 && level < 3;
+  if (loses_cpus && uses.some(({ hvparams }) => wantsCommonCpu(hvparams)))
+    yield [9, 'cpu_type=common; change it first'];
+  for (const [what, needed] of uses.flatMap(hypervisorRequirements))
+    if (level < needed) yield [10, `${what}; remove it first`];
+}
+
+export function forgetAbove(draft: Draft, level: number): void {
+  if (levelHas(level, 'the original UUID of an instance')) return;
+  for (const { original_uuid, former_names, ...instance } of [...draft.values('instances')])
+    if (original_uuid || former_names) draft.put('instances', instance.uuid, instance);
+}

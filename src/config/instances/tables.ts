@@ -1,0 +1,69 @@
+/** Instances as the state holds them. */
+
+import type { Stamps } from '../cluster/tables.ts';
+import { table } from '../store/declare-table.ts';
+import type { Infer } from '../table-schema.ts';
+import type * as schemas from './instance-schemas.ts';
+
+export const instance_tables = {
+  instances: table<Instance>({ level: 1 }),
+};
+
+export interface Owner extends Infer<typeof schemas.owner> {}
+export interface Evidence extends Infer<typeof schemas.evidence> {}
+
+export interface OwnerChange extends Owner {
+  readonly time: number;
+  readonly evidence: Evidence;
+  readonly from: Owner | null;
+}
+
+export interface Nic extends Infer<typeof schemas.nic> {}
+
+/** A live migration in progress. While it is recorded, neither side resumes the guest on its own. */
+export interface Migration {
+  readonly job: number;
+  /** The uuid and the boot of the target node. */
+  readonly node: string;
+  readonly boot: number;
+  /** The instance gets these two at the switch. The target process was started with them. */
+  readonly epoch: number;
+  readonly guarded: boolean;
+}
+
+export interface Instance extends Infer<typeof schemas.newInstance>, Stamps {
+  /** The earlier names under which it may have backups, oldest first. */
+  readonly former_names?: readonly string[];
+  /** Devices that were removed or changed, but which the guest may use until it stops (apply-retired.ts). */
+  readonly retired?: {
+    /** With `keep`, the disk is then detached instead of deleted. */
+    readonly disks: readonly { readonly uuid: string; readonly keep: boolean }[];
+    readonly nics: readonly Nic[];
+  };
+  readonly owner: Owner;
+  /**
+   * The owner's keeper stops the guest when its lease expires. Only then may missing heartbeats alone cause a failover.
+   * It is decided with each epoch, because the keeper learns it when the guest is started.
+   */
+  readonly guarded: boolean;
+  readonly migration?: Migration;
+  /**
+   * Set during post-copy: the guest runs, but part of its memory may still be only in the source process. That process
+   * stays paused until this job has seen all memory arrive, or has ended.
+   */
+  readonly memory_from?: Owner & { readonly job: number };
+  /** The rollback or restore that has begun to write its disks and has not finished. The guest cannot start meanwhile. */
+  readonly overwritten_by?: string;
+  /** The uuid of the drained node that it left, and returns to with `node undrain`. */
+  readonly home?: string;
+  /** Its node has stopped it and will never start it again under this epoch. */
+  readonly released?: { readonly epoch: number; readonly text: string };
+  /**
+   * The highest epoch that must not be reused, if that is above the owner's. A migration target may still be waiting
+   * with it, or voters that were lost may have used it.
+   */
+  readonly last_epoch?: number;
+  /** The last eight changes of owner, newest last. */
+  readonly owner_log: readonly OwnerChange[];
+}
+export type AdminState = Instance['admin_state'];

@@ -1,0 +1,71 @@
+/** Jobs, steps, job filters and accepted requests as the state holds them. */
+
+import { table } from '../store/declare-table.ts';
+import type { Infer } from '../table-schema.ts';
+import type * as schemas from './job-schemas.ts';
+import type { ReasonTrail } from './reason-trail.ts';
+
+export const job_tables = {
+  jobs: table<Job>({ level: 1 }),
+  steps: table<Step>({ level: 1 }),
+  filters: table<JobFilter>({ level: 1, added_later: true }),
+  requests: table<AcceptedRequest>({ level: 1 }),
+};
+
+export type OpStatus = Infer<typeof schemas.opStatus>;
+export interface OpInput extends Infer<typeof schemas.opInput> {}
+
+/** A line of an opcode's log, as in Ganeti: [serial, [seconds, microseconds], type, text]. */
+export type OpLogLine = readonly [number, readonly [number, number], string, unknown];
+
+export interface JobOp {
+  readonly input: OpInput;
+  /** The version of the opcode that started it, or 0 before it starts. Another version refuses to replay it. */
+  readonly version: number;
+  readonly status: OpStatus;
+  readonly result: unknown;
+  /** At most 1,000 lines; the oldest are dropped first. */
+  readonly log: readonly OpLogLine[];
+  readonly priority: number;
+  readonly start_timestamp: number | null;
+  readonly exec_timestamp: number | null;
+  readonly end_timestamp: number | null;
+}
+
+export interface LockRequest extends Infer<typeof schemas.lockRequest> {}
+
+export interface Job {
+  readonly id: number;
+  readonly request_id: string;
+  readonly ops: readonly JobOp[];
+  readonly status: OpStatus;
+  readonly depends: readonly Infer<typeof schemas.dependency>[];
+  /** The locks that it holds while it runs. A new leader takes them again before it grants any others. */
+  readonly locks: readonly LockRequest[];
+  readonly cancel_requested: boolean;
+  /** Why it waits at its next hold point until it is told to continue. */
+  readonly hold?: string;
+  readonly received_timestamp: number;
+  readonly start_timestamp: number | null;
+  readonly end_timestamp: number | null;
+  readonly reason: ReasonTrail;
+}
+
+export interface JobFilter extends Infer<typeof schemas.newFilter> {
+  /** The highest job id at the time when it was created or replaced. */
+  readonly watermark: number;
+}
+export type FilterAction = JobFilter['action'];
+
+/** A recorded step of a running job, removed when the job ends. Its key is `JOB/OP/STEP`, padded so that keys sort. */
+export interface Step extends Infer<typeof schemas.newStep> {
+  readonly status: 'open' | 'done' | 'failed' | 'node-lost' | 'undone';
+  readonly result: unknown;
+}
+
+/** A request id that was accepted, so that a retry does not create its jobs twice. `limits.requests` of them are kept. */
+export interface AcceptedRequest {
+  readonly request_id: string;
+  readonly jobs: readonly number[];
+  readonly index: number;
+}

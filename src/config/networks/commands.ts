@@ -1,0 +1,23 @@
+/** The commands on networks, and the rules for a downgrade. */
+
+import type { Obstacle } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
+import { network_commands } from './apply-network.ts';
+import { namesRates } from './nic-rates.ts';
+import { hasLinkLocalGateway } from './pool.ts';
+
+export const commands = network_commands;
+
+export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  if (level >= 3) return;
+  for (const network of draft.values('networks'))
+    if (hasLinkLocalGateway(network)) yield [4, 'link-local IPv6 gateways; change them first'];
+  if (allNicParams(draft).some(namesRates))
+    yield [7, 'the NIC parameters rate_in and rate_out; change them first'];
+}
+
+function allNicParams(draft: Draft): readonly object[] {
+  const nics = [...draft.values('instances')].flatMap((instance) => instance.nics);
+  const connections = [...draft.values('groups')].flatMap(({ networks = {} }) => Object.values(networks));
+  return [...[draft.cluster(), ...nics].map(({ nicparams }) => nicparams), ...connections];
+}

@@ -1,0 +1,29 @@
+/** The commands on nodes and node groups, and the rules for a downgrade. */
+
+import type { Obstacle } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
+import { mergeUnique } from '../store/merge-unique.ts';
+import { ballooning_commands } from './apply-ballooning.ts';
+import { group_commands } from './apply-group.ts';
+import { join_commands } from './apply-join.ts';
+import { node_commands } from './apply-node.ts';
+import { setsBallooning } from './balloon-parameters.ts';
+
+export const commands = mergeUnique([ballooning_commands, group_commands, join_commands, node_commands]);
+
+export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  if (level >= 3) return;
+  for (const { ndparams } of [draft.cluster(), ...draft.values('groups'), ...draft.values('nodes')])
+    if (setsBallooning(ndparams))
+      yield [6, 'the node parameters auto_balloon and balloon_reserve; change them first'];
+  for (const { tags } of draft.values('groups'))
+    if (tags.some((tag) => /^skein:(cpu|memory|numa):exclusive$/.test(tag)))
+      yield [8, 'tags for exclusive resources on node groups; change them first'];
+}
+
+export function forgetAbove(draft: Draft, level: number): void {
+  for (const { cpu_support, ballooned, ...node } of [...draft.values('nodes')])
+    if (level < 3 && (cpu_support || ballooned)) draft.put('nodes', node.uuid, node);
+  for (const { noted, ...node } of [...draft.values('nodes')])
+    if (level < 2 && noted) draft.put('nodes', node.uuid, node);
+}

@@ -1,0 +1,198 @@
+/** Nodes and node groups as commands carry them. */
+
+import * as z from 'zod';
+import { groupIPolicy } from '../cluster/cluster-schemas.ts';
+import * as is from '../field-schemas.ts';
+import { limits } from '../limits.ts';
+
+export const allocPolicy = z.enum(['preferred', 'last_resort', 'unallocable']);
+
+export const group_fields = {
+  name: is.name,
+  alloc_policy: allocPolicy,
+  ndparams: is.params,
+  diskparams: is.paramsByName,
+  ipolicy: groupIPolicy,
+};
+
+/** A node group as `group-add` carries it. */
+export const newGroup = z.strictObject({
+  uuid: is.id,
+  tags: is.tags,
+  ...group_fields,
+  ...is.static_state,
+  /** Only the parts that differ from the cluster's policy. */
+  ipolicy: z.exactOptional(groupIPolicy),
+  /** The networks that its nodes are connected to, by uuid, each with `mode`, `link` and `vlan`. */
+  networks: z.exactOptional(is.paramsByName),
+});
+
+export const nodeGroup = newGroup.extend(is.item);
+
+export const addresses = z.array(z.string().min(1).max(512)).max(32);
+export const nodeHealth = z.enum(['member', 'lost', 'fenced', 'returning']);
+
+export const powerOffState = z.enum(['begun', 'done', 'failed']);
+
+export const hookNames = z.array(is.name).max(limits.hooks);
+
+/** These words become part of QEMU's command line. */
+const cpuWords = z.array(z.string().regex(/^[\w.-]{1,64}$/)).max(512);
+
+/** The CPUs that a node can give guests under one accelerator (hypervisors/common-cpu.ts). */
+export const cpuSupport = z.strictObject({
+  accel: z.enum(['kvm', 'tcg']),
+  /** The host's CPU vendor; '' under emulation. */
+  vendor: z.string().max(64),
+  /** QEMU's versioned names, the best model first. */
+  models: cpuWords,
+  /** Flags that can be added to any of the models. */
+  flags: cpuWords,
+});
+
+/** A successful test: the watchdog was no longer fed, and the host ran for `lived_ms` and came back in a later boot. */
+export const watchdogTest = z.strictObject({
+  identity: is.text,
+  timeout_ms: is.count,
+  /** The boot that the reset ended. */
+  boot: is.count,
+  lived_ms: is.count,
+});
+
+/** The device that resets a host whose keeper hangs. */
+export const watchdog = z.strictObject({
+  /** The driver's name for it; '' if it is no longer in use. */
+  identity: is.text,
+  /** Within one boot it only rises, because a keeper with the longer timeout may still be running. */
+  timeout_ms: is.count,
+  boot: is.count,
+  /** Why it cannot be relied on when the whole host hangs; '' if it can. */
+  time_only: is.text,
+  /** Absent until it has been seen to reset the host. */
+  test: z.exactOptional(watchdogTest),
+});
+
+export const returns = z.enum(['drained', 'undrained']);
+
+/**
+ * A manual fence confirmation: the host is off and will not come back with its guests. It is valid for this boot
+ * only.
+ */
+export const word = z.strictObject({
+  boot: is.count,
+  /** Who confirmed it. */
+  by: is.name,
+  time: is.time,
+  /** How they know; may be ''. */
+  text: is.text,
+});
+
+export const nodeCondition = z.enum(['suspect', 'repaired', 'heard']);
+
+/**
+ * A leader's remark on a node, besides its health; `heard` ends the other two conditions. No decision depends on it.
+ */
+export const nodeNote = z.strictObject({ uuid: is.id, condition: nodeCondition, reason: is.text });
+
+/** Changes of balloon targets. `name` is that of the instance. */
+export const balloonChanges = z
+  .array(z.strictObject({ name: is.text, from_mib: is.count, to_mib: is.count, why: is.text }))
+  .max(limits.balloon_changes);
+
+export const node = z.strictObject({
+  ...is.item,
+  tags: is.tags,
+  name: is.hostName,
+  /** Its member number in the Raft group, which is never reused. */
+  member: is.ordinal,
+  peer_id: is.id,
+  /** The run of its agent that asked to join, which may ask again. Absent for the cluster's first node. */
+  joined_in: z.exactOptional(is.id),
+  /** The multiaddrs at which the mesh reaches it. */
+  addresses,
+  primary_ip: is.ip,
+  secondary_ip: is.ip,
+  /** The uuid of its node group. */
+  group: is.id,
+  offline: z.boolean(),
+  drained: z.boolean(),
+  master_candidate: z.boolean(),
+  master_capable: z.boolean(),
+  vm_capable: z.boolean(),
+  ndparams: is.params,
+  ...is.static_state,
+  /** The power state after the last out-of-band command, as Ganeti records it; it proves nothing. Absent means true. */
+  powered: z.exactOptional(z.boolean()),
+  /** The last time that a leader powered it off automatically. */
+  power_off: z.exactOptional(
+    z.strictObject({
+      boot: is.count,
+      time: is.time,
+      /** Attempts in this boot. */
+      tries: is.ordinal,
+      /**
+       * `begun`: no outcome has been recorded. `done`: the script succeeded; only the power status proves that the
+       * host is off.
+       */
+      state: powerOffState,
+      reason: is.text,
+      /** '' while the state is `begun`. */
+      result: is.text,
+    }),
+  ),
+  /** The fence confirmation for this boot, if there is one. */
+  word: z.exactOptional(word),
+  /**
+   * Set during an orderly shutdown of the host: the state in which the node comes back. Until then it takes no
+   * instances.
+   */
+  returns: z.exactOptional(returns),
+  /** Set while the node is degraded: the host reports a fault, or the leader has found its clock rate to be wrong. */
+  ailing: z.exactOptional(
+    z.strictObject({
+      since: is.time,
+      text: is.text,
+      /** The fraction by which its clock is faster than the others; negative if it is slower. */
+      clock_off: z.exactOptional(z.number()),
+    }),
+  ),
+  /** The last {@link nodeNote}, and how many there have been. */
+  noted: z.exactOptional(
+    z.strictObject({
+      condition: nodeCondition,
+      reason: is.text,
+      time: is.time,
+      suspect_count: is.count,
+      repaired_count: is.count,
+    }),
+  ),
+  /** The last changes that automatic ballooning made here. Every replica turns them into events. */
+  ballooned: z.exactOptional(z.strictObject({ serial: is.count, time: is.time, changes: balloonChanges })),
+  /** The operations for which it has hook scripts, such as `instance-add-pre`. */
+  hooks: z.exactOptional(hookNames),
+  /** As the node last reported it, the accelerator of new guests first. */
+  cpu_support: z.exactOptional(z.array(cpuSupport).max(2)),
+  watchdog: z.exactOptional(watchdog),
+  /**
+   * The disarming after which its keeper has not yet reported to be armed again. Until it does, missing heartbeats
+   * prove nothing.
+   */
+  disarmed: z.exactOptional(is.id),
+  /**
+   * The private half of the cluster's `secrets_key`, encrypted with this node's key. Absent until the node is given
+   * it.
+   */
+  secrets_key: z.exactOptional(is.text),
+  /** The highest boot number that it was seen with. Ownership of an instance is valid for one boot. */
+  boot: is.count,
+  health: nodeHealth,
+  health_since: is.time,
+  health_reason: is.text,
+});
+
+/** Settings that a node has from the moment it joins. */
+export const joinSettings = z.strictObject({
+  secondary_ip: z.exactOptional(is.ip),
+  ndparams: z.exactOptional(is.params),
+  ...is.static_state,
+});

@@ -1,0 +1,28 @@
+/** Nodes and node groups as the state holds them. */
+
+import { table } from '../store/declare-table.ts';
+import type { Infer } from '../table-schema.ts';
+import type * as schemas from './node-schemas.ts';
+
+export const node_tables = {
+  groups: table<NodeGroup>({ level: 1 }),
+  nodes: table<Node>({ level: 1 }),
+};
+
+export interface NodeGroup extends Infer<typeof schemas.nodeGroup> {}
+
+export interface Node extends Infer<typeof schemas.node> {
+  /** The times at which it was lost, within an hour of the last loss and since it was last undrained. */
+  readonly losses?: readonly number[];
+}
+export type NodeHealth = Node['health'];
+export type PowerOff = NonNullable<Node['power_off']>;
+export type Noted = NonNullable<Node['noted']>;
+export type Ailing = NonNullable<Node['ailing']>;
+export interface CpuSupport extends Infer<typeof schemas.cpuSupport> {}
+export interface NodeNote extends Infer<typeof schemas.nodeNote> {}
+export interface NodeWatchdog extends Infer<typeof schemas.watchdog> {}
+export interface WatchdogTest extends Infer<typeof schemas.watchdogTest> {}
+export interface Word extends Infer<typeof schemas.word> {}
+
+export interface JoinSettings extends Infer<typeof schemas.joinSettings> {}

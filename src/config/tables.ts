@@ -1,0 +1,67 @@
+/** The tables of all subjects. */
+
+import { access_tables } from './access/tables.ts';
+import { alert_tables } from './alerts/tables.ts';
+import { backup_tables } from './backups/tables.ts';
+import { cluster_tables } from './cluster/tables.ts';
+import { disk_tables } from './disks/tables.ts';
+import { ha_tables } from './ha/tables.ts';
+import { image_tables } from './images/tables.ts';
+import { instance_tables } from './instances/tables.ts';
+import { job_tables } from './jobs/tables.ts';
+import { network_tables } from './networks/tables.ts';
+import { node_tables } from './nodes/tables.ts';
+import { snapshot_tables } from './snapshots/tables.ts';
+import type { TableDeclaration } from './store/declare-table.ts';
+import { mergeUnique } from './store/merge-unique.ts';
+
+const declared = mergeUnique([
+  access_tables,
+  alert_tables,
+  backup_tables,
+  cluster_tables,
+  disk_tables,
+  ha_tables,
+  image_tables,
+  instance_tables,
+  job_tables,
+  network_tables,
+  node_tables,
+  snapshot_tables,
+]);
+
+/** The order is part of the state hash, so a new table goes last. */
+export const table_names = [
+  'cluster',
+  'groups',
+  'nodes',
+  'instances',
+  'disks',
+  'jobs',
+  'steps',
+  'tokens',
+  'filters',
+  'requests',
+  'meta',
+  'networks',
+  'api_tokens',
+  'users',
+  'sessions',
+  'snapshots',
+  'images',
+  'backup_targets',
+  'backup_status',
+  'backup_schedules',
+  'failovers',
+  'alert_targets',
+  'alerts',
+] as const satisfies readonly TableName[];
+
+export type TableName = keyof typeof declared;
+export type Tables = { [T in TableName]: NonNullable<(typeof declared)[T]['object']> };
+
+/** A type error here means that a table is missing from `table_names`. */
+export const tables: Readonly<Record<TableName, TableDeclaration>> = declared as Pick<
+  typeof declared,
+  (typeof table_names)[number]
+>;
