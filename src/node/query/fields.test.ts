@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { hypervisors } from '../../config/hypervisors/index.ts';
 import { fieldsOf } from './query.ts';
 import { recorded_fields } from './testing/recorded-fields.ts';
 import { type QueryKind, query_kinds } from './types.ts';
@@ -28,5 +29,18 @@ test('every field says what it is; one that is not there is described as Ganeti 
   assert.deepEqual(fieldsOf('node', ['_unknown', 'mfree']), [
     { name: '_unknown', title: '_unknown', kind: 'unknown', doc: "Unknown field '_unknown'" },
     { name: 'mfree', title: 'MFree', kind: 'unit', doc: 'Memory available for instance allocations' },
+  ]);
+});
+
+test('every hypervisor parameter has a field of its kind', () => {
+  const kindOf = (name: string) => fieldsOf('instance', [`hv/${name}`])[0]?.kind;
+  for (const { params } of Object.values(hypervisors))
+    for (const name of Object.keys(params)) assert.notEqual(kindOf(name), 'unknown', name);
+  assert.deepEqual(['sandbox', 'uefi', 'tpm', 'max_vcpus', 'max_memory'].map(kindOf), [
+    'bool',
+    'bool',
+    'bool',
+    'number',
+    'unit',
   ]);
 });
