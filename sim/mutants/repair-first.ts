@@ -16,9 +16,9 @@ export const repair_first_mutants: readonly Mutant[] = [
   drilled(
     'backup-cannot-be-interrupted',
     'A crashed guest waits for a backup target that hangs.',
-    'src/ops/engine/node-step.ts',
-    "  'backup.create',\n",
-    '',
+    'src/ops/verbs/backup-verbs.ts',
+    'CreatedBackup>({\n    lease: true,\n    writes: true,\n    abortable: true,',
+    'CreatedBackup>({\n    lease: true,\n    writes: true,',
   ),
   drilled(
     'what-if-forgets-mirrors',

@@ -11,7 +11,9 @@ import type { LockRequest, OpInput, OpLogLine } from '../config/model.ts';
 import type { LockWish } from './engine/locks.ts';
 import type { HookSpec } from './hooks/hook-spec.ts';
 import type { OpRights } from './rights.ts';
-import type { ImportOffer, NodeVerbs, VerbName } from './verbs/node-verbs.ts';
+import type { NodeVerbs, VerbName } from './verbs/node-verbs.ts';
+import type { ImportOffer } from './verbs/export-verbs.ts';
+import type { NodeVerifyReport } from './verbs/host-verbs.ts';
 
 /** Identifies one step for ever: the node joins a second call with the same key to the first. */
 export interface StepKey {
@@ -56,7 +58,7 @@ export interface OpsPorts {
   verifyNode(
     node_uuid: string,
     signal: AbortSignal,
-  ): Promise<import('./verbs/node-verbs.ts').NodeVerifyReport>;
+  ): Promise<NodeVerifyReport>;
   /** Where instances go. */
   readonly placement: import('./planning/placement-queue.ts').PlacementQueue;
   /** The number of CPUs that each instance keeps busy, by UUID. Absent in tests. @throws OpError */

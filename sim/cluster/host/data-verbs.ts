@@ -15,7 +15,7 @@ import {
   instanceOf,
 } from '../../../src/node/steps/types.ts';
 import type { SeriesRef } from '../../../src/ops/verbs/backup-verbs.ts';
-import type { InstanceBackup } from '../../../src/ops/verbs/node-verbs.ts';
+import type { InstanceBackup } from '../../../src/ops/verbs/export-verbs.ts';
 import type { World } from '../world.ts';
 import type { SimProcess } from './sim-process.ts';
 import { type SlowVerb, slow_verbs } from './slow-steps.ts';

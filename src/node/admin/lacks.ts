@@ -11,7 +11,7 @@ import type { NicLink } from '../../drivers/network/types.ts';
 import { takesParameter } from '../../drivers/os/os-definition.ts';
 import { DriverError } from '../../drivers/types.ts';
 import { clusterOf, needGroup, needNode } from '../../ops/opcodes/common/lookup.ts';
-import type { NodeVerifyReport } from '../../ops/verbs/node-verbs.ts';
+import type { NodeVerifyReport } from '../../ops/verbs/host-verbs.ts';
 import { switchProblem } from '../guests/host-switch.ts';
 import type { ActionWorld } from '../steps/types.ts';
 

@@ -7,7 +7,7 @@ import * as z from 'zod';
 import { disk_roles } from '../../config/disks/state-disks.ts';
 import * as is from '../../config/field-schemas.ts';
 import type { Verification } from '../../drivers/backup-store/types.ts';
-import type { InstanceBackup } from '../../ops/verbs/node-verbs.ts';
+import type { InstanceBackup } from '../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 
 /** A longer chain would make restores slow, and would put many backups at the mercy of one file. */

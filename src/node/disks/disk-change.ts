@@ -5,7 +5,7 @@
 
 import { isShared, usesDiskGate } from '../../config/disk-templates.ts';
 import type { Instance } from '../../config/model.ts';
-import type { PlacedDisk } from '../../ops/verbs/node-verbs.ts';
+import type { PlacedDisk } from '../../ops/verbs/disk-verbs.ts';
 import { deactivateDisks } from '../guests/disk-activation.ts';
 import { needNoGuest } from '../guests/instance.ts';
 import { storageOf } from '../host/drivers.ts';

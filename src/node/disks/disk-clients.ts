@@ -2,7 +2,7 @@
 
 import { templateOf } from '../../config/disk-templates.ts';
 import type { Instance } from '../../config/model.ts';
-import type { PlacedDisk } from '../../ops/verbs/node-verbs.ts';
+import type { PlacedDisk } from '../../ops/verbs/disk-verbs.ts';
 import { heldDisks } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';

@@ -4,7 +4,7 @@ import { basename } from 'node:path';
 import { sharedPoolKey, storageDirsOf } from '../../config/cluster/storage-dirs.ts';
 import { sharedPoolTemplates, templateOf, volumePath } from '../../config/disk-templates.ts';
 import { probe_file_prefix } from '../../drivers/health/types.ts';
-import type { NodeVerifyReport, StorageReport } from '../../ops/verbs/node-verbs.ts';
+import type { NodeVerifyReport, StorageReport } from '../../ops/verbs/host-verbs.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { driverOfPool, spaceOfPool } from '../guests/pools.ts';
 import { storageOf } from '../host/drivers.ts';

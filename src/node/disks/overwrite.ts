@@ -27,7 +27,7 @@ export async function claimDisks(world: ActionWorld, instance: Instance, signal:
 
 /**
  * Runs `use` when no guest and no former owner can write the instance's disks, and the secondary replicas are out of sync.
- * The disks are active meanwhile. The verb that calls it must be listed in `needs_lease` and `writers` (index.ts).
+ * The disks are active meanwhile. The verb that calls it must be declared with `lease` and `writes`.
  */
 export async function withOverwrittenDisks<T>(
   world: ActionWorld,

@@ -5,7 +5,7 @@ import { unfitSource } from '../../config/ha/good-replica.ts';
 import type { Instance } from '../../config/model.ts';
 import { addressesOf } from '../../config/networks/pool.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
-import type { InstanceBackup } from '../../ops/verbs/node-verbs.ts';
+import type { InstanceBackup } from '../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { copying, specOf } from '../disks/disk.ts';
 import { copyDiskHere, read_method, readRange } from '../disks/disk-copy.ts';

@@ -12,7 +12,7 @@ import type { ExportConfig } from '../../ganeti/export-config.ts';
 import { createNotes } from '../../ganeti/notes.ts';
 import { takeBeParams, takeHvParams, takeNicParams } from '../../ganeti/parameters.ts';
 import { clusterOf, groupOfNode } from '../../ops/opcodes/common/lookup.ts';
-import type { InstanceBackup } from '../../ops/verbs/node-verbs.ts';
+import type { InstanceBackup } from '../../ops/verbs/export-verbs.ts';
 
 /** Inherited parameters are filled in, because Ganeti has other defaults. */
 export function configOf(

@@ -10,7 +10,7 @@ import {
 import { ConfigError } from '../../ganeti/ini.ts';
 import { hasExportVerbs } from '../../ops/opcodes/backup/export-plan.ts';
 import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
-import type { InstanceBackup } from '../../ops/verbs/node-verbs.ts';
+import type { InstanceBackup } from '../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../steps/types.ts';
 import { backupOf } from './backup.ts';

@@ -16,7 +16,7 @@ import {
   signTarget,
 } from '../../drivers/transfer/domain-secret.ts';
 import type { TransferDisk, TransferOptions } from '../../drivers/transfer/types.ts';
-import type { ExportTarget } from '../../ops/verbs/node-verbs.ts';
+import type { ExportTarget } from '../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { activateDisk } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';

@@ -7,7 +7,7 @@ import type { StateView } from '../../config/api.ts';
 import { volumeSpec } from '../../config/disks/volume.ts';
 import type { Instance } from '../../config/model.ts';
 import { accessPath, type DiskUse } from '../../drivers/storage/types.ts';
-import type { PlacedDisk } from '../../ops/verbs/node-verbs.ts';
+import type { PlacedDisk } from '../../ops/verbs/disk-verbs.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 

@@ -7,7 +7,7 @@ import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import { recordedChoices } from '../../ops/planning/choices.ts';
 import { createPlacementViewer } from '../../ops/planning/placement-view.ts';
 import { mainLocalTemplate, reportsFor } from '../../ops/planning/pool-space.ts';
-import type { CertificateReport } from '../../ops/verbs/node-verbs.ts';
+import type { CertificateReport } from '../../ops/verbs/host-verbs.ts';
 import { ApiFailure } from '../api/api-server.ts';
 import { spaceOfPool } from '../guests/pools.ts';
 import { createJobWatch } from '../ha/job-watch.ts';

@@ -3,7 +3,7 @@ import type { StateView } from '../../config/api.ts';
 import type { Cluster, Instance, Node } from '../../config/model.ts';
 import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import type { LiveNode, SharedPoolSpace } from '../../ops/types.ts';
-import type { CertificateReport } from '../../ops/verbs/node-verbs.ts';
+import type { CertificateReport } from '../../ops/verbs/host-verbs.ts';
 import type { Stranded } from '../../placement/redundancy/stranded.ts';
 import type { InstanceJobs } from '../ha/job-watch.ts';
 import { pause_at } from '../lease/node-lease.ts';

@@ -4,7 +4,7 @@ import type { BackupStatus } from '../../config/backups/backups.ts';
 import type { Job, Tables } from '../../config/model.ts';
 import { aDisk, anInstance, aPlanning, aReport, stateOf } from '../../ops/testing/placement-state.ts';
 import type { LiveNode } from '../../ops/types.ts';
-import type { CertificateReport } from '../../ops/verbs/node-verbs.ts';
+import type { CertificateReport } from '../../ops/verbs/host-verbs.ts';
 import { backupProblems } from './backup-problems.ts';
 import { findProblems } from './find-problems.ts';
 import { everything, summarize } from './summarize.ts';

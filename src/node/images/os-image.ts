@@ -2,7 +2,7 @@
 import { isLocal } from '../../config/disk-templates.ts';
 import type { ImagePiece } from '../../drivers/image/types.ts';
 import { isImageLocation } from '../../ops/opcodes/instance/os-image.ts';
-import type { PlacedDisk } from '../../ops/verbs/node-verbs.ts';
+import type { PlacedDisk } from '../../ops/verbs/disk-verbs.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { clientRecorder, evictClients, hasClients } from '../disks/disk-clients.ts';
 import { activateDisk, withActiveDisks } from '../guests/disk-activation.ts';

@@ -9,7 +9,7 @@ import { encodeCommand } from '../../config/store/codec.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import { createPlacementQueue, type PlacementEngine } from '../../ops/planning/placement-queue.ts';
 import { type LiveNode, NodeCallError, type OpsPorts } from '../../ops/types.ts';
-import type { VerbName } from '../../ops/verbs/node-verbs.ts';
+import { type VerbName, verbTraits } from '../../ops/verbs/node-verbs.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { measuredLoad } from '../monitor/measured-load.ts';
@@ -30,26 +30,7 @@ export async function proposeCommand(
 }
 
 /** How long one attempt at a verb may stay unanswered. A second attempt with the same key joins the first. */
-const attempt_timeout_ms: Partial<Record<VerbName, number>> = {
-  'image.fetch': 60 * 60 * 1000,
-  'image.copy': 60 * 60 * 1000,
-  'backup.create': 60 * 60 * 1000,
-  'backup.verify': 60 * 60 * 1000,
-  'backup.load': 60 * 60 * 1000,
-  'backup.await-boot': 60 * 60 * 1000,
-  'os.image': 60 * 60 * 1000,
-  'os.create': 60 * 60 * 1000,
-  'os.rename': 60 * 60 * 1000,
-  'disk.copy': 60 * 60 * 1000,
-  'disk.extend': 10 * 60 * 1000,
-  'disk.create': 10 * 60 * 1000,
-  'instance.stop': 60 * 60 * 1000,
-  'instance.send': 60 * 60 * 1000,
-  'helper.run': 60 * 60 * 1000,
-  'node.hooks': 10 * 60 * 1000,
-  'test.delay': 60 * 60 * 1000,
-};
-const default_attempt_timeout_ms = 2 * 60 * 1000;
+const default_attempt_minutes = 2;
 /** `closed`: the node's agent is being stopped, and comes back; the act goes on or is done again under its key. */
 const retry_codes = new Set(['unreachable', 'broken', 'timeout', 'busy', 'remote-busy', 'closed']);
 /** How often evidence against the node is looked for while a call waits for it. */
@@ -113,7 +94,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       const unwatch = watchEvidence(node_uuid, found_lost);
       try {
         return await send(node.member, {
-          timeout_ms: attempt_timeout_ms[verb] ?? default_attempt_timeout_ms,
+          timeout_ms: (verbTraits(verb).attempt_minutes ?? default_attempt_minutes) * 60_000,
           // The act itself belongs to its step in the log (steps/step-server.ts): this ends the wait for it.
           signal: AbortSignal.any([signal, found_lost.signal]),
         });

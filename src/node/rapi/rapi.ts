@@ -3,7 +3,7 @@
  * server may still have the port), and neither is a reason for the agent not to do its work.
  */
 import { join } from 'node:path';
-import type { CertificateReport } from '../../ops/verbs/node-verbs.ts';
+import type { CertificateReport } from '../../ops/verbs/host-verbs.ts';
 import { accountDeps } from '../access/account-deps.ts';
 import { Sessions } from '../access/sessions.ts';
 import { openUsersFile } from '../access/users-file.ts';

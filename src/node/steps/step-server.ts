@@ -14,230 +14,13 @@
 import { cluster_key, stepKey } from '../../config/keys.ts';
 import { DriverError } from '../../drivers/types.ts';
 import type { Progress, StepKey } from '../../ops/types.ts';
-import type { VerbName } from '../../ops/verbs/node-verbs.ts';
-import { awaitCertificate, checkCertificate } from '../admin/certificate.ts';
-import { checkNode, checkSwitch, createSwitch, delay, storageOfNode, verifyNode } from '../admin/node.ts';
-import { rebootNode, runOutOfBand, testFence } from '../admin/power.ts';
-import { runRestricted } from '../admin/restricted.ts';
-import { createBackup } from '../backups/create.ts';
-import { probeTarget } from '../backups/probe.ts';
-import { awaitBoot, findBackup, loadBackup, verifyBackup } from '../backups/restore.ts';
-import { takeOverTarget } from '../backups/target-owner.ts';
-import { deleteBackups, listBackups } from '../backups/upkeep.ts';
-import { adoptVolume, giveVolumeBack, inspectVolume } from '../disks/adoption.ts';
-import { compareDisk, copyDisk, createDisk, growDisk, infoOfDisk, removeDisk } from '../disks/disk.ts';
-import { discardDisks, makeDisk } from '../disks/disk-change.ts';
-import { mayMirror, mirrorDisks, settleDisks } from '../disks/live-conversion.ts';
-import { extendVolume, reopenDisks } from '../disks/provider-disks.ts';
-import {
-  checkUnused,
-  clearVolumeEnds,
-  dryStartPlanned,
-  measureVolumes,
-  readGanetiRecord,
-  releaseVolumes,
-} from '../disks/takeover.ts';
-import { fitDisks, repairGroup, reportLvm, setAllocatable, tagDisk } from '../disks/volume-groups.ts';
-import { removeBackup, restoreBackup, writeBackup } from '../exports/backup.ts';
-import { restoreDump } from '../exports/export-restore.ts';
-import { sendDisks } from '../exports/export-send.ts';
-import { completeExport, describeBackup, discardExport } from '../exports/export-store.ts';
-import {
-  checkExport,
-  closeImport,
-  listenForImport,
-  prepareExport,
-  receiveImport,
-  sendExport,
-} from '../exports/transfer.ts';
-import { endHelper, runHelper } from '../guests/helper.ts';
-import { balloonInstance, mayPlug, plugDevices, resizeInstance, unplugDevices } from '../guests/hotplug.ts';
-import {
-  cleanupInstance,
-  createOs,
-  renameOs,
-  resetInstance,
-  startInstance,
-  stateOfInstance,
-  stopInstance,
-  testSecrets,
-} from '../guests/instance.ts';
-import {
-  arriveInstance,
-  describeInstance,
-  isWholeInstance,
-  receiveInstance,
-  sendInstance,
-  sendRest,
-  stayInstance,
-  unreceiveInstance,
-} from '../guests/migration.ts';
-import { runHooks } from '../hooks/hooks.ts';
-import { copyImage, fetchImage, pruneImages } from '../images/images.ts';
-import { ejectMedium } from '../images/media.ts';
-import { writeOsImage } from '../images/os-image.ts';
+import { verbTraits } from '../../ops/verbs/node-verbs.ts';
 import { catching_up } from '../lease/node-lease.ts';
 import type { StepCall } from '../mesh/methods.ts';
-import { cloneDisks, restoreSnapshot } from '../snapshots/restore.ts';
-import { chooseMethod, takeSnapshot } from '../snapshots/take.ts';
-import { copySnapshot, findSnapshot } from '../snapshots/transfer.ts';
+import { real_actions } from './actions.ts';
 import type { Journal, Outcome, Undo } from './journal.ts';
 import { createRunningActs } from './running-acts.ts';
 import type { ActionContext, Actions, ActionWorld } from './types.ts';
-
-const real_actions: Actions = {
-  'disk.create': createDisk,
-  'disk.compare': compareDisk,
-  'disk.grow': growDisk,
-  'disk.make': makeDisk,
-  'disk.discard': discardDisks,
-  'disk.may-mirror': mayMirror,
-  'disk.mirror': mirrorDisks,
-  'disk.settle': settleDisks,
-  'disk.remove': removeDisk,
-  'disk.info': infoOfDisk,
-  'disk.inspect': inspectVolume,
-  'disk.adopt': adoptVolume,
-  'disk.give-back': giveVolumeBack,
-  'disk.extend': extendVolume,
-  'disk.reopen': reopenDisks,
-  'disk.copy': copyDisk,
-  'snapshot.method': chooseMethod,
-  'snapshot.take': takeSnapshot,
-  'snapshot.find': findSnapshot,
-  'snapshot.copy': copySnapshot,
-  'snapshot.restore': restoreSnapshot,
-  'instance.clone': cloneDisks,
-  'backup.write': writeBackup,
-  'backup.describe': describeBackup,
-  'backup.restore': restoreBackup,
-  'backup.remove': removeBackup,
-  'backup.probe': probeTarget,
-  'backup.take-over': takeOverTarget,
-  'backup.list': listBackups,
-  'backup.find': findBackup,
-  'backup.create': createBackup,
-  'backup.verify': verifyBackup,
-  'backup.load': loadBackup,
-  'backup.await-boot': awaitBoot,
-  'backup.delete': deleteBackups,
-  'export.discard': discardExport,
-  'export.send': sendDisks,
-  'export.complete': completeExport,
-  'export.restore': restoreDump,
-  'takeover.dry-start': dryStartPlanned,
-  'takeover.record': readGanetiRecord,
-  'takeover.check': checkUnused,
-  'takeover.measure': measureVolumes,
-  'takeover.clear-ends': clearVolumeEnds,
-  'takeover.release': releaseVolumes,
-  'transfer.prepare': prepareExport,
-  'transfer.check': checkExport,
-  'transfer.send': sendExport,
-  'transfer.listen': listenForImport,
-  'transfer.receive': receiveImport,
-  'transfer.close': closeImport,
-  'instance.eject': ejectMedium,
-  'image.fetch': fetchImage,
-  'image.copy': copyImage,
-  'image.prune': pruneImages,
-  'os.image': writeOsImage,
-  'os.create': createOs,
-  'os.rename': renameOs,
-  'instance.state': stateOfInstance,
-  'instance.may-plug': mayPlug,
-  'instance.plug': plugDevices,
-  'instance.unplug': unplugDevices,
-  'instance.resize': resizeInstance,
-  'instance.balloon': balloonInstance,
-  'instance.start': startInstance,
-  'instance.stop': stopInstance,
-  'helper.run': runHelper,
-  'helper.end': endHelper,
-  'instance.reset': resetInstance,
-  'instance.cleanup': cleanupInstance,
-  'instance.describe': describeInstance,
-  'instance.receive': receiveInstance,
-  'instance.unreceive': unreceiveInstance,
-  'instance.send': sendInstance,
-  'instance.send-rest': sendRest,
-  'instance.is-whole': isWholeInstance,
-  'instance.stay': stayInstance,
-  'instance.arrive': arriveInstance,
-  'node.check': checkNode,
-  'node.look-up': ({ measures }, { name, probe }) => measures.lookUpName(name, probe),
-  'switch.check': checkSwitch,
-  'switch.create': createSwitch,
-  'node.storage': storageOfNode,
-  'disk.fit': fitDisks,
-  'disk.tag': tagDisk,
-  'lvm.report': reportLvm,
-  'lvm.allocatable': setAllocatable,
-  'lvm.repair': repairGroup,
-  'node.verify': verifyNode,
-  'node.flush': async (world) => {
-    await world.flush();
-    return true;
-  },
-  'node.certificate': awaitCertificate,
-  'node.check-certificate': checkCertificate,
-  'node.reboot': rebootNode,
-  'node.oob': runOutOfBand,
-  'node.fence-test': testFence,
-  'node.hooks': runHooks,
-  'node.restricted': runRestricted,
-  'test.secrets': testSecrets,
-  'test.delay': delay,
-};
-
-/** Verbs that make something run or be written that another node may be given: only under a live lease. */
-const needs_lease: ReadonlySet<VerbName> = new Set([
-  'disk.create',
-  'disk.grow',
-  'disk.extend',
-  'disk.adopt',
-  'disk.make',
-  'disk.mirror',
-  'disk.copy',
-  'snapshot.take',
-  'snapshot.restore',
-  'instance.clone',
-  'backup.restore',
-  'backup.create',
-  'backup.load',
-  'export.send',
-  'export.restore',
-  'transfer.send',
-  'transfer.receive',
-  'os.image',
-  'os.create',
-  'os.rename',
-  'instance.start',
-  'helper.run',
-  'instance.receive',
-  'instance.arrive',
-]);
-/** Verbs that go on for long with disks that may be another node's meanwhile. */
-const writers: ReadonlySet<VerbName> = new Set([
-  'disk.extend',
-  'disk.copy',
-  'snapshot.take',
-  'snapshot.restore',
-  'instance.clone',
-  'backup.restore',
-  'backup.create',
-  'backup.load',
-  'export.restore',
-  'transfer.send',
-  'transfer.receive',
-  'os.image',
-  'os.create',
-  'os.rename',
-  'helper.run',
-]);
-
-/** Verbs that delete disks which the configuration has. Even as an undo they end with their job, because the next job may need the disk. */
-const deleters: ReadonlySet<VerbName> = new Set(['disk.remove', 'instance.unreceive']);
 
 /** Thrown when there is nothing to do for this call; `code` travels to the caller. */
 export class StepRefused extends Error {
@@ -277,9 +60,6 @@ const end_timeout_ms = 15_000;
 
 const catch_up_poll_ms = 100;
 
-/** These verbs check the lease again as they go, and can be repeated after any of those checks. */
-const repeatable: ReadonlySet<VerbName> = new Set(['instance.start', 'instance.arrive']);
-
 /** Resolves when this node's replica has caught up with its lease, or at the deadline. */
 async function untilCurrent(world: ActionWorld, deadline_ms: number, signal?: AbortSignal): Promise<void> {
   while (world.mayStart()?.startsWith(catching_up) && world.env.now_ms() < deadline_ms && !signal?.aborted)
@@ -299,7 +79,7 @@ async function actWhenCurrent(
     try {
       return await action(world, call.args, ctx);
     } catch (error) {
-      if (!repeatable.has(call.verb) || !String(error).includes(catching_up)) throw error;
+      if (!verbTraits(call.verb).repeatable || !String(error).includes(catching_up)) throw error;
       await new Promise<void>((resolve) => void world.env.after(catch_up_poll_ms, resolve));
       await untilCurrent(world, deadline_ms, ctx.signal);
       if (ctx.signal.aborted || world.env.now_ms() >= deadline_ms) throw error;
@@ -327,7 +107,7 @@ export function createStepServer(deps: StepServerDeps): StepServer {
     const verb = call.key.undo ? recorded.undo?.verb : recorded.verb;
     if (verb !== call.verb)
       return `step ${op}/${step} of job ${job} is ${verb}, but the call is for ${call.verb}`;
-    if (!needs_lease.has(call.verb) || acts.has(call.key)) return null;
+    if (!verbTraits(call.verb).lease || acts.has(call.key)) return null;
     const no_lease = world.mayStart();
     return no_lease === null ? null : `${call.verb} needs a lease: ${no_lease}`;
   }
@@ -389,14 +169,14 @@ export function createStepServer(deps: StepServerDeps): StepServer {
     },
     wake() {
       acts.abort((key, verb) => {
-        if (key.undo && !deleters.has(verb)) return null;
+        if (key.undo && !verbTraits(verb).deletes) return null;
         const status = world.state.get('steps', stepKey(key.job, key.op, key.step))?.status ?? 'gone';
         const is_due = key.undo ? status !== 'undone' && status !== 'gone' : status === 'open';
         return is_due ? null : `its step is ${status}`;
       });
     },
     leaseLost() {
-      acts.abort((_key, verb) => (writers.has(verb) ? 'this node lost its lease' : null));
+      acts.abort((_key, verb) => (verbTraits(verb).writes ? 'this node lost its lease' : null));
     },
     async close(reason) {
       closed = reason;

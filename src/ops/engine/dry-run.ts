@@ -4,6 +4,7 @@
  */
 import type { Command } from '../../config/commands.ts';
 import type { OpContext } from '../types.ts';
+import { verbTraits } from '../verbs/node-verbs.ts';
 import type { RunContext } from './op-context.ts';
 import { CommandRefused, opErrorOfRefusal } from './op-result.ts';
 
@@ -18,32 +19,6 @@ export class DryRunEnds extends Error {
   }
 }
 
-/** Verbs that change nothing. */
-export const isLook = (verb: string): boolean => looks.has(verb);
-const looks: ReadonlySet<string> = new Set([
-  'node.check',
-  'node.check-certificate',
-  'node.look-up',
-  'switch.check',
-  'node.storage',
-  'node.verify',
-  'instance.describe',
-  'instance.state',
-  'instance.may-plug',
-  'disk.may-mirror',
-  'disk.info',
-  'disk.fit',
-  'lvm.report',
-  'disk.inspect',
-  'backup.describe',
-  'backup.list',
-  'backup.find',
-  'takeover.dry-start',
-  'takeover.record',
-  'takeover.check',
-  'transfer.check',
-]);
-
 /** The same context, with nothing in it that acts. */
 export function dryContext(context: RunContext): RunContext {
   let result: unknown = null;
@@ -54,7 +29,8 @@ export function dryContext(context: RunContext): RunContext {
     answerIfDry(answer: unknown) {
       result = answer;
     },
-    step: (...args: Parameters<OpContext['step']>) => (isLook(args[2]) ? context.step(...args) : end()),
+    step: (...args: Parameters<OpContext['step']>) =>
+      verbTraits(args[2]).read_only ? context.step(...args) : end(),
     async commit(_name: string, commands: readonly Command[]) {
       const foreseen = context.state.foresee({ type: 'batch', time: context.wall(), commands });
       if (!foreseen.ok)

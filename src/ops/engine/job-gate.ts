@@ -7,7 +7,7 @@ import { jobKey, meta_key, stepKey } from '../../config/keys.ts';
 import type { Job, OpInput } from '../../config/model.ts';
 import { isPlan } from '../planning/choices.ts';
 import { type Opcode, OpError } from '../types.ts';
-import { isLook } from './dry-run.ts';
+import { verbTraits } from '../verbs/node-verbs.ts';
 import { isFinal } from './job-runner.ts';
 import { type LockWish, mergeLocks } from './locks.ts';
 
@@ -86,7 +86,7 @@ function finalPlan(state: StateView, job: number, op: number): unknown {
     const step = state.get('steps', stepKey(job, op, at));
     if (step === undefined || (at === 0 && !isPlan(step))) return null;
     if (isPlan(step)) plan = step.result;
-    else if (step.verb !== 'learn' && !isLook(step.verb)) return plan;
+    else if (step.verb !== 'learn' && !verbTraits(step.verb).read_only) return plan;
   }
 }
 

@@ -1,7 +1,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { Step } from '../../config/model.ts';
 import { NodeCallError, OpError, type Progress, type StepKey, type StepOptions } from '../types.ts';
-import type { NodeVerbs, VerbName } from '../verbs/node-verbs.ts';
+import { type NodeVerbs, type VerbName, verbTraits } from '../verbs/node-verbs.ts';
 import { toPlain } from './args-hash.ts';
 import { CommandRefused, EngineStopped, opErrorOfRefusal, ReplayMismatch } from './op-result.ts';
 import { messageOf, type Session } from './session.ts';
@@ -10,39 +10,6 @@ import { stepWait, tellWait } from './waiting.ts';
 
 /** A call that a node refuses (no lease yet, another term) is repeated this often: 250 ms doubling, 16 s in all. */
 const refused_retries = 6;
-
-/** Verbs that a cancellation interrupts. The others are short, and end by themselves before the op is undone. */
-const abortable: ReadonlySet<string> = new Set<VerbName>([
-  'disk.make',
-  'disk.mirror',
-  'disk.copy',
-  'disk.compare',
-  'snapshot.take',
-  'snapshot.copy',
-  'snapshot.restore',
-  'instance.clone',
-  'backup.write',
-  'backup.restore',
-  'backup.find',
-  'backup.create',
-  'backup.verify',
-  'backup.load',
-  'backup.await-boot',
-  'export.send',
-  'export.restore',
-  'transfer.send',
-  'transfer.receive',
-  'image.fetch',
-  'image.copy',
-  'os.image',
-  'os.create',
-  'os.rename',
-  'helper.run',
-  'instance.send',
-  'instance.unplug',
-  'node.hooks',
-  'test.delay',
-]);
 
 interface FailedResult {
   readonly error: string;
@@ -59,7 +26,7 @@ async function call(
   const { job, op } = step;
   const key: StepKey = { job, op, step: step.step, undo: false };
   const signal =
-    abortable.has(verb) && !journal.past_no_return
+    verbTraits(verb).abortable && !journal.past_no_return
       ? AbortSignal.any([session.signal, journal.canceled])
       : session.signal;
   const notify = (progress: Progress) => session.progress({ job, op, step: step.name, progress });

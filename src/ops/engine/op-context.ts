@@ -13,7 +13,7 @@ import { jobKey } from '../../config/keys.ts';
 import type { Step } from '../../config/model.ts';
 import type { Foretold } from '../hooks/hook-spec.ts';
 import type { OpContext, Progress } from '../types.ts';
-import type { NodeVerifyReport } from '../verbs/node-verbs.ts';
+import type { NodeVerifyReport } from '../verbs/host-verbs.ts';
 import { toPlain } from './args-hash.ts';
 import { runNodeStep } from './node-step.ts';
 import { EngineStopped } from './op-result.ts';

@@ -2,9 +2,9 @@
  * An opcode's context with something before its first act. Up to there an opcode learns, decides and asks, as in a dry
  * run; all that it asks for from then on waits until that something has ended, and fails as it does if it fails.
  */
-import { isLook } from '../engine/dry-run.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import type { OpContext } from '../types.ts';
+import { verbTraits } from '../verbs/node-verbs.ts';
 
 export interface Gate {
   readonly context: RunContext;
@@ -46,7 +46,9 @@ export function gatedContext(inner: RunContext, before: () => Promise<void> | nu
   const context: RunContext = {
     ...inner,
     step: ((...args: Parameters<OpContext['step']>) =>
-      isLook(args[2]) ? behind(inner.step)(...args) : first(inner.step)(...args)) as OpContext['step'],
+      verbTraits(args[2]).read_only
+        ? behind(inner.step)(...args)
+        : first(inner.step)(...args)) as OpContext['step'],
     commit: first(inner.commit),
     commitNow: first(inner.commitNow),
     sleep: first(inner.sleep),

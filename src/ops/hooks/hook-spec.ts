@@ -1,7 +1,7 @@
 /** How an opcode describes its hooks. `declare-hooks.ts` has the builders, and `run-hooked.ts` runs the scripts. */
 import type { StateView } from '../../config/api.ts';
 import type { Nic, OpInput, Params } from '../../config/model.ts';
-import type { InstanceBackup } from '../verbs/node-verbs.ts';
+import type { InstanceBackup } from '../verbs/export-verbs.ts';
 import type { Environment, KnownDisk, KnownInstance } from './hook-environment.ts';
 
 /** What an opcode has decided by itself before its first act. */

@@ -1,9 +1,9 @@
 /** What fake nodes answer to the verbs on backup targets. Every instance has one backup. */
 
-import type { BackupVerbs } from '../verbs/backup-verbs.ts';
+import type { backup_verbs } from '../verbs/backup-verbs.ts';
 import type { NodeVerbs } from '../verbs/node-verbs.ts';
 
-type BackupVerb = keyof BackupVerbs | 'backup.find';
+type BackupVerb = keyof typeof backup_verbs;
 
 export const fake_backup_id = '20260301T021500Z-4f9a1c';
 

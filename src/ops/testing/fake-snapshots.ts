@@ -2,8 +2,8 @@
 
 import type { State } from '../../config/api.ts';
 import { isOnSharedStorage } from '../../config/snapshots/snapshots.ts';
-import type { SnapshotVerbs } from '../opcodes/snapshot/snapshot-verbs.ts';
 import { NodeCallError } from '../types.ts';
+import type { snapshot_verbs } from '../verbs/snapshot-verbs.ts';
 
 interface Node {
   readonly guests: ReadonlyMap<string, number>;
@@ -15,7 +15,7 @@ export function actOnSnapshot(
   state: State,
   nodes: ReadonlyMap<string, Node>,
   node: Node,
-  verb: keyof SnapshotVerbs,
+  verb: keyof typeof snapshot_verbs,
   args: Readonly<Record<string, unknown>>,
 ): unknown {
   const snapshot = state.get('snapshots', String(args.snapshot));

@@ -1,7 +1,9 @@
-/** The verbs on backup targets. They are part of {@link NodeVerbs}, and are implemented in src/node/backups. */
+/** The verbs on backup targets. They are implemented in src/node/backups. */
 
 import type { BackupTarget } from '../../config/backups/backups.ts';
 import type { BackupEntry } from '../../drivers/backup-store/types.ts';
+import type { InstanceBackup } from './export-verbs.ts';
+import { verb } from './verb.ts';
 
 /** The backups of one instance in one target. */
 export interface SeriesRef {
@@ -25,30 +27,67 @@ export type CreatedBackup = Pick<BackupEntry, 'id' | 'time' | 'kind' | 'size_byt
 /** Why the result could not be written to the target; null if it was. */
 type Recorded = { not_recorded: string | null };
 
-export interface BackupVerbs {
+/** A backup in a target. */
+export interface StoredBackup {
+  readonly id: string;
+  readonly settings: InstanceBackup;
+  /** This cluster made it, and can read its private OS parameters. */
+  readonly same_cluster: boolean;
+  /** The identity of its instance. Agents of earlier releases do not report it. */
+  readonly owner?: string;
+  /** The uuids of the disks that are not in it, because the guest would only get them at its next start. */
+  readonly pending_disks?: readonly string[];
+  /** For each disk, the names of the parameters that it had only inherited from its cluster or node group. */
+  readonly inherited_params?: readonly (readonly string[])[];
+}
+
+export const backup_verbs = {
   /**
    * Fails unless this node can use a new target. `create` marks the target, `check` must find the marker, and `undo` removes
    * the marker if it was written with this `token`.
    */
-  'backup.probe': {
-    args: { target: Omit<BackupTarget, 'ctime'>; mode: 'create' | 'check' | 'undo'; token: string };
+  'backup.probe': verb<
+    { target: Omit<BackupTarget, 'ctime'>; mode: 'create' | 'check' | 'undo'; token: string },
     /** `read_only` says why this cluster cannot back up to it. */
-    result: { read_only: string } | null;
-  };
+    { read_only: string } | null
+  >({ lease: false }),
   /** Makes this cluster the only owner of the target. It needs feature level 4. */
-  'backup.take-over': { args: { target: string }; result: null };
+  'backup.take-over': verb<{ target: string }>({ lease: false }),
   /** Oldest first, whichever instance they belong to. */
-  'backup.list': { args: SeriesRef; result: readonly BackupEntry[] };
-  'backup.create': { args: SeriesRef & { instance: string; full: boolean }; result: CreatedBackup };
+  'backup.list': verb<SeriesRef, readonly BackupEntry[]>({ lease: false, read_only: true }),
+  'backup.create': verb<SeriesRef & { instance: string; full: boolean }, CreatedBackup>({
+    lease: true,
+    writes: true,
+    abortable: true,
+    attempt_minutes: 60,
+  }),
   /** Reads every file that the backup needs. A failure is always recorded in the target, and a success with `record`. */
-  'backup.verify': { args: BackupRef & { record: boolean }; result: Recorded };
+  'backup.verify': verb<BackupRef & { record: boolean }, Recorded>({
+    lease: false,
+    abortable: true,
+    attempt_minutes: 60,
+  }),
   /** Writes the backup to the disks of an instance of this node whose guest is not running. */
-  'backup.load': { args: BackupRef & { instance: string; new_disks: boolean }; result: null };
+  'backup.load': verb<BackupRef & { instance: string; new_disks: boolean }>({
+    lease: true,
+    writes: true,
+    abortable: true,
+    attempt_minutes: 60,
+  }),
   /** Fails unless the guest, a restored copy of the backup, writes to a disk in time. The result is recorded in the target. */
-  'backup.await-boot': { args: BackupRef & { instance: string; timeout_s: number }; result: Recorded };
+  'backup.await-boot': verb<BackupRef & { instance: string; timeout_s: number }, Recorded>({
+    lease: false,
+    abortable: true,
+    attempt_minutes: 60,
+  }),
   /** An id that does not exist is no error. `skipped` says why nothing was pruned. */
-  'backup.delete': {
-    args: SeriesRef & { ids: readonly string[] };
-    result: { freed_bytes: number; skipped?: string };
-  };
-}
+  'backup.delete': verb<SeriesRef & { ids: readonly string[] }, { freed_bytes: number; skipped?: string }>({
+    lease: false,
+  }),
+  /** Fails unless the backup has all of its files. An `id` of null means the newest. */
+  'backup.find': verb<SeriesRef & { id: string | null }, StoredBackup>({
+    lease: false,
+    abortable: true,
+    read_only: true,
+  }),
+};

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { verifyCertificates } from '../../../ops/opcodes/verify/verify-certificates.ts';
-import type { NodeVerifyReport } from '../../../ops/verbs/node-verbs.ts';
+import type { NodeVerifyReport } from '../../../ops/verbs/host-verbs.ts';
 import type { Member } from '../../member-types.ts';
 import { type AuthorityDeps, createAuthority } from './authority.ts';
 import { certificateReport, createCertificates } from './certificates.ts';

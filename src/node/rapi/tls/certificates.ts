@@ -3,7 +3,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { readJson, writeDurableJson } from '../../../drivers/process/durable-file.ts';
-import type { CertificateReport } from '../../../ops/verbs/node-verbs.ts';
+import type { CertificateReport } from '../../../ops/verbs/host-verbs.ts';
 import { cleanPem, decodeFile } from '../../../text/decode.ts';
 import { input_limits } from '../../../text/input-limits.ts';
 import type { Member } from '../../member-types.ts';

@@ -20,7 +20,7 @@ import {
 } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
-import type { ExportTarget } from '../../verbs/node-verbs.ts';
+import type { ExportTarget } from '../../verbs/export-verbs.ts';
 import { findNode, instance_ref, instanceLocks, nodeLock, refOf } from '../common/lookup.ts';
 import { sendElsewhere } from './backup-send.ts';
 import { dump_choices } from './export-plan.ts';

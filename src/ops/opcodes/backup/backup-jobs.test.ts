@@ -11,7 +11,7 @@ import {
 } from '../../testing/fake-world.ts';
 import { ended, lead, settle } from '../../testing/harness.ts';
 import { NodeCallError } from '../../types.ts';
-import type { InstanceBackup } from '../../verbs/node-verbs.ts';
+import type { InstanceBackup } from '../../verbs/export-verbs.ts';
 import { hostSettings, matchDisks } from './restore-checks.ts';
 
 const of_web = { instance_name: 'web', target: 'vault' };

@@ -6,7 +6,7 @@
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
-import type { ExportTarget } from '../../verbs/node-verbs.ts';
+import type { ExportTarget } from '../../verbs/export-verbs.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
 import { removeStopped } from '../instance/instance-remove.ts';
 import {

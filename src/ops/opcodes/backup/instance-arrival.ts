@@ -5,7 +5,7 @@
 import type { Disk, Instance } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
-import type { ImportOffer } from '../../verbs/node-verbs.ts';
+import type { ImportOffer } from '../../verbs/export-verbs.ts';
 import { runRenameScript } from '../instance/instance-rename.ts';
 
 export interface Sender {

@@ -5,7 +5,7 @@ import { hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import type { Params } from '../../../config/model.ts';
 import { counted } from '../../../text/quantities.ts';
 import { wrongInput } from '../../params.ts';
-import type { InstanceBackup } from '../../verbs/node-verbs.ts';
+import type { InstanceBackup } from '../../verbs/export-verbs.ts';
 
 type Sized = readonly {
   readonly uuid?: string;

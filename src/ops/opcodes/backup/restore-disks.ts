@@ -6,7 +6,7 @@ import { templateOf } from '../../../config/disk-templates.ts';
 import type { Instance, Params } from '../../../config/model.ts';
 import { fillDiskParams } from '../../../config/params.ts';
 import { shorten, wrongInput } from '../../params.ts';
-import type { StoredBackup } from '../../verbs/node-verbs.ts';
+import type { StoredBackup } from '../../verbs/backup-verbs.ts';
 import { clusterOf } from '../common/lookup.ts';
 import { carriedParams, selectsStorage } from '../disk/own-params.ts';
 import type { DiskRequest } from '../instance/instance-spec.ts';

@@ -2,7 +2,7 @@
 
 import { cdrom_images } from '../../../config/hypervisors/kvm-values.ts';
 import { os_iso_param } from '../../../config/instances/os-parameters.ts';
-import type { InstanceBackup } from '../../verbs/node-verbs.ts';
+import type { InstanceBackup } from '../../verbs/export-verbs.ts';
 
 /** The parameters that put an image into a drive, with their values. */
 export function mediaOf({ hvparams, osparams }: InstanceBackup): readonly (readonly [string, string])[] {

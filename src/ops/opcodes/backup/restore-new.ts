@@ -9,7 +9,7 @@ import type { Instance, OpInput } from '../../../config/model.ts';
 import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, oneOf, optional, type Parsed, shorten, wrongInput } from '../../params.ts';
-import type { InstanceBackup } from '../../verbs/node-verbs.ts';
+import type { InstanceBackup } from '../../verbs/export-verbs.ts';
 import { clusterOf, findInstance } from '../common/lookup.ts';
 import { type CreateParams, parseCreate } from '../instance/create/create-params.ts';
 import type { Plan } from '../instance/create/create-plan.ts';

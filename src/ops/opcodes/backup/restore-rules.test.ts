@@ -5,7 +5,8 @@ import { addVault } from '../../testing/backup-scenarios.ts';
 import { fake_backup_id, fakeBackupAnswer } from '../../testing/fake-backups.ts';
 import { createFakeWorld, type FakeWorld } from '../../testing/fake-world.ts';
 import { ended, lead, settle } from '../../testing/harness.ts';
-import type { InstanceBackup, StoredBackup } from '../../verbs/node-verbs.ts';
+import type { StoredBackup } from '../../verbs/backup-verbs.ts';
+import type { InstanceBackup } from '../../verbs/export-verbs.ts';
 import { matchDisks } from './restore-checks.ts';
 import { restoredDisks, type Trust } from './restore-disks.ts';
 

@@ -9,8 +9,7 @@ import { checkInstanceName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, optional, type Param, shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
-import type { BackupRef, SeriesRef } from '../../verbs/backup-verbs.ts';
-import type { StoredBackup } from '../../verbs/node-verbs.ts';
+import type { BackupRef, SeriesRef, StoredBackup } from '../../verbs/backup-verbs.ts';
 import { cluster_shared, findInstance, unavailableText } from '../common/lookup.ts';
 
 const id_pattern = /^\d{8}T\d{6}Z-[0-9a-f]{6}$/;

@@ -9,7 +9,7 @@ import type { LogicalId } from '../../../config/value-types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
-import type { PlacedDisk } from '../../verbs/node-verbs.ts';
+import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
 import { clusterOf, needInstance, needNode } from '../common/lookup.ts';
 import type { CreateParams } from '../instance/create/create-params.ts';
 import { type DiskRequest, readDisk } from '../instance/instance-spec.ts';

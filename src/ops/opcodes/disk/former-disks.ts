@@ -5,7 +5,7 @@
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
-import type { PlacedDisk } from '../../verbs/node-verbs.ts';
+import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
 
 /** Before the log takes them from the instance; hosts that were told by another step need not be told again. */
 export async function announceRemoval(

@@ -11,7 +11,7 @@ import { volumeSpec } from '../../../config/disks/volume.ts';
 import type { Disk, Instance, Params } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
-import type { PlacedDisk } from '../../verbs/node-verbs.ts';
+import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
 import { type InstanceFacts, needNode } from '../common/lookup.ts';
 import { type DiskRequest, planDisks } from '../instance/instance-spec.ts';
 import { carriedParams } from './own-params.ts';

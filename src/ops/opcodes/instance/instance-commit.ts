@@ -15,7 +15,7 @@ import { shorten, wrongInput } from '../../params.ts';
 import { leastMemory } from '../../planning/ballooning.ts';
 import { admitReserved, needUsableNode } from '../../planning/pick-node.ts';
 import { OpError } from '../../types.ts';
-import type { InstanceBackup } from '../../verbs/node-verbs.ts';
+import type { InstanceBackup } from '../../verbs/export-verbs.ts';
 import { disksOf } from '../backup/instance-import.ts';
 import {
   clusterOf,

@@ -18,7 +18,7 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
-import type { PlacedDisk } from '../../verbs/node-verbs.ts';
+import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
 import { checkDevices } from '../common/device-check.ts';
 import {
   clusterOf,

@@ -30,7 +30,8 @@ import { canMigrate } from '../../planning/can-migrate.ts';
 import { built_in_allocator, pickTarget, pickTargetWithDisks } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
-import type { NodeVerbs, PlacedDisk } from '../../verbs/node-verbs.ts';
+import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
+import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 import {
   chosenLocks,
   clusterOf,

@@ -3,7 +3,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import { fillHvParams } from '../../../config/params.ts';
-import type { NodeVerifyReport } from '../../verbs/node-verbs.ts';
+import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
 import { clusterOf } from '../common/lookup.ts';
 import type { Finding } from './finding.ts';
 

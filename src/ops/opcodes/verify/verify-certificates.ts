@@ -1,6 +1,6 @@
 /** What `cluster verify` calls wrong with certificates of the remote API. Pure. */
 import { counted } from '../../../text/quantities.ts';
-import type { CertificateReport } from '../../verbs/node-verbs.ts';
+import type { CertificateReport } from '../../verbs/host-verbs.ts';
 import type { Finding } from './finding.ts';
 import type { NodeReport } from './verify-checks.ts';
 

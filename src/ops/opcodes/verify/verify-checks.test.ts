@@ -10,7 +10,7 @@ import {
   three_nodes,
   tokenAdd,
 } from '../../../config/testing/fixtures.ts';
-import type { NodeVerifyReport } from '../../verbs/node-verbs.ts';
+import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
 import type { Finding } from './finding.ts';
 import { verifyConfiguration, verifyNodes } from './verify-checks.ts';
 

@@ -11,7 +11,7 @@ import type { Instance } from '../../../config/model.ts';
 import type { Stranded } from '../../../placement/redundancy/stranded.ts';
 import { violators } from '../../planning/policy-check.ts';
 import type { LiveNode } from '../../types.ts';
-import type { NodeVerifyReport } from '../../verbs/node-verbs.ts';
+import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
 import { clusterOf, guardWouldChange, isLost } from '../common/lookup.ts';
 import { diskProblems } from '../disk/disk-problems.ts';
 import type { Finding } from './finding.ts';

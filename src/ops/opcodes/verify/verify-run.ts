@@ -4,7 +4,7 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, oneOf, only, optional, text } from '../../params.ts';
 import { awaitNodeReports } from '../../planning/await-node-reports.ts';
 import { NodeCallError, OpError } from '../../types.ts';
-import type { NodeVerifyReport } from '../../verbs/node-verbs.ts';
+import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
 import { clusterOf } from '../common/lookup.ts';
 import type { Finding } from './finding.ts';
 import type { NodeReport } from './verify-checks.ts';

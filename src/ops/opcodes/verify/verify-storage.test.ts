@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Disk, Instance } from '../../../config/model.ts';
 import { aCluster, aNode, sceneState } from '../../testing/placement-state.ts';
 import type { LiveNode } from '../../types.ts';
-import type { NodeVerifyReport, StorageReport } from '../../verbs/node-verbs.ts';
+import type { NodeVerifyReport, StorageReport } from '../../verbs/host-verbs.ts';
 import { verifyConfiguration } from './verify-checks.ts';
 import { verifyMirrors, verifyStorage } from './verify-storage.ts';
 

@@ -6,7 +6,7 @@ import { template_names, usesDiskGate } from '../../../config/disk-templates.ts'
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { LiveNode } from '../../types.ts';
-import type { NodeVerifyReport } from '../../verbs/node-verbs.ts';
+import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
 import type { Finding } from './finding.ts';
 
 /** Of a directory for disks: images take their room only as they are written. */

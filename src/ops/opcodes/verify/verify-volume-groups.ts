@@ -4,7 +4,7 @@ import type { StateView } from '../../../config/api.ts';
 import { volumeGroupOf } from '../../../config/cluster/storage-dirs.ts';
 import { templateOf, usesNodeSpace } from '../../../config/disk-templates.ts';
 import { fillNdParams } from '../../../config/params.ts';
-import type { NodeVerifyReport, StorageReport } from '../../verbs/node-verbs.ts';
+import type { NodeVerifyReport, StorageReport } from '../../verbs/host-verbs.ts';
 import { clusterOf, groupOfNode } from '../common/lookup.ts';
 import type { Finding } from './finding.ts';
 

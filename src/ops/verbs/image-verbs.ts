@@ -1,0 +1,27 @@
+/** The verbs on images. They are implemented in src/node/images. */
+
+import type { ImageFacts } from '../../drivers/image/types.ts';
+import type { PlacedDisk } from './disk-verbs.ts';
+import { verb } from './verb.ts';
+
+export const image_verbs = {
+  /** Empties the first CD-ROM drive of its guest, if that runs here. */
+  'instance.eject': verb<{ instance: string; name: string; hypervisor: string }>({ lease: false }),
+  /** Reads a path or URL into this node's cache, as the image with this uuid. */
+  'image.fetch': verb<{ image: string; source: string; checksum: string | null }, ImageFacts>({
+    lease: false,
+    abortable: true,
+    attempt_minutes: 60,
+  }),
+  /** Copies an image of the catalog from another node. */
+  'image.copy': verb<{ image: string; name: string }>({ lease: false, abortable: true, attempt_minutes: 60 }),
+  /** Removes the files of this image, and of all that are not in the catalog. */
+  'image.prune': verb<{ image: string }>({ lease: false }),
+  /** Writes an image, by name, path or URL, to an instance's first disk, or to `disk` if that is given. */
+  'os.image': verb<{ instance: string; image: string; disk?: PlacedDisk }>({
+    lease: true,
+    writes: true,
+    abortable: true,
+    attempt_minutes: 60,
+  }),
+};
