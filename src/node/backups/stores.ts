@@ -5,10 +5,12 @@ import type { BackupTarget } from '../../config/backups/backups.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { BackupStore, BackupStoreDriver, RemoteDirectory } from '../../drivers/backup-store/types.ts';
 import { DriverError } from '../../drivers/types.ts';
+import type { SeriesRef } from '../../ops/verbs/backup-verbs.ts';
 import { catchUpToJudge } from '../disks/disk-copy.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import type { DirectoryCall } from '../mesh/methods.ts';
+import { findOpenStep } from '../steps/open-step.ts';
 import type { ActionWorld } from '../steps/types.ts';
 import { ownerFileName } from './marker.ts';
 
@@ -73,8 +75,10 @@ export function openStore(
   return driver.relay(remoteDirectory(world, target));
 }
 
+type DirectoryVerb = 'backup.create' | 'backup.load' | 'backup.await-boot';
+
 /** The verb whose open step allows a call. Every member may list. */
-const allowed_by: Readonly<Record<keyof RemoteDirectory, readonly string[] | 'anybody'>> = {
+const allowed_by: Readonly<Record<keyof RemoteDirectory, readonly DirectoryVerb[] | 'anybody'>> = {
   folders: 'anybody',
   files: 'anybody',
   readTexts: 'anybody',
@@ -94,12 +98,9 @@ function isAllowed(
   if (verbs === 'anybody') return true;
   const is_claim =
     call === 'writeText' && folder === '' && file === ownerFileName(state.get('cluster', cluster_key)!.uuid);
-  return state.list('steps').some(({ verb, status, node, args }) => {
-    if (status !== 'open' || !verbs.includes(verb) || state.get('nodes', node)?.member !== member)
-      return false;
-    const series = args as { readonly target: string; readonly name: string };
-    return series.target === target && (is_claim ? verb === 'backup.create' : series.name === folder);
-  });
+  const matches = (series: SeriesRef, verb: DirectoryVerb): boolean =>
+    series.target === target && (is_claim ? verb === 'backup.create' : series.name === folder);
+  return findOpenStep(state, member, verbs, matches) !== undefined;
 }
 
 export function serveBackupDirectories(deps: {

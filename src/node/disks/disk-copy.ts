@@ -12,6 +12,7 @@ import { diskSpecs } from '../guests/guest-spec.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import { type Mesh, RpcError } from '../mesh/mesh-types.ts';
 import type { ReadAsk } from '../mesh/methods.ts';
+import { findOpenStep } from '../steps/open-step.ts';
 
 export const read_method = 'disk.read';
 /** Of which each is a message of its own: others pass between them. */
@@ -132,13 +133,9 @@ export async function readRange(
 
 /** Whether the log has a node read the disks of an instance now: it is being moved there, or a backup is written there. */
 function mayRead(state: StateView, instance: Instance, member: number): boolean {
-  const nodes = state
-    .list('steps')
-    .filter(({ verb, status }) => verb === 'backup.write' && status === 'open')
-    .filter(({ args }) => (args as { readonly instance: string }).instance === instance.uuid)
-    .map(({ node }) => node);
-  return [instance.migration?.node ?? '', ...nodes].some(
-    (uuid) => state.get('nodes', uuid)?.member === member,
+  if (state.get('nodes', instance.migration?.node ?? '')?.member === member) return true;
+  return (
+    findOpenStep(state, member, ['backup.write'], (args) => args.instance === instance.uuid) !== undefined
   );
 }
 

@@ -2,11 +2,11 @@
 import type { StateView } from '../../config/api.ts';
 import type { BackupDriver } from '../../drivers/export/types.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
-import type { NodeVerbs } from '../../ops/verbs/node-verbs.ts';
 import { catchUpToJudge, readRange } from '../disks/disk-copy.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import type { BackupReadAsk } from '../mesh/methods.ts';
+import { findOpenStep } from '../steps/open-step.ts';
 
 export const backup_read_method = 'backup.read';
 
@@ -37,12 +37,13 @@ export function serveBackupReads(deps: {
   const { state, drivers, mesh, node_uuid } = deps;
   mesh.handle(backup_read_method, async (member, ask) => {
     const asked = () =>
-      state.list('steps').some((step) => {
-        if (step.verb !== 'backup.restore' || step.status !== 'open') return false;
-        const { disk, from, name, image } = step.args as NodeVerbs['backup.restore']['args'];
-        const same = disk === ask.disk && from === node_uuid && name === ask.name && image === ask.image;
-        return same && state.get('nodes', step.node)?.member === member;
-      });
+      findOpenStep(
+        state,
+        member,
+        ['backup.restore'],
+        ({ disk, from, name, image }) =>
+          disk === ask.disk && from === node_uuid && name === ask.name && image === ask.image,
+      );
     if (!asked()) await catchUpToJudge(deps.catchUp);
     if (!asked()) throw new Error(`member ${member} is not restoring a disk from backup ${ask.name}`);
     return readBackup(drivers.backup, ask);

@@ -6,6 +6,7 @@ import type { NodeVerbs } from '../../ops/verbs/node-verbs.ts';
 import { catchUpToJudge } from '../disks/disk-copy.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
+import { findOpenStep } from '../steps/open-step.ts';
 import { packChunk, unpackChunk } from './export-chunks.ts';
 
 export interface ExportServerDeps {
@@ -24,13 +25,7 @@ export function serveExports({ state, drivers, mesh, node_uuid, catchUp }: Expor
     verb: V,
     matches: (args: NodeVerbs[V]['args']) => boolean,
   ): Promise<NodeVerbs[V]['args']> {
-    const find = () =>
-      state
-        .list('steps')
-        .filter((step) => step.verb === verb && step.status === 'open')
-        .filter((step) => state.get('nodes', step.node)?.member === member)
-        .map((step) => step.args as NodeVerbs[V]['args'])
-        .find(matches);
+    const find = () => findOpenStep(state, member, [verb], matches);
     if (find() === undefined) await catchUpToJudge(catchUp);
     const args = find();
     if (args === undefined) throw new Error(`member ${member} has no open step ${verb} for this export`);

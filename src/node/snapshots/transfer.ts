@@ -10,6 +10,7 @@ import { bytes_per_mib } from '../../text/quantities.ts';
 import { copying } from '../disks/disk.ts';
 import { catchUpToJudge, copyDiskHere, readRange } from '../disks/disk-copy.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
+import { findOpenStep } from '../steps/open-step.ts';
 import type { ActionContext, Actions, ActionWorld } from '../steps/types.ts';
 import {
   type HostVolume,
@@ -115,13 +116,12 @@ export function serveSnapshotReads(
   const { state, mesh, node_uuid } = deps;
   async function volumeFor(member: number, snapshot: string, index: number): Promise<HostVolume> {
     const isAsked = (): boolean =>
-      state.list('steps').some(({ verb, status, args, node }) => {
-        if (status !== 'open' || (verb !== 'snapshot.copy' && verb !== 'snapshot.restore')) return false;
-        const step = args as { readonly snapshot: string; readonly from: string };
-        return (
-          step.snapshot === snapshot && step.from === node_uuid && state.get('nodes', node)?.member === member
-        );
-      });
+      findOpenStep(
+        state,
+        member,
+        ['snapshot.copy', 'snapshot.restore'],
+        (args) => args.snapshot === snapshot && args.from === node_uuid,
+      ) !== undefined;
     if (!isAsked()) await catchUpToJudge(deps.catchUp);
     const volume = isAsked() ? hostVolumes(deps, snapshotOf(deps, snapshot))[index] : undefined;
     if (volume === undefined)
