@@ -10,10 +10,11 @@ import type { KnownLevels } from '../config/levels.ts';
 import type { LockRequest, OpInput, OpLogLine } from '../config/model.ts';
 import type { LockWish } from './engine/locks.ts';
 import type { HookSpec } from './hooks/hook-spec.ts';
+import type { PlacementQueue } from './placement-types.ts';
 import type { OpRights } from './rights.ts';
-import type { NodeVerbs, VerbName } from './verbs/node-verbs.ts';
 import type { ImportOffer } from './verbs/export-verbs.ts';
 import type { NodeVerifyReport } from './verbs/host-verbs.ts';
+import type { NodeVerbs, VerbName } from './verbs/node-verbs.ts';
 
 /** Identifies one step for ever: the node joins a second call with the same key to the first. */
 export interface StepKey {
@@ -55,12 +56,9 @@ export interface OpsPorts {
     signal: AbortSignal,
   ): Promise<unknown>;
   /** Asks a node for its report like {@link OpsPorts.call}, but without a step in the Raft log. It needs feature level 3. */
-  verifyNode(
-    node_uuid: string,
-    signal: AbortSignal,
-  ): Promise<NodeVerifyReport>;
+  verifyNode(node_uuid: string, signal: AbortSignal): Promise<NodeVerifyReport>;
   /** Where instances go. */
-  readonly placement: import('./planning/placement-queue.ts').PlacementQueue;
+  readonly placement: PlacementQueue;
   /** The number of CPUs that each instance keeps busy, by UUID. Absent in tests. @throws OpError */
   measuredLoad?(): Promise<Readonly<Record<string, number>>>;
   /** Answers in Ganeti's form, from what the leader knows now. @throws OpError */

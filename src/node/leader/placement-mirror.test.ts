@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Choice } from '../../ops/planning/choices.ts';
+import type { Choice } from '../../ops/placement-types.ts';
 import { createPlacementViewer } from '../../ops/planning/placement-view.ts';
 import { createFakeWorld, node_uuid } from '../../ops/testing/fake-world.ts';
 import { lead, runOp } from '../../ops/testing/harness.ts';

@@ -5,69 +5,8 @@
  */
 import type { StateView } from '../../config/api.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
-import type { Disk, Instance, JobOp, Nic, Step } from '../../config/model.ts';
-
-/** Parts of an instance that placement counts. */
-export type ChosenInstance = Pick<
-  Instance,
-  | 'uuid'
-  | 'name'
-  | 'hypervisor'
-  | 'disk_template'
-  | 'beparams'
-  | 'tags'
-  | 'forthcoming'
-  | 'admin_state'
-  | 'admin_state_source'
-> &
-  Partial<Pick<Instance, 'os' | 'hvparams'>> & { readonly nics?: readonly Pick<Nic, 'network'>[] };
-
-/** A new instance for a node. */
-export interface NewChoice {
-  readonly kind: 'new';
-  readonly job: number;
-  readonly op: number;
-  readonly node: string;
-  /** Where the second copy of its disks will be. */
-  readonly second?: string;
-  readonly instance: ChosenInstance;
-  readonly disks: readonly Pick<Disk, 'size'>[];
-  /** It will be started at once. */
-  readonly starts: boolean;
-}
-
-/** An instance that goes to another node. */
-export interface MoveChoice {
-  readonly kind: 'move';
-  readonly job: number;
-  readonly op: number;
-  readonly node: string;
-  readonly instance: string;
-  /** It replaces a node that its op has chosen before. */
-  readonly again?: true;
-}
-
-/** What an instance will take that is owned already, and is being made. */
-export interface MakingChoice {
-  readonly kind: 'making';
-  readonly job: number;
-  readonly op: number;
-  readonly instance: string;
-  readonly starts: boolean;
-  /** Of disks that are not there yet. */
-  readonly disk_mib: number;
-}
-
-/** An instance that is to take more memory where it is. */
-export interface GrowChoice {
-  readonly kind: 'grow';
-  readonly job: number;
-  readonly op: number;
-  /** As it will be. */
-  readonly instance: Instance;
-}
-
-export type Choice = NewChoice | MoveChoice | MakingChoice | GrowChoice;
+import type { Disk, Instance, JobOp, Step } from '../../config/model.ts';
+import type { Choice, ChosenInstance } from '../placement-types.ts';
 
 /** The step in which opcodes record what they chose. */
 export const plan_step = 'plan';

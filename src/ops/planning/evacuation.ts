@@ -13,10 +13,10 @@ import type { EvacuationMove, EvacuationPlan } from '../../placement/allocate/ev
 import type { Named } from '../../placement/maintenance/maintenance-plan.ts';
 import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
 import { wrongInput } from '../params.ts';
+import type { PlacementQueue } from '../placement-types.ts';
 import { OpError } from '../types.ts';
 import type { GivenMove } from './given-moves.ts';
 import { needUsableNode } from './pick-node.ts';
-import type { PlacementQueue } from './placement-queue.ts';
 
 export const evacuation_modes = ['primary-only', 'secondary-only', 'all'] as const;
 export type EvacuationMode = (typeof evacuation_modes)[number];

@@ -2,8 +2,8 @@
 import type { Cluster } from '../../config/model.ts';
 import { fillHvParam } from '../../config/params.ts';
 import type { PlacementNuma } from '../../placement/model/cluster.ts';
+import type { ChosenInstance } from '../placement-types.ts';
 import type { LiveNode } from '../types.ts';
-import type { ChosenInstance } from './choices.ts';
 
 /** The field of an instance's row that tells where its memory comes from; empty for ordinary memory. */
 export function memoryPath(

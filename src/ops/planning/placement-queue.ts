@@ -12,8 +12,9 @@ import { answerAsk } from '../../placement/answer-ask.ts';
 import type { PlacementAnswer, PlacementAsk, PlacementView } from '../../placement/placement-ask.ts';
 import { makeReport, type Report, type ReportOf } from '../../placement/reports.ts';
 import { joinView, type ViewInParts } from '../../placement/view-parts.ts';
+import type { Choice, ChoiceOf, PlacementQueue } from '../placement-types.ts';
 import { type LiveNode, OpError } from '../types.ts';
-import { type Choice, plan_step, recordedChoices } from './choices.ts';
+import { plan_step, recordedChoices } from './choices.ts';
 import { createScope } from './placement-scope.ts';
 import { createPlacementViewer } from './placement-view.ts';
 import { mainLocalTemplate, reportsFor, reportsForInstance } from './pool-space.ts';
@@ -38,22 +39,6 @@ export const direct_placement: PlacementEngine = {
   },
   report: async (view, ask) => makeReport(view, ask),
 };
-
-/** The choice that an answer means, for the others to see. */
-export type ChoiceOf = (node: string, second: string | undefined) => Choice | null;
-
-export interface PlacementQueue {
-  /**
-   * @param choiceOf is called with the first node of an answer that has one; what it returns counts until the job has
-   * recorded its plan, or its op has ended
-   * @throws OpError when there is no answer, or too many wait for one
-   */
-  choose(ask: PlacementAsk, choiceOf: ChoiceOf): Promise<PlacementAnswer>;
-  /** A job begins, or begins again: what it has chosen and not recorded is not to be in its own way. */
-  forget(job: number): void;
-  /** Of the cluster as it is now, with what was chosen. @throws OpError when there is no answer */
-  report<R extends Report>(ask: R): Promise<ReportOf<R>>;
-}
 
 export interface PlacementQueueDeps {
   readonly state: StateView;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Choice } from '../placement-types.ts';
 import { aGroup, aNode, anInstance, sceneState } from '../testing/placement-state.ts';
-import type { Choice } from './choices.ts';
 import { createScope } from './placement-scope.ts';
 
 test('a choice that reaches across the border of the group, or brings a label into it, makes all nodes count', () => {

@@ -8,7 +8,7 @@ import { type Kept, keep } from '../../config/memoize.ts';
 import type { Node } from '../../config/model.ts';
 import type { PlacementAsk } from '../../placement/placement-ask.ts';
 import { hasLabel } from '../../placement/rules/rule-tags.ts';
-import type { Choice } from './choices.ts';
+import type { Choice } from '../placement-types.ts';
 
 /** uuids of nodes; undefined: all. */
 export type ScopeOf = (ask: PlacementAsk, choices: readonly Choice[]) => ReadonlySet<string> | undefined;

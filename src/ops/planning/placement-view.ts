@@ -28,10 +28,10 @@ import type {
 } from '../../placement/model/cluster.ts';
 import type { PlacementView, Refusal, WantedInstance } from '../../placement/placement-ask.ts';
 import { joinView, type ViewInParts } from '../../placement/view-parts.ts';
+import type { Choice, ChosenInstance, MakingChoice, NewChoice } from '../placement-types.ts';
 import type { LiveNode } from '../types.ts';
 import { countedMemory } from './ballooning.ts';
 import { canMigrate } from './can-migrate.ts';
-import type { Choice, ChosenInstance, MakingChoice, NewChoice } from './choices.ts';
 import { memoryPath, numaRows } from './numa-view.ts';
 import { instancePolicy } from './placement-policy.ts';
 import { reportedSizeOf, type SizedDisk, spindlesOf, storageOf } from './pool-space.ts';
