@@ -11,8 +11,13 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, oneOf, optional, type Parsed, shorten, wrongInput } from '../../params.ts';
 import type { InstanceBackup } from '../../verbs/export-verbs.ts';
 import { clusterOf, findInstance } from '../common/lookup.ts';
-import { type CreateParams, parseCreate } from '../instance/create/create-params.ts';
-import type { Plan } from '../instance/create/create-plan.ts';
+import {
+  type CreateParams,
+  type CreateSettings,
+  parseCreate,
+  recordedSettings,
+} from '../instance/create/create-params.ts';
+import type { FillTarget } from '../instance/create/data-source.ts';
 import { createInstance, instanceCreate, withBackupDefaults } from '../instance/create/instance-create.ts';
 import { hostSettings } from './restore-checks.ts';
 import { restoredDisks, type Trust } from './restore-disks.ts';
@@ -85,7 +90,7 @@ function planRestore(
   located: LocatedBackup,
   request: CreateParams,
   trust: Trust,
-): CreateParams {
+): CreateSettings {
   const { state } = ctx;
   const { backup, node, owner, same_cluster } = located;
   const original = findByIdentity(state, owner ?? '') ?? findInstance(state, backup.name);
@@ -104,8 +109,7 @@ function planRestore(
     isRecreation(state, located, request) &&
     levelHas(clusterOf(state).feature_level, 'the original UUID of an instance');
   return {
-    ...withBackupDefaults(ctx, { ...request, disks }, { node, backup: saved }),
-    is_clone: true,
+    ...recordedSettings(withBackupDefaults(ctx, { ...request, disks }, { node, backup: saved })),
     ...(inherits && owner !== undefined && { original_uuid: owner }),
   };
 }
@@ -138,7 +142,7 @@ export async function createFromBackup(
       'warning',
     );
   let uuid = '';
-  await createInstance(ctx, given, async ({ instance }: Plan) => {
+  const fill = async ({ instance }: FillTarget): Promise<void> => {
     uuid = instance.uuid;
     await ctx.log(`restoring backup ${backup.id} of ${backup.name} as ${instance.name}`);
     await ctx.step('restore', instance.primary_node, 'backup.load', {
@@ -146,6 +150,7 @@ export async function createFromBackup(
       instance: uuid,
       new_disks: true,
     });
-  });
+  };
+  await createInstance(ctx, { ...given, data_source: { kind: 'backup', fill } });
   return uuid;
 }

@@ -19,7 +19,7 @@ import { checkHelperImage } from './os-image.ts';
 const default_startup_s = 300;
 const default_shutdown_s = 7_200;
 
-interface HelperPlan {
+export interface HelperPlan {
   readonly helper: { readonly id: string; readonly image: string };
   /** uuid of the NIC that it is served on. */
   readonly nic: string;

@@ -57,7 +57,7 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
   if (second !== null) needUsableNode(needNode(state, second));
   const os = given.os_type ?? found.os;
   const osparams = { ...found.osparams, ...given.osparams };
-  if (os === '' && osImageIn(osparams) === '' && given.install && had.length > 0)
+  if (os === '' && osImageIn(osparams) === '' && given.data_source.kind === 'os' && had.length > 0)
     throw wrongInput(
       `instance ${found.name} was reserved without an OS; use -o OS, -O os-image=IMAGE or --no-install`,
     );

@@ -26,8 +26,13 @@ import {
 import { carriedParams } from '../disk/own-params.ts';
 import { diskHomeOf } from '../disk/sub-directory.ts';
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
-import { type CreateParams, parseCreate } from '../instance/create/create-params.ts';
-import type { Plan } from '../instance/create/create-plan.ts';
+import {
+  type CreateParams,
+  type CreateSettings,
+  parseCreate,
+  recordedSettings,
+} from '../instance/create/create-params.ts';
+import type { FillTarget } from '../instance/create/data-source.ts';
 import { createInstance, instanceCreate } from '../instance/create/instance-create.ts';
 import { runRenameScript } from '../instance/instance-rename.ts';
 import type { DiskRequest, NicRequest } from '../instance/instance-spec.ts';
@@ -60,7 +65,7 @@ interface Source {
   readonly facts: InstanceFacts;
   /** The uuid of the snapshot; null for the disks as they are now. */
   readonly snapshot: string | null;
-  readonly create: CreateParams;
+  readonly create: CreateSettings;
   /** Addresses that are not from a pool. The clone does not get them. */
   readonly dropped: readonly string[];
 }
@@ -84,27 +89,26 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
   const sized = snapshot?.volumes ?? facts.disks.map(({ spec }) => ({ disk: spec.uuid, size: spec.size }));
   const { hypervisor, hvparams, beparams, osparams, osparams_private = null, tags, os } = instance;
   const disk_template = given.create.disk_template ?? instance.disk_template;
-  const create: CreateParams = {
+  const create = recordedSettings({
     ...given.create,
     ...{ hypervisor, hvparams, beparams, osparams, osparams_private, tags, disk_template },
     os_type: os === '' ? null : os,
     file_storage_dir: diskHomeOf(state, instance).sub_directory,
     nics: instance.nics.map(nicLike),
     disks: sized.map(({ disk, size }) => diskLike(state.get('disks', disk)!, size, disk_template)),
-    is_clone: true,
-  };
+  });
   const dropped = instance.nics.flatMap((nic) => (nic.network === null ? addressesOf(nic) : []));
   return { facts, snapshot: snapshot?.uuid ?? null, create, dropped };
 }
 
 /** The clone's disk for each one that is copied. It may have a further state disk, which the source got after the snapshot. */
-function targetDisks({ create }: Source, { disks }: Plan): readonly string[] {
+function targetDisks({ create }: Source, { disks }: FillTarget): readonly string[] {
   return create.disks.map(
     ({ role }, at) => (role === undefined ? disks[at]! : disks.find((disk) => disk.role === role)!).uuid,
   );
 }
 
-async function copyDisks(ctx: RunContext, source: Source, plan: Plan, freeze: boolean): Promise<void> {
+async function copyDisks(ctx: RunContext, source: Source, plan: FillTarget, freeze: boolean): Promise<void> {
   const { facts } = source;
   const node = plan.instance.primary_node;
   const target = { instance: plan.instance.uuid, disks: targetDisks(source, plan) };
@@ -194,11 +198,12 @@ export const instanceClone: Opcode<CloneParams> = {
         `the clone gets no address in place of ${source.dropped.join(', ')}, which is not from a pool`,
         'warning',
       );
-    return await createInstance(ctx, source.create, async (plan) => {
+    const fill = async (plan: FillTarget): Promise<void> => {
       if (source.create.disks.length === 0) return;
       await copyDisks(ctx, source, plan, given.freeze);
       const { uuid, primary_node, os } = plan.instance;
       if (os !== '') await runRenameScript(ctx, uuid, primary_node, source.facts.name);
-    });
+    };
+    return await createInstance(ctx, { ...source.create, data_source: { kind: 'clone', fill } });
   },
 };

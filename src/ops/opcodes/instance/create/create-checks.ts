@@ -22,17 +22,18 @@ import { neededOs, osRefused } from '../os-check.ts';
 import { osImageIn } from '../os-image.ts';
 import type { CreateParams } from './create-params.ts';
 import { makePlan, type Plan } from './create-plan.ts';
+import { isNewSystem } from './data-source.ts';
 
-/**
- * Where placement chooses, a node that could not run the instance is passed over.
- * @param is_filled the disks get the data of a backup or of another instance, so no OS image is written
- */
+/** `image` is the OS image for the first disk, or ''. Earlier releases recorded one for a restore too, where it must be ignored. */
+export type CheckedPlan = Plan & { readonly image: string };
+
+/** Where placement chooses, a node that could not run the instance is passed over. */
 export async function planAndCheck(
   ctx: RunContext,
   given: CreateParams,
   found: FoundBackup | null,
-  is_filled: boolean,
-): Promise<{ readonly plan: Plan & { readonly image: string }; readonly by_helper: boolean }> {
+): Promise<{ readonly plan: CheckedPlan; readonly by_helper: boolean }> {
+  const source = given.data_source;
   let passed: PassedOver = [];
   let refusal: OpError | null = null;
   for (;;) {
@@ -40,11 +41,12 @@ export async function planAndCheck(
       .learn(passed.length === 0 ? 'plan' : replanStep(passed.length), async () => {
         const made = await (given.commit ? planCommit(ctx, given) : makePlan(ctx, given, passed));
         const nics = withEarlyAddresses(ctx, made.instance.uuid, made.instance.nics);
-        const image = is_filled ? '' : imageFor(made, given);
+        const image = isNewSystem(source) ? imageFor(made) : '';
         checkMedia(ctx.state, made.instance);
         checkDiskImage(ctx.state, image, made.disks[0]?.size ?? 0);
-        for (const [at, name] of (given.skein_disk_images ?? []).entries())
-          checkDiskImage(ctx.state, name, made.disks[at]?.size ?? 0);
+        if (source.kind === 'images')
+          for (const [at, name] of source.disk_images.entries())
+            checkDiskImage(ctx.state, name, made.disks[at]?.size ?? 0);
         return { ...made, instance: { ...made.instance, nics }, image };
       })
       .catch((error: unknown) => {
@@ -62,10 +64,9 @@ export async function planAndCheck(
     await checkName(ctx, node, instance.name, given);
     try {
       const by_helper = await checkNode(ctx, plan, given);
-      const allocates = !given.forthcoming && given.disks.every(({ adopt }) => adopt === undefined);
+      const allocates = !given.forthcoming && source.kind !== 'adoption';
       const fitted = allocates ? await fitNewDisks(ctx, node, instance.name, disks) : disks;
-      // A job that an earlier release began may have recorded an image for a restore.
-      return { plan: { ...plan, disks: fitted, image: is_filled ? '' : plan.image }, by_helper };
+      return { plan: { ...plan, disks: fitted }, by_helper };
     } catch (error) {
       const may_choose = given.pnode === null && !given.commit && passed.length + 1 < most_targets;
       if (!may_choose || !(error instanceof OpError) || !isRefusal(error.message)) throw error;
@@ -75,16 +76,15 @@ export async function planAndCheck(
   }
 }
 
-/** '': none is written. As in Ganeti, `no_install` is about scripts only, and an import has its data already. */
-function imageFor({ instance, disks }: Plan, given: CreateParams): string {
-  if (given.source !== null || given.sender !== null) return '';
+/** '': none is written. As in Ganeti, `no_install` is about scripts only. */
+function imageFor({ instance, disks }: Plan): string {
   const image = osImageIn(instance.osparams);
   if (image === '' || disks.length > 0) return image;
   throw wrongInput(`instance ${instance.name} has no disk to write the OS image to`);
 }
 
 export const runsScripts = ({ instance, disks }: Plan, given: CreateParams): boolean =>
-  given.install && instance.os !== '' && disks.length > 0;
+  given.data_source.kind === 'os' && instance.os !== '' && disks.length > 0;
 
 /** Answers whether a helper guest has to install it now. */
 async function checkNode(ctx: RunContext, plan: Plan, given: CreateParams): Promise<boolean> {
@@ -96,7 +96,7 @@ async function checkNode(ctx: RunContext, plan: Plan, given: CreateParams): Prom
     {
       hypervisor: instance.hypervisor,
       disk_template: instance.disk_template,
-      os: given.check_os ? neededOs(instance.os, given.force_variant) : '',
+      os: given.data_source.kind === 'os' ? neededOs(instance.os, given.force_variant) : '',
       memory_mib: given.start ? memory_mib : 0,
       hvparams: { ...plan.hvparams },
       nics: plan.nics,

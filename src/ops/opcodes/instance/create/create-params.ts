@@ -20,8 +20,8 @@ import {
 import { checkOpportunistic } from '../../../planning/opportunistic.ts';
 import { built_in_allocator } from '../../../planning/pick-node.ts';
 import type { OpInput } from '../../../types.ts';
-import { nicFrom, type Sender, senderOf } from '../../backup/instance-arrival.ts';
-import { type BackupSource, sourceOf } from '../../backup/instance-import.ts';
+import { nicFrom, senderOf } from '../../backup/instance-arrival.ts';
+import { sourceOf } from '../../backup/instance-import.ts';
 import { compression, signedText } from '../../backup/transfer-params.ts';
 import { file_driver } from '../../common/ignored-params.ts';
 import { type NameChecks, name_checks } from '../../common/name-check.ts';
@@ -40,6 +40,7 @@ import {
   readNic,
 } from '../instance-spec.ts';
 import { osImageIn } from '../os-image.ts';
+import type { DataSource } from './data-source.ts';
 
 const parse = parser({
   instance_name: name,
@@ -96,8 +97,8 @@ export interface HelperTimeouts {
   readonly helper_shutdown_timeout: number | null;
 }
 
-/** A request to create an instance, after parsing. */
-export interface CreateParams extends NameChecks, HelperTimeouts {
+/** A request to create an instance, without the source of its data. */
+export interface CreateSettings extends NameChecks, HelperTimeouts {
   readonly forthcoming: boolean;
   readonly commit: boolean;
   readonly instance_communication: boolean;
@@ -117,15 +118,8 @@ export interface CreateParams extends NameChecks, HelperTimeouts {
   readonly file_storage_dir: string | null;
   readonly identify_defaults: boolean;
   readonly skein_no_nics: boolean;
-  /** For each disk, the name of an image in the catalog that is written to it once, or ''. */
-  readonly skein_disk_images?: readonly string[] | null;
-  /** Its disks get the data of another instance or of a backup. */
-  readonly is_clone?: true;
   /** It takes the place of a removed instance with this identity. */
   readonly original_uuid?: string;
-  readonly install: boolean;
-  /** The OS must exist even where there is no disk to install it on. */
-  readonly check_os: boolean;
   readonly pnode: string | null;
   readonly snode: string | null;
   readonly group_name: string | null;
@@ -135,16 +129,25 @@ export interface CreateParams extends NameChecks, HelperTimeouts {
   readonly tags: readonly string[];
   readonly ignore_ipolicy: boolean;
   readonly conflicts_check: boolean;
-  /** null: its disks are not from a backup. */
-  readonly source: BackupSource | null;
-  /** null: they are not from another cluster. */
-  readonly sender: Sender | null;
-  readonly compress: boolean;
+}
+
+export interface CreateParams extends CreateSettings {
+  readonly data_source: DataSource;
+}
+
+/** The form in which an import, a clone or a restore records its request. A leader of an earlier release reads the added fields. */
+export function recordedSettings({ data_source, ...settings }: CreateParams): CreateSettings {
+  const unused = { sender: null, install: false, check_os: false, skein_disk_images: null };
+  const source =
+    data_source.kind === 'import'
+      ? { source: data_source.from, compress: data_source.compress }
+      : { source: null, compress: false, is_clone: true };
+  return { ...settings, ...unused, ...source };
 }
 
 /** @throws OpError `wrong_input` */
 export function parseCreate(input: OpInput): CreateParams {
-  const { instance_name, pnode, pnode_uuid, snode, snode_uuid, ...others } = parse(input);
+  const { instance_name, pnode, pnode_uuid, snode, snode_uuid, skein_disk_images, ...others } = parse(input);
   const { source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout, ...most } = others;
   const { disks, nics, no_install, mode, src_node, src_node_uuid, src_path, compress, ...rest } = most;
   const wrong =
@@ -171,13 +174,17 @@ export function parseCreate(input: OpInput): CreateParams {
   for (const [at, { params: own }] of disk_requests.entries())
     refuseUnknownFields(`disk ${at}`, rest.disk_template, own);
   const adopts = disk_requests.some(({ adopt }) => adopt !== undefined);
-  const is_new = !imports && sender === null && !adopts && !(no_install ?? false);
-  const install = is_new && !diskless;
+  let data_source: DataSource = { kind: 'os' };
+  if (imports) data_source = { kind: 'import', from: sourceOf(instance_name, src, src_path), compress };
+  else if (sender !== null) data_source = { kind: 'remote-import', sender };
+  else if (adopts) data_source = { kind: 'adoption' };
+  else if (no_install) data_source = { kind: 'images', disk_images: skein_disk_images ?? [] };
+  const install = data_source.kind === 'os' && !diskless;
   const image = osImageIn(rest.osparams, rest.osparams_private, rest.osparams_secret);
-  const disk_images = (rest.skein_disk_images ?? []).filter((each) => each !== '');
+  const disk_images = (skein_disk_images ?? []).filter((each) => each !== '');
   const wrong_image = disk_images.map(checkImageName).find((verdict) => verdict !== null);
   if (wrong_image) throw wrongInput(wrong_image);
-  if (disk_images.length > 0 && (!no_install || adopts || mode !== 'create' || image !== ''))
+  if (disk_images.length > 0 && (data_source.kind !== 'images' || image !== ''))
     throw wrongInput(
       'skein_disk_images needs no_install and new disks, and cannot be combined with os-image',
     );
@@ -187,18 +194,13 @@ export function parseCreate(input: OpInput): CreateParams {
   checkOpportunistic(rest.opportunistic_locking, where.pnode);
   if (adopts)
     checkAdoption(disk_requests, where.pnode, mode !== 'create' || rest.forthcoming || rest.commit, image);
-  const source = imports ? sourceOf(instance_name, src, src_path) : null;
   if (rest.disk_template !== null) checkSecondNode({ ...where, disks: disk_requests }, rest.disk_template);
   return {
     ...rest,
     ...where,
-    source,
-    sender,
-    compress,
+    data_source,
     name: instance_name,
-    install,
     start: rest.start && !rest.forthcoming,
-    check_os: is_new && (rest.os_type !== null || rest.commit),
     disks: disk_requests,
     nics: (sender === null ? nics : nics.map(nicFrom)).map(readNic),
     beparams: checkBeParams(rest.beparams),

@@ -25,6 +25,7 @@ import { planDisks, planNics } from '../instance-spec.ts';
 import { checkNics } from '../nic-check.ts';
 import { osParamTexts } from '../os-check.ts';
 import { type CreateParams, checkSecondNode } from './create-params.ts';
+import { isNewSystem } from './data-source.ts';
 import { withoutDefaults } from './identify-defaults.ts';
 
 type NewInstance = Omit<Instance, 'serial_no' | 'ctime' | 'mtime' | 'owner' | 'guarded' | 'owner_log'>;
@@ -179,9 +180,7 @@ function ownHvParams(
   given: CreateParams,
 ): Params {
   const asked = checkHvParams(hypervisor, given.hvparams);
-  if (given.is_clone) return asked;
-  if (given.source !== null || given.sender !== null || given.disks.some(({ adopt }) => adopt !== undefined))
-    return asked;
+  if (!isNewSystem(given.data_source)) return asked;
   const hvparams = withFirmwareDefaults(cluster, { hypervisor, os, disk_template, hvparams: asked });
   const filled = fillHvParams(cluster, { hypervisor, os, hvparams });
   return { ...hvparams, ...hypervisorTraits(hypervisor)?.forNewInstance?.(filled, cluster.feature_level) };

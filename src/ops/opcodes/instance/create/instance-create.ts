@@ -30,7 +30,7 @@ import {
 import { adoptVolume, withAdoptedSizes } from '../../disk/adoption.ts';
 import { placed } from '../../disk/new-disks.ts';
 import { waitForSync } from '../../disk/secondary-replica.ts';
-import { installByHelper, planHelper } from '../helper-install.ts';
+import { type HelperPlan, installByHelper, planHelper } from '../helper-install.ts';
 import { intoReserved } from '../instance-commit.ts';
 import { runRenameScript } from '../instance-rename.ts';
 import { setAdminState } from '../instance-steps.ts';
@@ -38,9 +38,10 @@ import { openScreenWarning } from '../open-console.ts';
 import { osParamTexts, sealedOsParams } from '../os-check.ts';
 import { warnOfUnreadParams, writeOsImage } from '../os-image.ts';
 import { trunkWarning } from '../trunk-warning.ts';
-import { checkSecond, planAndCheck, runsScripts } from './create-checks.ts';
-import { type CreateParams, parseCreate } from './create-params.ts';
+import { type CheckedPlan, checkSecond, planAndCheck, runsScripts } from './create-checks.ts';
+import { type CreateParams, parseCreate, recordedSettings } from './create-params.ts';
 import type { Plan } from './create-plan.ts';
+import { isNewSystem, type NewSystem } from './data-source.ts';
 
 export const instanceCreate: Opcode<CreateParams> = {
   id: 'OP_INSTANCE_CREATE',
@@ -92,21 +93,19 @@ export const instanceCreate: Opcode<CreateParams> = {
   // An installation takes minutes, and has nothing to do with the nodes that were not chosen.
   locksLeft: ({ commit, name }, state) =>
     !commit && findInstance(state, name)?.name === name ? diskLocks(state, name) : null,
-  run: (ctx: RunContext, asked) => createInstance(ctx, asked),
+  run: createInstance,
 };
 
-/** Returns the name of the primary node, in a list. @param fill writes the new disks of a clone or a restore */
-export async function createInstance(
-  ctx: RunContext,
-  asked: CreateParams,
-  fill?: (plan: Plan) => Promise<void>,
-): Promise<readonly string[]> {
-  const found = asked.source === null ? null : await findBackup(ctx, asked.source);
-  const given =
+/** Returns the name of the primary node, in a list. */
+export async function createInstance(ctx: RunContext, asked: CreateParams): Promise<readonly string[]> {
+  const source = asked.data_source;
+  const found = source.kind === 'import' ? await findBackup(ctx, source.from) : null;
+  const settings =
     found === null
       ? await withAdoptedSizes(ctx, asked)
-      : await ctx.learn('as-it-was', () => withBackupDefaults(ctx, asked, found));
-  const { plan, by_helper } = await planAndCheck(ctx, given, found, fill !== undefined);
+      : await ctx.learn('as-it-was', () => recordedSettings(withBackupDefaults(ctx, asked, found)));
+  const given = { ...settings, data_source: source };
+  const { plan, by_helper } = await planAndCheck(ctx, given, found);
   const { instance, disks } = plan;
   const node = instance.primary_node;
   const open_screen = openScreenWarning(fillHvParams(clusterOf(ctx.state), instance));
@@ -115,8 +114,8 @@ export async function createInstance(
   if (trunk) await ctx.log(trunk, 'warning');
   const helper = by_helper ? await ctx.learn('helper', () => planHelper(ctx, plan)) : null;
   await checkSecond(ctx, plan);
-  const { sender } = given;
-  const offer = sender === null || given.forthcoming ? null : await expectDisks(ctx, instance, disks, sender);
+  const listens = source.kind === 'remote-import' && !given.forthcoming;
+  const offer = listens ? await expectDisks(ctx, instance, disks, source.sender) : null;
 
   const time = ctx.wall();
   const add = { type: 'instance-add', time, instance, disks, boot: plan.boot } as const;
@@ -124,41 +123,11 @@ export async function createInstance(
   if (plan.reserved) await ctx.commit('add', [remove, add], [remove, { ...add, ...plan.reserved }]);
   else await ctx.commit('add', [add], [remove]);
   if (given.forthcoming) return [plan.node_name];
-  for (const [index, disk] of disks.entries()) {
-    const { uuid } = disk;
-    const spec = volumeSpec(disk, instance.name, index);
-    const adopt = given.disks[index]?.adopt;
-    if (adopt !== undefined) {
-      await adoptVolume(ctx, node, { template: instance.disk_template, spec }, adopt);
-      continue;
-    }
-    const undo = { verb: 'disk.remove', args: { template: instance.disk_template, disk: spec } } as const;
-    await ctx.step(`create-disk-${index}`, node, 'disk.create', { disk: uuid }, { undo });
-    const second = disk.mirror?.nodes[1];
-    if (second !== undefined)
-      await ctx.step(`create-second-${index}`, second, 'disk.create', { disk: uuid }, { undo });
-  }
-  await fill?.(plan);
-  if (found !== null) await restore(ctx, plan, found, given.compress);
-  if (sender !== null && offer !== null) await takeDisks(ctx, instance, disks, sender, offer);
-  await writeOsImage(ctx, node, { instance: instance.uuid, image: plan.image });
-  for (const [at, disk] of placed(instance.name, disks).entries())
-    await writeOsImage(ctx, node, {
-      instance: instance.uuid,
-      image: given.skein_disk_images?.[at] ?? '',
-      disk,
-    });
-  if (plan.image !== '' && helper === null)
-    await warnOfUnreadParams(ctx, instance.osparams, given.osparams_private, given.osparams_secret);
-  if (helper !== null) await installByHelper(ctx, instance, helper, given);
-  // As in Ganeti: most `create` scripts would put a new file system over the image.
-  else if (plan.image === '' && runsScripts(plan, given)) {
-    const osparams = osParamTexts(instance.osparams);
-    const sealed = sealedOsParams(given.osparams_secret);
-    const forced = given.force_variant ? ({ force_variant: true } as const) : {};
-    const args = { instance: instance.uuid, reinstall: false, osparams, ...sealed, ...forced };
-    await ctx.step('install', node, 'os.create', args);
-  }
+  await createDisks(ctx, plan, given);
+  if (isNewSystem(source)) await install(ctx, plan, source, given, helper);
+  else if (source.kind === 'import') await restore(ctx, plan, found!, source.compress);
+  else if (source.kind === 'remote-import') await takeDisks(ctx, instance, disks, source.sender, offer!);
+  else if (source.kind !== 'adoption') await source.fill(plan);
   // Or a later commit would start a second guest of this uuid under epoch 1.
   if (given.commit) ctx.pointOfNoReturn();
   if (given.start) {
@@ -178,6 +147,50 @@ export async function createInstance(
   }
   if (given.wait_for_sync) await waitForSync(ctx, instance);
   return [plan.node_name];
+}
+
+async function createDisks(ctx: RunContext, { instance, disks }: Plan, given: CreateParams): Promise<void> {
+  const node = instance.primary_node;
+  for (const [index, disk] of disks.entries()) {
+    const { uuid } = disk;
+    const spec = volumeSpec(disk, instance.name, index);
+    const adopt = given.disks[index]?.adopt;
+    if (adopt !== undefined) {
+      await adoptVolume(ctx, node, { template: instance.disk_template, spec }, adopt);
+      continue;
+    }
+    const undo = { verb: 'disk.remove', args: { template: instance.disk_template, disk: spec } } as const;
+    await ctx.step(`create-disk-${index}`, node, 'disk.create', { disk: uuid }, { undo });
+    const second = disk.mirror?.nodes[1];
+    if (second !== undefined)
+      await ctx.step(`create-second-${index}`, second, 'disk.create', { disk: uuid }, { undo });
+  }
+}
+
+async function install(
+  ctx: RunContext,
+  plan: CheckedPlan,
+  source: NewSystem,
+  given: CreateParams,
+  helper: HelperPlan | null,
+): Promise<void> {
+  const { instance, disks } = plan;
+  const node = instance.primary_node;
+  await writeOsImage(ctx, node, { instance: instance.uuid, image: plan.image });
+  if (source.kind === 'images')
+    for (const [at, disk] of placed(instance.name, disks).entries())
+      await writeOsImage(ctx, node, { instance: instance.uuid, image: source.disk_images[at] ?? '', disk });
+  if (plan.image !== '' && helper === null)
+    await warnOfUnreadParams(ctx, instance.osparams, given.osparams_private, given.osparams_secret);
+  if (helper !== null) await installByHelper(ctx, instance, helper, given);
+  // As in Ganeti: most `create` scripts would put a new file system over the image.
+  else if (plan.image === '' && runsScripts(plan, given)) {
+    const osparams = osParamTexts(instance.osparams);
+    const sealed = sealedOsParams(given.osparams_secret);
+    const forced = given.force_variant ? ({ force_variant: true } as const) : {};
+    const args = { instance: instance.uuid, reinstall: false, osparams, ...sealed, ...forced };
+    await ctx.step('install', node, 'os.create', args);
+  }
 }
 
 /** Settings that the request leaves out come from the backup. */

@@ -58,8 +58,8 @@ function readInstance(given: Readonly<Record<string, unknown>>, index: number): 
 }
 
 /** A forthcoming one has its nodes; what an import takes is known when its own job has read the backup. */
-const isPlacedHere = ({ pnode, commit, source }: CreateParams): boolean =>
-  pnode === null && !commit && source === null;
+const isPlacedHere = ({ pnode, commit, data_source }: CreateParams): boolean =>
+  pnode === null && !commit && data_source.kind !== 'import';
 
 async function place(ctx: RunContext, given: CreateParams, opportunistic_locking: boolean): Promise<Place> {
   ctx.checkCanceled();
