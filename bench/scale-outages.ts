@@ -9,7 +9,7 @@ import { guestsOn, runningInstances, unlessBusy } from './fake-guests.ts';
 import type { BenchContext, Goal } from './figure.ts';
 import { measureSeries } from './measure.ts';
 
-const repair_timeout_ms = 300_000;
+const repair_timeout_ms = 900_000;
 const cold_start_timeout_ms = 1_800_000;
 
 function emitSeconds(

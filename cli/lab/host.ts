@@ -36,6 +36,7 @@ import { isAlive, type ProcessId, processesOfEach, signalProcess, statOf } from 
 const start_timeout_ms = 120_000;
 const kill_timeout_ms = 15_000;
 const highest_priority = -20;
+const low_priority = 12;
 
 function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
@@ -206,6 +207,15 @@ export function favorAgent(pid: number): void {
     writeFileSync(`/proc/${pid}/autogroup`, String(highest_priority));
   } catch {
     // The lab also works without it, as long as the processors are not saturated.
+  }
+}
+
+/** Lets the kernel's threads and the voters run before this process's session. Hundreds of sessions would crowd them out. */
+export function deferSession(pid: number): void {
+  try {
+    writeFileSync(`/proc/${pid}/autogroup`, String(low_priority));
+  } catch {
+    // This kernel does not schedule sessions as groups.
   }
 }
 

@@ -14,7 +14,7 @@ import type { ApiMethods, ClusterInitParams } from '../../src/node/api/api-types
 import { counted } from '../../src/text/quantities.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
 import { forEachLimited, untilMachineIsCalm } from './each.ts';
-import { favorAgent, packageRoot, startHost, waitForAgent } from './host.ts';
+import { deferSession, favorAgent, packageRoot, startHost, waitForAgent } from './host.ts';
 import {
   canonicalDir,
   defaultMasterIp,
@@ -300,6 +300,7 @@ async function startHosts(record: LabRecord, daemon: readonly string[], log: Lab
     // The first hosts become the voters. A leader with one share of the processors among hundreds would lose its quorum.
     const is_favored = isLarge(record) && node.index <= most_voters;
     const { pid, in_cluster } = await waitForAgent(node, keeper, is_favored);
+    if (!is_favored && crowdedLease(record)) [keeper.pid, pid].forEach(deferSession);
     if (is_favored) favorAgent(pid);
     // A member has most of its work still ahead: it dials its peers and applies the log.
     else if (isLarge(record) && in_cluster) await untilMachineIsCalm(longest_rest_after_start_ms);

@@ -8,6 +8,13 @@ import type { Configuration, Entry, StateMachine } from '../types.ts';
 
 /** One slice: about a millisecond or a few of work, then the event loop gets its turn. */
 export const apply_slice = { entries: 256, bytes: 32 * 1024 } as const;
+/** No commit waits for a learner, so it leaves more time to the other work of its host, such as renewing the lease. */
+const learner_pace = { bytes: 8 * 1024, slow_slice_ms: 100, longest_rest_ms: 1_000 } as const;
+
+/** How long a learner waits after a slice that took this long. Only a host that lacks CPU time waits at all. */
+export function learnerRestMs(slice_ms: number): number {
+  return slice_ms < learner_pace.slow_slice_ms ? 0 : Math.min(slice_ms, learner_pace.longest_rest_ms);
+}
 
 export interface ApplyEvents {
   readonly applied: (entry: Entry, result: unknown) => void;
@@ -63,9 +70,9 @@ export class ApplyQueue {
   }
 
   /** Applies one slice. */
-  step(): void {
+  step(is_learner = false): void {
     if (this.#paused) return;
-    const slice = this.#takeSlice();
+    const slice = this.#takeSlice(is_learner ? learner_pace.bytes : apply_slice.bytes);
     const last = slice.at(-1);
     if (last === undefined) return;
     const fresh = slice.filter((entry) => entry.index > this.#index);
@@ -95,11 +102,11 @@ export class ApplyQueue {
   }
 
   /** Up to a slice's limits; a config entry ends it, so that the machine's image never mixes two configurations. */
-  #takeSlice(): readonly Entry[] {
+  #takeSlice(most_bytes: number): readonly Entry[] {
     let bytes = 0;
     let count = 0;
     for (const entry of this.#queue) {
-      if (count > 0 && bytes + entry.data.length > apply_slice.bytes) break;
+      if (count > 0 && bytes + entry.data.length > most_bytes) break;
       bytes += entry.data.length;
       count += 1;
       if (count >= apply_slice.entries || entry.kind === 'config') break;

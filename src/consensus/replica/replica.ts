@@ -31,7 +31,7 @@ import type {
   SnapshotMeta,
 } from '../types.ts';
 import { decodeFrame, encodeFrame, type Frame, WireError } from '../wire.ts';
-import { ApplyQueue } from './apply-queue.ts';
+import { ApplyQueue, learnerRestMs } from './apply-queue.ts';
 import { LeaderProbe } from './leader-probe.ts';
 import { LogPipeline } from './log-pipeline.ts';
 import { ReplicaEmitter } from './replica-emitter.ts';
@@ -431,15 +431,20 @@ class Replica implements ReplicaApi {
   }
 
   #applySome(): void {
-    const before = this.#apply.index;
-    this.#apply.step();
+    if (!this.#apply.waiting) return;
+    const { env } = this.#deps;
+    const { id, configuration } = this.#core.status();
+    const is_learner = configuration.learners.includes(id);
+    if (is_learner && this.#apply_due) return;
+    const [before, begun_ms] = [this.#apply.index, env.now_ms()];
+    this.#apply.step(is_learner);
     if (this.#apply.index !== before) {
       this.#waits.appliedTo(this.#apply.index);
       this.#emitter.emit('applied', this.#apply.index);
     }
     if (!this.#apply.waiting || this.#apply_due) return;
     this.#apply_due = true;
-    this.#deps.env.after(0, () => {
+    env.after(is_learner ? learnerRestMs(env.now_ms() - begun_ms) : 0, () => {
       this.#apply_due = false;
       this.#guard(() => this.#pump());
     });

@@ -9,6 +9,8 @@ import { basename, dirname, isAbsolute, join } from 'node:path';
 const local_types = new Set(['btrfs', 'ext2', 'ext3', 'ext4', 'f2fs', 'overlay', 'tmpfs', 'xfs', 'zfs']);
 /** What was found out serves a burst of calls. A share that was mounted within this time has only just answered. */
 const max_age_ms = 100;
+/** A long table of mounts is costly to read, and a host that lacks CPU time would read it again for every call. */
+const long_table = { mounts: 100, max_age_ms: 3_000 };
 const max_links = 8;
 
 interface Survey {
@@ -66,7 +68,8 @@ async function enter(survey: Survey, parent: string, name: string, links: number
 export async function isOnRootFileSystem(path: string): Promise<boolean> {
   try {
     const now_ms = performance.now();
-    if (last === null || now_ms - last.made_ms > max_age_ms) {
+    const is_long = last !== null && last.foreign.size > long_table.mounts;
+    if (last === null || now_ms - last.made_ms > (is_long ? long_table.max_age_ms : max_age_ms)) {
       const mountinfo = readFileSync('/proc/self/mountinfo', 'utf8');
       const foreign = mountinfo === last?.mountinfo ? last.foreign : foreignMounts(mountinfo);
       last = { made_ms: now_ms, mountinfo, foreign, resolved: new Map() };

@@ -57,7 +57,7 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
   let copies: CopyAttempts = new Map();
   /** How many jobs this leader has submitted for each instance. */
   const submitted = new Map<string, number>();
-  const entries = createSharedEntries(ports.propose);
+  const entries = createSharedEntries(ports.propose, () => state.count('nodes'));
 
   async function submit(
     instance_uuid: string,

@@ -102,7 +102,7 @@ test('the mesh is full below feature level 3, and both halves of a joint configu
   assert.deepEqual(topologies.at(-1), { kind: 'full' });
   feature_level = 3;
   directory.clusterChanged();
-  assert.deepEqual(topologies.at(-1), { kind: 'sparse', voters: [1, 2] });
+  assert.deepEqual(topologies.at(-1), { kind: 'sparse', voters: [1, 2], timeout_factor: 1 });
 });
 
 test('a faulty member asks, whoever leads', async () => {

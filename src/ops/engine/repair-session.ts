@@ -49,7 +49,7 @@ function withLimitedStarts(session: Session): OpsPorts {
 /** @param running the number of jobs that use the returned session */
 export function createRepairSession(session: Session, running: () => number): Session {
   const { ports } = session;
-  const entries = createSharedEntries(session.propose);
+  const entries = createSharedEntries(session.propose, () => ports.state.count('nodes'));
   let cancelWait: (() => void) | null = null;
   let resting: Promise<void> | null = null;
 

@@ -10,17 +10,20 @@ const submit = (id, comment = '') => ({
   jobs: [{ ops: [{ OP_ID: 'OP_TEST_DELAY', comment }], priority: 0, depends: [], reason: [] }],
 });
 
-async function share(commands, failure = null) {
+async function share(commands, failure = null, nodes = 3) {
   const state = createState();
   state.apply(1, init);
   const sizes = [];
-  const entries = createSharedEntries(async (command) => {
-    sizes.push(command.commands?.length ?? 1);
-    const result = state.apply(state.index + 1, command);
-    if (!result.ok) throw new CommandRefused(result.error.code, result.error.message);
-    if (failure) throw failure;
-    return { index: state.index, value: result.value };
-  });
+  const entries = createSharedEntries(
+    async (command) => {
+      sizes.push(command.commands?.length ?? 1);
+      const result = state.apply(state.index + 1, command);
+      if (!result.ok) throw new CommandRefused(result.error.code, result.error.message);
+      if (failure) throw failure;
+      return { index: state.index, value: result.value };
+    },
+    () => nodes,
+  );
   const added = Promise.allSettled(commands.map(entries.add));
   entries.flush();
   return { results: (await added).map(({ value, reason }) => value?.value ?? reason.code), sizes };
@@ -28,6 +31,11 @@ async function share(commands, failure = null) {
 
 test('commands share an entry, and each gets its own value', async () => {
   assert.deepEqual(await share([submit(1), submit(2)]), { results: [[1], [2]], sizes: [2] });
+});
+
+test('entries are shorter in a large cluster', async () => {
+  const commands = Array.from({ length: 40 }, (_, at) => submit(at));
+  assert.deepEqual((await share(commands, null, 200)).sizes, [16, 16, 8]);
 });
 
 test('a refused command does not fail the others', async () => {

@@ -9,6 +9,9 @@ import { type Applied, isRefusal } from './session.ts';
 
 /** A node applies an entry in one turn of its event loop, and renews no lease meanwhile. */
 export const most_shared_commands = 64;
+/** Entries are shorter in a large cluster, where all nodes spend that turn at the same moment. */
+const most_commands_on_all_nodes = 3_200;
+const least_full_entry = 16;
 const most_shared_bytes = 256 * 1024;
 
 interface Waiting extends PromiseWithResolvers<Applied> {
@@ -22,7 +25,10 @@ export interface SharedEntries {
   readonly waiting: number;
 }
 
-export function createSharedEntries(propose: (command: Command) => Promise<Applied>): SharedEntries {
+export function createSharedEntries(
+  propose: (command: Command) => Promise<Applied>,
+  nodes: () => number,
+): SharedEntries {
   let waiting: Waiting[] = [];
   let bytes = 0;
 
@@ -59,7 +65,8 @@ export function createSharedEntries(propose: (command: Command) => Promise<Appli
       const added = { command, ...Promise.withResolvers<Applied>() };
       waiting.push(added);
       bytes += size;
-      if (waiting.length >= most_shared_commands) flush();
+      const affordable = Math.max(least_full_entry, most_commands_on_all_nodes / nodes());
+      if (waiting.length >= Math.min(most_shared_commands, affordable)) flush();
       return added.promise;
     },
     flush,
