@@ -1,9 +1,9 @@
 /** Jobs on backup targets, for the test that interrupts each opcode everywhere. */
 import assert from 'node:assert/strict';
 import { backupStatusKey } from '../../config/backups/backups.ts';
-import type { Scenario } from './config-scenarios.ts';
 import { fake_backup_id } from './fake-backups.ts';
 import type { FakeWorld } from './fake-world.ts';
+import type { Scenario } from './scenario.ts';
 
 export function addVault(w: FakeWorld): void {
   const target = {

@@ -1,20 +1,7 @@
 /** Jobs on the cluster itself, node groups and networks, for the test that interrupts each opcode everywhere. */
 import assert from 'node:assert/strict';
-import type { OpInput } from '../../config/model.ts';
 import type { FakeWorld } from './fake-world.ts';
-
-export interface Scenario {
-  readonly name: string;
-  readonly op: OpInput;
-  readonly nodes?: number;
-  readonly prepare?: (world: FakeWorld) => void;
-  /** Checked when the job ended as success. */
-  readonly check: (world: FakeWorld) => void;
-  /** There is something to complain of before the job. */
-  readonly mends?: true;
-  /** The cluster and so the job are gone afterwards. */
-  readonly ends_cluster?: true;
-}
+import type { Scenario } from './scenario.ts';
 
 const masterIp = (down: boolean) => (w: FakeWorld) =>
   w.apply({ type: 'cluster-set', time: 1, changes: { master_ip: '192.0.2.1', master_ip_down: down } });

@@ -1,8 +1,8 @@
 /** Jobs on instances with DRBD disks, for the test that kills the leader at each step. */
 import assert from 'node:assert/strict';
 import { readDrbdId } from '../../config/disks/drbd.ts';
-import type { Scenario } from './config-scenarios.ts';
 import { enableDrbd, type FakeWorld, node_uuid } from './fake-world.ts';
+import type { Scenario } from './scenario.ts';
 
 const [n1, n2, n3] = [1, 2, 3].map(node_uuid);
 const web = { instance_name: 'web' };

@@ -3,7 +3,7 @@
 import type { backup_verbs } from '../verbs/backup-verbs.ts';
 import type { NodeVerbs } from '../verbs/node-verbs.ts';
 
-type BackupVerb = keyof typeof backup_verbs;
+export type BackupVerb = keyof typeof backup_verbs;
 
 export const fake_backup_id = '20260301T021500Z-4f9a1c';
 

@@ -1,4 +1,4 @@
-/** The snapshot verbs of the pretended nodes in fake-world.ts. A node has a snapshot's volumes among its `disks`. */
+/** The snapshot verbs of the fake nodes. A node has a snapshot's volumes among its `disks`. */
 
 import type { State } from '../../config/api.ts';
 import { isOnSharedStorage } from '../../config/snapshots/snapshots.ts';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import type { ScheduleSettings } from '../../config/backups/backup-schedule.ts';
 import { addVault } from './backup-scenarios.ts';
-import type { Scenario } from './config-scenarios.ts';
 import type { FakeWorld } from './fake-world.ts';
+import type { Scenario } from './scenario.ts';
 
 export function putSchedule(w: FakeWorld, more: Partial<ScheduleSettings> = {}): void {
   const schedule = {

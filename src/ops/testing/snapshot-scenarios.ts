@@ -1,8 +1,8 @@
 /** Jobs on snapshots and clones, for the test that interrupts each opcode everywhere. */
 import assert from 'node:assert/strict';
 import { planSnapshotVolume } from '../../config/snapshots/snapshots.ts';
-import type { Scenario } from './config-scenarios.ts';
 import type { FakeWorld } from './fake-world.ts';
+import type { Scenario } from './scenario.ts';
 
 /** Gives the instance `web` the snapshot `first`, with a complete copy on each of `nodes`. */
 export function addSnapshot(w: FakeWorld, nodes: readonly string[]): void {

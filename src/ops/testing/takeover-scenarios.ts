@@ -1,8 +1,8 @@
 /** The takeover of a Ganeti instance and its release, for the test that kills the leader at each step. */
 import assert from 'node:assert/strict';
 import type { OpInput } from '../../config/model.ts';
-import type { Scenario } from './config-scenarios.ts';
 import { enableDrbd, type FakeWorld, node_uuid } from './fake-world.ts';
+import type { Scenario } from './scenario.ts';
 
 const [n1, n2, n3] = [1, 2, 3].map(node_uuid);
 
