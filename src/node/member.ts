@@ -2,13 +2,14 @@
  * Starts a member of a cluster. This file only wires the parts together, and fixes the order in which they start, wake
  * and stop. The rules of each part are in its own file.
  */
+import type { Change } from '../config/api.ts';
 import { levelHas } from '../config/levels.ts';
 import { openReplica } from '../consensus/index.ts';
 import { opcodes } from '../ops/opcodes/registry.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { createEventLog } from './api/events.ts';
-import { createLeftovers } from './disks/leftovers.ts';
-import { createEventHooks } from './hooks/event-hooks.ts';
+import { createLeftovers, type Leftovers } from './disks/leftovers.ts';
+import { createEventHooks, type EventHooksDeps } from './hooks/event-hooks.ts';
 import type { CrashPoint } from './host/crash-point.ts';
 import type { Env } from './host/env.ts';
 import { stepDownWhenOverloaded } from './host/event-loop-watch.ts';
@@ -24,12 +25,13 @@ import { serveLeaderMethods } from './leader/methods.ts';
 import { timeoutFactor } from './lease/timeout-factor.ts';
 import type { Member } from './member-types.ts';
 import { isDestroyed } from './membership/destroyed.ts';
+import type { JoinHooksDeps } from './membership/join-hooks.ts';
 import type { MemberFile } from './membership/member-file.ts';
 import { serveMembership } from './membership/methods.ts';
-import { createPeerDirectory } from './membership/peer-directory.ts';
-import { finishRejoin, watchOwnNumber } from './membership/rejoin.ts';
+import { createPeerDirectory, type PeerDirectory } from './membership/peer-directory.ts';
+import { finishRejoin, type OwnNumber, watchOwnNumber } from './membership/rejoin.ts';
 import type { ClusterGeneration } from './mesh/mesh-types.ts';
-import { startNodeServices } from './node-services.ts';
+import { type NodeServices, startNodeServices } from './node-services.ts';
 import { meshCluster } from './recovery/mesh-cluster.ts';
 import { serveSurvey } from './recovery/recover-survey.ts';
 import { watchLog } from './recovery/recover-watch.ts';
@@ -63,6 +65,70 @@ export interface MemberDeps {
 }
 
 const hooks_catch_up_timeout_ms = 8_000;
+
+type SharedParts = Pick<Member, 'env' | 'state' | 'drivers' | 'leader' | 'replica' | 'node_uuid'>;
+
+function hookDeps(parts: SharedParts, onApplied: Member['onApplied']): EventHooksDeps & JoinHooksDeps {
+  const { env, state, drivers, leader, replica, node_uuid } = parts;
+  return {
+    ...{ env, state, driver: drivers.hooks, leader, node_uuid },
+    leaderName: () =>
+      state.list('nodes').find(({ member }) => member === replica.status().leader)?.name ?? '',
+    async catchUp() {
+      const options = { timeout_ms: hooks_catch_up_timeout_ms, repeat: true };
+      const { index } = await leader.call('lead.read', { with_live: false }, options);
+      await replica.waitApplied(index, hooks_catch_up_timeout_ms);
+    },
+    onApplied,
+  };
+}
+
+interface WokenParts extends Pick<Member, 'env' | 'events'> {
+  readonly directory: PeerDirectory;
+  readonly own_number: OwnNumber;
+  readonly node: NodeServices;
+  readonly leftovers: Leftovers;
+  readonly leadership: Leadership;
+}
+
+/** Returns the function that tells the parts of the changes of one applied entry. */
+function createWaker(
+  parts: WokenParts,
+  isClosing: () => boolean,
+): (index: number, changes: readonly Change[]) => void {
+  const { env, events, directory, own_number, node, leftovers, leadership } = parts;
+  let wake_is_due = false;
+  let nodes_changed = false;
+  /** These parts look only at the present state, so one look serves all entries that were applied together. */
+  function wakeParts(): void {
+    wake_is_due = false;
+    if (isClosing()) return;
+    if (nodes_changed) {
+      nodes_changed = false;
+      directory.wake();
+      node.secrets.wake();
+      own_number.wake();
+      node.updateKeeperPeers();
+    }
+    node.wake();
+    leftovers.tidy();
+  }
+
+  return (index, changes) => {
+    const now_s = env.wall_s();
+    for (const change of changes) {
+      events.add(index, now_s, change);
+      if (change.table === 'nodes') nodes_changed = true;
+      if (change.table !== 'cluster') continue;
+      directory.clusterChanged();
+      leadership.master.wake();
+      node.warmUp();
+    }
+    if (!wake_is_due) queueMicrotask(wakeParts);
+    wake_is_due = true;
+    leadership.duties()?.wake();
+  };
+}
 
 export async function startMember(deps: MemberDeps): Promise<Member> {
   const { options, env, host, drivers } = deps;
@@ -144,17 +210,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     journal,
     isCurrent: () => node.lease.mayStart() === null,
   });
-  const hook_deps = {
-    ...{ env, state, driver: drivers.hooks, leader, node_uuid: file.node_uuid },
-    leaderName: () =>
-      state.list('nodes').find(({ member }) => member === replica.status().leader)?.name ?? '',
-    async catchUp() {
-      const options = { timeout_ms: hooks_catch_up_timeout_ms, repeat: true };
-      const { index } = await leader.call('lead.read', { with_live: false }, options);
-      await replica.waitApplied(index, hooks_catch_up_timeout_ms);
-    },
-    onApplied,
-  };
+  const hook_deps = hookDeps(parts, onApplied);
   const event_hooks = createEventHooks(hook_deps);
   const leadership: Leadership = startLeadership({ ...parts, event_hooks, placement, mesh_since_ms });
   const { master, duties, takingOver } = leadership;
@@ -167,37 +223,10 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     env.after(0, () => deps.left(`cluster ${file.cluster_name} was destroyed`));
   }
 
-  let wake_is_due = false;
-  let nodes_changed = false;
-  /** These parts look only at the present state, so one look serves all entries that were applied together. */
-  function wakeParts(): void {
-    wake_is_due = false;
-    if (closing) return;
-    if (nodes_changed) {
-      nodes_changed = false;
-      directory.wake();
-      node.secrets.wake();
-      own_number.wake();
-      node.updateKeeperPeers();
-    }
-    node.wake();
-    leftovers.tidy();
-  }
-
+  const wake = createWaker({ ...parts, directory, own_number, node, leftovers, leadership }, () => closing);
   machine.onChanges((index, changes) => {
     reads.applied();
-    const now_s = env.wall_s();
-    for (const change of changes) {
-      events.add(index, now_s, change);
-      if (change.table === 'nodes') nodes_changed = true;
-      if (change.table !== 'cluster') continue;
-      directory.clusterChanged();
-      master.wake();
-      node.warmUp();
-    }
-    if (!wake_is_due) queueMicrotask(wakeParts);
-    wake_is_due = true;
-    duties()?.wake();
+    wake(index, changes);
     for (const handler of applied_handlers) handler();
     endWithCluster();
   });

@@ -12,8 +12,8 @@ import type {
   HypervisorDriver,
 } from '../../../src/drivers/hypervisor/types.ts';
 import type { MirrorJob } from '../../../src/drivers/mirror/types.ts';
-import { createTurns } from '../../../src/drivers/process/turns.ts';
-import type { ProcessKeeper } from '../../../src/drivers/process/types.ts';
+import { createTurns, type Turns } from '../../../src/drivers/process/turns.ts';
+import type { KeptProcess, ProcessKeeper } from '../../../src/drivers/process/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import { total_memory_mib, type World } from '../world.ts';
@@ -48,10 +48,19 @@ function refusalOf(act: () => void): DriverError | null {
   }
 }
 
-export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
-  const { world, kernel, knobs, proc, keeper } = deps;
-  const turns = createTurns();
+/** What the parts of the driver share. */
+interface Control extends HypervisorDeps {
+  readonly turns: Turns;
+  kept(name: string): Promise<KeptProcess | undefined>;
+  there(name: string): SimGuest;
+  /** One command to a monitor: it acts when it arrives, and answers a little later, or not in time. */
+  monitor(guest: SimGuest, timeout_ms: number, act: () => void): Promise<void>;
+}
 
+type Start = (guest: GuestSpec, paused: boolean, incoming: boolean, opened?: DisksOpened) => Promise<void>;
+
+function createControl(deps: HypervisorDeps): Control {
+  const { kernel, knobs, proc, keeper } = deps;
   const kept = async (name: string) =>
     (await keeper.list()).find((candidate) => candidate.name === `${prefix}${name}`);
   const there = (name: string): SimGuest => {
@@ -60,7 +69,6 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
     return guest;
   };
 
-  /** One command to a monitor: it acts when it arrives, and answers a little later, or not in time. */
   function monitor(guest: SimGuest, timeout_ms: number, act: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
       const cancel = proc.after(timeout_ms, () =>
@@ -80,6 +88,10 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
     });
   }
 
+  return { ...deps, turns: createTurns(), kept, there, monitor };
+}
+
+function createStart({ world, kernel, knobs, proc, keeper, kept, there, monitor }: Control): Start {
   async function confirm(guest: GuestSpec, paused: boolean, opened: DisksOpened): Promise<void> {
     await proc.sleep(knobs.range(20, 300));
     if (opened) await opened();
@@ -97,12 +109,7 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
     openDoor(world, kernel, there(guest.name));
   }
 
-  async function start(
-    guest: GuestSpec,
-    paused: boolean,
-    incoming: boolean,
-    opened?: DisksOpened,
-  ): Promise<void> {
+  return async (guest, paused, incoming, opened) => {
     const tag = `${guest.uuid}:${guest.epoch}`;
     const running = await kept(guest.name);
     const confirmed = () => (incoming ? confirmDoor(guest) : confirm(guest, paused, opened));
@@ -132,15 +139,11 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
       await keeper.kill(`${prefix}${guest.name}`, kill_timeout_ms);
       throw error;
     }
-  }
+  };
+}
 
-  async function stay(guest: SimGuest): Promise<'running' | 'paused' | 'lost'> {
-    await monitor(guest, command_timeout_ms, () => cancelSending(world, kernel, guest));
-    await proc.sleep(knobs.range(5, 50));
-    if (isTorn(world, guest)) return 'lost';
-    world.marks.hit('guest stays');
-    return guest.monitor === 'running' ? 'running' : 'paused';
-  }
+function createStop(control: Control): HypervisorDriver['stop'] {
+  const { world, kernel, knobs, proc, keeper, turns, kept, monitor } = control;
 
   /** A guest that hears the power button ends by itself some time later. */
   async function powerDown(name: string, timeout_ms: number): Promise<void> {
@@ -182,68 +185,35 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
     });
   }
 
-  const stateOf = (guest: SimGuest | undefined, frozen: boolean): GuestInfo['state'] => {
-    if (frozen || guest?.monitor === 'stopped' || guest?.awaits === true) return 'paused';
-    return guest?.monitor === 'prelaunch' ? 'starting' : 'running';
+  return async (name, timeout_ms) => {
+    const before = await kept(name);
+    if (before !== undefined && timeout_ms > 0) await powerDown(name, timeout_ms);
+    const left = kernel.guests.get(`${prefix}${name}`);
+    const may_ask = timeout_ms > 0 && left?.pid === before?.pid && left?.frozen === false;
+    const still = may_ask && isMirrored(left!) && !turns.busy(name) ? await endStill(left!) : [];
+    const now = await kept(name);
+    if (now !== undefined && (timeout_ms === 0 || now.pid === before?.pid))
+      await keeper.kill(now.name, kill_timeout_ms);
+    await turns.take(name, async () => {
+      const after = await kept(name);
+      if (after !== undefined && timeout_ms === 0) await keeper.kill(after.name, kill_timeout_ms);
+    });
+    return still;
   };
+}
+
+function createMigration(control: Control, start: Start): Pick<HypervisorDriver, 'migration' | 'postcopy'> {
+  const { world, kernel, knobs, proc, turns, there, monitor } = control;
+
+  async function stay(guest: SimGuest): Promise<'running' | 'paused' | 'lost'> {
+    await monitor(guest, command_timeout_ms, () => cancelSending(world, kernel, guest));
+    await proc.sleep(knobs.range(5, 50));
+    if (isTorn(world, guest)) return 'lost';
+    world.marks.hit('guest stays');
+    return guest.monitor === 'running' ? 'running' : 'paused';
+  }
 
   return {
-    name: 'fake',
-    capabilities: () => proc.answer(1, () => ({ available: true, reason: '', details: {} })),
-    async resources() {
-      return { total_memory_mib, free_memory_mib: availableMemory(world, kernel), cpus: 16 };
-    },
-    validate: () => undefined,
-    start: (guest, { paused, here = false, opened }) =>
-      turns.take(guest.name, async () => {
-        if (here && (await kept(guest.name)) === undefined)
-          throw new DriverError('not-found', `${guest.name} ended meanwhile`);
-        await start(guest, paused, false, opened);
-        if (world.failing_starts.has(kernel.host))
-          throw new DriverError('failed', `cannot start ${guest.name}`);
-      }),
-    async stop(name, timeout_ms) {
-      const before = await kept(name);
-      if (before !== undefined && timeout_ms > 0) await powerDown(name, timeout_ms);
-      const left = kernel.guests.get(`${prefix}${name}`);
-      const may_ask = timeout_ms > 0 && left?.pid === before?.pid && left?.frozen === false;
-      const still = may_ask && isMirrored(left!) && !turns.busy(name) ? await endStill(left!) : [];
-      const now = await kept(name);
-      if (now !== undefined && (timeout_ms === 0 || now.pid === before?.pid))
-        await keeper.kill(now.name, kill_timeout_ms);
-      await turns.take(name, async () => {
-        const after = await kept(name);
-        if (after !== undefined && timeout_ms === 0) await keeper.kill(after.name, kill_timeout_ms);
-      });
-      return still;
-    },
-    reset: (name) => turns.take(name, () => monitor(there(name), command_timeout_ms, () => undefined)),
-    pause: (name, timeout_ms) =>
-      turns.take(name, async () => {
-        const guest = there(name);
-        const stalls = world.mirrors.stalls(guest) || world.drbd.stalls(guest);
-        const mute = knobs.chance(world.habits.mute_monitors) || stalls;
-        if (mute) await proc.sleep(timeout_ms);
-        await monitor(guest, mute ? 0 : timeout_ms, () => {
-          if (guest.monitor === 'running') guest.monitor = 'stopped';
-        });
-        world.marks.hit('guest paused');
-        world.watcher.harmed(kernel.host, name, 'paused');
-        return guest.sending?.state !== 'active' || !guest.sending.held;
-      }),
-    resume: (name) =>
-      turns.take(name, async () => {
-        const guest = there(name);
-        await monitor(guest, command_timeout_ms, () => {
-          if (guest.sending?.state === 'following')
-            throw new DriverError('failed', `the rest of the memory of ${name} is on its way elsewhere`);
-          world.mirrors.resumed(kernel, guest);
-          guest.monitor = 'running';
-        });
-        world.marks.hit('guest resumed');
-      }),
-    describe: (name) => proc.answer(5, () => withSetting(world, there(name))),
-    balloon: createSimBalloon(world, kernel, there),
     migration: {
       receive: (guest) => turns.take(guest.name, () => start(guest, true, true)).then(() => null),
       endpoint: (name) =>
@@ -308,6 +278,63 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
       listenAgain: () => Promise.resolve(0),
       isWhole: (name) => proc.answer(5, () => !there(name).lacks),
     },
+  };
+}
+
+const stateOf = (guest: SimGuest | undefined, frozen: boolean): GuestInfo['state'] => {
+  if (frozen || guest?.monitor === 'stopped' || guest?.awaits === true) return 'paused';
+  return guest?.monitor === 'prelaunch' ? 'starting' : 'running';
+};
+
+export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
+  const control = createControl(deps);
+  const { world, kernel, knobs, proc, keeper, turns, kept, there, monitor } = control;
+  const start = createStart(control);
+
+  return {
+    name: 'fake',
+    capabilities: () => proc.answer(1, () => ({ available: true, reason: '', details: {} })),
+    async resources() {
+      return { total_memory_mib, free_memory_mib: availableMemory(world, kernel), cpus: 16 };
+    },
+    validate: () => undefined,
+    start: (guest, { paused, here = false, opened }) =>
+      turns.take(guest.name, async () => {
+        if (here && (await kept(guest.name)) === undefined)
+          throw new DriverError('not-found', `${guest.name} ended meanwhile`);
+        await start(guest, paused, false, opened);
+        if (world.failing_starts.has(kernel.host))
+          throw new DriverError('failed', `cannot start ${guest.name}`);
+      }),
+    stop: createStop(control),
+    reset: (name) => turns.take(name, () => monitor(there(name), command_timeout_ms, () => undefined)),
+    pause: (name, timeout_ms) =>
+      turns.take(name, async () => {
+        const guest = there(name);
+        const stalls = world.mirrors.stalls(guest) || world.drbd.stalls(guest);
+        const mute = knobs.chance(world.habits.mute_monitors) || stalls;
+        if (mute) await proc.sleep(timeout_ms);
+        await monitor(guest, mute ? 0 : timeout_ms, () => {
+          if (guest.monitor === 'running') guest.monitor = 'stopped';
+        });
+        world.marks.hit('guest paused');
+        world.watcher.harmed(kernel.host, name, 'paused');
+        return guest.sending?.state !== 'active' || !guest.sending.held;
+      }),
+    resume: (name) =>
+      turns.take(name, async () => {
+        const guest = there(name);
+        await monitor(guest, command_timeout_ms, () => {
+          if (guest.sending?.state === 'following')
+            throw new DriverError('failed', `the rest of the memory of ${name} is on its way elsewhere`);
+          world.mirrors.resumed(kernel, guest);
+          guest.monitor = 'running';
+        });
+        world.marks.hit('guest resumed');
+      }),
+    describe: (name) => proc.answer(5, () => withSetting(world, there(name))),
+    balloon: createSimBalloon(world, kernel, there),
+    ...createMigration(control, start),
     async list() {
       const found = await keeper.list();
       return found

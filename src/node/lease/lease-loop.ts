@@ -4,25 +4,20 @@
  */
 
 import type { HaParams } from '../../config/model.ts';
-import { sameData } from '../../config/store/canonical.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import type { LeaseGrant, LeaseRenewal, LeaseStage, SentRenewal } from '../ha/ha-types.ts';
-import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
+import { createHostReport, type HostReportDeps } from './host-report.ts';
 import { createNodeLease, nextHarmAtMs } from './node-lease.ts';
 
-export interface LeaseLoopDeps {
-  readonly env: Env;
+export interface LeaseLoopDeps extends HostReportDeps {
   readonly replica: Pick<ReplicaApi, 'status' | 'on'>;
   readonly mesh: Pick<Mesh, 'call' | 'isUp'>;
   readonly node_uuid: string;
   readonly boot: number;
   readonly self_member: number;
   peers(): readonly number[];
-  applied(): number;
   ha(): HaParams;
-  /** @param thorough false: what changes slowly, such as free memory, may be repeated from the last thorough look */
-  facts(thorough: boolean): Promise<LeaseRenewal['live']>;
   /** Whether every leader accepts a renewal without a report. Absent: no. */
   mayOmitReport?(): boolean;
   /** Whether the cluster uses adaptive timing. Absent: no. */
@@ -61,72 +56,22 @@ const max_calls_per_member = 3;
 const max_relays = 4;
 /** With more peers than this only one is asked, because many late nodes would otherwise flood an overloaded cluster. */
 const many_peers = 32;
-/** Every so many routine renewals, and whenever the host has changed, it is looked at thoroughly. */
-const thorough_every = 10;
 
 export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   const { env, replica, mesh } = deps;
   const lease = createNodeLease();
+  const host_report = createHostReport(deps);
   let sequence = 0;
   let relay_turn = 0;
   let stopped = false;
   /** Calls without an answer, oldest first, by the member asked. */
   const in_flight = new Map<number, readonly InFlight[]>();
   let cancel: () => void = () => undefined;
-  let last_facts: LeaseRenewal['live'] | null = null;
-  /** What was applied when the collection of `last_facts` began. */
-  let report_index = 0;
-  let collecting: Promise<void> | null = null;
-  let queued: Promise<void> | null = null;
   /** What the timer of the next renewal was set with. */
   let interval_ms = 0;
   let timer_delay_ms = 0;
-  let quick_looks_left = 0;
   /** The report that was sent last, and the term of the leader that is known to have it. */
   let reported: { readonly live: LeaseRenewal['live']; term: number | null } | null = null;
-
-  function collect(): Promise<void> {
-    const thorough = quick_looks_left === 0;
-    quick_looks_left = thorough ? thorough_every - 1 : quick_looks_left - 1;
-    const index = deps.applied();
-    return deps
-      .facts(thorough)
-      .then((found) => {
-        if (!sameData(found, last_facts)) last_facts = found;
-        report_index = index;
-      })
-      .catch((error: Error) =>
-        env.log('warn', 'cannot collect the status of this host', { error: error.message }),
-      );
-  }
-
-  /** A look that begins after this call: one under way may have missed what has just changed. */
-  function lookAgain(): Promise<void> {
-    if (collecting === null) {
-      collecting = collect().finally(() => {
-        collecting = null;
-      });
-      return collecting;
-    }
-    queued ??= collecting.then(() => {
-      queued = null;
-      return lookAgain();
-    });
-    return queued;
-  }
-
-  /**
-   * Updates `last_facts`, unless that takes too long, as it does on storage that hangs. A host that can renew its lease
-   * must not lose its guests to a slow report.
-   */
-  async function refresh(patience_ms: number): Promise<void> {
-    let stopWaiting: () => void = () => undefined;
-    const patience = new Promise<void>((resolve) => {
-      stopWaiting = env.after(patience_ms, resolve);
-    });
-    await Promise.race([lookAgain(), patience]);
-    stopWaiting();
-  }
 
   function renewal(live: LeaseRenewal['live'] | null, urgent: boolean): SentRenewal {
     sequence += 1;
@@ -138,7 +83,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
       sequence,
       sent_at_ms: env.now_ms(),
       applied: deps.applied(),
-      report_index,
+      report_index: host_report.index(),
       timer_delay_ms,
       urgent,
       lease_ms: Math.max(ha.lease_ms, held.lease_ms),
@@ -195,8 +140,8 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
 
   async function renew(urgent: boolean): Promise<void> {
     const { renew_ms, lease_ms } = deps.ha();
-    await refresh(renew_ms / 2);
-    const live = last_facts;
+    await host_report.refresh(renew_ms / 2);
+    const live = host_report.last();
     if (stopped || live === null) return;
     if (reported?.live !== live) reported = { live, term: null };
     const report = reported;
@@ -233,7 +178,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   function tick(urgent: boolean, thorough = urgent): void {
     if (stopped) return;
     cancel();
-    if (thorough) quick_looks_left = 0;
+    if (thorough) host_report.makeNextThorough();
     renew(urgent).catch((error: Error) => env.log('error', 'lease renewal failed', { error: error.message }));
     interval_ms = deps.ha().renew_ms;
     const due_ms = env.now_ms() + interval_ms;
@@ -259,7 +204,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
       const at_ms = nextHarmAtMs(now_ms, lease.state());
       return at_ms === null ? null : at_ms - now_ms;
     },
-    lastReport: () => last_facts,
+    lastReport: host_report.last,
     renewSoon: () => tick(true),
     wake() {
       if (deps.ha().renew_ms < interval_ms) tick(true);

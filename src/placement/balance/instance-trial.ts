@@ -141,21 +141,27 @@ function tryExternal(search: MoveSearch, instance: number, demand: Demand, ruled
   }
 }
 
+/** A mirrored instance that is taken off its nodes: `first` was its primary node, and `second` its secondary. */
+type Removal = Readonly<ReturnType<typeof removeMirrored>>;
+
 /** With a copy on its secondary node: five kinds of move. */
 function tryMirrored(search: MoveSearch, instance: number, demand: Demand, ruled: Ruled | null): void {
-  const { table, online, rules, roles, copies, reserved, base, candidates, scratch } = search;
-  const { state, peers, node_count } = table;
-  const { unit: reserved_unit, value: reserved_value, total_weight } = reserved;
-  const nodes = online.length;
+  const removal = removeMirrored(search, instance, demand, ruled);
+  const over = tryFailover(search, demand, ruled, removal);
+  if (search.rules.disk_moves) tryThirdNodes(search, demand, ruled, removal, over);
+}
+
+/** Takes the instance off its nodes, and returns the terms that the scores of its moves share. */
+function removeMirrored(search: MoveSearch, instance: number, demand: Demand, ruled: Ruled | null) {
+  const { table, roles, copies, reserved, base, scratch } = search;
+  const { state } = table;
+  const { unit: reserved_unit, value: reserved_value } = reserved;
   const first = table.primary[instance]!;
   const second = table.secondary[instance]!;
   const first_at = first * STRIDE;
   const second_at = second * STRIDE;
   const first_online = table.offline[first] === 0;
   const second_online = table.offline[second] === 0;
-  const force = rules.ignore_soft_errors;
-  const force_first = force || !first_online;
-  const force_second = force || !second_online;
   const real = demand.forthcoming ? 0 : 1;
   const used = demand.uses_memory ? demand.memory : 0;
   const kept = demand.reserves_memory && !demand.forthcoming ? demand.memory : 0;
@@ -197,53 +203,85 @@ function tryMirrored(search: MoveSearch, instance: number, demand: Demand, ruled
   const second_gone = on_second * (second_free <= second_left ? second_count - 1 : 0);
   const second_role = on_second * (second_free - used <= second_left ? second_count : 0);
 
-  // Which kinds of move there are.
-  const { disk_moves, instance_moves, restricted_migration } = rules;
+  // biome-ignore format: a line for the instance, and one for each node
+  return {
+    instance, real, used, kept, fixed, drop, sum, squares,
+    first, first_online, on_first, first_count, first_free, first_reserved, first_gone, first_stays, first_copy,
+    second, second_online, on_second, second_count, second_free, second_reserved, second_gone, second_left, second_role,
+  };
+}
+
+/** Returns the part of the score that all moves to the secondary node share, or null if the instance cannot run there. */
+function tryFailover(
+  search: MoveSearch,
+  demand: Demand,
+  ruled: Ruled | null,
+  removal: Removal,
+): number | null {
+  const { table, online, rules, roles, reserved, base, candidates, scratch } = search;
+  const { instance, first, second, first_online, first_reserved, fixed, drop, sum, squares } = removal;
+  const force_first = rules.ignore_soft_errors || !first_online;
+  const here = table.exclusive[first] === 1 || table.exclusive[second] === 1;
+  scratch.slack = demand.spindles < 0 && here ? unforeseeable : 0;
   const may_fail_over =
-    instance_moves &&
-    second_online &&
+    rules.instance_moves &&
+    removal.second_online &&
     mayMigrate(table, first, second) &&
     primaryFailure(table, second, demand, force_first) === FITS;
-  const may_replace = disk_moves && primaryFailure(table, first, demand, true) === FITS;
-  const may_swap = disk_moves && instance_moves && (!restricted_migration || !first_online);
-  const over_ruled = may_fail_over ? ruledAt(ruled, second, first) : 0;
+  if (!may_fail_over) return null;
+
+  const over =
+    fixed +
+    roleGain(search, second, demand) +
+    removal.second_role +
+    reserved.total_weight * drop +
+    spreadWith(search, roles, scratch.primary_sums, scratch.primary_squares, instance, second);
+  const after = Math.max(first_reserved, table.peers[first * table.node_count + second]! + removal.kept);
+  const rise = (after - first_reserved) * reserved.unit[first]!;
+  const score =
+    over +
+    removal.real * commonLocations(table, second, first) +
+    removal.first_copy +
+    removal.on_first * (removal.first_free <= after ? removal.first_count : 0) +
+    reserved.total_weight * rise +
+    ruledAt(ruled, second, first) +
+    base.copies +
+    reservedSpread(sum, squares, rise, reserved.value[first]!, online.length);
+  if (
+    isCandidate(candidates, score, scratch.slack) &&
+    secondaryFailure(table, first, demand, second, force_first, !first_online) === FITS
+  ) {
+    keepCandidate(candidates, instance, FAILOVER, -1, score, scratch.slack);
+  }
+  return over;
+}
+
+/** The four kinds of move that put a copy on a third node. They share one loop, because they share costly terms. */
+function tryThirdNodes(
+  search: MoveSearch,
+  demand: Demand,
+  ruled: Ruled | null,
+  removal: Removal,
+  over: number | null,
+): void {
+  const { table, online, rules, roles, copies, reserved, base, candidates, scratch } = search;
+  const { state, peers, node_count } = table;
+  const { unit: reserved_unit, value: reserved_value, total_weight } = reserved;
+  const { instance, real, used, kept, fixed, drop, sum, squares } = removal;
+  const { first, on_first, first_count, first_free, first_reserved, first_gone, first_copy } = removal;
+  const { second, on_second, second_count, second_free, second_reserved, second_gone, second_left } = removal;
+  const nodes = online.length;
+  const force = rules.ignore_soft_errors;
+  const force_first = force || !removal.first_online;
+  const force_second = force || !removal.second_online;
+  const may_replace = primaryFailure(table, first, demand, true) === FITS;
+  const may_swap = rules.instance_moves && (!rules.restricted_migration || !removal.first_online);
   // It runs on the secondary for as long as the new copy takes.
   const may_replace_primary =
-    may_swap && may_fail_over && !restricted_migration && Number.isFinite(over_ruled);
-  const may_go_on = may_swap && may_fail_over;
-
+    over !== null && !rules.restricted_migration && Number.isFinite(ruledAt(ruled, second, first));
   const unknown = demand.spindles < 0;
-  const here = table.exclusive[first] === 1 || table.exclusive[second] === 1;
-  scratch.slack = unknown && here ? unforeseeable : 0;
-  let over = 0;
-  if (may_fail_over) {
-    over =
-      fixed +
-      roleGain(search, second, demand) +
-      second_role +
-      total_weight * drop +
-      spreadWith(search, roles, scratch.primary_sums, scratch.primary_squares, instance, second);
-    const after = Math.max(first_reserved, peers[first * node_count + second]! + kept);
-    const rise = (after - first_reserved) * reserved_unit[first]!;
-    const score =
-      over +
-      real * commonLocations(table, second, first) +
-      first_copy +
-      on_first * (first_free <= after ? first_count : 0) +
-      total_weight * rise +
-      over_ruled +
-      base.copies +
-      reservedSpread(sum, squares, rise, reserved_value[first]!, nodes);
-    if (
-      isCandidate(candidates, score, scratch.slack) &&
-      secondaryFailure(table, first, demand, second, force_first, !first_online) === FITS
-    ) {
-      keepCandidate(candidates, instance, FAILOVER, -1, score, scratch.slack);
-    }
-  }
-  if (!disk_moves) return;
   const over_slack = scratch.slack;
-  const replaced = fixed + first_stays + second_gone + total_weight * drop + base.roles;
+  const replaced = fixed + removal.first_stays + second_gone + total_weight * drop + base.roles;
 
   for (const target of online) {
     if (target === first || target === second) continue;
@@ -313,7 +351,7 @@ function tryMirrored(search: MoveSearch, instance: number, demand: Demand, ruled
         keepCandidate(candidates, instance, REPLACE_AND_FAILOVER, target, score, scratch.slack);
       }
     }
-    if (!may_go_on) continue;
+    if (over === null) continue;
 
     const from_first = spreadWith(
       search,

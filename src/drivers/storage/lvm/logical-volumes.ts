@@ -10,12 +10,25 @@ import { bytes_per_mib } from '../../../text/quantities.ts';
 import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { copyToDevice, withBlockDevice, zeroRange } from '../block-device.ts';
-import type { DiskSpec, SnapshotPair, StorageDriver } from '../types.ts';
+import type { DiskSpec, SnapshotPair, Snapshots, StorageDriver } from '../types.ts';
 import { createVolumeIo } from '../volume-io.ts';
 import { afterLayout, allocatableMib, type Layout, planLayout, type Wish } from './layout.ts';
-import { createLvm } from './lvm-command.ts';
+import { createLvm, type Lvm } from './lvm-command.ts';
 import type { LvmReport, VolumeGroup } from './types.ts';
-import { findingsIn, owner_tag, type Placing, unreadable, usageIn } from './usage.ts';
+import { findingsIn, type Placing, unreadable, usageIn } from './usage.ts';
+import {
+  growing_tag,
+  idOf,
+  makeUsable,
+  nameOf,
+  ownerTag,
+  pathOf,
+  refuseGrowthOfOrigin,
+  retag,
+  temporaryOf,
+  type VolumeName,
+  volumesOf,
+} from './volume.ts';
 import { readLvm, readVolumeGroup } from './volume-groups.ts';
 import { removeMissing, setAllocatable } from './volume-manager.ts';
 
@@ -27,40 +40,8 @@ export interface NodeDefaults {
   readonly thick_snapshots?: boolean;
 }
 
-interface VolumeName {
-  readonly group: string;
-  readonly name: string;
-}
-
-interface Volume {
-  readonly size_mib: number;
-  /** Less than its size while the rest still has to be zeroed. */
-  readonly usable_mib: number;
-  readonly growing: boolean;
-  readonly active: boolean;
-  readonly thin: boolean;
-  readonly has_thick_snapshot: boolean;
-  readonly tags: readonly string[];
-}
-
-/** LVM's rules, which also keep a name from being read as an option or a path. */
-const valid_name = /^(?!\.\.?$)[\w+.][\w+.-]*$/;
-const growing_tag = 'skein_zero_from+';
 /** Changes by this driver are seen at once; this is for those of the administrator. */
 const usage_max_age_ms = 10_000;
-
-const idOf = ({ group, name }: VolumeName): string => `${group}/${name}`;
-const pathOf = (volume: VolumeName): string => `/dev/${idOf(volume)}`;
-const temporaryOf = ({ group, name }: VolumeName): VolumeName => ({ group, name: `${name}.new` });
-const ownerTag = ({ instance_name }: DiskSpec): string =>
-  `${owner_tag}${instance_name}`.replace(/[^-\w+.]/g, '_').slice(0, 128);
-
-function nameOf({ logical_id }: DiskSpec): VolumeName {
-  const [group = '', name = ''] = logical_id.map(String);
-  if (!valid_name.test(group) || !valid_name.test(name))
-    throw new DriverError('invalid', `invalid logical volume ${JSON.stringify(logical_id)}`);
-  return { group, name };
-}
 
 function wishOf(disk: DiskSpec, { params, exclusive }: NodeDefaults, round: boolean): Wish {
   const { stripes = 1, spindles = 0, 'thin-pool': thin_pool } = { ...params, ...disk.params };
@@ -86,6 +67,48 @@ function createArguments(group: string, layout: Layout): readonly string[] {
   return ['--wipesignatures', 'n', ...sizeArguments(layout), group, ...devices];
 }
 
+interface SnapshotDeps {
+  readonly lvm: Lvm;
+  defaults(): NodeDefaults;
+  changing(disk: DiskSpec, act: (volume: VolumeName) => Promise<void>): Promise<void>;
+  changingSpace(change: Promise<void>): Promise<void>;
+}
+
+function lvmSnapshots(deps: SnapshotDeps): Snapshots {
+  const { lvm, defaults, changing, changingSpace } = deps;
+  /** What {@link canSnapshot} has found, by volume, so that a paused guest does not wait for another report. */
+  const known_thin = new Map<string, boolean>();
+
+  async function canSnapshot({ disk, snapshot }: SnapshotPair): Promise<boolean> {
+    const { group, name } = nameOf(disk);
+    const origin = (await volumesOf(lvm, group)).get(name);
+    if (origin === undefined || !origin.active || origin.growing || origin.size_mib < snapshot.size)
+      return false;
+    known_thin.set(`${group}/${name}`, origin.thin);
+    if (origin.thin) return true;
+    const { exclusive, thick_snapshots = false } = defaults();
+    if (exclusive || !thick_snapshots) return false;
+    const found = await readVolumeGroup(lvm, group);
+    // The table of changed chunks needs less than 1 % more.
+    return allocatableMib(found, false) >= origin.size_mib * 1.01 + found.extent_mib;
+  }
+
+  /** A thick snapshot gets space for every chunk of its origin, because LVM discards one that overflows. */
+  function createSnapshot({ disk, snapshot }: SnapshotPair): Promise<void> {
+    return changing(snapshot, async ({ name }) => {
+      const origin = nameOf(disk);
+      const thin =
+        known_thin.get(idOf(origin)) ?? (await volumesOf(lvm, origin.group)).get(origin.name)?.thin;
+      known_thin.delete(idOf(origin));
+      const kind = thin ? ['--setactivationskip', 'n'] : ['--extents', '100%ORIGIN'];
+      const named = ['--yes', '--snapshot', '--name', name, '--addtag', ownerTag(snapshot)];
+      await changingSpace(lvm.change('lvcreate', ...named, ...kind, idOf(origin)));
+    });
+  }
+
+  return { isPossible: canSnapshot, create: createSnapshot };
+}
+
 /** Both arguments are called each time, because the configuration can change. @param volumeGroup the cluster's, or '' */
 export function createLogicalVolumeDriver(
   volumeGroup: () => string,
@@ -103,20 +126,6 @@ export function createLogicalVolumeDriver(
   function read(): Promise<LvmReport> {
     last = { at_ms: performance.now(), report: readLvm(lvm) };
     return last.report;
-  }
-
-  async function volumesOf(group: string): Promise<ReadonlyMap<string, Volume>> {
-    const rows = await lvm.report('lvs', group, ['lv_name', 'lv_size', 'lv_tags', 'lv_attr']);
-    return new Map(
-      rows.map(({ lv_name, lv_size, lv_tags, lv_attr }) => {
-        const size_mib = Number(lv_size) / bytes_per_mib;
-        const tags = lv_tags.split(',');
-        const tag = tags.find((each) => each.startsWith(growing_tag));
-        const usable_mib = tag === undefined ? size_mib : Number(tag.slice(growing_tag.length));
-        const state = { growing: tag !== undefined, active: lv_attr[4] === 'a', thin: lv_attr[0] === 'V' };
-        return [lv_name, { size_mib, usable_mib, tags, has_thick_snapshot: lv_attr[0] === 'o', ...state }];
-      }),
-    );
   }
 
   /** Changes of one volume take turns. */
@@ -145,7 +154,7 @@ export function createLogicalVolumeDriver(
     changingSpace(lvm.change('lvremove', '--yes', idOf(volume)));
 
   async function removeVolumes(group: string, names: readonly string[]): Promise<void> {
-    const present = await volumesOf(group);
+    const present = await volumesOf(lvm, group);
     for (const name of names) if (present.has(name)) await removeVolume({ group, name });
   }
 
@@ -154,7 +163,7 @@ export function createLogicalVolumeDriver(
     return changing(disk, async (volume) => {
       const { group, name } = volume;
       const temporary = temporaryOf(volume);
-      const present = await volumesOf(group);
+      const present = await volumesOf(lvm, group);
       const size_mib = present.get(name)?.usable_mib;
       if (size_mib === disk.size) return;
       if (size_mib !== undefined)
@@ -177,68 +186,6 @@ export function createLogicalVolumeDriver(
         throw error;
       }
     });
-  }
-
-  /** Activates the volume, and zeroes what was added to it if that is still to be done. */
-  async function makeUsable(volume: VolumeName): Promise<Volume> {
-    const found = (await volumesOf(volume.group)).get(volume.name);
-    if (found === undefined) throw new DriverError('not-found', `${pathOf(volume)} does not exist`);
-    const { active, growing, usable_mib, size_mib } = found;
-    if (!active) await lvm.change('lvchange', '--activate', 'y', idOf(volume));
-    if (growing) {
-      await zeroRange(pathOf(volume), usable_mib * bytes_per_mib, (size_mib - usable_mib) * bytes_per_mib);
-      await lvm.change('lvchange', '--deltag', `${growing_tag}${usable_mib}`, idOf(volume));
-    }
-    return found;
-  }
-
-  /** A detached disk has no instance, and keeps the tag of its last one. */
-  async function retag(disk: DiskSpec, { tags }: Volume): Promise<void> {
-    const wanted = ownerTag(disk);
-    if (disk.instance_name === '' || tags.includes(wanted)) return;
-    const former = tags.flatMap((tag) => (tag.startsWith(owner_tag) ? ['--deltag', tag] : []));
-    await lvm.change('lvchange', ...former, '--addtag', wanted, idOf(nameOf(disk)));
-  }
-
-  /** What {@link canSnapshot} has found, by volume, so that a paused guest does not wait for another report. */
-  const known_thin = new Map<string, boolean>();
-
-  async function canSnapshot({ disk, snapshot }: SnapshotPair): Promise<boolean> {
-    const { group, name } = nameOf(disk);
-    const origin = (await volumesOf(group)).get(name);
-    if (origin === undefined || !origin.active || origin.growing || origin.size_mib < snapshot.size)
-      return false;
-    known_thin.set(`${group}/${name}`, origin.thin);
-    if (origin.thin) return true;
-    const { exclusive, thick_snapshots = false } = defaults();
-    if (exclusive || !thick_snapshots) return false;
-    const found = await readVolumeGroup(lvm, group);
-    // The table of changed chunks needs less than 1 % more.
-    return allocatableMib(found, false) >= origin.size_mib * 1.01 + found.extent_mib;
-  }
-
-  /** A thick snapshot gets space for every chunk of its origin, because LVM discards one that overflows. */
-  function createSnapshot({ disk, snapshot }: SnapshotPair): Promise<void> {
-    return changing(snapshot, async ({ name }) => {
-      const origin = nameOf(disk);
-      const thin = known_thin.get(idOf(origin)) ?? (await volumesOf(origin.group)).get(origin.name)?.thin;
-      known_thin.delete(idOf(origin));
-      const kind = thin ? ['--setactivationskip', 'n'] : ['--extents', '100%ORIGIN'];
-      const named = ['--yes', '--snapshot', '--name', name, '--addtag', ownerTag(snapshot)];
-      await changingSpace(lvm.change('lvcreate', ...named, ...kind, idOf(origin)));
-    });
-  }
-
-  /** LVM resizes the origin of a thick snapshot only while it is inactive, and the snapshot could then overflow. */
-  async function refuseGrowthOfOrigin(disk: DiskSpec): Promise<void> {
-    const volume = nameOf(disk);
-    const found = (await volumesOf(volume.group)).get(volume.name);
-    if (found?.has_thick_snapshot && found.size_mib < disk.size)
-      throw new DriverError(
-        'unsupported',
-        `${pathOf(volume)} cannot grow while it has LVM snapshots`,
-        'remove the snapshots first',
-      );
   }
 
   return {
@@ -276,7 +223,7 @@ export function createLogicalVolumeDriver(
 
     async info(disk) {
       const volume = nameOf(disk);
-      const found = (await volumesOf(volume.group)).get(volume.name);
+      const found = (await volumesOf(lvm, volume.group)).get(volume.name);
       return { exists: found !== undefined, size: found?.usable_mib ?? 0, path: pathOf(volume) };
     },
 
@@ -286,7 +233,8 @@ export function createLogicalVolumeDriver(
       for (const disk of disks) {
         const { group: name } = nameOf(disk);
         const group = groups.get(name) ?? (await readVolumeGroup(lvm, name));
-        if (group.volumes.some((each) => each.name === nameOf(disk).name)) await refuseGrowthOfOrigin(disk);
+        if (group.volumes.some((each) => each.name === nameOf(disk).name))
+          await refuseGrowthOfOrigin(lvm, disk);
         const layout = planLayout(group, wishOf(disk, defaults(), round));
         groups.set(name, afterLayout(group, layout));
         sizes.push(layout.size_mib);
@@ -306,13 +254,13 @@ export function createLogicalVolumeDriver(
 
     grow: (disk) =>
       changing(disk, async (volume) => {
-        const { size_mib, thin } = await makeUsable(volume);
+        const { size_mib, thin } = await makeUsable(lvm, volume);
         if (size_mib >= disk.size) return;
         await allocate(disk, async (layout) => {
           if (!thin) await lvm.change('lvchange', '--addtag', `${growing_tag}${size_mib}`, idOf(volume));
           await lvm.change('lvextend', '--yes', ...sizeArguments(layout), idOf(volume), ...layout.devices);
         });
-        await makeUsable(volume);
+        await makeUsable(lvm, volume);
       }),
 
     remove: (disk) =>
@@ -320,17 +268,17 @@ export function createLogicalVolumeDriver(
 
     activate: (disk) =>
       changing(disk, async (volume) => {
-        const found = await makeUsable(volume);
+        const found = await makeUsable(lvm, volume);
         // The disk may have come from another instance. A stale tag must not keep a guest from starting.
-        await retag(disk, found).catch(() => undefined);
+        await retag(lvm, disk, found).catch(() => undefined);
         return { kind: 'block', path: pathOf(volume) };
       }),
 
     deactivate: () => Promise.resolve(),
 
-    tag: (disk) => changing(disk, async (volume) => retag(disk, await makeUsable(volume))),
+    tag: (disk) => changing(disk, async (volume) => retag(lvm, disk, await makeUsable(lvm, volume))),
 
-    snapshots: { isPossible: canSnapshot, create: createSnapshot },
+    snapshots: lvmSnapshots({ lvm, defaults, changing, changingSpace }),
 
     volume_manager: {
       read,
