@@ -26,7 +26,7 @@ test('comments, messages, field names and ordinary words pass', () => {
     assert.deepEqual(linesOf(source), [], source);
 });
 
-test('names are allowed in the table, the drivers, the Ganeti layer and tests', () => {
+test('names are allowed in the table, the drivers, the mappings to Ganeti and tests', () => {
   const source = "const template = 'sharedfile';";
   for (const path of [
     'src/config/disk-templates.ts',
@@ -38,5 +38,6 @@ test('names are allowed in the table, the drivers, the Ganeti layer and tests', 
     assert.deepEqual(linesOf(source, path), [], path);
   assert.deepEqual(linesOf(source, 'src/drivers/storage/types.ts'), [1]);
   assert.deepEqual(linesOf(source, 'src/placement/balance/balance.ts'), [1]);
-  assert.deepEqual(linesOf("const template = 'drbd';", 'src/placement/balance/balance.ts'), []);
+  assert.deepEqual(linesOf("const template = 'drbd';", 'src/placement/balance/balance.ts'), [1]);
+  assert.deepEqual(linesOf(source, 'src/ganeti/way-back.ts'), [1]);
 });

@@ -10,13 +10,12 @@ const exceptions: readonly { readonly path: RegExp; readonly names?: readonly st
   // The table and the drivers.
   { path: /^src\/config\/disk-templates\.ts$/ },
   { path: /^src\/drivers\/storage\/(registry\.ts$|[^/]+\/)/ },
-  // The Ganeti compatibility layer, and placement's description of Ganeti's templates.
-  { path: /^(src\/ganeti|cli\/ganeti|cli\/htools)\// },
+  // The mappings to and from Ganeti's templates, Ganeti's ways to print them, and placement's own table.
+  { path: /^src\/ganeti\/(disks|export-document)\.ts$/ },
+  { path: /^cli\/(ganeti\/describe|htools\/show-policy)\.ts$/ },
   { path: /^src\/placement\/model\/(cluster|default-policy)\.ts$/ },
   // Ganeti has a data collector of this name.
   { path: /^src\/(config\/cluster\/data-collectors|node\/monitor\/mond\/collectors)\.ts$/, names: ['drbd'] },
-  // Placement gives the same answers as the htools, which treat these three specially.
-  { path: /^src\/placement\//, names: ['drbd', 'plain', 'blockdev'] },
 ];
 
 /** These are also ordinary words, so they count only on a line that is about templates. */

@@ -2,6 +2,7 @@
 
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
+import { fromGanetiTemplate } from '../../src/config/disk-templates.ts';
 import { parseYesNo } from '../options/key-values.ts';
 import { CliError } from '../runtime/exit-status.ts';
 
@@ -23,7 +24,8 @@ function translateTemplates(init: Command): void {
   const { drbdEnabled, enabledDiskTemplates } = init.opts();
   if (typeof enabledDiskTemplates !== 'string') return;
   if (drbdEnabled !== undefined && parseYesNo(drbdEnabled, '--drbd-enabled')) return;
-  init.setOptionValue('enabledDiskTemplates', enabledDiskTemplates.replaceAll(/\bdrbd\b/g, 'mirror'));
+  const own = enabledDiskTemplates.replaceAll(/\w+/g, (name) => fromGanetiTemplate(name, {}));
+  init.setOptionValue('enabledDiskTemplates', own);
 }
 
 export function lookUpAddresses(init: Command | undefined): void {

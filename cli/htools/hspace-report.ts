@@ -8,8 +8,12 @@ import {
   type ClusterStats,
 } from '../../src/placement/capacity/cluster-stats.ts';
 import { fixed, shortestDecimal } from '../../src/placement/formats/decimal.ts';
-import type { DiskTemplate, PlacementFailure } from '../../src/placement/model/cluster.ts';
-import { failureName } from '../../src/placement/model/cluster.ts';
+import {
+  type DiskTemplate,
+  failureName,
+  hasSecondaryInHtools,
+  type PlacementFailure,
+} from '../../src/placement/model/cluster.ts';
 import { type KeyValue, keyLines } from './print.ts';
 
 /** Which of the two ways of placing. */
@@ -113,7 +117,7 @@ export function reportSize(style: ReportStyle, way: Way, size: InstanceSize, tem
     return lines(
       prefixed(prefix, [
         ...sizeKeys(size, true),
-        ['RQN', template === 'drbd' ? '2' : '1'],
+        ['RQN', hasSecondaryInHtools(template) ? '2' : '1'],
         ['DISK_TEMPLATE', template],
       ]),
     );

@@ -4,12 +4,12 @@ import { cluster_parameter_list, clusterParameter } from '../config/cluster/clus
 import { ganetiCollectors } from '../config/cluster/data-collectors.ts';
 import { checkIPolicy, checkIPolicyParts, fillIPolicy } from '../config/cluster/ipolicy.ts';
 import { default_beparams, default_nicparams } from '../config/defaults.ts';
-import { isTakenInPlace } from '../config/disk-templates.ts';
+import { isTakenInPlace, template_without_disks, usesDrbd } from '../config/disk-templates.ts';
 import { hypervisor_names } from '../config/hypervisors/index.ts';
 import type { Cluster, GroupIPolicy, IPolicy, Params } from '../config/model.ts';
 import { fillHvParams } from '../config/params.ts';
 import { sameData } from '../config/store/canonical.ts';
-import { templateHere } from './disks.ts';
+import { template_after_drbd, templateHere } from './disks.ts';
 import type { GanetiDocument } from './document.ts';
 import type { Notes } from './notes.ts';
 import {
@@ -53,7 +53,7 @@ export function enabledToo(
   const all = Object.values(instances);
   const used = all.map(({ hypervisor }) => hypervisor).filter((each) => hypervisor_names.includes(each));
   const kinds = all.flatMap((each) =>
-    each.disks.length === 0 ? 'diskless' : each.disks.map((uuid) => disks[uuid]!.dev_type),
+    each.disks.length === 0 ? template_without_disks : each.disks.map((uuid) => disks[uuid]!.dev_type),
   );
   const templates = kinds.flatMap((kind) => templateAfter(kind, in_place) ?? []);
   const more = (before: readonly string[], needed: readonly string[]): readonly string[] => [
@@ -192,7 +192,9 @@ export function policyParts(
   if (!Array.isArray(theirs)) return rest;
   // Disks of DRBD come as files, and are mirrored afterwards.
   const meant = theirs.flatMap((each) =>
-    typeof each === 'string' ? [templateAfter(each, in_place), each === 'drbd' && !in_place && 'mirror'] : [],
+    typeof each === 'string'
+      ? [templateAfter(each, in_place), usesDrbd(each) && !in_place && template_after_drbd]
+      : [],
   );
   const ours = present.enabled_disk_templates.filter((each) => meant.includes(each));
   if (ours.length === 0) {
@@ -202,7 +204,7 @@ export function policyParts(
     );
     return rest;
   }
-  if (meant.includes('mirror') && !ours.includes('mirror'))
+  if (meant.includes(template_after_drbd) && !ours.includes(template_after_drbd))
     notes.add(whose, 'its instance policy allows drbd; enable the mirror template and add it to the policy');
   return { ...rest, 'disk-templates': ours };
 }

@@ -2,6 +2,8 @@
  * Where the data of Ganeti's disks is, and where Skein will look for it. Every disk becomes an image file under a name of
  * its own: an administrator brings the data there, since nothing may touch a disk before its guest has ended.
  */
+
+import { hasDisks, isShared, template_without_disks, usesDrbd } from '../config/disk-templates.ts';
 import { hypervisorTraits } from '../config/hypervisors/index.ts';
 import type { Cluster, Disk } from '../config/model.ts';
 import type { GanetiDisk, GanetiDocument, GanetiInstance } from './document.ts';
@@ -33,9 +35,12 @@ const templates: { readonly [theirs: string]: 'file' | 'sharedfile' } = {
   blockdev: 'file',
 };
 
+/** What the copy of a DRBD disk is converted to after the import. */
+export const template_after_drbd = 'mirror';
+
 /** Ganeti's disk template here; null: there is no such storage. */
 export function templateHere(theirs: string): string | null {
-  if (theirs === 'diskless') return theirs;
+  if (!hasDisks(theirs)) return theirs;
   return Object.hasOwn(templates, theirs) ? templates[theirs]! : null;
 }
 
@@ -62,7 +67,7 @@ function sourceOf({
 }
 
 function canMirror({ hypervisor }: GanetiInstance): boolean {
-  const devices = { disk_template: 'mirror', disks: [], nic_modes: [] };
+  const devices = { disk_template: template_after_drbd, disks: [], nic_modes: [] };
   return !hypervisorTraits(hypervisor)?.deviceProblem?.({}, devices);
 }
 
@@ -74,14 +79,15 @@ export function takeDisks(
   extent_mib: number,
 ): TakenDisks | string {
   const theirs = instance.disks.map((uuid) => document.disks[uuid]!);
-  if (theirs.length === 0) return { disk_template: 'diskless', disks: [], bring: [], was_mirrored: false };
+  if (theirs.length === 0)
+    return { disk_template: template_without_disks, disks: [], bring: [], was_mirrored: false };
   const kinds = [...new Set(theirs.map(({ dev_type }) => dev_type))];
   const lacking = kinds.find((kind) => templateHere(kind) === null);
   if (lacking !== undefined) return `Skein does not support its disk template ${lacking}`;
   const [disk_template = '', ...others] = [...new Set(kinds.map((kind) => templateHere(kind)!))];
   if (others.length > 0)
     return `it mixes the disk templates ${kinds.join(' and ')}, but all disks of an instance must have the same one`;
-  const dir = disk_template === 'sharedfile' ? dirs.shared_file_storage_dir : dirs.file_storage_dir;
+  const dir = isShared(disk_template) ? dirs.shared_file_storage_dir : dirs.file_storage_dir;
   if (dir === '')
     return `it has disk template ${kinds.join(', ')}, but the cluster has no directory for ${disk_template} disks (skein cluster modify --help)`;
 
@@ -105,5 +111,5 @@ export function takeDisks(
       instance: instance.uuid,
     });
   }
-  return { disk_template, disks, bring, was_mirrored: kinds.includes('drbd') && canMirror(instance) };
+  return { disk_template, disks, bring, was_mirrored: kinds.some(usesDrbd) && canMirror(instance) };
 }

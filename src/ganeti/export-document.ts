@@ -7,7 +7,14 @@ import { ganetiParameters } from '../config/cluster/cluster-parameters.ts';
 import { ganetiCollectors } from '../config/cluster/data-collectors.ts';
 import { fillIPolicy } from '../config/cluster/ipolicy.ts';
 import { default_ndparams } from '../config/defaults.ts';
-import { templateOf, volumeTemplate } from '../config/disk-templates.ts';
+import {
+  detachedTemplate,
+  isPoolEnabled,
+  templateOf,
+  usesDiskGate,
+  usesDrbd,
+  volumeTemplate,
+} from '../config/disk-templates.ts';
 import { isLimitName } from '../config/disks/disk-limits.ts';
 import { dataDisks, stateDisks } from '../config/disks/state-disks.ts';
 import { hypervisorTraits } from '../config/hypervisors/index.ts';
@@ -50,7 +57,7 @@ const templates: readonly string[] = [
 ];
 /** Mirrored disks are image files, too: Ganeti knows the owner's copy. */
 const templateThere = (ours: string): string =>
-  ours === 'drbd' ? 'plain' : templates.includes(ours) ? ours : 'file';
+  templates.find((theirs) => theirs === detachedTemplate(ours)) ?? 'file';
 
 type Table = { readonly [uuid: string]: object };
 
@@ -169,7 +176,7 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
     volume_group_name: cluster.volume_group_name ?? null,
     ...fixed_settings,
     data_collectors: ganetiCollectors(cluster, (setting) => setting),
-    ...(cluster.enabled_disk_templates.includes('gluster') && {
+    ...(isPoolEnabled(cluster, 'gluster-volume') && {
       gluster_storage_dir: '/var/run/ganeti/gluster',
     }),
   };
@@ -249,11 +256,11 @@ function instanceThere(
       about,
       'it is exported without its UEFI variables and TPM, and Ganeti will boot it with a BIOS',
     );
-  if (instance.disk_template === 'mirror')
+  if (usesDiskGate(instance.disk_template))
     notes.add(about, 'its mirrored disks are exported as file or plain disks, without the secondary replica');
-  if (instance.disk_template === 'rbd')
+  if (templateOf(instance.disk_template).pool === 'ceph-pool')
     notes.add(about, 'Ganeti needs the pool of its images: gnt-cluster modify -D rbd:pool=POOL');
-  if (instance.disk_template === 'drbd')
+  if (usesDrbd(instance.disk_template))
     notes.add(
       about,
       'its DRBD disks are exported as plain disks, without the secondary replica; take their devices down before Ganeti uses them',
@@ -313,8 +320,9 @@ function diskThere({ instances }: Present, disk: Disk): object {
     size: disk.size,
     mode: disk.mode,
     // DRBD's metadata is in a volume of its own, so the data volume is a plain disk.
-    logical_id:
-      disk.dev_type === 'drbd' ? [disk.params?.['vg'], `${disk.params?.['volume']}_data`] : disk.logical_id,
+    logical_id: usesDrbd(disk.dev_type)
+      ? [disk.params?.['vg'], `${disk.params?.['volume']}_data`]
+      : disk.logical_id,
     iv_name: disk.iv_name,
     nodes: node === undefined ? [] : [node],
     children: [],

@@ -1,6 +1,6 @@
 /** The cluster parameters that disks need if they stay where they are. Pure. */
 import { clusterParameter } from '../config/cluster/cluster-parameters.ts';
-import { isTakenInPlace, templateOf } from '../config/disk-templates.ts';
+import { detachedTemplate, isTakenInPlace, templateOf, usesDrbd } from '../config/disk-templates.ts';
 import { drbd_ports } from '../config/disks/drbd.ts';
 import type { Cluster, Params } from '../config/model.ts';
 import { fillDiskParams } from '../config/params.ts';
@@ -27,7 +27,7 @@ export function inPlaceDiskParams(sets: ParamSets): ParamSets {
  */
 function firstFreePort({ cluster, disks }: GanetiDocument, present: Cluster): Partial<Cluster> {
   const ports = Object.values(disks).flatMap((disk) =>
-    disk.dev_type === 'drbd' ? Number(disk.logical_id[2]) || [] : [],
+    usesDrbd(disk.dev_type) ? Number(disk.logical_id[2]) || [] : [],
   );
   const highest = ports.reduce((a, b) => Math.max(a, b), cluster.highest_used_port ?? 0);
   if (highest < clusterParameter(present, 'drbd_first_port')) return {};
@@ -43,7 +43,8 @@ export function inPlaceSettings(document: GanetiDocument, present: Cluster, note
       .filter(isTakenInPlace),
   );
   // A detached DRBD disk is a plain one.
-  if (used.has('drbd')) used.add('plain');
+  for (const template of [...used]) used.add(detachedTemplate(template));
+  const has_drbd = [...used].some(usesDrbd);
   const added = [...used].filter((template) => !present.enabled_disk_templates.includes(template));
   const sets = Object.entries(inPlaceDiskParams(document.cluster.diskparams)).flatMap(([template, set]) => {
     const before = fillDiskParams(present, undefined, template);
@@ -53,7 +54,7 @@ export function inPlaceSettings(document: GanetiDocument, present: Cluster, note
   });
   const needs_group =
     !present.volume_group_name && added.some((each) => templateOf(each).pool === 'volume-group');
-  const needs_drbd = used.has('drbd') && !present.drbd_enabled;
+  const needs_drbd = has_drbd && !present.drbd_enabled;
   if (needs_drbd)
     notes.add('the cluster', 'the template name drbd will mean real DRBD, and no longer mirror');
   return {
@@ -61,6 +62,6 @@ export function inPlaceSettings(document: GanetiDocument, present: Cluster, note
     ...(needs_group && { volume_group_name: document.cluster.volume_group_name ?? '' }),
     ...(needs_drbd && { drbd_enabled: true }),
     ...(sets.length > 0 && { diskparams: { ...present.diskparams, ...Object.fromEntries(sets) } }),
-    ...((used.has('drbd') || present.drbd_enabled) && firstFreePort(document, present)),
+    ...((has_drbd || present.drbd_enabled) && firstFreePort(document, present)),
   };
 }

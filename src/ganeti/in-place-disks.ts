@@ -1,5 +1,5 @@
 /** Ganeti's disks as Skein records them when they stay where they are. Pure. */
-import { isTakenInPlace, templateOf } from '../config/disk-templates.ts';
+import { isTakenInPlace, templateOf, usesDrbd, usesProviders } from '../config/disk-templates.ts';
 import type { Node, Params } from '../config/model.ts';
 import { fillDiskParams } from '../config/params.ts';
 import type { TakenDisks } from './disks.ts';
@@ -105,8 +105,8 @@ function singlePlace({ dev_type, logical_id, spindles }: GanetiDisk, volume_grou
   if (typeof first !== 'string' || typeof second !== 'string')
     return 'its logical_id does not contain its location';
   const place = { logical_id: [first, second] };
-  if (dev_type === 'ext') return { ...place, params: { provider: first } };
-  if (dev_type !== 'plain') return place;
+  if (usesProviders(dev_type)) return { ...place, params: { provider: first } };
+  if (templateOf(dev_type).pool !== 'volume-group') return place;
   return {
     ...place,
     params: { ...(first !== volume_group && { vg: first }), ...(spindles ? { spindles } : {}) },
@@ -131,10 +131,9 @@ export function keepDisks(
   const disks: TakenDisks['disks'][number][] = [];
   for (const [at, disk] of theirs.entries()) {
     const { uuid, dev_type, size } = disk;
-    const found =
-      dev_type === 'drbd'
-        ? drbdPlace(document, members, primary, disk)
-        : singlePlace(disk, present.cluster.volume_group_name ?? '');
+    const found = usesDrbd(dev_type)
+      ? drbdPlace(document, members, primary, disk)
+      : singlePlace(disk, present.cluster.volume_group_name ?? '');
     if (typeof found === 'string') return `disk ${at}: ${found}`;
     const { params: located, ...place } = found;
     const params = { ...ownParams(document, present, primary, node.uuid, disk), ...located };

@@ -1,5 +1,6 @@
 /** What Ganeti's configuration says about an instance, as far as a takeover depends on it. Pure. */
 
+import { usesDrbd } from '../config/disk-templates.ts';
 import type { GanetiDocument } from './document.ts';
 
 /** It also fits a document that was not checked, because the agent has no time to check a large one. */
@@ -20,7 +21,7 @@ export function instanceRecord({ instances, disks }: Document, uuid: string): In
   if (instance === undefined) return null;
   const own = instance.disks.map((disk) => disks[disk]!);
   const places = own.map((disk) => [disk.uuid, disk.serial_no, disk.size, disk.logical_id.slice(0, 5)]);
-  const drbd = own.filter(({ dev_type }) => dev_type === 'drbd');
+  const drbd = own.filter(({ dev_type }) => usesDrbd(dev_type));
   return {
     admin_state: instance.admin_state,
     disks_active: instance['disks_active'] === true,

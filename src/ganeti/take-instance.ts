@@ -2,7 +2,7 @@
 import { usesDrbd } from '../config/disk-templates.ts';
 import { hypervisorTraits } from '../config/hypervisors/index.ts';
 import type { Nic, Node, Params } from '../config/model.ts';
-import type { TakenDisks } from './disks.ts';
+import { type TakenDisks, template_after_drbd } from './disks.ts';
 import type { GanetiDocument, GanetiInstance } from './document.ts';
 import type { Notes } from './notes.ts';
 import { sameCdromType, takeBeParams, takeHvParams, takeNicParams, withoutConflicts } from './parameters.ts';
@@ -66,19 +66,19 @@ export function takeInstance(
     );
   if (
     !was_mirrored &&
-    given.disks.some((uuid) => document.disks[uuid]?.dev_type === 'drbd') &&
+    given.disks.some((uuid) => usesDrbd(document.disks[uuid]?.dev_type ?? '')) &&
     !usesDrbd(disk_template)
   )
     notes.add(
       about,
-      `its disks lose their second copy, because ${given.hypervisor} does not support the template mirror; to keep DRBD, import it in place`,
+      `its disks lose their secondary replica, because ${given.hypervisor} does not support the template mirror; to keep DRBD, import it in place`,
     );
   // The last step of its takeover mirrors it again.
   const own = {
     hypervisor: given.hypervisor,
     os: given.os ?? '',
     hvparams,
-    disk_template: was_mirrored ? 'mirror' : disk_template,
+    disk_template: was_mirrored ? template_after_drbd : disk_template,
   };
   return {
     type: 'instance-add',

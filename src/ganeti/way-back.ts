@@ -1,5 +1,5 @@
 /** Compares an instance with what Ganeti still records of it, before it is given back. Pure. */
-import { isShared } from '../config/disk-templates.ts';
+import { isShared, usesDrbd } from '../config/disk-templates.ts';
 import type { Disk, Instance } from '../config/model.ts';
 import type { GanetiDocument } from './document.ts';
 import { membersOf } from './import-plan.ts';
@@ -13,7 +13,7 @@ const volumesOf = (disks: readonly Placed[]): string =>
     disks.map(({ uuid, dev_type, logical_id, params }) => [
       uuid,
       dev_type,
-      dev_type === 'drbd' ? params?.['volume'] : logical_id,
+      usesDrbd(dev_type) ? params?.['volume'] : logical_id,
     ]),
   );
 
@@ -38,7 +38,7 @@ export function wayBackProblems(
       : [`its primary node in Ganeti is ${primary.name}; move it back first`];
   for (const [at, { dev_type, size, logical_id }] of ours.entries()) {
     // Ganeti shows a guest all of any other volume, whatever size it has recorded.
-    if (dev_type !== 'drbd') continue;
+    if (!usesDrbd(dev_type)) continue;
     const was = theirs.disks[at]!;
     if (size !== was.size) problems.push(`disk ${at} has ${size} MiB, but ${was.size} MiB in Ganeti`);
     if (logical_id.slice(0, 2).some((node) => !was.logical_id.slice(0, 2).includes(node)))

@@ -33,7 +33,7 @@ test('the sample of 2.16: all of it has its place, or is named', { skip }, () =>
     as_it_is.guests.every(({ was_mirrored }) => !was_mirrored),
     'Xen cannot use the template mirror',
   );
-  assert.ok(as_it_is.notes.some(({ text: note }) => /lose their second copy/.test(note)));
+  assert.ok(as_it_is.notes.some(({ text: note }) => /lose their secondary replica/.test(note)));
   assert.ok(as_it_is.notes.some(({ about }) => about[0] === 'network a network'));
 
   const under_kvm = planImport(

@@ -8,7 +8,12 @@
 import { fixed } from '../formats/decimal.ts';
 import { type AllocatorAnswer, failed, opcodeOf, successful } from '../formats/iallocator-answer.ts';
 import type { AllocatorInput, AllocatorRequest, WantedInstance } from '../formats/iallocator-format.ts';
-import { mirrorKind, type PlacementCluster, type PlacementInstance } from '../model/cluster.ts';
+import {
+  assumed_template,
+  mirrorKind,
+  type PlacementCluster,
+  type PlacementInstance,
+} from '../model/cluster.ts';
 import { currentCluster } from '../model/current-cluster.ts';
 import {
   buildTable,
@@ -101,7 +106,9 @@ function instancesAfter({ table, placed }: Run, request: AllocatorRequest): read
       return [...own, ...placed];
     case 'allocate-secondary':
       return own.map((instance, at) =>
-        at === request.instance && instance.secondary >= 0 ? { ...instance, template: 'drbd' } : instance,
+        at === request.instance && instance.secondary >= 0
+          ? { ...instance, template: assumed_template.two_nodes }
+          : instance,
       );
     default:
       return own;
@@ -294,7 +301,7 @@ function inGroup<T extends Described>(
 function answerAllocateSecondary(run: Run, index: number): AllocatorAnswer {
   const { cluster, table } = run;
   const primary = table.primary[index]!;
-  const instance = { ...cluster.instances[index]!, template: 'drbd' as const };
+  const instance = { ...cluster.instances[index]!, template: assumed_template.two_nodes };
   if (table.secondary[index]! >= 0) return failed('Instance already has a secondary');
   const placing = openPlacing(table);
   moveOut(placing.residents, primary, cluster.instances[index]!);

@@ -7,7 +7,12 @@
  * better, so that nodes are filled up. Skein's own soft rules come before all that: what breaks fewer of them is better.
  */
 
-import type { PlacementCluster, PlacementFailure, PlacementInstance } from '../model/cluster.ts';
+import {
+  assumed_template,
+  type PlacementCluster,
+  type PlacementFailure,
+  type PlacementInstance,
+} from '../model/cluster.ts';
 import { instanceBreach, policyAt } from '../model/policy.ts';
 import {
   addPrimary,
@@ -220,7 +225,7 @@ function smallestOf(cluster: PlacementCluster, node: number): readonly Demand[] 
         auto_balance: false,
         primary: -1,
         secondary: -1,
-        template: 'plain',
+        template: assumed_template.one_node,
         tags: [],
         spindle_use: spec.spindle_use,
         forthcoming: false,

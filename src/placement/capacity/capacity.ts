@@ -18,7 +18,13 @@ import {
   type Wanted,
 } from '../allocate/allocate.ts';
 import { othersOf } from '../allocate/allocate-group.ts';
-import type { DiskTemplate, PlacementFailure, PlacementInstance, Spec } from '../model/cluster.ts';
+import {
+  type DiskTemplate,
+  hasSecondaryInHtools,
+  type PlacementFailure,
+  type PlacementInstance,
+  type Spec,
+} from '../model/cluster.ts';
 import { demandOf, mark, type Table, undoTo } from '../model/table.ts';
 import { isRedundant, openRedundancy } from '../redundancy/redundancy.ts';
 import { moveOutNewest, residentOf } from '../redundancy/residents.ts';
@@ -87,7 +93,7 @@ export function capacityCandidates(
   const online = nodes.flatMap(({ group }, node) =>
     table.offline[node] === 0 && mayUse(group) ? [node] : [],
   );
-  if (template !== 'drbd') return { primaries: online, secondariesOf: null };
+  if (!hasSecondaryInHtools(template)) return { primaries: online, secondariesOf: null };
   const secondaries = new Map(
     online.map((node) => {
       const mates = online.filter((other) => nodes[other]!.group === nodes[node]!.group);
@@ -152,7 +158,7 @@ const least_long_run = 20;
 function fillUp(placing: Placing, wanted: Wanted, options: CapacityOptions, most: number | null): Filling {
   const trail = openTrail(placing, wanted);
   const unchecked = { ...options, capacity_checks: false };
-  if (!options.capacity_checks || wanted.instance.template === 'drbd') {
+  if (!options.capacity_checks || hasSecondaryInHtools(wanted.instance.template)) {
     return { failures: extend(trail, unchecked, most), solutions: trail.solutions };
   }
   let limit = most;

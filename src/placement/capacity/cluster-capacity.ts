@@ -4,7 +4,7 @@
  * looked at one by one or what is wrong is accepted.
  */
 import { openPlacing } from '../allocate/allocate.ts';
-import type { DiskTemplate } from '../model/cluster.ts';
+import { type DiskTemplate, hasSecondaryInHtools } from '../model/cluster.ts';
 import { cloneTable, FAILS_N1, STRIDE, type Table } from '../model/table.ts';
 import { isRedundant, openRedundancy, type RedundancyOptions } from '../redundancy/redundancy.ts';
 import { type Residents, readResidents } from '../redundancy/residents.ts';
@@ -97,7 +97,7 @@ export function measureCapacity(table: Table, request: CapacityRequest): Cluster
   const any_left = cluster.groups.some((_, group) => mayUse(group));
   const stopped = !accepted && !(independent && any_left) && bad_nodes.length > 0;
   if (!stopped && options.candidates.primaries.length === 0) {
-    const problem = template === 'drbd' ? 'Not enough online nodes' : 'No online nodes';
+    const problem = hasSecondaryInHtools(template) ? 'Not enough online nodes' : 'No online nodes';
     return `failure during allocation: ${problem}`;
   }
   const measure = (size: InstanceSize, fill: (placing: ReturnType<typeof openPlacing>) => CapacityRun) => {

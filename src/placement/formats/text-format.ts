@@ -7,16 +7,17 @@
  * where the original would go on with nonsense: sizes and counts must not be negative. Every refusal is an
  * {@link InputError} with the number of the line, the value, and what was expected.
  */
-import type {
-  AllocPolicy,
-  DiskTemplate,
-  InstancePolicy,
-  MinMaxSpec,
-  PlacementCluster,
-  PlacementGroup,
-  PlacementInstance,
-  PlacementNode,
-  Spec,
+import {
+  type AllocPolicy,
+  type DiskTemplate,
+  hasSecondaryInHtools,
+  type InstancePolicy,
+  type MinMaxSpec,
+  type PlacementCluster,
+  type PlacementGroup,
+  type PlacementInstance,
+  type PlacementNode,
+  type Spec,
 } from '../model/cluster.ts';
 import { default_policy } from '../model/default-policy.ts';
 import { InputError, quoted } from './input-error.ts';
@@ -232,7 +233,7 @@ function parseInstance(row: Row, node_at: ReadonlyMap<string, number>): Placemen
       run_statuses.join(' or '),
     );
   }
-  if (secondary === primary && template === 'drbd') {
+  if (secondary === primary && hasSecondaryInHtools(template)) {
     throw wrong(
       row,
       `Instance ${name} has same primary and secondary node - ${primary_name}`,

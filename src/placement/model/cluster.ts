@@ -240,3 +240,17 @@ export const mirrorKind: { readonly [template in DiskTemplate]: MirrorKind } = {
   gluster: 'external',
   mirror: 'internal',
 };
+
+/** The templates that the htools assume where a request names none. */
+export const assumed_template = { one_node: 'plain', two_nodes: 'drbd' } as const;
+
+/** Whether the htools give it a secondary node. They do not know `mirror`, so this differs from {@link mirrorKind}. */
+export const hasSecondaryInHtools = (template: DiskTemplate): boolean => template === 'drbd';
+
+/** Whether its disks count against the space of their nodes. The htools do not count files. */
+export const takesNodeDisk = (template: DiskTemplate): boolean =>
+  template === 'plain' || mirrorKind[template] === 'internal';
+
+/** The htools do not count on an adopted block device being there on other nodes. */
+export const startsAnywhere = (template: DiskTemplate): boolean =>
+  mirrorKind[template] === 'external' && template !== 'blockdev';

@@ -26,6 +26,7 @@ import {
   type PlacementCluster,
   type PlacementFailure,
   type PlacementInstance,
+  takesNodeDisk,
 } from './cluster.ts';
 import { type ClusterTags, readTags } from './tags.ts';
 
@@ -276,7 +277,7 @@ function newDemand(
         status === 'ERROR_wrongnode'),
     reserves_memory: instance.auto_balance && status !== 'ADMIN_offline',
     uses_cpus: status !== 'ADMIN_offline',
-    local: template === 'plain' || mirrorKind[template] === 'internal' || instance.local_disk === true,
+    local: takesNodeDisk(template) || instance.local_disk === true,
     mirrored: mirrorKind[template] === 'internal',
     forthcoming,
     cpu_load: instance.utilisation.cpu,

@@ -2,7 +2,7 @@
  * Who has its primary on which node, and what becomes of it when that node dies. Follows a {@link Table} whose primaries
  * and secondaries change; reservations are not in it, there is nothing of them to restart.
  */
-import { type DiskTemplate, mirrorKind, type PlacementInstance } from '../model/cluster.ts';
+import { type DiskTemplate, mirrorKind, type PlacementInstance, startsAnywhere } from '../model/cluster.ts';
 import { instanceBreach, policyAt } from '../model/policy.ts';
 import type { Demand, Table } from '../model/table.ts';
 
@@ -15,8 +15,7 @@ export const RECREATED = 2;
 
 function rescueOf(template: DiskTemplate): 0 | 1 | 2 {
   if (mirrorKind[template] === 'internal') return TAKES_OVER;
-  // The htools do not count on an adopted block device being there on other nodes.
-  return mirrorKind[template] === 'external' && template !== 'blockdev' ? STARTS_ANYWHERE : RECREATED;
+  return startsAnywhere(template) ? STARTS_ANYWHERE : RECREATED;
 }
 
 export interface Resident {
