@@ -13,6 +13,7 @@ import { oobProgram } from '../cli/lab/layout.ts';
 import { signalProcess } from '../cli/lab/proc.ts';
 import { default_ha } from '../src/config/defaults.ts';
 import { horizonMs } from '../src/config/ha/failover-timeout.ts';
+import { evidenceTerm } from '../src/text/terms.ts';
 import { cliOk, findAgent, killHard, leaderOf, othersThan, rows } from '../test/cluster/support.ts';
 import { guestProcesses, runsOnce } from '../test/cluster/support-guest.ts';
 import { addRecordGuest, recorderOf } from '../test/long/add-record-guest.ts';
@@ -143,7 +144,7 @@ async function away(context: BenchContext, lab: Lab, watched: Watched, what: Cas
 
 async function needEvidence(lab: Lab, via: string, kind: string): Promise<void> {
   const why = await cliOk(lab, via, ['instance', 'why', guest]);
-  if (!why.includes(`${kind}: `)) throw new Error(`expected evidence ${kind}: ${why}`);
+  if (!why.includes(`  ${evidenceTerm(kind)}: `)) throw new Error(`expected evidence ${kind}: ${why}`);
 }
 
 /** When the host's keeper last signed a release, by the wall clock. */

@@ -5,6 +5,7 @@
 import { Command, CommanderError } from 'commander';
 import { ApiCallError } from '../src/node/api/api-client.ts';
 import { version } from '../src/node/host/version.ts';
+import { failureText } from '../src/text/terms.ts';
 import { ganeti_nouns } from './ganeti/nouns.ts';
 import { expectCommand } from './runtime/asked-command.ts';
 import { adviceOfCode, CliError, errorText, exit_status, exitOfCode } from './runtime/exit-status.ts';
@@ -333,7 +334,7 @@ function exitOf(error: unknown, terminal: Terminal, program: Command, typed: rea
     return error.exit;
   }
   if (error instanceof ApiCallError) {
-    const message = takesOpcodes(commandOf(program, typed)) ? error.message : withoutOpcode(error.message);
+    const message = takesOpcodes(commandOf(program, typed)) ? error.message : failureText(error.message);
     report(terminal, message, error.next === '' ? adviceOfCode(error.code) : error.next);
     return exitOfCode(error.code);
   }
@@ -350,8 +351,3 @@ function exitOf(error: unknown, terminal: Terminal, program: Command, typed: rea
 }
 
 const takesOpcodes = (command: Command): boolean => command.name().startsWith('submit');
-
-/** The agent names the opcode and its parameter, as API clients need. The user of a command has typed neither. */
-function withoutOpcode(message: string): string {
-  return message.replace(/^OP_\w+: (invalid \w+)?/, (_, invalid = '') => invalid.replaceAll('_', ' '));
-}

@@ -275,7 +275,17 @@ test('status, raft transfer, why, watch', async () => {
   }));
   assert.equal(
     (await run('instance', 'why', 'web1')).out,
-    'runs on n1\n1970-01-01 00:00:00 epoch 1 n1\n  create: created\n',
+    'runs on n1\n1970-01-01 00:00:00 epoch 1 n1\n  created: created\n',
+  );
+  const evidence = { kind: 'horizon', text: 'n1 is down' };
+  agent.handle('instance.why', () => ({
+    lines: [],
+    log: [{ time: 0, epoch: 2, from: 'n1', to: 'n2', evidence }],
+  }));
+  assert.match((await run('instance', 'why', 'web1')).out, /^ {2}failover timeout: n1 is down$/m);
+  assert.deepEqual(
+    JSON.parse((await run('--json', 'instance', 'why', 'web1')).out).log[0].evidence,
+    evidence,
   );
   agent.handle('events', ({ event }) => {
     event({ index: 5, time: 0, kind: 'leader', name: 'n1', text: 'leads' });

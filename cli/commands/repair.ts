@@ -1,6 +1,7 @@
 /** `skein repair`: automatic repair, and Ganeti's tags that suspend it (docs/reference/repair.md). */
 
 import type { OpInput } from '../../src/config/model.ts';
+import { conditionText } from '../../src/text/terms.ts';
 import { parseDuration } from '../options/sizes.ts';
 import { formatTime } from '../output/fields.ts';
 import { formatTable } from '../output/table.ts';
@@ -96,7 +97,7 @@ async function status(session: Session): Promise<void> {
   else if (rows.length === 0) session.print('No repairs are running or suspended.');
   else {
     // JSON keeps the value of the node's health field.
-    const shown = rows.map(([what, state]) => [what, state.replace(/^ailing:/, 'degraded:')]);
+    const shown = rows.map(([what, state]) => [what, conditionText(state)]);
     session.printLines(formatTable(columns, shown, { headers: true, separator: null }));
   }
 }

@@ -2,6 +2,7 @@
 
 import { ApiCallError } from '../../src/node/api/api-client.ts';
 import type { ClusterEvent } from '../../src/node/api/api-data.ts';
+import { eventText } from '../../src/text/terms.ts';
 import { parseWhole } from '../options/key-values.ts';
 import { formatTime } from '../output/fields.ts';
 import { addExamples } from '../runtime/examples.ts';
@@ -15,7 +16,7 @@ interface WatchOptions {
 }
 
 export function eventLine(event: ClusterEvent): string {
-  return `${formatTime(event.time)} ${event.kind.padEnd(8)} ${event.name === '' ? '' : `${event.name}: `}${event.text}`;
+  return `${formatTime(event.time)} ${event.kind.padEnd(8)} ${event.name === '' ? '' : `${event.name}: `}${eventText(event)}`;
 }
 
 async function follow(session: Session, since: number, state: { readonly ended: boolean }): Promise<void> {

@@ -1,6 +1,7 @@
 /** What Ganeti's `info` commands tell of an object, under the words that scripts look for. Pure. */
 
 import { poolOf, templateOf } from '../../src/config/disk-templates.ts';
+import { conditionText } from '../../src/text/terms.ts';
 import { formatSize } from '../options/sizes.ts';
 import { formatTime, type Row } from '../output/fields.ts';
 import { pythonText } from './job-lines.ts';
@@ -113,7 +114,7 @@ function describeNode(row: Row): Dict {
     'primary for instances': list(row.pinst_list),
     'secondary for instances': list(row.sinst_list),
     'node parameters': withDefaults(row.ndparams, row.custom_ndparams),
-    health: row.health_reason === '' ? row.health : `${row.health}: ${row.health_reason}`,
+    health: conditionText([row.health, row.health_reason].filter(Boolean).join(': ')),
   };
 }
 

@@ -7,6 +7,7 @@ import type { Job } from '../../src/config/model.ts';
 import { ApiCallError } from '../../src/node/api/api-client.ts';
 import type { JobEvent } from '../../src/node/api/api-data.ts';
 import { printable } from '../../src/text/escape.ts';
+import { failureText } from '../../src/text/terms.ts';
 import { ctime } from '../ganeti/ctime.ts';
 import { CliError, type ExitStatus, errorText, exit_status } from '../runtime/exit-status.ts';
 import { retry_pauses_ms, type Session } from '../runtime/session.ts';
@@ -186,7 +187,7 @@ export function reportEnd(session: Session, job: Job, quiet: boolean): ExitStatu
     return exit_status.failure;
   }
   const failed = job.ops.find((op) => op.status === 'error');
-  const why = failed && (session.globals.ganeti ? opError(failed) : opFailure(failed).message);
+  const why = failed && (session.globals.ganeti ? opError(failed) : failureText(opFailure(failed).message));
   const advice = failed ? opAdvice(failed, job.id) : `skein job info ${job.id}`;
   session.terminal.err(errorText(`job ${job.id} failed: ${why ?? 'no reason given'}`, advice));
   return exit_status.failure;

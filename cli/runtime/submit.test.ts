@@ -362,6 +362,9 @@ test('a failed job: reason, advice, status 1; a canceled one likewise', async ()
     agent.handle('job.watch', () => fakeJob(40, 'error', op));
     assert.equal((await run('job', 'watch', '40')).err, `skein: job 40 failed: ${message}\n${advice}`);
   }
+  const result = ['OpPrereqError', ['OP_TAGS_SET: too many tags', 'wrong_input']];
+  agent.handle('job.watch', () => fakeJob(40, 'error', { result }));
+  assert.equal((await run('job', 'watch', '40')).err, 'skein: job 40 failed: too many tags\n');
   agent.handle('job.watch', () => fakeJob(40, 'canceled'));
   const canceled = await run('instance', 'start', 'web1');
   assert.equal(canceled.status, 1);

@@ -110,7 +110,7 @@ describe('node loss', { timeout: 480_000 }, () => {
     assert.ok(Number(silent[1]) >= Number(silent[2]), change.evidence.text);
     assert.equal(change.from, home);
     assert.equal(change.epoch, epoch + 1);
-    assert.match(await cliOk(lab, steady, ['instance', 'why', 'web1']), /horizon/);
+    assert.match(await cliOk(lab, steady, ['instance', 'why', 'web1']), /^ {2}failover timeout: /m);
 
     const counts = await countOnConsole(lab, steady, 'web1');
     assert.ok((counts[0] ?? 0) > (counted.at(-1) ?? 0), `${counts[0]} follows ${counted.at(-1)}`);

@@ -110,7 +110,7 @@ describe('power', { timeout: 480_000 }, () => {
       `old process seen last after ${old.last_running_ms - cut_ms} ms, new one after ${moved.first_ms - cut_ms} ms`,
     );
     const why = await cliOk(lab, leader, ['instance', 'why', 'bare1']);
-    assert.match(why, /power: .*reports that n\d is powered off/);
+    assert.match(why, /powered off: .*reports that n\d is powered off/);
     const row = await rowOf(lab, leader, 'node', target);
     assert.deepEqual([row.health, row.powered], ['fenced', false]);
     assert.match(await isPowered(), /unpowered$/);
@@ -159,7 +159,10 @@ describe('power', { timeout: 480_000 }, () => {
     await cliOk(lab, leader, ['node', 'vouch-off', home, '--yes', '--by', 'ann', '--reason', 'plug pulled']);
     await waitUntil(async () => (await runsOnce(lab, leader, 'bare1')).node !== home, 'it to run elsewhere');
     const why = await cliOk(lab, leader, ['instance', 'why', 'bare1']);
-    assert.match(why, /word: ann confirmed that n\d is powered off in boot \d+ \(plug pulled\)/);
+    assert.match(
+      why,
+      /manual fence confirmation: ann confirmed that n\d is powered off in boot \d+ \(plug pulled\)/,
+    );
     assert.match(await cliOk(lab, leader, ['node', 'list', '-o', 'name,word', home]), /off, says ann/);
     await labPowerOn(lab, home);
     const row = async () => rowOf(lab, leader, 'node', home);

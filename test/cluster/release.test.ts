@@ -74,7 +74,7 @@ describe('released', { timeout: 500_000 }, () => {
     assert.ok(since_ms <= most_after_release_ms, `${since_ms} ms`);
     assert.match(
       await cliOk(lab, leader, ['instance', 'why', 'web']),
-      /released: the keeper of .* has stopped the instance/,
+      /self-fenced: the keeper of .* has stopped the instance/,
     );
   });
 });

@@ -1,4 +1,5 @@
 /** Calls the remote API of the node that served the page. */
+import { failureText } from '../../src/text/terms.ts';
 
 export class ApiError extends Error {
   /** The HTTP status, or 0 if the node did not answer. */
@@ -33,7 +34,7 @@ async function errorOf(response: Response): Promise<ApiError> {
     /&(amp|lt|gt|quot|#x27);/g,
     (_, name: string) => entities[name]!,
   );
-  return new ApiError(response.status, text, body);
+  return new ApiError(response.status, failureText(text), body);
 }
 
 /** Returns a successful response. @throws ApiError */

@@ -1,5 +1,6 @@
 /** Submits jobs and follows them, also across a change of leader. */
 import { useEffect, useState } from 'preact/hooks';
+import { failureText } from '../../src/text/terms.ts';
 import type { Op } from '../actions/action.ts';
 import { ApiError, get, query, send, sleep } from './client.ts';
 import { onEvent } from './events.ts';
@@ -41,7 +42,7 @@ export function jobError({ ops }: Job): string | null {
   const failed = ops.find(({ status }) => status === 'error');
   if (!failed) return null;
   const message: unknown = (failed.result as [string, unknown[]] | null)?.[1]?.[0];
-  return typeof message === 'string' ? message : JSON.stringify(failed.result);
+  return typeof message === 'string' ? failureText(message) : JSON.stringify(failed.result);
 }
 
 export const jobLog = ({ ops }: Job): readonly { readonly time: number; readonly text: string }[] =>

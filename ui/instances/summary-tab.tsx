@@ -1,4 +1,5 @@
 import { os_image_param } from '../../src/config/instances/os-parameters.ts';
+import { evidenceText } from '../../src/text/terms.ts';
 import { get, path } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { Badge, Tags } from '../components/badge.tsx';
@@ -102,7 +103,7 @@ function Placement({ instance: { name, pnode, status } }: { readonly instance: I
                   <li key={epoch}>
                     {from ? `Moved from ${from} to ${to}` : `Placed on ${to}`},{' '}
                     <span title={dateTime(time)}>{ago(time)}</span>
-                    <div class="hint">{evidence.text}</div>
+                    <div class="hint">{evidenceText(evidence.text)}</div>
                   </li>
                 ))}
             </ul>

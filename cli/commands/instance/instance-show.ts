@@ -1,5 +1,6 @@
 /** `skein instance info|why|list-fields`. */
 import type { Command } from 'commander';
+import { evidenceTerm, evidenceText } from '../../../src/text/terms.ts';
 import { dumpLines } from '../../output/dump.ts';
 import { formatTime } from '../../output/fields.ts';
 import { printInfo } from '../../output/info.ts';
@@ -39,11 +40,14 @@ export function registerInstanceShow(parent: Command, wrap: Wrap): void {
           session.printJson(answer);
           return;
         }
-        session.printLines(answer.lines);
+        session.printLines(
+          answer.lines.map((line) => line.replace(/^released(?=: the keeper)/, evidenceTerm)),
+        );
         for (const change of answer.log) {
           const where = change.from === '' ? change.to : `${change.from} -> ${change.to}`;
           session.print(`${formatTime(change.time)} epoch ${change.epoch} ${where}`);
-          session.printLines(dumpLines(`${change.evidence.kind}: ${change.evidence.text}`, 2));
+          const { kind, text } = change.evidence;
+          session.printLines(dumpLines(`${evidenceTerm(kind)}: ${evidenceText(text)}`, 2));
         }
       }),
     );

@@ -1,18 +1,8 @@
 /** The text of `skein node info`: what matters most comes first, and the rest is grouped under headings. */
+
+import { conditionTerm } from '../../../src/text/terms.ts';
 import { formatTime, type Row } from '../../output/fields.ts';
 import { type Fact, isGiven, joined, list, parameters, section, size } from '../../output/sections.ts';
-
-/** The values of the field `condition`, which `node list` shows, in words. */
-const conditions: Readonly<Record<string, string>> = {
-  member: 'healthy',
-  ailing: 'degraded',
-  suspect: 'unreachable',
-  lost: 'down',
-  fenced: 'down and powered off',
-  returning: 'back, waiting for stable heartbeats',
-  repaired: 'no instance depends on it',
-  flapping: 'drained after repeated failures',
-};
 
 const yesNo = (value: unknown): string => (typeof value === 'boolean' ? (value ? 'yes' : 'no') : '');
 
@@ -24,7 +14,7 @@ function summary(row: Row): readonly Fact[] {
   const flags = [row.drained === true ? 'drained' : '', row.offline === true ? 'marked offline' : ''];
   const has_trouble = row.health !== 'member';
   return [
-    ['State', joined([...state.map((word) => conditions[word] ?? word), ...flags])],
+    ['State', joined([...state.map(conditionTerm), ...flags])],
     ['Reason', has_trouble ? row.health_reason : ''],
     ['Since', has_trouble && isGiven(row.health_since) ? formatTime(row.health_since) : ''],
     ['Role', row.master === true ? 'leader' : row.voter === true ? 'voter' : 'non-voting member'],

@@ -438,7 +438,7 @@ export const differences: readonly Difference[] = [
   {
     why: 'the health of a node is Skein’s own',
     asked: ['gnt-node info n1'],
-    differs: ['output: "  health: member" ours alone'],
+    differs: ['output: "  health: healthy" ours alone'],
   },
   {
     why: 'memory stands for maxmem and minmem, and is reported as those',

@@ -1,0 +1,55 @@
+/**
+ * The standard terms for internal names, for output that people read. The state, JSON, list fields and metrics keep the
+ * internal names, because scripts and other releases depend on them. An unknown name is shown as it is.
+ */
+
+const conditions: Readonly<Record<string, string>> = {
+  member: 'healthy',
+  ailing: 'degraded',
+  suspect: 'unreachable',
+  lost: 'down',
+  fenced: 'down and powered off',
+  returning: 'back, waiting for stable heartbeats',
+  repaired: 'no instance depends on it',
+  flapping: 'drained after repeated failures',
+  heard: 'reachable',
+};
+
+const evidence_kinds: Readonly<Record<string, string>> = {
+  create: 'created',
+  boot: 'node rebooted',
+  power: 'powered off',
+  released: 'self-fenced',
+  word: 'manual fence confirmation',
+  horizon: 'failover timeout',
+};
+
+/** For a node's health, or for one word of its field `condition`. */
+export const conditionTerm = (name: string): string => conditions[name] ?? name;
+
+/** For the kind of evidence on which an instance got a new owner. */
+export const evidenceTerm = (kind: string): string => evidence_kinds[kind] ?? kind;
+
+/** For a text of the form `CONDITION: reason`. The manual and other messages use `lost`, `fenced` and `suspect` too, so they stay. */
+export const conditionText = (text: string): string =>
+  text.replace(/^(member|ailing|heard)(?=:|$)/, conditionTerm);
+
+/** For the stored text of evidence. */
+export const evidenceText = (text: string): string =>
+  text.replace(/(; job \d+) vouched for the copy on /, '$1 accepted the replica on ');
+
+export function eventText({ kind, text }: { readonly kind: string; readonly text: string }): string {
+  if (kind === 'node') return conditionText(text);
+  return evidenceText(text.replace(/(?<=^assigned to \S+, epoch \d+ \()\w+/, evidenceTerm));
+}
+
+/** For an error. The agent names the opcode and its parameter, as API clients need, but a person has typed neither. */
+export function failureText(message: string): string {
+  return message
+    .replace(/^(?:Invalid body parameters: )?OP_\w+: (invalid \w+)?/, (_, invalid = '') =>
+      invalid.replaceAll('_', ' '),
+    )
+    .replace(/^OP_\w+(?= cannot resume: )/, 'the job')
+    .replace(/(?<=\(the evidence ")\w+/, evidenceTerm)
+    .replace('(its health is member)', '(it counts as healthy)');
+}
