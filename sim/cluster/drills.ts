@@ -5,8 +5,12 @@ import { Knobs } from '../kit/knobs.ts';
 import type { Acts } from './acts.ts';
 import type { SimCluster } from './cluster.ts';
 import type { RecipeJobs } from './recipe-jobs.ts';
+import { target } from './recipes/data.ts';
+import { op } from './recipes/recipe.ts';
 
 const drill_salt = 0xd411;
+/** A repair that interrupted this many jobs one by one would be late, so it has to overtake them. */
+const long_queue = 40;
 /** Steps hang for longer than any repair may take. Then they continue, because some repairs rightly wait for them. */
 const hang_after_fault_ms = 90_000;
 
@@ -57,6 +61,11 @@ export class Drills {
     for (let left = knobs.integer(2, 10); left > 0; left -= 1) {
       this.#jobs.submitAny(knobs.chance(0.6) ? victim : undefined);
       await cluster.run(knobs.integer(1, 2_000));
+    }
+    if (knobs.chance(0.2)) {
+      for (let left = long_queue; left > 0; left -= 1)
+        this.#jobs.submit([op('BACKUP_CREATE', { instance_name: victim.name, target })]);
+      await cluster.run(1_000);
     }
     const [host] = cluster.oracles.hostsRunning(victim.uuid);
     const is_healthy = cluster

@@ -20,6 +20,15 @@ export const repair_first_mutants: readonly Mutant[] = [
     'CreatedBackup>({\n    lease: true,\n    writes: true,\n    abortable: true,',
     'CreatedBackup>({\n    lease: true,\n    writes: true,',
   ),
+  {
+    name: 'repair-waits-its-turn',
+    danger: 'A guest stays down until the jobs that were queued before its repair have ended.',
+    simulator: 'drills',
+    edits: [
+      { file: 'src/ops/engine/waiting-jobs.ts', find: 'return repair_priority;', replace: 'return 0;' },
+      { file: 'src/ops/engine/scheduler.ts', find: 'most_repairs - running.urgentRepairs()', replace: '0' },
+    ],
+  },
   drilled(
     'what-if-forgets-mirrors',
     'The prediction says that a mirrored guest stays down, but it fails over.',
