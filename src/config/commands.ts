@@ -19,11 +19,9 @@ import * as networks from './networks/commands.ts';
 import * as nodes from './nodes/commands.ts';
 import * as snapshots from './snapshots/commands.ts';
 import { checkShape } from './store/check-shape.ts';
-import type { CommandWith } from './store/declare-command.ts';
-import { type CommandDeclaration, command, type Subject } from './store/declare-command.ts';
+import { type CommandDeclaration, type CommandWith, command, type Subject } from './store/declare-command.ts';
 import { mergeUnique } from './store/merge-unique.ts';
-import type { Refusal } from './store/refused.ts';
-import { refuse, shown } from './store/refused.ts';
+import { type Refusal, refuse, shown } from './store/refused.ts';
 
 export type { Refusal };
 

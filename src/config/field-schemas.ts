@@ -5,8 +5,7 @@
 
 import * as z from 'zod';
 import { limits } from './limits.ts';
-import type { Verdict } from './validate.ts';
-import { checkHostName, checkId, checkInstanceName, checkIp, checkTag } from './validate.ts';
+import { checkHostName, checkId, checkInstanceName, checkIp, checkTag, type Verdict } from './validate.ts';
 import type { Params } from './value-types.ts';
 
 export function checked(check: (text: string) => Verdict): z.ZodString {

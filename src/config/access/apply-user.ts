@@ -7,8 +7,7 @@ import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import { checkRights } from './api-token.ts';
-import type { LoginProof, Session, User } from './user-schemas.ts';
-import { loginProof, session, user } from './user-schemas.ts';
+import { type LoginProof, loginProof, type Session, session, type User, user } from './user-schemas.ts';
 
 function needUser(draft: Draft, name: string): User {
   return draft.get('users', name) ?? refuse('not-found', `there is no user ${shown(name)}`);

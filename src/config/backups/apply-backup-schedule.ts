@@ -6,8 +6,7 @@ import { applyJobSubmit } from '../jobs/apply-job.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
-import type { BackupSchedule } from './backup-schedule.ts';
-import { backupSchedule } from './backup-schedule.ts';
+import { type BackupSchedule, backupSchedule } from './backup-schedule.ts';
 
 function scheduleOf(draft: Draft, name: string): BackupSchedule {
   return (

@@ -5,8 +5,7 @@
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { cluster_key } from '../keys.ts';
-import type { CommandWith } from '../store/declare-command.ts';
-import { command } from '../store/declare-command.ts';
+import { type CommandWith, command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import { checkTagCount } from '../validate.ts';

@@ -7,10 +7,8 @@ import { ha_parameters } from '../ha/ha-parameters.ts';
 import { limits } from '../limits.ts';
 import { shapeOf } from '../table-schema.ts';
 import { checkDirectory, checkMacPrefix, checkVolumeGroupName } from '../validate.ts';
-import type { ClusterParameterWith } from './cluster-parameters.ts';
-import { cluster_parameters } from './cluster-parameters.ts';
-import type { GroupIPolicy, IPolicy } from './ipolicy.ts';
-import { checkIPolicyParts } from './ipolicy.ts';
+import { type ClusterParameterWith, cluster_parameters } from './cluster-parameters.ts';
+import { checkIPolicyParts, type GroupIPolicy, type IPolicy } from './ipolicy.ts';
 
 export const ha_fields = shapeOf(ha_parameters, {});
 

@@ -1,8 +1,7 @@
 /** Node failures as the state holds them. */
 
 import { table } from '../store/declare-table.ts';
-import type { Failover } from './failovers.ts';
-import { failover_history_level } from './failovers.ts';
+import { type Failover, failover_history_level } from './failovers.ts';
 
 export const ha_tables = {
   failovers: table<Failover>({ level: failover_history_level, disposable: true }),

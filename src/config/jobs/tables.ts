@@ -55,7 +55,6 @@ export interface JobFilter extends Infer<typeof schemas.newFilter> {
   /** The highest job id at the time when it was created or replaced. */
   readonly watermark: number;
 }
-export type FilterAction = JobFilter['action'];
 
 /** A recorded step of a running job, removed when the job ends. Its key is `JOB/OP/STEP`, padded so that keys sort. */
 export interface Step extends Infer<typeof schemas.newStep> {

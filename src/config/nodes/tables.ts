@@ -21,7 +21,6 @@ export type Noted = NonNullable<Node['noted']>;
 export type Ailing = NonNullable<Node['ailing']>;
 export interface CpuSupport extends Infer<typeof schemas.cpuSupport> {}
 export interface NodeNote extends Infer<typeof schemas.nodeNote> {}
-export interface NodeWatchdog extends Infer<typeof schemas.watchdog> {}
 export interface WatchdogTest extends Infer<typeof schemas.watchdogTest> {}
 export interface Word extends Infer<typeof schemas.word> {}
 

@@ -7,8 +7,7 @@
 
 import { hash } from 'node:crypto';
 import type { Change, State } from '../api.ts';
-import type { ApplyResult, Command } from '../commands.ts';
-import { checkCommand } from '../commands.ts';
+import { type ApplyResult, type Command, checkCommand } from '../commands.ts';
 import type { Disk, TableName, Tables } from '../model.ts';
 import { table_names, tables } from '../tables.ts';
 import { applyCommand } from './apply.ts';

@@ -1,7 +1,6 @@
 /** Keeps this node's CPU models up to date in the configuration, where `cpu_type=common` finds them. */
 import type { StateView } from '../../config/api.ts';
-import type { Command } from '../../config/commands.ts';
-import { levelHasCommand } from '../../config/commands.ts';
+import { type Command, levelHasCommand } from '../../config/commands.ts';
 import type { CpuSupport } from '../../config/model.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';

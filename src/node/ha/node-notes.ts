@@ -2,8 +2,7 @@
  * Puts `suspect` and `repaired` into the log (docs/reference/repair.md, "Node conditions"). Nobody waits for it; one entry is under way
  * at a time, for all nodes; and a node is logged as suspect at most once in a calm time, however its link flaps.
  */
-import type { Command } from '../../config/commands.ts';
-import { levelHasCommand } from '../../config/commands.ts';
+import { type Command, levelHasCommand } from '../../config/commands.ts';
 import type { Instance, Node, NodeNote } from '../../config/model.ts';
 import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import { pause_at } from '../lease/node-lease.ts';

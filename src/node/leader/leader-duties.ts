@@ -4,8 +4,7 @@
  * one but what is in the log.
  */
 
-import type { Command } from '../../config/commands.ts';
-import { checkCommand } from '../../config/commands.ts';
+import { type Command, checkCommand } from '../../config/commands.ts';
 import { default_ha } from '../../config/defaults.ts';
 import { loggedLease } from '../../config/ha/fencing.ts';
 import { meta_key } from '../../config/keys.ts';

@@ -3,8 +3,7 @@
  * cancellation, so the job is rolled back with all of its fencing, or finishes if it is past its point of no return.
  */
 import type { StateView } from '../../config/api.ts';
-import type { Command } from '../../config/commands.ts';
-import { levelHasCommand } from '../../config/commands.ts';
+import { type Command, levelHasCommand } from '../../config/commands.ts';
 import { cluster_key, jobKey } from '../../config/keys.ts';
 import type { Job } from '../../config/model.ts';
 import { diskLocks, findInstance } from '../opcodes/common/lookup.ts';

@@ -136,7 +136,7 @@ function unreadable(fields: Fields, key: string, type: string, value: unknown, e
   throw new InputError(fields.where, `key '${key}': Unable to read ${type} from ${shown(value)}`, expected);
 }
 
-function shown(value: unknown): string {
+export function shown(value: unknown): string {
   const text = JSON.stringify(value) ?? 'nothing';
   return text.length > 60 ? `${text.slice(0, 57)}...` : text;
 }

@@ -24,6 +24,7 @@ import {
   listField,
   numberField,
   optional,
+  shown,
   textField,
   textsField,
   wholeField,
@@ -79,7 +80,7 @@ function objects(value: unknown, what: string): readonly Fields[] {
   if (!Array.isArray(value)) {
     throw new InputError(
       `Parsing ${what} data`,
-      `Unable to read list from ${short(value)}`,
+      `Unable to read list from ${shown(value)}`,
       `a list of ${what}s`,
     );
   }
@@ -89,11 +90,6 @@ function objects(value: unknown, what: string): readonly Fields[] {
     const title = `${what[0]!.toUpperCase()}${what.slice(1)}`;
     return { ...fields, where: `${title} '${name}', error while parsing data` };
   });
-}
-
-function short(value: unknown): string {
-  const text = JSON.stringify(value) ?? 'nothing';
-  return text.length > 60 ? `${text.slice(0, 57)}...` : text;
 }
 
 /** uuids of the networks that each group is connected to, by the group's name. */
@@ -106,7 +102,7 @@ function networksOf(answer: unknown): ReadonlyMap<string, string[]> {
       if (typeof group !== 'string') {
         throw new InputError(
           fields.where,
-          `key 'group_list': Unable to read String from ${short(connection)}`,
+          `key 'group_list': Unable to read String from ${shown(connection)}`,
           'lists that begin with the name of a group',
         );
       }
@@ -236,7 +232,7 @@ function disksOf(fields: Fields): readonly PlacementDisk[] {
     if (typeof size_mib !== 'number' || size_mib < 0) {
       throw new InputError(
         fields.where,
-        `key 'disk.sizes': Unable to read Int from ${short(size_mib)}`,
+        `key 'disk.sizes': Unable to read Int from ${shown(size_mib)}`,
         'a list of sizes in MiB',
       );
     }

@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 import { copyFile, mkdir, open, readFile, rename, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
+import { syncDirectory } from '../../process/durable-file.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestDisk, GuestSpec } from '../types.ts';
 import { tpmFiles } from './firmware/tpm-files.ts';
@@ -98,15 +99,6 @@ export function guestFiles(run_dir: string, name: string): GuestFiles {
   };
 }
 
-async function syncPath(path: string): Promise<void> {
-  const handle = await open(path, 'r');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
-}
-
 /**
  * Makes the directory and records what is about to be started there, on disk. A sandboxed guest that is running first gets
  * access to the paths in this record, and loses access to those that are no longer in it.
@@ -123,7 +115,7 @@ export async function writeGuestRecord(files: GuestFiles, record: GuestRecord): 
     await handle.close();
   }
   await rename(temporary, files.record);
-  await syncPath(files.directory);
+  await syncDirectory(files.directory);
 }
 
 /** null when there is none, or when it cannot be understood (the process itself is what counts). */

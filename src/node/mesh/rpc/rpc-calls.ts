@@ -5,8 +5,7 @@
 
 import type { MeshEnv } from '../carrier.ts';
 import { mesh_limits } from '../limits.ts';
-import type { CallOptions } from '../mesh-types.ts';
-import { RpcError } from '../mesh-types.ts';
+import { type CallOptions, RpcError } from '../mesh-types.ts';
 import { errorText } from '../wire.ts';
 import { encodeRpcFrame } from './rpc-frame.ts';
 

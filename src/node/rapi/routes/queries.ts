@@ -1,8 +1,7 @@
 /** `/2/query`: rows of the table of resources. */
 
 import { HttpError, shortened } from '../../api/http-error.ts';
-import type { QueryFilter, QueryKind } from '../../query/types.ts';
-import { query_kinds } from '../../query/types.ts';
+import { type QueryFilter, type QueryKind, query_kinds } from '../../query/types.ts';
 import { definitions, having, listOf } from '../answer-schema.ts';
 import { objectOf } from '../body-schema.ts';
 import { dictBody, type RapiRequest } from '../request.ts';

@@ -5,8 +5,7 @@
  * All of it is one entry. What is there already, by its UUID, is left as it is, so that the same job may come again.
  */
 import type { StateView } from '../../../config/api.ts';
-import type { Command } from '../../../config/commands.ts';
-import { checkCommand } from '../../../config/commands.ts';
+import { type Command, checkCommand } from '../../../config/commands.ts';
 import { isTakenInPlace } from '../../../config/disk-templates.ts';
 import { fillBeParams } from '../../../config/params.ts';
 import { Refused } from '../../../config/store/refused.ts';

@@ -1,6 +1,5 @@
 /** Refused with what to do instead: a node joins by a one-time token, on its own host. */
-import type { Opcode } from '../../types.ts';
-import { OpError } from '../../types.ts';
+import { type Opcode, OpError } from '../../types.ts';
 
 export const nodeAdd: Opcode<never> = {
   id: 'OP_NODE_ADD',
