@@ -48,6 +48,11 @@ export function get(
   return { method: 'GET', path, access: 'any', query: [], opcodes: [], ...more, about, answer };
 }
 
+/** A route that changes something without a job. */
+export function changes(method: Method, ...route: Parameters<typeof get>): Resource {
+  return { ...get(...route), method, access: 'write' };
+}
+
 export interface Submission {
   readonly opcode: string;
   readonly about: string;

@@ -5,7 +5,7 @@ import { rowOf, shortOrBulk, text } from '../answer-schema.ts';
 import { objectOf } from '../body-schema.ts';
 import type { ClusterApi } from '../cluster-api.ts';
 import { dictBody, type RapiRequest } from '../request.ts';
-import { get, type Resource } from '../resource.ts';
+import { changes, get, type Resource } from '../resource.ts';
 import { field_sets } from './field-sets.ts';
 
 const base = '/2/filters';
@@ -42,10 +42,8 @@ async function setFilter(request: RapiRequest, cluster: ClusterApi) {
   return uuid;
 }
 
-const set = (method: 'POST' | 'PUT', path: string, about: string): Resource => ({
-  ...get(path, about, setFilter, { access: 'write', schema: () => objectOf(properties), result: () => text }),
-  method,
-});
+const set = (method: 'POST' | 'PUT', path: string, about: string): Resource =>
+  changes(method, path, about, setFilter, { schema: () => objectOf(properties), result: () => text });
 
 export const filter_resources: readonly Resource[] = [
   get(
@@ -61,13 +59,11 @@ export const filter_resources: readonly Resource[] = [
   set('POST', base, 'Creates a job filter and returns its UUID'),
   get(`${base}/{uuid}`, 'Returns one job filter', filterOf, { result }),
   set('PUT', `${base}/{uuid}`, 'Replaces or creates a job filter and returns its UUID'),
-  {
-    ...get(
-      `${base}/{uuid}`,
-      'Removes a job filter',
-      async ({ path, signal }, cluster) => cluster.call('filter.delete', { uuid: path['uuid']! }, signal),
-      { access: 'write', result: () => ({ type: 'null' }) },
-    ),
-    method: 'DELETE',
-  },
+  changes(
+    'DELETE',
+    `${base}/{uuid}`,
+    'Removes a job filter',
+    async ({ path, signal }, cluster) => cluster.call('filter.delete', { uuid: path['uuid']! }, signal),
+    { result: () => ({ type: 'null' }) },
+  ),
 ];
