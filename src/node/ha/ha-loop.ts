@@ -37,6 +37,7 @@ import { createNodeNotes } from './node-notes.ts';
 import { createPowerOff, unfreeable } from './power/power-off.ts';
 import { createPowerWatch } from './power/power-watch.ts';
 import { createRepairJobs } from './repair-jobs.ts';
+import { createRepairWaves } from './repair-waves.ts';
 
 export interface HaLoop {
   /** Why an operator's word that the node is off is not taken now; null: it is. */
@@ -74,6 +75,8 @@ export interface HaLoopDeps {
   powerOff(program: string, node: string): Promise<void>;
   /** At each look while a node is silent: time alone makes evidence then. */
   onSilence?(): void;
+  /** Whether many nodes lack CPU time. Absent: never. */
+  isOverloaded?(): boolean;
 }
 
 const tick_ms = 250;
@@ -85,6 +88,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
   let memory: HaMemory = no_memory;
   const ports: HaPorts = { env, state, propose: (command) => deps.propose(command), stopped: () => stopped };
   const jobs = createRepairJobs(ports, deps.term);
+  const admit = createRepairWaves();
   const { act, holdEnded } = createActions(ports, granter, jobs);
   const power = createPowerWatch({ now_ms: env.now_ms, log: env.log, isPowered: deps.isPowered });
   const view = createLeaderView({
@@ -152,9 +156,14 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     await Promise.all(actions.filter((action) => !('instance' in action)).map(perform));
     if (stopped) return;
     // That took time, in which another job may have moved an instance.
-    await Promise.all(
-      actions.filter((action) => 'instance' in action && !hasMoved(seen, action.instance)).map(perform),
-    );
+    const wanted = actions.filter((action) => 'instance' in action && !hasMoved(seen, action.instance));
+    const admitted = admit(wanted.length, {
+      now_ms: env.now_ms(),
+      nodes: seen.nodes.length,
+      ha: cluster.ha,
+      is_overloaded: deps.isOverloaded?.() === true,
+    });
+    await Promise.all(wanted.slice(0, admitted).map(perform));
     await handleReturned(seen);
     await handleDegraded({ ...seen, memory, busy: view.occupied() });
     await jobs.replaceSecondaries({ ...seen, memory, busy: view.occupied() });

@@ -98,6 +98,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
   const nodesChanged = () => queueMicrotask(() => engine.nodesChanged());
   const clocks = createClockRates();
   const overload = createOverloadWatch();
+  const isOverloaded = (): boolean => overload.isOverloaded(state.count('nodes'), env.now_ms());
   const granter = createLeaseGranter({
     heard(renewal, now_ms) {
       clocks.note(renewal.node, renewal.boot, renewal.sent_at_ms, now_ms);
@@ -143,6 +144,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     isPowered: deps.isPowered,
     powerOff: deps.powerOff,
     onSilence: nodesChanged,
+    isOverloaded,
   });
   const { awaitsPeer } = ha;
   const voters = createVoterReconciler({
@@ -173,7 +175,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
   });
   const ports: OpsPorts = {
     ...general_ports,
-    isOverloaded: () => overload.isOverloaded(state.count('nodes'), env.now_ms()),
+    isOverloaded,
     async removeMember(member) {
       await voters.removeMember(member);
       // Before its removal is recorded: from then on the mesh does not reach it, and a later leader has no reason to try.

@@ -1,7 +1,7 @@
 /** The files in which the fake hypervisor keeps its guests. Each is replaced atomically. */
 
-import { readFileSync, statSync } from 'node:fs';
-import { mkdir, open, readdir, rename, rm } from 'node:fs/promises';
+import { mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DriverError } from '../../types.ts';
 import { notRunning } from '../errors.ts';
@@ -9,7 +9,7 @@ import type { GuestSpec } from '../types.ts';
 
 export interface FakeRecord {
   readonly boot_id: string;
-  /** `sent`: stands still, and its copy on another host may go on. */
+  /** `sent`: it is paused, and its copy on another host may resume. */
   readonly state: 'running' | 'prelaunch' | 'paused' | 'sent';
   readonly resets: number;
   readonly reset_key?: string;
@@ -43,8 +43,9 @@ export function openFakeRecords(dir: string, boot_id: string): FakeRecords {
 
   async function read(name: string): Promise<FakeRecord | null> {
     try {
-      const record = JSON.parse(readFileSync(pathOf(name), 'utf8')) as FakeRecord;
-      return record.boot_id === boot_id ? record : null;
+      // A power failure may have left an empty file.
+      const record = JSON.parse(readFileSync(pathOf(name), 'utf8') || 'null') as FakeRecord | null;
+      return record?.boot_id === boot_id ? record : null;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
       throw error;
@@ -77,17 +78,12 @@ export function openFakeRecords(dir: string, boot_id: string): FakeRecords {
     return found;
   }
 
+  /** It is synchronous, so that two writes never share the temporary file. No guest outlives a boot, so nothing is flushed. */
   async function write(record: FakeRecord): Promise<void> {
-    await mkdir(dir, { recursive: true, mode: 0o700 });
+    mkdirSync(dir, { recursive: true, mode: 0o700 });
     const path = pathOf(record.guest.name);
-    const handle = await open(`${path}.new`, 'w', 0o600);
-    try {
-      await handle.writeFile(`${JSON.stringify(record)}\n`);
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
-    await rename(`${path}.new`, path);
+    writeFileSync(`${path}.new`, `${JSON.stringify(record)}\n`, { mode: 0o600 });
+    renameSync(`${path}.new`, path);
   }
 
   async function need(name: string): Promise<FakeRecord> {
