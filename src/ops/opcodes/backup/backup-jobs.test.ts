@@ -96,6 +96,14 @@ test('a copy that does not boot is removed', async () => {
   assert.deepEqual([world.state.count('instances'), leftovers(world)], [1, []]);
 });
 
+test('a booted copy whose disk cannot be removed does not block the next verification', async () => {
+  const world = worldWithWeb(true);
+  const verify = { OP_ID: 'OP_BACKUP_VERIFY', ...of_web, boot: true, pnode: 'n2' };
+  assert.match(await run(world, verify, failing('disk.remove')), /^success/);
+  assert.match(JSON.stringify(world.job(1).ops[0].log), /could not remove disk 0/);
+  assert.match(await run(world, verify), /^success/);
+});
+
 test('data disks are matched in order, and state disks by their role', () => {
   const [small, large, tpm] = [{ size: 8 }, { size: 16 }, { size: 1, role: 'tpm' }] as const;
   assert.deepEqual(matchDisks([small, tpm, large], [large, large, tpm]), [0, 2, 1]);

@@ -78,7 +78,8 @@ async function bootCopy(
   await ctx.commit('admin-down', [setAdminState(ctx, instance, 'down', 'admin')]);
   await ctx.step('stop', node, 'instance.stop', { ...guest, timeout_ms: 0 });
   ctx.pointOfNoReturn();
-  await removeStopped(ctx, facts, false);
+  // A copy that stayed would block the next verification. A node that fails now removes this job's disks when it returns.
+  await removeStopped(ctx, facts, true);
   return not_recorded;
 }
 
