@@ -50,7 +50,7 @@ export const disk_commands = {
 
 /**
  * Two copies that are the same grow alike: both get zeros. Otherwise the guest may run, and its hypervisor cannot go on
- * with a mirror of another size: it begins anew.
+ * with a mirror of another size: it starts again.
  */
 function grown(mirror: DiskMirror, owner: string, template: string): DiskMirror {
   const epoch = mirror.epoch + 1;

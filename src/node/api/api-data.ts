@@ -78,7 +78,7 @@ export interface VouchLook {
   readonly boot: number;
   readonly moves: readonly string[];
   readonly stays: readonly string[];
-  /** Made anew, on empty disks, once the node is marked offline too. */
+  /** It is recreated on empty disks once the node is marked offline too. */
   readonly given_up: readonly string[];
   readonly offline: boolean;
 }

@@ -50,7 +50,7 @@ export const disk_verbs = {
     attempt_minutes: 10,
   }),
   /** Opens the disks of an instance of this node for another use, or closes them. On any other node it does nothing. */
-  'disk.reopen': verb<{ instance: string; use: 'exclusive' | 'migration' | 'none' }>({ lease: false }),
+  'disk.reopen': verb<{ instance: string; use: 'exclusive' | 'migration' | 'none' }>({ lease: true }),
   /** What this host has of a disk. */
   'disk.info': verb<{ disk: string }, { exists: boolean; path: string; size_mib: number }>({
     lease: false,

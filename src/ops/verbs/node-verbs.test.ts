@@ -14,9 +14,9 @@ hasVerbs(
   'lease',
   true,
   `backup.create backup.load backup.restore disk.adopt disk.copy disk.create disk.extend
-    disk.grow disk.make disk.mirror export.restore export.send helper.run instance.arrive
+    disk.grow disk.make disk.mirror disk.reopen export.restore export.send helper.run instance.arrive
     instance.clone instance.receive instance.start os.create os.image os.rename
-    snapshot.restore snapshot.take transfer.receive transfer.send`,
+    snapshot.restore snapshot.take takeover.clear-ends transfer.receive transfer.send`,
 );
 hasVerbs(
   'writes',

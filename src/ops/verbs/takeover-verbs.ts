@@ -31,7 +31,7 @@ export const takeover_verbs = {
   }),
   'takeover.measure': verb<{ disks: readonly PlacedDisk[] }, readonly FoundVolume[]>({ lease: false }),
   /** Zeroes what the data volumes of DRBD disks have beyond their devices. */
-  'takeover.clear-ends': verb<{ disks: readonly PlacedDisk[] }>({ lease: false }),
+  'takeover.clear-ends': verb<{ disks: readonly PlacedDisk[] }>({ lease: true }),
   /** Deactivates disks that the configuration no longer has, and takes their DRBD devices down. */
   'takeover.release': verb<{ disks: readonly PlacedDisk[] }, true>({ lease: false }),
 };

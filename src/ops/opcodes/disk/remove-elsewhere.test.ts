@@ -11,6 +11,7 @@ import {
 } from '../../testing/fake-world.ts';
 import { ended, lead, settle } from '../../testing/harness.ts';
 import { type JobEngine, NodeCallError } from '../../types.ts';
+import { canUndoElsewhere } from './remove-elsewhere.ts';
 
 const lost = node_uuid(2);
 const create = (disk_template: string): OpInput => ({
@@ -219,4 +220,15 @@ test('a node is barred from leases while an undoing is ended for its loss, and n
     assert.deepEqual([barred, world.barred.size], [[node, node], 0], `${template}: one entry for each disk`);
     engine.stop();
   }
+});
+
+test("a provider's volume is left to the lost node, which may still be writing to it", () => {
+  const removal = (template) => ({ undo: { verb: 'disk.remove', args: { template } } });
+  const conversion = (...templates) => ({
+    undo: { verb: 'disk.discard', args: { disks: templates.map((template) => ({ template })) } },
+  });
+  assert.equal(canUndoElsewhere(removal('rbd')), true);
+  assert.equal(canUndoElsewhere(conversion('sharedfile', 'file')), true);
+  assert.equal(canUndoElsewhere(removal('ext')), false);
+  assert.equal(canUndoElsewhere(conversion('ext', 'sharedfile')), false);
 });

@@ -13,6 +13,7 @@
  * fine.
  */
 
+import { usesProviders } from '../../../config/disk-templates.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Node, Step } from '../../../config/model.ts';
@@ -25,15 +26,23 @@ import type { NodeVerbs, VerbName } from '../../verbs/node-verbs.ts';
 
 /** Nodes that are asked before it is given up. */
 const nodes_tried = 3;
-/** How often it is looked whether a node was heard: a new leader has heard of nobody yet. */
 
-/** Whether taking this step back can be left to another node than its own. */
-export function canUndoElsewhere({ undo }: Step): boolean {
-  const reached = (template: string) => isReachableEverywhere({ disk_template: template }, []);
+function templatesToRemove({ undo }: Step): readonly string[] {
   if (undo?.verb === 'disk.discard')
-    return (undo.args as NodeVerbs['disk.discard']['args']).disks.some(({ template }) => reached(template));
-  if (undo?.verb !== 'disk.remove') return false;
-  return reached((undo.args as NodeVerbs['disk.remove']['args']).template);
+    return (undo.args as NodeVerbs['disk.discard']['args']).disks.map(({ template }) => template);
+  return undo?.verb === 'disk.remove' ? [(undo.args as NodeVerbs['disk.remove']['args']).template] : [];
+}
+
+/**
+ * Whether another node may roll this step back. The lost node may still be zeroing or filling the new volume. That is
+ * harmless in a deleted file or RBD image, but a storage provider may give the same blocks to another guest.
+ */
+export function canUndoElsewhere(step: Step): boolean {
+  const templates = templatesToRemove(step);
+  return (
+    !templates.some(usesProviders) &&
+    templates.some((disk_template) => isReachableEverywhere({ disk_template }, []))
+  );
 }
 
 /** null: the disk is removed, and that is recorded. Otherwise why not. */
