@@ -8,6 +8,7 @@ import type {
   PlacementNode,
   Spec,
 } from '../model/cluster.ts';
+import { htoolsTemplate } from '../model/cluster.ts';
 
 export function formatTextCluster(cluster: PlacementCluster): string {
   const groups = cluster.groups.map((group) =>
@@ -66,7 +67,7 @@ function instanceLine(cluster: PlacementCluster, instance: PlacementInstance): s
     instance.auto_balance ? 'Y' : 'N',
     cluster.nodes[instance.primary]?.name ?? '',
     cluster.nodes[instance.secondary]?.name ?? '',
-    instance.template,
+    htoolsTemplate(instance.template),
     instance.tags.join(','),
     instance.spindle_use,
     unknown ? '-' : instance.disks.reduce((sum, disk) => sum + (disk.spindles ?? 0), 0),
@@ -79,7 +80,7 @@ function policyLine(owner: string, policy: InstancePolicy): string {
     owner,
     specText(policy.std),
     policy.minmax.map(({ min, max }) => `${specText(min)};${specText(max)}`).join(';'),
-    policy.disk_templates.join(','),
+    [...new Set(policy.disk_templates.map(htoolsTemplate))].join(','),
     withFraction(policy.vcpu_ratio),
     withFraction(policy.spindle_ratio),
   ].join('|');

@@ -247,6 +247,10 @@ export const assumed_template = { one_node: 'plain', two_nodes: 'drbd' } as cons
 /** Whether the htools give it a secondary node. They do not know `mirror`, so this differs from {@link mirrorKind}. */
 export const hasSecondaryInHtools = (template: DiskTemplate): boolean => template === 'drbd';
 
+/** The name by which Ganeti's own htools know a template. */
+export const htoolsTemplate = (template: DiskTemplate): DiskTemplate =>
+  template === 'mirror' ? 'drbd' : template;
+
 /** Whether its disks count against the space of their nodes. The htools do not count files. */
 export const takesNodeDisk = (template: DiskTemplate): boolean =>
   template === 'plain' || mirrorKind[template] === 'internal';
