@@ -11,6 +11,7 @@ import { expectCommand } from './runtime/asked-command.ts';
 import { adviceOfCode, CliError, errorText, exit_status, exitOfCode } from './runtime/exit-status.ts';
 import { help_layout } from './runtime/help.ts';
 import type { Action, Group, Register, Wrap } from './runtime/register.ts';
+import { warnOfRepeatedOptions } from './runtime/repeated-options.ts';
 import { type GlobalOptions, Session } from './runtime/session.ts';
 import { usageProblem } from './runtime/suggestions.ts';
 import { escaping, type Terminal } from './runtime/terminal.ts';
@@ -319,6 +320,7 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
       terminal.err(program.helpInformation());
       return exit_status.usage;
     }
+    warnOfRepeatedOptions(commandOf(program, typed), terminal);
     await program.parseAsync([...typed], { from: 'user' });
     return status;
   } catch (error) {

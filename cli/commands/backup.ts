@@ -6,6 +6,7 @@ import { hypervisorHas } from '../../src/config/hypervisors/index.ts';
 import type { OpInput } from '../../src/config/model.ts';
 import { collect } from '../options/collect.ts';
 import { parseIndexed } from '../options/key-values.ts';
+import { parseNodePair } from '../options/node-pair.ts';
 import { addOsParameterOptions, type OsParameterOptions, osParametersOf } from '../options/os-parameters.ts';
 import { parseBackendParams } from '../options/param-types.ts';
 import { parseDuration } from '../options/sizes.ts';
@@ -79,7 +80,7 @@ interface ImportOptions extends SubmitOptions, OsParameterOptions {
 }
 
 export function importOp(name: string, options: ImportOptions): OpInput {
-  const [pnode, snode] = options.node?.split(':') ?? [];
+  const [pnode, snode] = parseNodePair(options.node);
   const given = {
     src_node: options.srcNode,
     src_path: options.srcDir,

@@ -40,6 +40,7 @@ const since = {
   'a lease renewal without a report': 3,
   'a packed list of locks': 3,
   'the former names of an instance': 4,
+  'the description of an instance': 4,
   'the original UUID of an instance': 4,
   'a snapshot that is known to be of one instant': 4,
   'a kept replica': 4,

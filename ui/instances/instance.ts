@@ -24,6 +24,7 @@ type PerDevice = readonly (string | null)[];
 
 export interface Instance extends InstanceRow {
   readonly ctime: number;
+  readonly description: string;
   readonly hypervisor: string;
   readonly snodes: readonly string[];
   readonly mirror: string | null;
@@ -46,7 +47,16 @@ export interface Instance extends InstanceRow {
 
 export const instance_fields = [
   ...row_fields,
-  ...(['ctime', 'hypervisor', 'snodes', 'mirror', 'guest_addresses', 'oper_ram', 'oper_vcpus'] as const),
+  ...([
+    'ctime',
+    'description',
+    'hypervisor',
+    'snodes',
+    'mirror',
+    'guest_addresses',
+    'oper_ram',
+    'oper_vcpus',
+  ] as const),
   ...(['be/minmem', 'custom_hvparams', 'osparams', 'disk.uuids', 'disk.names', 'disk.modes'] as const),
   ...(['nic.uuids', 'nic.macs', 'nic.ips', 'nic.links', 'nic.modes', 'nic.networks.names'] as const),
 ];

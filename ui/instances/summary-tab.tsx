@@ -73,6 +73,7 @@ function Details({ instance }: { readonly instance: Instance }) {
     <Card title="Details">
       <Facts
         items={[
+          ['Description', instance.description || null],
           ['Node', nodeLink(instance.pnode)],
           ['Secondary replica', Boolean(mirror) && replica],
           ['Addresses', addresses.length > 0 && address_list],

@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
 import { counted } from '../../../src/text/quantities.ts';
+import { parseNodePair } from '../../options/node-pair.ts';
 import { parseDuration } from '../../options/sizes.ts';
 import { formatTime } from '../../output/fields.ts';
 import { confirm } from '../../runtime/confirm.ts';
@@ -97,7 +98,7 @@ function seriesParams(backups: readonly ListedBackup[], options: BackupOptions):
 }
 
 function copyParams({ node, diskTemplate, trustSettings, defaultStorage }: CopyOptions): object {
-  const [pnode, snode] = node?.split(':') ?? [];
+  const [pnode, snode] = parseNodePair(node);
   return defined({
     pnode,
     snode,

@@ -6,6 +6,7 @@ import type { OpInput } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
 import { addImageOptions, type ImageOptions, osParametersWithImage } from '../../options/image-options.ts';
 import { type KeyValues, parseHypervisorParams, parseIndexed } from '../../options/key-values.ts';
+import { parseNodePair } from '../../options/node-pair.ts';
 import { addOsParameterOptions, type OsParameterOptions } from '../../options/os-parameters.ts';
 import { parseBackendParams, typeHypervisorParams } from '../../options/param-types.ts';
 import { parseSize } from '../../options/sizes.ts';
@@ -34,6 +35,7 @@ export interface InstanceAddOptions extends SubmitOptions, OsParameterOptions, I
   readonly fileStorageDir?: string;
   readonly ignoreIpolicy?: boolean;
   readonly tags?: string;
+  readonly description?: string;
   readonly forthcoming?: boolean;
   readonly commit?: boolean;
 }
@@ -94,12 +96,11 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
     if (value !== undefined) op[key] = value;
   };
   set('disk_template', options.diskTemplate);
-  if (options.node !== undefined) {
-    const [pnode, snode] = options.node.split(':');
-    set('pnode', pnode);
-    set('snode', snode);
-  }
+  const [pnode, snode] = parseNodePair(options.node);
+  set('pnode', pnode);
+  set('snode', snode);
   set('group_name', options.nodeGroup);
+  set('skein_description', options.description);
   set('os_type', options.osType);
   const os = osParametersWithImage(options);
   if (!options.install || (options.iso !== undefined && options.osType === undefined)) op.no_install = true;
@@ -199,6 +200,7 @@ export function registerInstanceAdd(parent: Command, wrap: Wrap): void {
     .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
     .option('--file-driver <driver>', 'driver for file-based disks')
     .option('--file-storage-dir <dir>', 'subdirectory for file-based disks')
+    .option('--description <text>', 'free text about the instance')
     .option('--tags <tags>', 'tags, separated by commas');
   addSubmitOptions(addOsParameterOptions(addImageOptions(command), true)).action(
     wrap(async (session, name: string, options: InstanceAddOptions) => {

@@ -27,6 +27,7 @@ interface ModifyOptions extends SubmitOptions, OsParameterOptions {
   readonly hypervisorParameters?: string;
   readonly runtimeMemory?: string;
   readonly osType?: string;
+  readonly description?: string;
   readonly forceVariant?: boolean;
   readonly force?: boolean;
   readonly ignoreIpolicy?: boolean;
@@ -59,6 +60,7 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
   if (options.runtimeMemory !== undefined) op.runtime_mem = parseSize(options.runtimeMemory, '-m');
   Object.assign(op, osParametersWithImage(options));
   if (options.osType !== undefined) op.os_name = options.osType;
+  if (options.description !== undefined) op.skein_description = options.description;
   if (options.disk !== undefined) op.disks = parseDeviceChanges(options.disk, '--disk');
   if (options.net !== undefined) op.nics = parseDeviceChanges(options.net, '--net');
   if (options.online && options.offline)
@@ -86,6 +88,18 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
   if (options.hotplugIfPossible) op.hotplug_if_possible = true;
   if (options.waitForSync !== undefined) op.wait_for_sync = options.waitForSync;
   return op;
+}
+
+async function warnOfUnusedOptions(session: Session, name: string, options: ModifyOptions): Promise<void> {
+  const { hypervisor } = parseHypervisorParams(options.hypervisorParameters ?? '', '-H');
+  if (hypervisor !== null && hypervisor !== (await session.queryOne('instance', name)).hypervisor)
+    session.terminal.err(
+      `WARNING: -H ${hypervisor} has no effect, because an instance keeps its hypervisor\n`,
+    );
+  if (options.waitForSync && options.diskTemplate !== undefined)
+    session.terminal.err(
+      'WARNING: --wait-for-sync has no effect with -t; the replicas sync after the conversion\n',
+    );
 }
 
 /** What Ganeti prints of a modification: each parameter with its new value. */
@@ -208,6 +222,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
       '-m, --runtime-memory <size>',
       'change the memory of the running guest, between minmem and maxmem',
     )
+    .option('--description <text>', 'free text about the instance; an empty text removes it')
     .option('-o, --os-type <os>', 'change the OS definition without reinstalling')
     .option('--force-variant', 'accept an OS variant that the OS definition does not list')
     .option('-t, --disk-template <template>', `convert its disks to ${listTemplates(hasDisks)}`)
@@ -240,11 +255,11 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
     .option('-f, --force', 'skip checks')
     .action(
-      wrap(async (session, name: string, options: ModifyOptions) =>
-        submitJobs(session, [[modifyOp(name, options)]], options, {
-          onSuccess: (job) => printChanges(session, job),
-        }),
-      ),
+      wrap(async (session, name: string, options: ModifyOptions) => {
+        const op = modifyOp(name, options);
+        await warnOfUnusedOptions(session, name, options);
+        return submitJobs(session, [[op]], options, { onSuccess: (job) => printChanges(session, job) });
+      }),
     );
   addMigrationOptions(addExamples(parent.command('migrate'), 'skein instance migrate -n n3 web1'))
     .description('move a running instance to another node (live migration)')

@@ -1,7 +1,7 @@
 /** `skein instance clone`. */
 import type { Command } from 'commander';
+import { parseNodePair } from '../../options/node-pair.ts';
 import { addExamples } from '../../runtime/examples.ts';
-import { usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 
@@ -16,9 +16,7 @@ interface CloneOptions extends SubmitOptions {
 }
 
 function cloneParams(options: CloneOptions): Readonly<Record<string, unknown>> {
-  const [pnode, snode, ...more] = options.node?.split(':') ?? [];
-  if (more.length > 0 || pnode === '' || snode === '')
-    throw usageError(`--node: invalid value "${options.node}"`, 'NODE or PRIMARY:SECONDARY');
+  const [pnode, snode] = parseNodePair(options.node);
   const {
     snapshot: snapshot_name,
     diskTemplate: disk_template,

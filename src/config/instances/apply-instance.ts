@@ -62,6 +62,8 @@ export const instance_commands = {
       if (instance.name.includes('_')) checkLevel('an underscore in an instance name', cluster.feature_level);
       checkHypervisorLevels([instance], cluster.feature_level);
       checkRateLevel(instance.nics, cluster.feature_level);
+      if (instance.description !== undefined)
+        checkLevel('the description of an instance', cluster.feature_level);
       if (instance.original_uuid) checkLevel('the original UUID of an instance', cluster.feature_level);
       if (instance.forthcoming) checkLevel('a forthcoming instance', cluster.feature_level);
       // Nothing runs under a reservation's epoch, and it must come back when its making fails because the host restarts.
@@ -106,6 +108,8 @@ export const instance_commands = {
         osparams: z.exactOptional(is.params),
         osparams_private: z.exactOptional(is.sealedParams),
         os: z.exactOptional(is.text),
+        /** '' removes it. */
+        description: z.exactOptional(is.text),
         /** null: the instance belongs where it is. */
         home: z.exactOptional(z.nullable(is.id)),
       }),
@@ -113,9 +117,10 @@ export const instance_commands = {
     apply(draft, command): void {
       const before = draft.instance(command.uuid);
       checkEpoch(before, command.if_epoch);
-      const { home: had, ...rest } = before;
-      const { home = had ?? null, ...changes } = command.changes;
-      const after: Instance = { ...rest, ...changes, ...(home === null ? {} : { home }) };
+      if ('description' in command.changes)
+        checkLevel('the description of an instance', draft.cluster().feature_level);
+      const { home, description, ...rest } = { ...before, ...command.changes };
+      const after: Instance = { ...rest, ...(home && { home }), ...(description && { description }) };
       const beparams = withoutMemoryAlias(after.beparams);
       if (command.changes.beparams !== undefined) checkBeParams(fillBeParams(draft.cluster(), { beparams }));
       checkHypervisorLevels([after], draft.cluster().feature_level);

@@ -14,6 +14,7 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
   for (const instance of draft.values('instances')) {
     if (level < 3 && instance.name.includes('_'))
       yield [2, 'underscores in instance names; change them first'];
+    if (level < 4 && 'description' in instance) yield [25, 'descriptions of instances; remove them first'];
     if (level < 2 && 'forthcoming' in instance) yield [20, 'forthcoming instances; remove them first'];
     if (level < 3 && 'retired' in instance)
       yield [22, 'disk or NIC changes that wait for the next start of their instance; remove them first'];

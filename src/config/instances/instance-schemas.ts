@@ -49,6 +49,8 @@ export const newInstance = z.strictObject({
   uuid: is.id,
   tags: is.tags,
   name: is.instanceName,
+  /** Free text of the administrators. */
+  description: z.exactOptional(is.text),
   /** The uuid of the node that owns it; always equal to `owner.node`. */
   primary_node: is.id,
   /** `name` or `name+variant`; '' for none. */

@@ -49,6 +49,7 @@ const settings = z.object({
   osparams: is.params,
   osparams_private: z.exactOptional(is.sealedParams),
   tags: is.tags,
+  description: z.exactOptional(is.text),
   nics: z
     .array(
       z.object({

@@ -24,6 +24,7 @@ export function backupOf(state: StateView, instance: Instance, wall_s: number): 
     time: wall_s,
     ...{ name, disk_template, os, hypervisor, hvparams, beparams, osparams, tags },
     ...(osparams_private === undefined ? {} : { osparams_private }),
+    ...(instance.description && { description: instance.description }),
     nics: instance.nics.map((nic) => ({
       name: nic.name,
       mac: nic.mac,

@@ -43,6 +43,7 @@ export interface InstanceBackup {
   /** Sealed for the cluster that it was made in. Absent: none. */
   readonly osparams_private?: Params;
   readonly tags: readonly string[];
+  readonly description?: string;
   /** `network`: its name. */
   readonly nics: readonly {
     readonly name: string | null;

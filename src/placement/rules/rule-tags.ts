@@ -166,6 +166,8 @@ const families: ReadonlyMap<string, Family> = new Map([
   ['numa-nodes', countFamily('numa-nodes', 1024)],
 ]);
 
+export const rule_kinds: readonly string[] = [...families.keys()];
+
 /** null: not one of Skein's tags at all. */
 export function readRuleTag(tag: string, on: TaggedObject): ReadTag | null {
   if (!tag.startsWith('skein:')) return null;

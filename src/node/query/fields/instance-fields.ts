@@ -104,6 +104,13 @@ const identity: readonly Field<InstanceRow>[] = [
     live,
   ),
   field('os', 'OS', 'text', 'Operating system', ({ instance }) => instance.os),
+  field(
+    'description',
+    'Description',
+    'text',
+    'Free text about the instance',
+    ({ instance }) => instance.description ?? '',
+  ),
 ];
 
 const placement: readonly Field<InstanceRow>[] = [

@@ -1,11 +1,11 @@
 /** Tags of the cluster, a node group, a node, an instance or a network: set, remove, read. */
 import type { StateView } from '../../../config/api.ts';
 import type { Command, TagKind } from '../../../config/commands.ts';
-import { ignoredRepairTags } from '../../../config/ha/protected.ts';
 import type { LockRequest, OpInput } from '../../../config/model.ts';
 import { checkTag } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, nullable, oneOf, optional, parser, text, wrongInput } from '../../params.ts';
+import { ignoredTags } from '../../planning/ignored-tags.ts';
 import { newRuleProblem } from '../../planning/rule-check.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -154,7 +154,7 @@ function tagChange(id: 'OP_TAGS_SET' | 'OP_TAGS_DEL'): Opcode<TagChange> {
       if (problem !== null) await ctx.log(`placement ignores these rules: ${problem}`, 'warning');
       const command: Command = { type: 'tags', time: ctx.wall(), kind: given.kind, uuid, add, remove };
       await ctx.commit('tags', [command]);
-      for (const warning of ignoredRepairTags(add)) await ctx.log(warning, 'warning');
+      for (const warning of ignoredTags(add)) await ctx.log(warning, 'warning');
       return null;
     },
   };

@@ -38,6 +38,7 @@ import { refuseSnapshots } from '../snapshot/snapshot-lookup.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
 import { checkLiveConversion, convertLive } from './live-convert.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks, requestsLike } from './new-disks.ts';
+import { unusedSubDirectory } from './sub-directory.ts';
 import { fitNewDisks, needRecordedSizes } from './whole-volumes.ts';
 
 /** What disks are converted from and to: as in Ganeti not `diskless`, which has none. */
@@ -147,7 +148,9 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
     disks,
     second: second?.uuid ?? null,
     others: [...new Set(facts.disks.flatMap(({ others = [] }) => others))],
-    warnings: [ignored ?? '', warning].filter((text) => text !== ''),
+    warnings: [ignored ?? '', warning, ...unusedSubDirectory(given.file_storage_dir, disks)].filter(
+      (text) => text !== '',
+    ),
   };
 }
 

@@ -34,3 +34,12 @@ export function diskHomeOf(state: StateView, instance: Instance): DiskHome {
     ...(first && { first }),
   };
 }
+
+/** A warning, if a subdirectory was asked for and these new disks are not in it. */
+export function unusedSubDirectory(
+  wanted: string | null,
+  disks: readonly Pick<Disk, 'logical_id'>[],
+): readonly string[] {
+  if (!wanted || disks.some(({ logical_id }) => `/${logical_id[1]}`.includes(`/${wanted}/`))) return [];
+  return [`the file storage directory ${wanted} has no effect, because the disks are not files`];
+}

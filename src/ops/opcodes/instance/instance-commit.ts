@@ -33,7 +33,7 @@ import { checkOwnParams } from '../disk/own-params.ts';
 import { diskHomeOf } from '../disk/sub-directory.ts';
 import { communicates } from './communication.ts';
 import type { CreateParams } from './create/create-params.ts';
-import type { Plan } from './create/create-plan.ts';
+import { descriptionOf, type Plan } from './create/create-plan.ts';
 import { osParamTexts } from './os-check.ts';
 import { osImageIn } from './os-image.ts';
 
@@ -67,6 +67,7 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
   const osparams_private = { ...found.osparams_private, ...osParamTexts(given.osparams_private ?? {}) };
   const instance = {
     ...entered,
+    ...descriptionOf(cluster, given),
     os,
     osparams,
     ...(Object.keys(osparams_private).length > 0 && { osparams_private }),
@@ -138,6 +139,7 @@ export function asEntered(instance: Instance): Plan['instance'] {
     ...{ uuid, name, tags, primary_node, os, hypervisor, hvparams, beparams, osparams },
     ...{ admin_state, admin_state_source, disk_template, disks, nics },
     ...(osparams_private && { osparams_private }),
+    ...(instance.description && { description: instance.description }),
   };
 }
 

@@ -92,6 +92,7 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
   const create = recordedSettings({
     ...given.create,
     ...{ hypervisor, hvparams, beparams, osparams, osparams_private, tags, disk_template },
+    skein_description: instance.description ?? null,
     os_type: os === '' ? null : os,
     file_storage_dir: diskHomeOf(state, instance).sub_directory,
     nics: instance.nics.map(nicLike),

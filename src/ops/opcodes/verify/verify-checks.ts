@@ -5,10 +5,11 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { ailingNodes, reportedAiling } from '../../../config/ha/degraded.ts';
-import { ignoredRepairTags, tooFewHosts } from '../../../config/ha/protected.ts';
+import { tooFewHosts } from '../../../config/ha/protected.ts';
 import { first_level } from '../../../config/levels.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { Stranded } from '../../../placement/redundancy/stranded.ts';
+import { ignoredTags } from '../../planning/ignored-tags.ts';
 import { violators } from '../../planning/policy-check.ts';
 import type { LiveNode } from '../../types.ts';
 import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
@@ -78,7 +79,7 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
   ] as const;
   for (const [kind, objects] of tagged)
     for (const { name, tags } of objects)
-      for (const text of ignoredRepairTags(tags)) found.push(['WARNING', 'ECLUSTERCFG', kind, name, text]);
+      for (const text of ignoredTags(tags)) found.push(['WARNING', 'ECLUSTERCFG', kind, name, text]);
   const macs = new Map<string, string>();
   const disks = new Set<string>();
   for (const instance of state.list('instances')) {

@@ -23,31 +23,37 @@ import { osImageIn } from '../os-image.ts';
 import type { CreateParams } from './create-params.ts';
 import { makePlan, type Plan } from './create-plan.ts';
 import { isNewSystem } from './data-source.ts';
+import { lacksTemplate, otherTemplate } from './default-template.ts';
+import { unusedSettings } from './unused-settings.ts';
 
 /** `image` is the OS image for the first disk, or ''. Earlier releases recorded one for a restore too, where it must be ignored. */
-export type CheckedPlan = Plan & { readonly image: string };
+export type CheckedPlan = Plan & { readonly image: string; readonly unused?: readonly string[] };
 
 /** Where placement chooses, a node that could not run the instance is passed over. */
 export async function planAndCheck(
   ctx: RunContext,
-  given: CreateParams,
+  asked: CreateParams,
   found: FoundBackup | null,
 ): Promise<{ readonly plan: CheckedPlan; readonly by_helper: boolean }> {
+  let given = asked;
   const source = given.data_source;
   let passed: PassedOver = [];
   let refusal: OpError | null = null;
-  for (;;) {
+  for (let tries = 0; ; tries++) {
     const plan = await ctx
-      .learn(passed.length === 0 ? 'plan' : replanStep(passed.length), async () => {
+      .learn(tries === 0 ? 'plan' : replanStep(tries), async () => {
         const made = await (given.commit ? planCommit(ctx, given) : makePlan(ctx, given, passed));
         const nics = withEarlyAddresses(ctx, made.instance.uuid, made.instance.nics);
         const image = isNewSystem(source) ? imageFor(made) : '';
         checkMedia(ctx.state, made.instance);
         checkDiskImage(ctx.state, image, made.disks[0]?.size ?? 0);
+        if (source.kind === 'images' && image !== '' && source.disk_images[0])
+          throw wrongInput(`skein_disk_images cannot be combined with the os-image of the reservation`);
         if (source.kind === 'images')
           for (const [at, name] of source.disk_images.entries())
             checkDiskImage(ctx.state, name, made.disks[at]?.size ?? 0);
-        return { ...made, instance: { ...made.instance, nics }, image };
+        const unused = unusedSettings(ctx.state, given, made);
+        return { ...made, instance: { ...made.instance, nics }, image, ...(unused.length > 0 && { unused }) };
       })
       .catch((error: unknown) => {
         throw refusal !== null && error instanceof OpError ? noOtherNode(refusal, error) : error;
@@ -59,15 +65,21 @@ export async function planAndCheck(
     // As Ganeti: uuids here, names when it is done.
     ctx.answerIfDry(disks[0]?.mirror?.nodes ?? [node]);
     if (plan.warning) await ctx.log(plan.warning, 'warning');
-    if (plan.hypervisor_warning && refusal === null) await ctx.log(plan.hypervisor_warning, 'warning');
+    if (plan.hypervisor_warning && tries === 0) await ctx.log(plan.hypervisor_warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     await checkName(ctx, node, instance.name, given);
     try {
       const by_helper = await checkNode(ctx, plan, given);
       const allocates = !given.forthcoming && source.kind !== 'adoption';
       const fitted = allocates ? await fitNewDisks(ctx, node, instance.name, disks) : disks;
+      for (const warning of plan.unused ?? []) await ctx.log(warning, 'warning');
       return { plan: { ...plan, disks: fitted }, by_helper };
     } catch (error) {
+      const is_default = tries === 0 && given.disk_template === null && !given.commit;
+      if (is_default && error instanceof OpError && lacksTemplate(error.message, instance.disk_template)) {
+        given = { ...given, disk_template: await otherTemplate(ctx, plan) };
+        if (given.disk_template !== null) continue;
+      }
       const may_choose = given.pnode === null && !given.commit && passed.length + 1 < most_targets;
       if (!may_choose || !(error instanceof OpError) || !isRefusal(error.message)) throw error;
       refusal = error;

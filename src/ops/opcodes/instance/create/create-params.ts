@@ -23,6 +23,7 @@ import type { OpInput } from '../../../types.ts';
 import { nicFrom, senderOf } from '../../backup/instance-arrival.ts';
 import { sourceOf } from '../../backup/instance-import.ts';
 import { compression, signedText } from '../../backup/transfer-params.ts';
+import { description } from '../../common/description.ts';
 import { file_driver } from '../../common/ignored-params.ts';
 import { type NameChecks, name_checks } from '../../common/name-check.ts';
 import { checkBeParams } from '../../common/param-check.ts';
@@ -74,6 +75,7 @@ const parse = parser({
   identify_defaults: optional(flag, false),
   // In an import no `nics` means those of the backup.
   skein_no_nics: optional(flag, false),
+  skein_description: description,
   skein_disk_images: nullable(listOf(text, max_disks)),
   osparams_private: nullable(params),
   osparams_secret: nullable(params),
@@ -118,6 +120,7 @@ export interface CreateSettings extends NameChecks, HelperTimeouts {
   readonly file_storage_dir: string | null;
   readonly identify_defaults: boolean;
   readonly skein_no_nics: boolean;
+  readonly skein_description?: string | null;
   /** It takes the place of a removed instance with this identity. */
   readonly original_uuid?: string;
   readonly pnode: string | null;

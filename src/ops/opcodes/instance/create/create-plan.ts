@@ -3,6 +3,7 @@
 import { hasDisks } from '../../../../config/disk-templates.ts';
 import { dataDisks } from '../../../../config/disks/state-disks.ts';
 import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
+import { levelHas } from '../../../../config/levels.ts';
 import type { Cluster, Disk, Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../../config/params.ts';
 import type { NicLink } from '../../../../drivers/network/types.ts';
@@ -146,6 +147,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
       ...own,
       uuid,
       name: given.name,
+      ...descriptionOf(cluster, given),
       ...(given.original_uuid && { original_uuid: given.original_uuid }),
       primary_node: node.uuid,
       osparams: given.osparams,
@@ -193,4 +195,12 @@ function enabled(what: string, given: string | null, known: readonly string[]): 
   throw wrongInput(
     `${what} ${JSON.stringify(chosen ?? null)} is not enabled: expected one of ${known.join(', ')}`,
   );
+}
+
+/** A backup with a description must be restorable at any feature level. */
+export function descriptionOf(cluster: Cluster, given: CreateParams): Pick<Instance, 'description'> {
+  const description = given.skein_description;
+  return description && levelHas(cluster.feature_level, 'the description of an instance')
+    ? { description }
+    : {};
 }

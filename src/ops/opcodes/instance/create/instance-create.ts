@@ -73,6 +73,7 @@ export const instanceCreate: Opcode<CreateParams> = {
       'group_name',
       'start',
       'tags',
+      'skein_description',
       'forthcoming',
       'commit',
     ],
@@ -210,6 +211,7 @@ export function withBackupDefaults(
     beparams: { ...backup.beparams, ...asked.beparams },
     osparams: { ...backup.osparams, ...asked.osparams },
     osparams_private: { ...backup.osparams_private, ...asked.osparams_private },
+    skein_description: asked.skein_description ?? backup.description ?? null,
     tags: asked.tags.length > 0 ? asked.tags : backup.tags,
     nics: asked.nics.length > 0 || asked.skein_no_nics ? asked.nics : nicsOf(ctx, asked.name, backup),
     disks: withBackupState(

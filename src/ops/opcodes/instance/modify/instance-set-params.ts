@@ -28,6 +28,7 @@ import { obeyPolicy, policySubjectOf, violationsIn } from '../../../planning/pol
 import { summary } from '../../../summary.ts';
 import { type Opcode, OpError } from '../../../types.ts';
 import type { NodeVerbs } from '../../../verbs/node-verbs.ts';
+import { description } from '../../common/description.ts';
 import { checkKeptDevices } from '../../common/device-check.ts';
 import { checkExclusive } from '../../common/exclusive-check.ts';
 import { file_driver } from '../../common/ignored-params.ts';
@@ -100,6 +101,7 @@ const parse = parser({
   remote_node_uuid: nullable(name),
   iallocator: nullable(built_in_allocator),
   os_name: nullable(name),
+  skein_description: description,
   osparams: nullable(params),
   osparams_private: nullable(params),
   wait_for_sync: optional(flag, true),
@@ -119,6 +121,7 @@ interface SetParams extends DeviceChanges, PlugWish {
   /** Sealed. */
   readonly osparams_private: Params;
   readonly os_name: string | null;
+  readonly skein_description: string | null;
   readonly offline: boolean | null;
   readonly instance_communication: boolean | null;
   readonly ignore_ipolicy: boolean;
@@ -161,6 +164,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       'osparams_secret',
       'force_variant',
       'os_name',
+      'skein_description',
       'runtime_mem',
       'hotplug',
       'hotplug_if_possible',
@@ -215,8 +219,8 @@ export const instanceSetParams: Opcode<SetParams> = {
       (set) => Object.keys(set).length === 0,
     );
     const no_device = given.disks.length + given.nics.length === 0 && given.instance_communication === null;
-    const no_set =
-      nothing && no_device && given.runtime_mem === null && given.os_name === null && given.offline === null;
+    const values = [given.runtime_mem, given.os_name, given.offline, given.skein_description];
+    const no_set = nothing && no_device && values.every((value) => value === null);
     if (given.pnode !== null && (!no_set || given.conversion !== null))
       throw wrongInput('a new primary node cannot be combined with other changes');
     if (no_set && given.conversion === null && given.pnode === null) {
@@ -345,6 +349,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       ...changedParams('os', given.osparams),
       ...changedParams('os_private', redactedParams(given.osparams_private)),
       ...(given.os_name === null ? [] : [['os', given.os_name]]),
+      ...(given.skein_description === null ? [] : [['description', given.skein_description]]),
       ...(given.offline === null ? [] : [['admin_state', given.offline ? 'offline' : 'down']]),
     ];
   },
@@ -470,6 +475,7 @@ function changesOf(instance: Instance, given: SetParams, hvparams: Params): Chan
       ? { osparams_private: mergeParams(instance.osparams_private ?? {}, given.osparams_private) }
       : {}),
     ...(given.os_name === null ? {} : { os: given.os_name }),
+    ...(given.skein_description === null ? {} : { description: given.skein_description }),
     ...(given.offline === null
       ? {}
       : { admin_state: given.offline ? 'offline' : 'down', admin_state_source: 'admin' as const }),

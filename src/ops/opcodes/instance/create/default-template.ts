@@ -1,0 +1,56 @@
+/** Replaces a default disk template that the cluster cannot use. New clusters enable sharedfile whether they have a share or not. */
+import { hasDisks, isLocal, templateOf, usesProviders } from '../../../../config/disk-templates.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import { clusterOf } from '../../common/lookup.ts';
+import type { Plan } from './create-plan.ts';
+
+/** Each question costs two log entries, so a large cluster is judged by some of its nodes. */
+const most_nodes_asked = 16;
+
+/** Whether an answer of `node.check` says that the node has no such storage. */
+export const lacksTemplate = (problem: string, template: string): boolean =>
+  problem.includes(`disk template ${template}: `);
+
+const needsOnlySize = (template: string): boolean =>
+  hasDisks(template) && !usesProviders(template) && templateOf(template).adoption !== 'only';
+
+function candidates({ state, ports }: RunContext, usual: string): { templates: string[]; nodes: string[] } {
+  // Storage that holds an instance has failed only for now, and the new instance belongs there too.
+  const is_used = state.list('instances').some(({ disk_template }) => disk_template === usual);
+  const nodes = state
+    .list('nodes')
+    .filter((node) => node.vm_capable && !node.offline && ports.live(node.uuid) !== undefined);
+  const others = clusterOf(state).enabled_disk_templates.filter((each) => each !== usual);
+  return {
+    templates: is_used ? [] : others.filter(needsOnlySize),
+    nodes: nodes.slice(0, most_nodes_asked).map(({ uuid }) => uuid),
+  };
+}
+
+/** The template to use in place of the plan's, of which the job then warns. Null if the plan's stays. */
+export async function otherTemplate(ctx: RunContext, { instance }: Plan): Promise<string | null> {
+  const { hypervisor, disk_template: usual } = instance;
+  const { templates, nodes } = await ctx.learn('other-templates', () => candidates(ctx, usual));
+
+  async function isUsable(disk_template: string): Promise<boolean> {
+    const question = { hypervisor, disk_template, os: '', memory_mib: 0, hvparams: {}, nics: [] };
+    for (const [at, node] of nodes.entries()) {
+      const name = `has-${disk_template}-${at}`;
+      const answer = await ctx.step(name, node, 'node.check', question, { tolerate_lost: true });
+      if (answer?.problems.every((problem) => !lacksTemplate(problem, disk_template))) return true;
+    }
+    return false;
+  }
+
+  if (templates.length === 0 || (await isUsable(usual))) return null;
+  for (const template of templates) {
+    if (!(await isUsable(template))) continue;
+    const risk = isLocal(template) ? '; its disks are on one node, so it cannot fail over' : '';
+    await ctx.log(
+      `no node can use the default disk template ${usual}, so instance ${instance.name} gets ${template}${risk} (choose a template with -t)`,
+      'warning',
+    );
+    return template;
+  }
+  return null;
+}

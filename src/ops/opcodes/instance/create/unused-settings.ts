@@ -1,0 +1,27 @@
+/** Names the settings of a request that its new instance does not use. Earlier releases accepted them, so they are only warnings. */
+import type { StateView } from '../../../../config/api.ts';
+import { ignoredTags } from '../../../planning/ignored-tags.ts';
+import { groupOfNode } from '../../common/lookup.ts';
+import { unusedSubDirectory } from '../../disk/sub-directory.ts';
+import type { CreateParams } from './create-params.ts';
+import type { Plan } from './create-plan.ts';
+
+export function unusedSettings(state: StateView, given: CreateParams, plan: Plan): readonly string[] {
+  const { instance, disks, node_name } = plan;
+  const { group_name, data_source } = given;
+  const found = [...ignoredTags(instance.tags)];
+  const group = groupOfNode(state, instance.primary_node);
+  if (group_name !== null && group_name !== group?.name && group_name !== group?.uuid)
+    found.push(
+      `the node group ${group_name} has no effect, because node ${node_name} was given and is not in it`,
+    );
+  if (data_source.kind !== 'clone') found.push(...unusedSubDirectory(given.file_storage_dir, disks));
+  const secrets = Object.keys(given.osparams_secret ?? {});
+  if (secrets.length > 0 && (data_source.kind !== 'os' || disks.length === 0))
+    found.push(
+      `these secret OS parameters have no effect, because no OS is installed: ${secrets.join(', ')}`,
+    );
+  if (given.skein_description && instance.description === undefined)
+    found.push('the description is left out, because it needs feature level 4 (skein cluster upgrade)');
+  return found;
+}

@@ -1,0 +1,24 @@
+/** Finds tags that look like instructions to Skein but that nothing reads, which are usually misspelt. */
+import { ignoredRepairTags } from '../../config/ha/protected.ts';
+import { rule_kinds } from '../../placement/rules/rule-tags.ts';
+
+const kinds: readonly string[] = [...rule_kinds, 'priority'].sort();
+
+function expectation(tag: string): string | null {
+  const [prefix = '', kind, ...rest] = tag.split(':');
+  // A drain sets the last one itself.
+  if (prefix.toLowerCase() !== 'skein' || kind === undefined || kind === 'stopped-by-drain') return null;
+  if (prefix !== 'skein') return 'skein: in lowercase';
+  if (!kinds.includes(kind)) return `skein: to be followed by one of ${kinds.join(', ')}`;
+  const is_number = Number.isFinite(Number(rest.join(':') || Number.NaN));
+  return kind === 'priority' && !is_number ? 'skein:priority:NUMBER' : null;
+}
+
+/** One warning for each. */
+export function ignoredTags(tags: readonly string[]): readonly string[] {
+  const own = tags.flatMap((tag) => {
+    const expected = expectation(tag);
+    return expected === null ? [] : `the tag ${tag} has no effect: expected ${expected}`;
+  });
+  return [...ignoredRepairTags(tags), ...own];
+}
