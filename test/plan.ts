@@ -244,6 +244,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/firmware.test.ts': { seconds: 240, covers: ['kvm'], needs: ['uefi'], alone: true },
   'test/hosts/gluster.test.ts': { seconds: 180, covers: ['gluster'], needs: ['gluster'] },
   'test/hosts/guest-agent.test.ts': { seconds: 90, covers: ['kvm'] },
+  'test/hosts/guest-volume-groups.test.ts': { seconds: 60, covers: ['lvm', 'ext'], needs: ['uml'], alone: true },
   'test/hosts/hotplug.test.ts': { seconds: 100, covers: ['kvm', 'instances'] },
   'test/hosts/images.test.ts': { seconds: 30, covers: ['images'] },
   'test/hosts/kvm-host.test.ts': { seconds: 110, covers: ['keeper'], needs: ['kernel'], alone: true },

@@ -101,6 +101,7 @@ function stageService(): void {
     read('scripts/skeind.service').replaceAll('/usr/local/bin/', '/usr/bin/'),
   );
   copy('scripts/package/skeind.conf', 'etc/skein/skeind.conf');
+  copy('scripts/package/guest-disks.rules', 'lib/udev/rules.d/62-skein-guest-disks.rules');
   copy('scripts/package/needrestart.conf', 'etc/needrestart/conf.d/skein.conf');
 }
 

@@ -125,6 +125,8 @@ export interface LiveNode extends DiskSpace {
   readonly volume_group?: DiskSpace & {
     /** With exclusive storage: its physical volumes, and the empty ones. */
     readonly spindles?: { readonly total: number; readonly free: number };
+    /** Its logical sector size. Earlier releases do not report it. */
+    readonly sector_bytes?: number;
     /** The thin pool that the node's disks inherit. */
     readonly thin_pool?: DiskSpace;
   };

@@ -7,6 +7,7 @@ import { createServer } from 'node:net';
 import { shellWord } from '../../text/escape.ts';
 import { findProgram, missingProgram } from '../process/program-path.ts';
 import { type CommandResult, runCommand } from '../process/run-command.ts';
+import { activeVolumesOfGuests } from '../storage/guest-volume-groups.ts';
 
 /** `warning`: guests run, but something is slower or less safe. `error`: guests cannot be created with the defaults. */
 export interface Finding {
@@ -25,6 +26,8 @@ export interface HostCheckSettings {
   readonly shared_file_storage_dir: string | null;
   /** false: only fake guests run here. */
   readonly qemu: boolean;
+  /** Disks of guests appear here as block devices that the host's LVM would scan. */
+  readonly guest_devices?: boolean;
 }
 
 export interface HostCheckContext {
@@ -116,6 +119,22 @@ async function checkSharedStorage(directory: string): Promise<Result> {
   return ok(`${directory} is writable (${type})`);
 }
 
+async function checkGuestGroups(): Promise<Result> {
+  if ((await findProgram('lvm')) === null) return ok('LVM is not installed');
+  const fix = `editor /etc/lvm/lvm.conf  # accept only this host's own disks: global_filter = ["a|^/dev/sda3$|", "r|.*|"]`;
+  const active = await activeVolumesOfGuests();
+  if (active.length > 0)
+    return warning(
+      `logical volumes on RBD or DRBD devices are active on this host: ${active.join(', ')}`,
+      `dmsetup remove ${active.map(shellWord).join(' ')}; ${fix}`,
+    );
+  const { stdout } = await run('lvm', 'lvmconfig', '--typeconfig', 'full', 'devices', 'activation');
+  const has_list = /^\s*use_devicesfile=1/m.test(stdout) && existsSync('/etc/lvm/devices/system.devices');
+  return has_list || /^\s*(global_filter=.*"r.\^?\.\*\$?."|(auto_activation_)?volume_list=)/m.test(stdout)
+    ? ok('LVM is limited to listed devices or volume groups')
+    : warning('LVM scans every device, so it may activate the volume groups of guests', fix);
+}
+
 function checkWatchdog({ root = '' }: HostCheckContext): Result {
   // Opening the device would start it.
   if (existsSync(`${root}/dev/watchdog`)) return ok('/dev/watchdog exists');
@@ -175,6 +194,7 @@ export function checkHost(
     ['bridge', bridge !== null && (() => checkBridge(bridge))],
     ['file storage', local !== null && (() => checkFileStorage(local))],
     ['shared storage', shared !== null && (() => checkSharedStorage(shared))],
+    ['guest volume groups', settings.guest_devices === true && checkGuestGroups],
     ['watchdog', () => checkWatchdog(context)],
     ['ports', () => checkPorts(context)],
     ['clock', checkClock],

@@ -82,6 +82,8 @@ export interface PoolUsage {
   readonly warnings?: readonly string[];
   /** With exclusive storage: the physical volumes, and the empty ones. */
   readonly spindles?: { readonly total: number; readonly free: number };
+  /** The logical sector size of a volume group. */
+  readonly sector_bytes?: number;
   /** The thin pool inside a volume group, if new volumes go there. */
   readonly thin_pool?: Pick<PoolUsage, 'total_mib' | 'free_mib' | 'problem'>;
 }

@@ -11,6 +11,7 @@ import { known_levels } from '../../config/levels.ts';
 import { switchOfNode } from '../../config/nodes/node-switch.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { DriverError } from '../../drivers/types.ts';
+import { isKnownDisk } from '../disks/leftovers.ts';
 import { lookAtDirectories } from '../disks/node-storage.ts';
 import { sizesHere } from '../disks/volume-groups.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
@@ -50,6 +51,8 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
   for (const { template, spec } of args.new_disks ?? []) {
     await attempt(async () => {
       await storageOf(world.drivers, template).checkNew?.(spec);
+      // A provider need not cope with a volume that was never created, and the name of a new one is unique.
+      if (usesProviders(template) && !isKnownDisk(world.state, spec)) return;
       const { exists, path } = await storageOf(world.drivers, template).info(spec);
       if (!exists) return;
       const text = `disk ${spec.index} of ${spec.instance_name} already exists: ${path}`;

@@ -88,9 +88,10 @@ export function watchVolumeGroup(
         });
       }
       if (last?.group !== group) return undefined;
-      const { spindles, thin_pool } = last;
+      const { spindles, thin_pool, sector_bytes } = last;
       return {
         ...diskSpace(last),
+        ...(sector_bytes && { sector_bytes }),
         ...(spindles && { spindles }),
         ...(thin_pool && { thin_pool: diskSpace(thin_pool) }),
       };

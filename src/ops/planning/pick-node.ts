@@ -27,6 +27,7 @@ import { countedMemory, leastMemory } from './ballooning.ts';
 import { wantedInstance } from './placement-view.ts';
 import { type PolicySubject, violationsIn } from './policy-check.ts';
 import type { SizedDisk } from './pool-space.ts';
+import { unlikeSectors } from './sector-sizes.ts';
 
 /** A node, and what the job's log has to say of it; '' if nothing. */
 export interface Picked {
@@ -436,7 +437,7 @@ export async function secondWarning(ctx: RunContext, instance: Instance, second:
 
 /**
  * A node for the second copy of mirrored disks, in the group of the first: one that has room for the instance, too.
- * @param taken uuids of nodes that will not do: they have copies
+ * @param taken the uuids of the nodes that have replicas, the primary node first
  */
 export async function pickSecond(
   ctx: RunContext,
@@ -452,7 +453,10 @@ export async function pickSecond(
       instance: row,
       node_count: 1,
       group: needNode(state, instance.owner.node).group,
-      exclude: taken.map((uuid) => [uuid, 'is already holding a replica'] as const),
+      exclude: [
+        ...taken.map((uuid) => [uuid, 'is already holding a replica'] as const),
+        ...unlikeSectors(ctx, { primary: taken[0]!, template: instance.disk_template, disks }),
+      ],
       admission: 'off',
       check_policy: false,
     },

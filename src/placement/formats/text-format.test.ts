@@ -234,3 +234,11 @@ describe('formatTextCluster', () => {
     );
   });
 });
+
+it("a dump calls mirror disks drbd, which Ganeti's htools know", () => {
+  const own = text({
+    instances: web.replace('drbd', 'mirror'),
+    policies: policy.replace('drbd,', 'mirror,drbd,'),
+  });
+  assert.equal(formatTextCluster(parseTextCluster(own)), text({}));
+});

@@ -5,6 +5,7 @@ import { normalize } from 'node:path';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { DriverError } from '../../types.ts';
 import { deviceNode, withBlockDevice } from '../block-device.ts';
+import { deactivateGuestVolumes } from '../guest-volume-groups.ts';
 import { isOpenInProcess } from '../open-devices.ts';
 import { filesFor } from '../storage-files.ts';
 import type { DiskSpec, StorageDriver } from '../types.ts';
@@ -62,7 +63,11 @@ export function createAdoptedDeviceDriver(directory = '/dev/disk'): StorageDrive
       if ((await driver.info(disk)).size < disk.size) await refuse('grow');
     },
     remove: () => Promise.resolve(),
-    activate: async (disk) => ({ kind: 'block', path: await deviceNode(pathOf(disk)) }),
+    async activate(disk) {
+      const path = await deviceNode(pathOf(disk));
+      await deactivateGuestVolumes(path);
+      return { kind: 'block', path };
+    },
     deactivate: () => Promise.resolve(),
 
     adoption: {

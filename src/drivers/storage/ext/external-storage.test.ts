@@ -83,6 +83,20 @@ test("the scripts get Ganeti's environment, in Ganeti's order", { skip }, async 
   assert.deepEqual([told('remove'), loopDevicesIn(directory)], [always, []]);
 });
 
+test('scripts run only in the states in which Ganeti runs them', { skip }, async (t) => {
+  const { driver, provider, directory } = setUp(t);
+  const disk = newDisk();
+  await driver.checkNew(disk);
+  await driver.create(disk);
+  assert.match(provider.calls().join(), /^space,create,attach,setinfo,/);
+  await driver.tag(disk);
+  assert.equal(provider.calls().join(), 'attach,setinfo,close,detach');
+  assert.deepEqual(loopDevicesIn(directory), []);
+  await driver.create(disk);
+  assert.equal(provider.calls().join(), 'attach');
+  await driver.remove(disk);
+});
+
 test('a restarted agent detaches a volume, unless a process has it open', { skip }, async (t) => {
   const { driver, directory } = setUp(t);
   const disk = newDisk();
@@ -164,10 +178,7 @@ test('a disk that cannot be created is refused beforehand', async (t) => {
     check(newDisk({ teir: 'gold' })),
     /no parameter "teir": expected provider, access, pool, tier/,
   );
-  await assert.rejects(
-    check(newDisk({ pool: '../x' })),
-    /script "verify" failed with status 1: invalid pool/,
-  );
+  await assert.rejects(check(newDisk({ pool: '../x' })), /script "space" failed with status 1: invalid pool/);
   provider.before('space', 'echo 100 3; exit');
   await assert.rejects(check(newDisk()), { code: 'no-space', message: /4 MiB are needed, 3 MiB are free/ });
   const reported = async () => (await driver.providers!()).find(({ name }) => name === 'traced');

@@ -6,6 +6,7 @@ import { bytes_per_mib } from '../../../text/quantities.ts';
 import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { copyToDevice, withBlockDevice, zeroRange } from '../block-device.ts';
+import { deactivateGuestVolumes } from '../guest-volume-groups.ts';
 import { isHanging } from '../storage-files.ts';
 import type {
   DiskAccess,
@@ -49,20 +50,28 @@ function accessOf({ provider, params }: Volume, { node, uri }: Attachment): Disk
   );
 }
 
+const most_announced = 1_000;
+
 export function createExternalStorageDriver(host: StorageHost): StorageDriver {
   const paths = [...(host.directories?.providers ?? []), ...default_provider_paths];
   const records = createRecords(join(host.directories?.data ?? '/var/lib/skein', 'extstorage'));
   const turns = createTurns();
   const opened = new Map<string, Opened>();
+  /** Volumes that were announced by `checkNew` and not touched since. Ganeti never attaches a volume before it creates it. */
+  const announced = new Set<string>();
   const hanging = new Map<string, { readonly error: unknown; readonly until_ms: number }>();
 
   const keyOf = ({ logical_id }: DiskSpec): string => logical_id.join('/');
 
   /** The scripts of one volume take turns; those of different volumes do not wait for each other. */
-  function withVolume<T>(disk: DiskSpec, act: (volume: Volume) => Promise<T>): Promise<T> {
+  function withVolume<T>(disk: DiskSpec, act: (volume: Volume, is_new: boolean) => Promise<T>): Promise<T> {
     return turns.take(keyOf(disk), async () => {
+      const is_new = announced.delete(keyOf(disk));
       const provider = await needProvider(paths, String(disk.logical_id[0]));
-      return await act(new Volume(provider, disk, { ...host.diskParams('ext'), ...disk.params }, records));
+      return await act(
+        new Volume(provider, disk, { ...host.diskParams('ext'), ...disk.params }, records),
+        is_new,
+      );
     });
   }
 
@@ -78,6 +87,7 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
     const device = await volume.attach();
     if (is_target) await volume.run('close');
     await volume.run('open', { VOL_OPEN_EXCLUSIVE: use === 'exclusive' ? 'True' : 'False' });
+    await deactivateGuestVolumes(device.node);
     opened.set(keyOf(disk), { device, use, at_ms: performance.now() });
     return device;
   }
@@ -86,8 +96,8 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
     disk: DiskSpec,
     fill: (device: Attachment, zeroed: boolean) => Promise<number>,
   ): Promise<void> {
-    return withVolume(disk, (volume) =>
-      createVolume(volume, records, disk.size, async () => {
+    return withVolume(disk, (volume, is_new) =>
+      createVolume(volume, records, disk.size, is_new, async () => {
         const { zeroed } = volume.provider;
         try {
           const device = await open(volume, disk, 'exclusive');
@@ -135,9 +145,14 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
     pools: () => Promise.resolve([]),
     list: () => Promise.resolve([]),
     providers: async () => await Promise.all((await listProviders(paths)).map(report)),
-    checkNew: (disk) => withVolume(disk, (volume) => checkNewVolume(volume, disk.size)),
+    checkNew: (disk) =>
+      withVolume(disk, async (volume) => {
+        await checkNewVolume(volume, disk.size);
+        if (announced.size >= most_announced) announced.clear();
+        announced.add(keyOf(disk));
+      }),
     checkUsable: (disk) => withVolume(disk, () => Promise.resolve()),
-    tag: (disk) => withVolume(disk, (volume) => volume.label()),
+    tag: (disk) => withVolume(disk, (volume) => volume.whileAttached(() => volume.label())),
 
     info: (disk) =>
       withVolume(disk, async (volume) => {
@@ -197,10 +212,11 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
         withVolume(disk, async ({ provider }) => provider.scripts.includes('snapshot')),
       create: ({ disk, snapshot }) =>
         withVolume(disk, async (volume) => {
-          await volume.run('snapshot', {
+          const env = {
             VOL_SNAPSHOT_NAME: String(snapshot.logical_id[1]),
             VOL_SNAPSHOT_SIZE: String(snapshot.size),
-          });
+          };
+          await volume.whileAttached(() => volume.run('snapshot', env));
         }),
     },
 

@@ -27,7 +27,6 @@ export async function checkNewVolume(volume: Volume, size_mib: number): Promise<
       'invalid',
       `storage provider ${provider.name} has no parameter ${JSON.stringify(unknown)}: expected ${known.join(', ')}`,
     );
-  await volume.run('verify');
   await checkSpace(volume, size_mib);
 }
 
@@ -39,14 +38,18 @@ function needSize({ provider, name }: Volume, { size_bytes }: Attachment, size_m
     );
 }
 
-/** @param fill writes the volume's first contents */
+/**
+ * @param is_new its name has never been used, so it need not be looked up
+ * @param fill writes the volume's first contents
+ */
 export async function createVolume(
   volume: Volume,
   records: Records,
   size_mib: number,
+  is_new: boolean,
   fill: (device: Attachment) => Promise<void>,
 ): Promise<void> {
-  const found = await volume.find();
+  const found = is_new ? 'it is new' : await volume.find();
   const exists = typeof found !== 'string';
   if (exists && (await records.get(volume.name, 'new')) === null) {
     // A provider may round the size up.

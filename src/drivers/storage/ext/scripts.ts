@@ -35,8 +35,7 @@ export async function runScript(
   env: Environment = {},
 ): Promise<string> {
   if (!provider.scripts.includes(script)) return '';
-  const path = join(provider.path, script);
-  const argv = script === 'verify' ? [path, 'parameters'] : [path];
+  const argv = [join(provider.path, script)];
   const wanted_s = Number(params[timeout_param]);
   const inherited = { PATH: default_path, ...(process.env as Environment), LC_ALL: 'C' };
   try {

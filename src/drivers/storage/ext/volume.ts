@@ -4,6 +4,7 @@ import type { Params } from '../../../config/model.ts';
 import { DriverError } from '../../types.ts';
 import { deviceNode } from '../block-device.ts';
 import { deviceBytes } from '../blockdev/device-size.ts';
+import { deactivateGuestVolumes, hasActiveVolumes } from '../guest-volume-groups.ts';
 import { isOpenInProcess } from '../open-devices.ts';
 import type { DiskSpec } from '../types.ts';
 import type { Device } from './new-space.ts';
@@ -84,10 +85,21 @@ export class Volume {
   }
 
   async detach(): Promise<void> {
-    if (!(await this.isAttached())) return;
+    const node = await this.#records.get(this.name, 'attached');
+    if (node === null) return;
+    // After a reboot, the recorded name may belong to another device. The script knows the present one.
+    const found = (await hasActiveVolumes(node)) ? await this.find() : '';
+    if (typeof found !== 'string') await deactivateGuestVolumes(found.node);
     await this.run('close');
     await this.run('detach');
     await this.#records.delete(this.name, 'attached');
+  }
+
+  /** Ganeti runs `setinfo` and `snapshot` only on an attached volume. */
+  async whileAttached(act: () => Promise<unknown>): Promise<void> {
+    if (await this.isAttached()) return void (await act());
+    await this.attach();
+    await act().finally(() => this.detach());
   }
 
   async label(): Promise<void> {

@@ -14,6 +14,7 @@ import type { DiskSpec, SnapshotPair, Snapshots, StorageDriver } from '../types.
 import { createVolumeIo } from '../volume-io.ts';
 import { afterLayout, allocatableMib, type Layout, planLayout, type Wish } from './layout.ts';
 import { createLvm, type Lvm } from './lvm-command.ts';
+import { sectorBytes } from './sector-size.ts';
 import type { LvmReport, VolumeGroup } from './types.ts';
 import { findingsIn, type Placing, unreadable, usageIn } from './usage.ts';
 import {
@@ -116,6 +117,7 @@ export function createLogicalVolumeDriver(
 ): StorageDriver & Required<Pick<StorageDriver, 'fit' | 'tag'>> {
   const lvm = createLvm();
   const turns = createTurns();
+  const sectors = new WeakMap<object, number>();
   let last: { readonly at_ms: number; readonly report: Promise<LvmReport> } | undefined;
 
   function placing(): Placing {
@@ -208,7 +210,10 @@ export function createLogicalVolumeDriver(
       if (group === '') return [];
       const recent = last !== undefined && performance.now() - last.at_ms < usage_max_age_ms;
       try {
-        return [usageIn(await (recent ? last!.report : read()), placing())];
+        const report = await (recent ? last!.report : read());
+        if (!sectors.has(report)) sectors.set(report, await sectorBytes(report, group));
+        const sector_bytes = sectors.get(report);
+        return [{ ...usageIn(report, placing()), ...(sector_bytes && { sector_bytes }) }];
       } catch (error) {
         return [unreadable(group, `volume group ${group} cannot be read: ${(error as Error).message}`)];
       }

@@ -8,7 +8,7 @@ import { createLvm, deviceSettings } from './lvm-command.ts';
 
 test("the host's own filter stays in force behind the rules for DRBD", () => {
   const expected = (rest: string) =>
-    `devices { scan_lvs=0 global_filter=["r|^/dev/drbd|","r|^/dev/block/147:|"${rest}] }`;
+    `devices { scan_lvs=0 global_filter=["r|^/dev/drbd|","r|^/dev/block/147:|","r|[.]rbd[.]disk|"${rest}] }`;
   assert.equal(deviceSettings('global_filter="a|.*|"\n'), expected(''));
   assert.equal(deviceSettings('global_filter=["r|/dev/sdb|","a/.*/"]\n'), expected(',"r|/dev/sdb|"'));
   assert.equal(

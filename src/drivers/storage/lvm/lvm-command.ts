@@ -24,8 +24,8 @@ const settings_max_age_ms = 10_000;
 const hung_for_ms = 10_000;
 const report_format = ['--reportformat', 'json', '--units', 'b', '--nosuffix'];
 
-/** A scan of a frozen DRBD device never returns. 147 is DRBD's major number. */
-const rejected = ['"r|^/dev/drbd|"', '"r|^/dev/block/147:|"'];
+/** A scan of a frozen DRBD device never returns. 147 is DRBD's major number. The last rule matches the links to guests' RBD images. */
+const rejected = ['"r|^/dev/drbd|"', '"r|^/dev/block/147:|"', '"r|[.]rbd[.]disk|"'];
 
 /**
  * The value of `--config`. It replaces the host's `global_filter`, so that filter's rules follow ours.

@@ -6,6 +6,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { DriverError } from '../../types.ts';
+import { deactivateGuestVolumes } from '../guest-volume-groups.ts';
 import { runCeph } from './ceph-command.ts';
 import { type Image, imageSpec } from './image-name.ts';
 
@@ -60,6 +61,7 @@ export async function mapImage(image: Image): Promise<string> {
 export async function unmapImage(image: Image): Promise<boolean> {
   const mapping = await mappingOf(image);
   if (mapping === undefined) return true;
+  await deactivateGuestVolumes(mapping.device);
   await runCeph('rbd', image, ['unmap', '--options', 'noudev', mapping.device], {
     tolerate: /\(16\) Device or resource busy/,
   });

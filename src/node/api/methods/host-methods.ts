@@ -1,7 +1,13 @@
 /** API methods about this host and its agent. */
 
 import * as z from 'zod';
-import { isPoolEnabled } from '../../../config/disk-templates.ts';
+import {
+  isPoolEnabled,
+  isShared,
+  templateOf,
+  usesBlockDevices,
+  usesDrbd,
+} from '../../../config/disk-templates.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import type { Cluster } from '../../../config/model.ts';
 import { switchOfNode } from '../../../config/nodes/node-switch.ts';
@@ -36,7 +42,38 @@ function settingsOf(cluster: Cluster): HostCheckSettings {
     file_storage_dir: isPoolEnabled(cluster, 'file-dir') ? cluster.file_storage_dir : null,
     shared_file_storage_dir: isPoolEnabled(cluster, 'shared-dir') ? cluster.shared_file_storage_dir : null,
     qemu: cluster.enabled_hypervisors.some((name) => hypervisorHas(name, 'qemu')),
+    guest_devices: cluster.enabled_disk_templates.some(
+      (name) =>
+        usesDrbd(name) || templateOf(name).pool === 'ceph-pool' || (isShared(name) && usesBlockDevices(name)),
+    ),
   };
+}
+
+const leader_timeout_ms = 3_000;
+
+async function sectorFindings(member: Member | null): Promise<readonly Finding[]> {
+  const own = member?.lease.lastReport()?.volume_group?.sector_bytes;
+  if (member === null || own === undefined) return [];
+  const check = 'sector size';
+  const message = `the volume group has sectors of ${own} bytes`;
+  const is_current = await member.readBarrier(leader_timeout_ms, true).then(
+    () => true,
+    () => false,
+  );
+  if (!is_current)
+    return [{ check, status: 'ok', message: `${message}; the other nodes cannot be asked now`, fix: '' }];
+  const unlike = [...member.liveNodes()]
+    .filter(([, report]) => (report.volume_group?.sector_bytes ?? own) !== own)
+    .map(([uuid]) => member.state.get('nodes', uuid)?.name ?? uuid);
+  if (unlike.length === 0) return [{ check, status: 'ok', message, fix: '' }];
+  return [
+    {
+      check,
+      status: 'warning',
+      message: `${message}, so this host cannot share replicas with ${unlike.join(', ')}`,
+      fix: 'lsblk -o NAME,LOG-SEC  # build all volume groups from disks with the same logical sector size',
+    },
+  ];
 }
 
 async function switchFindings(drivers: HostDrivers, member: Member | null): Promise<readonly Finding[]> {
@@ -72,7 +109,13 @@ export const host_methods = {
       // A member listens on these ports itself.
       const ports = joined ? [] : [Number(options.listen[0]?.split('/')[4]), options.gate_listen.port];
       const findings = (await host.check?.(settings, { ports, kvmProblem: () => kvmProblem(drivers) })) ?? [];
-      return { findings: [...findings, ...(await switchFindings(drivers, member()))] };
+      return {
+        findings: [
+          ...findings,
+          ...(await switchFindings(drivers, member())),
+          ...(await sectorFindings(member())),
+        ],
+      };
     },
   }),
   /** Hands the lead on, stops serving; guests go on. */

@@ -13,6 +13,7 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, targetName } from '../../hooks/declare-hooks.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
 import { built_in_allocator, needUsableNode, pickSecond, secondWarning } from '../../planning/pick-node.ts';
+import { needLikeSectors } from '../../planning/sector-sizes.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -246,14 +247,16 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
   const fails = lastingProblem(instance, mirrorOf, ctx.ports.live(facts.owner.node)) !== null;
   if (given.skein_repair && !fails && from !== null && ctx.ports.evidence(from) === null) return null;
   const keeps = !given.early_release && levelHas(clusterOf(ctx.state).feature_level, 'a kept replica');
+  const disks = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []);
+  const replicas = { primary: facts.owner.node, template: facts.disk_template, disks };
   if (given.mode === 'replace_on_secondary') {
     if (from === null)
       throw new OpError('OpPrereqError', `instance ${facts.name} has no secondary replica`, 'wrong_state');
     const { uuid, name: node_name } = needUsableNode(needNode(ctx.state, from));
+    needLikeSectors(ctx, replicas, uuid);
     return { facts, from, to: { uuid, name: node_name }, keeps };
   }
   const named = given.node === null ? null : needNode(ctx.state, given.node);
-  const disks = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []);
   const reusedOn = (node: string): readonly string[] =>
     disks.filter((disk) => isReusable(disk, node)).map(({ uuid }) => uuid);
   // One that has not removed yet what it had might remove what is made.
@@ -268,6 +271,7 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
       'wrong_state',
     );
   const to = named === null ? await pickNode(ctx, instance, holders, taken) : needUsableNode(named);
+  needLikeSectors(ctx, replicas, to.uuid);
   const ignored = policyOfMove(ctx, facts, to, given.ignore_ipolicy || given.skein_repair);
   const warning = await secondWarning(ctx, instance, to);
   return {

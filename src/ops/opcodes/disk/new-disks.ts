@@ -10,6 +10,7 @@ import { usesDiskGate } from '../../../config/disk-templates.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import type { Disk, Instance, Params } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { needLikeSectors } from '../../planning/sector-sizes.ts';
 import { OpError } from '../../types.ts';
 import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
 import { type InstanceFacts, needNode } from '../common/lookup.ts';
@@ -59,7 +60,9 @@ export function planNewDisks(
     );
   const nodes = second === null ? null : [node, second];
   const home = { ...diskHomeOf(ctx.state, instance), ...(sub_directory !== null && { sub_directory }) };
-  return planDisks(ctx.state, node, template, home, requests, nodes, () => ctx.draw.uuid());
+  const disks = planDisks(ctx.state, node, template, home, requests, nodes, () => ctx.draw.uuid());
+  if (second !== null) needLikeSectors(ctx, { primary: node, template, disks }, second);
+  return disks;
 }
 
 /** As the hosts are told of them. */

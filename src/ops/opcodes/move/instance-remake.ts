@@ -132,7 +132,7 @@ export async function planPlace(
   const facts = instanceFacts(state, instance.uuid);
   const mirrored = facts.disks.some(({ others }) => others !== undefined);
   const { node: target, warning } = await pickTargetWithDisks(ctx, instance, first);
-  const taken = [facts.owner.node, target.uuid, ...facts.disks.flatMap(({ others = [] }) => others)];
+  const taken = [target.uuid, facts.owner.node, ...facts.disks.flatMap(({ others = [] }) => others)];
   const pick = () =>
     other === undefined
       ? pickSecond(ctx, instance, [...new Set(taken)])

@@ -14,6 +14,7 @@ import { nodesNotHeld } from '../../../planning/opportunistic.ts';
 import { pickNamed, pickNode } from '../../../planning/pick-node.ts';
 import { obeyPolicy, policySubject, violationsIn } from '../../../planning/policy-check.ts';
 import { newRuleProblem } from '../../../planning/rule-check.ts';
+import { needLikeSectors, unlikeSectors } from '../../../planning/sector-sizes.ts';
 import { OpError } from '../../../types.ts';
 import { checkDevices } from '../../common/device-check.ts';
 import { checkExclusive } from '../../common/exclusive-check.ts';
@@ -137,6 +138,15 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   const made = { uuid, name: given.name, sub_directory: given.file_storage_dir };
   const nodes = second === null ? null : [node.uuid, second.uuid];
   const disks = planDisks(state, node.uuid, disk_template, made, requests, nodes, () => ctx.draw.uuid());
+  if (second !== null) {
+    const replicas = { primary: node.uuid, template: disk_template, disks };
+    const unlike = unlikeSectors(ctx, replicas);
+    if (given.pnode === null && unlike.has(second.uuid)) {
+      const rarer = 2 * unlike.size > state.count('nodes') ? node : second;
+      return makePlan(ctx, asked, [...passed, [rarer.uuid, 'has another sector size']]);
+    }
+    needLikeSectors(ctx, replicas, second.uuid);
+  }
   const nics = planNics(state, given.nics, new Set(), ctx.draw);
   const group_there = groupOfNode(state, node.uuid);
   const osparams_private = osParamTexts(given.osparams_private ?? {});
