@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../src/config/defaults.ts';
 import { horizonMs } from '../../src/config/ha/failover-timeout.ts';
+import { whyLines } from '../../src/node/api/instance-why.ts';
 import { isUrgentRepair } from '../../src/ops/engine/urgent-repairs.ts';
 import { Trace } from '../kit/trace.ts';
 import { SimCluster } from './cluster.ts';
@@ -103,3 +104,16 @@ for (const entries of [1, 3, 5, 6, 8])
     await untilRepaired(180_000);
     await cluster.until('a healthy cluster', 180_000, () => notConverged(cluster) === null);
   });
+
+test('a guest that waits for other repairs says so', async () => {
+  const { cluster, state, repairs } = await start();
+  for (const host of cluster.hosts) host.powerOff();
+  await cluster.run(1_000);
+  for (const host of cluster.hosts) host.powerOn();
+  assert.ok(await cluster.run(60_000, () => cluster.leader() !== null && repairs().length > 0));
+  const last = state().find('instances', 'name vm9')[0];
+  assert.match(
+    whyLines(state(), last, 0).join(),
+    /other instances are being repaired first, for example by job \d+/,
+  );
+});

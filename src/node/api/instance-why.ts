@@ -70,7 +70,16 @@ export function whyLines(state: StateView, instance: Instance, time: number): re
   if (instance.released !== undefined) lines.push(`released: ${instance.released.text}`);
   const delay = instance.admin_state === 'up' ? jobInTheWay(instanceJobs(state), instance.uuid) : null;
   if (delay !== null) lines.push(delay);
-  return [...lines, ...staying(state, instance, node, time)];
+  const reasons = staying(state, instance, node, time);
+  return [...lines, ...(delay === null && reasons.length === 0 ? laterWave(state, instance, node) : reasons)];
+}
+
+function laterWave(state: StateView, instance: Instance, node: Node | undefined): readonly string[] {
+  if (node === undefined || instance.admin_state !== 'up') return [];
+  const is_gone = node.health === 'lost' || node.health === 'fenced';
+  const is_due = (is_gone && instance.guarded) || instance.owner.boot < node.boot;
+  const [first] = is_due ? instanceJobs(state).repairs.values() : [];
+  return first ? [`other instances are being repaired first, for example by job ${first.id}`] : [];
 }
 
 function ofNode(state: StateView, node: Node): readonly string[] {
