@@ -10,7 +10,7 @@ test("the host lets go of a guest's volume group", { skip: await whyNoUmlHosts()
   const { sh, skein } = commandsOn(host);
   const [own, lun] = host.disks;
   await sh(
-    `modprobe loop; vgcreate xenvg $(losetup -f --show -b 4096 ${own}) && lvcreate -n mine -L 8m xenvg`,
+    `modprobe loop; vgcreate xenvg $(losetup -f --show -b 4096 -o 1M ${own}) && lvcreate -n mine -L 8m xenvg`,
   );
   await sh(`vgcreate guest ${lun} && lvcreate -an -Zn -n root -L 8m guest`);
   await sh(`mkdir -p /dev/disk/by-id && ln -s ${lun} /dev/disk/by-id/lun`);
