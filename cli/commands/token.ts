@@ -2,6 +2,7 @@
 
 import { parseDuration } from '../options/sizes.ts';
 import { formatTable } from '../output/table.ts';
+import { noteAnonymousReading } from '../runtime/anonymous-notice.ts';
 import { addExamples } from '../runtime/examples.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -16,6 +17,7 @@ async function add(
   const answer = await session.call('api-token.add', { name, rights, expires_s });
   if (session.globals.json) session.printJson(answer);
   else session.print(answer.token);
+  await noteAnonymousReading(session);
 }
 
 async function list(session: Session): Promise<void> {

@@ -1,5 +1,7 @@
 /** `skein user`: who may log in to the web interface (docs/guide/users.md). */
+
 import { formatTable } from '../output/table.ts';
+import { noteAnonymousReading } from '../runtime/anonymous-notice.ts';
 import { askNewPassword, askSecret } from '../runtime/ask-secret.ts';
 import { addExamples } from '../runtime/examples.ts';
 import type { Register } from '../runtime/register.ts';
@@ -16,6 +18,7 @@ function done(session: Session, text: string): void {
 async function add(session: Session, name: string, rights: string[]): Promise<void> {
   await session.call('user.add', { name, rights, password: await askNewPassword(session.terminal) });
   done(session, `Added user ${name}`);
+  await noteAnonymousReading(session);
 }
 
 async function list(session: Session): Promise<void> {

@@ -25,6 +25,8 @@ export interface AgentOptions {
   readonly rapi?: RapiOptions;
   /** Where Ganeti's monitoring agent listens. Absent: there is none. */
   readonly mond?: { readonly host: string; readonly port: number };
+  /** Nobody chose the address in `mond`, so it answers only while the cluster allows anonymous reading. */
+  readonly mond_by_default?: boolean;
   readonly timing: Timing;
   readonly test_hooks: boolean;
   /** The operator's own, used when the cluster says `use_external_mip_script`. */
@@ -185,7 +187,7 @@ function mondOptions(
   values: Readonly<Record<string, unknown>>,
   env: NodeJS.ProcessEnv,
   listen: readonly string[],
-): Pick<AgentOptions, 'mond'> {
+): Pick<AgentOptions, 'mond' | 'mond_by_default'> {
   const is_closed = values['rapi-listen'] === 'none' || values['rapi-require-authentication'] === true;
   const given = (values['mond-listen'] as string | undefined) || env['SKEIN_MOND_LISTEN'];
   if (given === 'none' || (!given && is_closed)) return {};
@@ -193,7 +195,7 @@ function mondOptions(
   if (!address_pattern.test(wanted))
     throw new UsageError(`--mond-listen ${wanted}: expected ADDRESS:PORT, such as 192.0.2.7:${mond_port}`);
   const fallback = { host: ownLoopback(listen) ?? '127.0.0.1', port: mond_port };
-  return { mond: listenAddress('--mond-listen', wanted, fallback) };
+  return { mond: listenAddress('--mond-listen', wanted, fallback), mond_by_default: !given };
 }
 
 function rapiOptions(

@@ -5,7 +5,9 @@
  * Ganeti's clients send every parameter, defaults included. A parameter of Ganeti's that Skein does not offer (yet) is
  * therefore accepted with the values that change nothing (`only`), and refused with any other.
  */
+
 import type { Params } from '../config/model.ts';
+import { redactUrls } from '../text/redact.ts';
 import type { Opcode, OpInput } from './types.ts';
 import { OpError } from './types.ts';
 
@@ -221,7 +223,9 @@ export function wrongInput(message: string): OpError {
 
 /** A value for an error message: short, on one line. */
 export function shorten(value: unknown): string {
-  const hide = (key: string, one: unknown) => (is_secret.test(key) ? '(not shown)' : one);
+  const hide = (key: string, one: unknown) =>
+    is_secret.test(key) ? '(not shown)' : typeof one === 'string' ? redactUrls(one) : one;
+  // A URL that is cut off before its @ could no longer be redacted.
   const shown = JSON.stringify(value, hide) ?? String(value);
   return shown.length > 80 ? `${shown.slice(0, 77)}...` : shown;
 }

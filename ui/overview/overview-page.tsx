@@ -143,6 +143,13 @@ export function OverviewPage() {
             )}
             <Figures health={health} />
             <Problems health={health} />
+            {!health.require_authentication && (
+              <p class="muted">
+                The cluster does not require authentication for reading, so limited rights hide no nodes,
+                instances or jobs. To require it, run{' '}
+                <code>skein cluster modify --require-authentication yes</code>.
+              </p>
+            )}
             <Grid>
               <Card title="Capacity">
                 <Capacity health={health} />

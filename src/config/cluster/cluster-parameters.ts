@@ -315,6 +315,16 @@ export const cluster_parameters = {
     help: 'Automatic balancing: on, off, or settings such as moves-per-hour=6,allow-restart=yes or start-gain=0.1,min-gain=0.01',
     flag: '--balancing <on|off|params>',
   },
+  require_authentication: {
+    type: boolean,
+    default: false,
+    optional: true,
+    level: 4,
+    title: 'RequireAuthentication',
+    help: 'Refuse clients of the remote API that have no credentials, even if they only read',
+    flag: '--require-authentication <yes|no>',
+    init: 'also',
+  },
   enabled_data_collectors: {
     type: structured,
     default: {},

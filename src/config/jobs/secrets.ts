@@ -2,9 +2,10 @@
  * Parameters of opcodes that nobody is to read: in the log and in the state their values are sealed for the cluster's
  * nodes (src/node/secrets/cluster-key.ts), and whoever asks is shown `<redacted>`, as by Ganeti. Pure.
  */
+import { redacted } from '../../text/redact.ts';
 import type { Job, JobOp, OpInput, Params } from '../model.ts';
 
-export const redacted = '<redacted>';
+export { redacted };
 
 type Scalar = Params[string];
 /** @param name of the parameter of the opcode that it is in */

@@ -32,7 +32,8 @@ const leader_wait_ms = 2_000;
 export function accountDeps(member: Member, { users }: UsersFile): AccountDeps {
   const { env, state, leader, replica, mesh, seal, unseal } = member;
   const limits = new LoginLimits();
-  mesh.handle('login.note', async (_from, event) => limits.note(event, env.now_ms()));
+  for (const method of ['login.note', 'login.outcome'] as const)
+    mesh.handle(method, async (_from, event) => limits.note(event, env.now_ms()));
   const hasLeader = () => replica.status().leader !== 0;
   const isConfirmed = () =>
     member.readBarrier(leader_wait_ms, false).then(
@@ -49,8 +50,9 @@ export function accountDeps(member: Member, { users }: UsersFile): AccountDeps {
     async noteLogin(event) {
       const countHere = () => limits.note(event, env.now_ms());
       if (!hasLeader()) return countHere();
+      const method = event.type === 'right' || event.type === 'wrong' ? 'login.outcome' : 'login.note';
       // The leader may also run an older release, or have no remote API.
-      return leader.call('login.note', event, { timeout_ms: leader_wait_ms, repeat: false }).catch(countHere);
+      return leader.call(method, event, { timeout_ms: leader_wait_ms, repeat: false }).catch(countHere);
     },
   };
 }

@@ -22,6 +22,15 @@ export type Verified =
 export const codeNeeded = (message: string): HttpError =>
   new HttpError(401, message, { body: { needs_code: true } });
 
+/** @throws HttpError 429 unless `wait_ms` is 0 */
+export function refuseIfWaiting(wait_ms: number): void {
+  const wait_s = Math.ceil(wait_ms / 1000);
+  if (wait_s > 0)
+    throw new HttpError(429, `Too many failed attempts: try again in ${wait_s} s`, {
+      headers: { 'retry-after': String(wait_s) },
+    });
+}
+
 /** Returns null if the password is wrong. A user of the cluster hides one of the file with the same name. */
 async function checkPassword(
   deps: AccountDeps,
@@ -53,11 +62,7 @@ export async function verify(
     await note('undecided');
     throw error;
   };
-  const wait_s = Math.ceil((await note('attempt')) / 1000);
-  if (wait_s > 0)
-    throw new HttpError(429, `Too many failed attempts: try again in ${wait_s} s`, {
-      headers: { 'retry-after': String(wait_s) },
-    });
+  refuseIfWaiting(await note('attempt'));
   const user = state.get('users', name);
   const verified = await checkPassword(deps, user, given).catch(undecided);
   if (verified === null) {

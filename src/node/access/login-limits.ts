@@ -8,8 +8,11 @@ export interface LoginEvent {
   /**
    * An `attempt` counts as a failure from the start, so that parallel requests get no more tries. `undecided` takes one
    * attempt back. `success` also forgets the earlier failures of this name at this address.
+   *
+   * `right` and `wrong` are attempts whose outcome is already known. Basic authentication uses them, because a client may
+   * send many requests with the right password at once.
    */
-  readonly type: 'attempt' | 'undecided' | 'success';
+  readonly type: 'attempt' | 'undecided' | 'success' | 'right' | 'wrong';
   readonly name: string;
   readonly address: string;
 }
@@ -49,7 +52,8 @@ export class LoginLimits {
     const network = clientNetwork(address);
     const keys = [`pair ${network} ${name}`, `address ${network}`, `name ${name}`] as const;
     const [of_pair, of_address, of_name] = keys;
-    if (type === 'attempt') {
+    const is_failure = type === 'attempt' || type === 'wrong';
+    if (is_failure || type === 'right') {
       const free = this.#get(of_name, now_ms).count >= name_under_attack ? 1 : free_of_pair;
       const wait_ms = Math.max(
         waitOf(this.#get(of_pair, now_ms), free, now_ms),
@@ -57,13 +61,13 @@ export class LoginLimits {
       );
       if (wait_ms > 0) return wait_ms;
     }
-    for (const key of keys) {
+    for (const key of type === 'right' ? [] : keys) {
       const { count } = this.#get(key, now_ms);
       // After an attempt that did not fail, the next one need not wait.
       const taken_back = { count: count - 1, last_ms: now_ms - max_wait_ms };
-      this.#set(key, type === 'attempt' ? { count: count + 1, last_ms: now_ms } : taken_back);
+      this.#set(key, is_failure ? { count: count + 1, last_ms: now_ms } : taken_back);
     }
-    if (type === 'success') this.#failures.delete(of_pair);
+    if (type === 'success' || type === 'right') this.#failures.delete(of_pair);
     return 0;
   }
 

@@ -69,14 +69,22 @@ const nobody: User = { name: '', scheme: 'cleartext', secret: '', rights: new Se
 
 const sha256 = (text: string) => createHash('sha256').update(text).digest();
 
-/** Who an `Authorization` header proves to be; null: nobody that is known. */
-export function identify(users: ReadonlyMap<string, User>, header: string): User | null {
+/** Returns null unless this `Authorization` header is one of Basic authentication. */
+export function basicCredentials(
+  header: string,
+): { readonly name: string; readonly password: string } | null {
   const [, encoded] = /^basic +([A-Za-z0-9+/=]+)$/i.exec(header.trim()) ?? [];
   if (encoded === undefined) return null;
   const given = Buffer.from(encoded, 'base64').toString('utf8');
   const colon = given.indexOf(':');
   if (colon < 0) return null;
-  return identifyByPassword(users, given.slice(0, colon), given.slice(colon + 1));
+  return { name: given.slice(0, colon), password: given.slice(colon + 1) };
+}
+
+/** Who an `Authorization` header proves to be; null: nobody that is known. */
+export function identify(users: ReadonlyMap<string, User>, header: string): User | null {
+  const given = basicCredentials(header);
+  return given && identifyByPassword(users, given.name, given.password);
 }
 
 const ha1 = (name: string, password: string) =>

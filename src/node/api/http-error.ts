@@ -1,4 +1,5 @@
 /** What a request is refused with: Ganeti's three keys, and its words (Python's) for each status. */
+import { redactUrls } from '../../text/redact.ts';
 
 const explanations: Readonly<Record<number, string>> = {
   400: 'Bad request syntax or unsupported method',
@@ -48,7 +49,8 @@ const entities: Readonly<Record<string, string>> = {
 export function errorBody({ status, message, extras }: HttpError) {
   return {
     code: status,
-    message: status === 404 ? 'Not Found' : message.replace(/[&<>"']/g, (char) => entities[char]!),
+    message:
+      status === 404 ? 'Not Found' : redactUrls(message).replace(/[&<>"']/g, (char) => entities[char]!),
     explain: explanations[status] ?? '',
     ...extras.body,
   };

@@ -15,6 +15,7 @@ import { disksOf, secondariesOf } from '../../ops/hooks/hook-environment.ts';
 import { leastMemory } from '../../ops/planning/ballooning.ts';
 import type { PlacedDisk } from '../../ops/verbs/disk-verbs.ts';
 import type { NodeVerbs } from '../../ops/verbs/node-verbs.ts';
+import { isSecretName } from '../../text/redact.ts';
 import { clientRecorder, evictClients, hasClients, placedDisks } from '../disks/disk-clients.ts';
 import { ownerFence } from '../disks/provider-disks.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
@@ -272,16 +273,15 @@ export function osRunOf(
   if (!cluster) throw new Error('this host has no cluster configuration');
   const kept = unsealed(world, asText(fillPrivateOsParams(cluster, instance)));
   const secret = unsealed(world, args.secrets ?? {});
+  const osparams = { ...asText(fillOsParams(cluster, instance)), ...kept, ...args.osparams, ...secret };
+  const secret_by_name = Object.entries(osparams).flatMap(([name, value]) =>
+    isSecretName(name) ? [value] : [],
+  );
   return {
     guest: { ...guestSpec(world.state, { ...instance, disks: [] }, {}, []), disks },
     os: instance.os,
-    osparams: {
-      ...asText(fillOsParams(cluster, instance)),
-      ...kept,
-      ...args.osparams,
-      ...secret,
-    },
-    hidden: [kept, secret].flatMap((set) => Object.values(set)),
+    osparams,
+    hidden: [...new Set([...Object.values(kept), ...Object.values(secret), ...secret_by_name])],
     hypervisor: instance.hypervisor,
     disk_sizes_mib: disks.map(({ size_mib }) => size_mib),
     beparams: { ...fillBeParams(cluster, instance) },

@@ -1,4 +1,5 @@
 /** The one definition of what is wrong with a cluster. Alerts, the health route and `skein alert list` all use it. Pure. */
+import { redactSecrets } from '../../text/redact.ts';
 import { backupProblems } from './backup-problems.ts';
 import { clusterProblems } from './cluster-problems.ts';
 import type { Facts, Finding } from './facts.ts';
@@ -23,5 +24,7 @@ export function findProblems(facts: Facts): readonly Finding[] {
 /** @param with_detail whether the reader may learn about every node and instance */
 export function toProblem(finding: Finding, with_detail: boolean): Problem {
   const { detail, alert_after_s: _, ...problem } = finding;
-  return with_detail && detail !== '' ? { ...problem, text: `${problem.text} ${detail}` } : problem;
+  return with_detail && detail !== ''
+    ? { ...problem, text: `${problem.text} ${redactSecrets(detail)}` }
+    : problem;
 }

@@ -53,6 +53,8 @@ export interface Health {
   readonly status: 'ok' | Severity;
   /** Null if a leader confirmed the answer. Otherwise it is the age of the local replica. */
   readonly stale_s: number | null;
+  /** The cluster parameter. A node may also require authentication by an option of its own. */
+  readonly require_authentication: boolean;
   readonly quorum: {
     readonly ok: boolean;
     readonly leader: string | null;

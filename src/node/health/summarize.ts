@@ -76,6 +76,7 @@ export function summarize(facts: Facts, readable: Readable, stale_s: number | nu
     time: facts.wall_s,
     status: findings[0]?.severity ?? 'ok',
     stale_s,
+    require_authentication: facts.cluster.require_authentication === true,
     quorum: {
       ok: leader !== null,
       leader: leader !== null && mayReadNode(leader.name) ? leader.name : null,

@@ -2,8 +2,10 @@
  * The real world's time, chance and voice, made once per process and handed to everything else.
  * The clock is Linux boot time: it counts suspended time, as leases require (docs/internals/fencing.md, "Clocks").
  */
+
 import { randomBytes, randomUUID } from 'node:crypto';
 import { closeSync, openSync, readSync } from 'node:fs';
+import { redactSecrets } from '../../text/redact.ts';
 import type { Env, LogLevel } from './env.ts';
 import { fatalStatus } from './fatal-error.ts';
 
@@ -50,7 +52,12 @@ export function createRealEnv(name: string, minimum: LogLevel = 'info', copy?: (
   const now_ms = bootClock();
   const log: Env['log'] = (level, message, fields) => {
     if (level_rank[level] < level_rank[minimum]) return;
-    const line = JSON.stringify({ time: new Date().toISOString(), level, agent: name, message, ...fields });
+    const line = JSON.stringify({
+      time: new Date().toISOString(),
+      level,
+      agent: name,
+      ...redactSecrets({ message, ...fields }),
+    });
     process.stderr.write(`${line}\n`);
     copy?.(line);
   };

@@ -143,6 +143,8 @@ export interface PeerMethods {
   'usage.load': { params: None; result: readonly LoadPart[] };
   /** Counts a login on the leader. Returns the milliseconds that the client must wait, or 0. */
   'login.note': { params: LoginEvent; result: number };
+  /** For the events `right` and `wrong`, which the `login.note` of an older release would take for `undecided`. */
+  'login.outcome': { params: LoginEvent; result: number };
 
   // The CA of the remote API.
   'rapi.authority': { params: None; result: PemPair | null };

@@ -78,9 +78,19 @@ export function startMonitor(member: Member): Monitor {
     },
   });
   const collectors = new MondCollectors(member, sampler);
+  const isMondClosed = (): boolean =>
+    options.mond_by_default === true &&
+    member.state.get('cluster', 'cluster')?.require_authentication === true;
   const stopMond =
     options.mond &&
-    startMondServer(env, options.mond, (url) => answerMond(url, collectors.active(), env.wall_s));
+    startMondServer(env, options.mond, async (url) =>
+      isMondClosed()
+        ? {
+            status: 403,
+            body: 'The cluster requires authentication: set SKEIN_MOND_LISTEN to use this interface',
+          }
+        : answerMond(url, collectors.active(), env.wall_s),
+    );
   const pools = watchPools(member);
   servePeers(member, sampler, histories, pools);
 

@@ -40,6 +40,8 @@ const cells_schema = z.object({
   names: names.optional(),
   stale,
   ganeti,
+  /** The filter sees the values without their secrets. */
+  filter_redacted: z.boolean().optional(),
   /** Includes the jobs in this node's archive. */
   archived: z.boolean().optional(),
 });
@@ -78,7 +80,13 @@ async function answer(member: Member, question: z.output<typeof cells_schema>): 
   } = question;
   try {
     const wanted = typeof filter === 'string' ? parseFilter(filter) : filter;
-    const query = prepareQuery(what, fields ?? resources[what].whole, wanted, names);
+    const query = prepareQuery(
+      what,
+      fields ?? resources[what].whole,
+      wanted,
+      names,
+      question.filter_redacted,
+    );
     const { stale_ms } = await readState(member, stale, query.live);
     const jobs =
       what === 'job' && member.archive

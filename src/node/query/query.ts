@@ -15,8 +15,9 @@ export function prepareQuery(
   fields: readonly string[],
   filter: QueryFilter | null,
   names: readonly string[] = [],
+  filter_redacted = false,
 ): PreparedQuery {
-  return resources[what].prepare(fields, filter, names);
+  return resources[what].prepare(fields, filter, names, filter_redacted);
 }
 
 /** @throws QueryError when the filter means nothing */

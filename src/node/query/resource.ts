@@ -5,6 +5,7 @@
 
 import { normalizeName } from '../../config/validate.ts';
 import type { NamedKind } from '../../ops/rights.ts';
+import { redactSecrets } from '../../text/redact.ts';
 import { createContext, type QueryContext } from './context.ts';
 import { cellOf, type Field, naturalOrder } from './field.ts';
 import { candidates, compileFilter } from './filter.ts';
@@ -56,9 +57,15 @@ export interface Resource {
   readonly whole: readonly string[];
   /**
    * @param names names, uuids or globs; empty: all
+   * @param filter_redacted whether the filter sees the values without their secrets
    * @throws QueryError
    */
-  prepare(fields: readonly string[], filter: QueryFilter | null, names: readonly string[]): PreparedQuery;
+  prepare(
+    fields: readonly string[],
+    filter: QueryFilter | null,
+    names: readonly string[],
+    filter_redacted?: boolean,
+  ): PreparedQuery;
 }
 
 const unknown_cell: Cell = [1, null];
@@ -113,10 +120,21 @@ function namedRows<Row>(
   return naturalOrder([...distinct.values()], (row) => table.names(row)[0]!);
 }
 
+function redactedFields<Row>(fields: ReadonlyMap<string, Field<Row>>): ReadonlyMap<string, Field<Row>> {
+  return new Map(
+    [...fields].map(([name, field]) => [
+      name,
+      { ...field, get: (row: Row) => redactSecrets(field.get(row)) },
+    ]),
+  );
+}
+
 export function createResource<Row>(table: ResourceTable<Row>): Resource {
   const fields = new Map(
     naturalOrder(table.fields, ({ name }) => name).map((field) => [field.name, field] as const),
   );
+  let redacted_fields: ReadonlyMap<string, Field<Row>> | undefined;
+  const redacted = (): ReadonlyMap<string, Field<Row>> => (redacted_fields ??= redactedFields(fields));
   const definition = (name: string): FieldDefinition => {
     const { title, kind, doc } = fields.get(name)!;
     return { name, title, kind, doc };
@@ -125,8 +143,8 @@ export function createResource<Row>(table: ResourceTable<Row>): Resource {
     access: table.access,
     fields: new Map([...fields.keys()].map((name) => [name, definition(name)])),
     whole: [...fields.values()].filter(({ part }) => part !== true).map(({ name }) => name),
-    prepare(wanted, filter, names) {
-      const compiled = filter === null ? null : compileFilter(filter, fields);
+    prepare(wanted, filter, names, filter_redacted = false) {
+      const compiled = filter === null ? null : compileFilter(filter, filter_redacted ? redacted() : fields);
       const select = names.length === 0 ? null : selector(table, names);
       const columns = wanted.map((name) => fields.get(name));
       return {

@@ -1,6 +1,9 @@
 /** Who a request is from: the bearer of a token, the owner of a session, a user of the users file, or nobody. */
+import type { IncomingMessage } from 'node:http';
 import type { StateView } from '../../config/api.ts';
+import { cluster_key } from '../../config/keys.ts';
 import type { Reading } from '../access/account-deps.ts';
+import { verifyBasic } from '../access/basic-auth.ts';
 import type { Bearer } from '../access/bearer.ts';
 import { type Caller, callerOf } from '../access/caller.ts';
 import type { Login, Sessions } from '../access/sessions.ts';
@@ -9,8 +12,9 @@ import { bearerOf, needToken } from '../access/tokens.ts';
 import { identify, mayAccess, type RouteAccess, rightsOf, type User } from '../access/users.ts';
 import { HttpError } from '../api/http-error.ts';
 import type { Env } from '../host/env.ts';
-import { type RequestHead, refuseForgery, sessionSecretOf } from './browser-guards.ts';
+import { refuseForgery, sessionSecretOf } from './browser-guards.ts';
 import type { ClusterApi } from './cluster-api.ts';
+import { maySeeSecrets } from './redacted-methods.ts';
 
 export interface AuthorizeDeps {
   readonly env: Pick<Env, 'wall_s'>;
@@ -18,6 +22,7 @@ export interface AuthorizeDeps {
   users(): Promise<ReadonlyMap<string, User>>;
   /** With all that was committed before the call: a node that is cut off believes no token. */
   state(): Promise<StateView>;
+  /** This node's own option. Either it or the cluster's parameter is enough to refuse anonymous clients. */
   readonly require_authentication: boolean;
   /** Without it nobody can log in, and no route uses the local replica. */
   readonly sessions?: Sessions;
@@ -103,12 +108,36 @@ async function ofSession(deps: AuthorizeDeps, route: RouteAccess, secret: string
   };
 }
 
-/** @throws HttpError 401, 403, 503 */
-export async function authorize(
+function anonymous(deps: AuthorizeDeps, route: RouteAccess): Client {
+  function recheck(): void {
+    const cluster = deps.sessions?.deps.state.get('cluster', cluster_key);
+    if (route.access !== 'any' || deps.require_authentication || cluster?.require_authentication)
+      throw new HttpError(401, 'Unauthorized');
+  }
+  recheck();
+  // A read brings the local replica up to date, so the node may only learn of the parameter then.
+  return {
+    ...nobody(deps.cluster.behind((_method, params, pass) => pass(params).finally(recheck))),
+    recheck,
+  };
+}
+
+async function ofBasic(
   deps: AuthorizeDeps,
   route: RouteAccess,
-  request: RequestHead,
+  header: string,
+  address: string,
 ): Promise<Client> {
+  const accounts = deps.sessions?.deps;
+  const user = accounts ? await verifyBasic(accounts, header, address) : identify(await deps.users(), header);
+  if (!user) throw new HttpError(401, 'Unauthorized');
+  const recheck = (): void => {
+    if (accounts?.state.get('users', user.name)) throw new HttpError(401, 'Unauthorized');
+  };
+  return { ...ofFileUser(deps, route, user, null), recheck };
+}
+
+async function clientOf(deps: AuthorizeDeps, route: RouteAccess, request: IncomingMessage): Promise<Client> {
   if (route.login) return nobody(deps.cluster);
   const header = request.headers.authorization;
   const token = bearerOf(header);
@@ -119,9 +148,18 @@ export async function authorize(
     refuseForgery(request, secret);
     return ofSession(deps, route, secret);
   }
-  if (header === undefined && route.access === 'any' && !deps.require_authentication)
-    return nobody(deps.cluster);
-  const user = header === undefined ? null : identify(await deps.users(), header);
-  if (!user) throw new HttpError(401, 'Unauthorized');
-  return ofFileUser(deps, route, user, null);
+  if (header === undefined) return anonymous(deps, route);
+  return ofBasic(deps, route, header, request.socket.remoteAddress ?? '');
+}
+
+/** @throws HttpError 401, 403, 429, 503 */
+export async function authorize(
+  deps: AuthorizeDeps,
+  route: RouteAccess,
+  request: IncomingMessage,
+): Promise<Client> {
+  const client = await clientOf(deps, route, request);
+  return maySeeSecrets(client.caller?.rights ?? [])
+    ? client
+    : { ...client, cluster: client.cluster.redacted() };
 }

@@ -13,11 +13,14 @@ import type { ApiMethods } from '../api/api-types.ts';
 import { HttpError, shortened } from '../api/http-error.ts';
 import type { Env } from '../host/env.ts';
 import type { QueryAnswer, QueryFilter, QueryKind } from '../query/types.ts';
+import { redactedMethods } from './redacted-methods.ts';
 import type { Dict, RapiRequest } from './request.ts';
 
 export interface ClusterApi {
   /** The same cluster, as far as that guard allows. */
   behind(guard: Guard): ClusterApi;
+  /** The same cluster, with secrets removed from all results and events. */
+  redacted(): ClusterApi;
   /** Rejects as the guard would for `events`: a stream that has begun has no status to say it in. */
   mayFollow(): Promise<unknown>;
   readonly version: string;
@@ -94,6 +97,7 @@ export function createClusterApi(
     version,
     after: env.after,
     behind: (other) => createClusterApi(methods, version, env, other),
+    redacted: () => createClusterApi(redactedMethods(methods), version, env, guard),
     call,
     mayFollow: () => guard('events', {}, async () => null),
     async rows({ signal }, what, fields, filter = null, names = []) {

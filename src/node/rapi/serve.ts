@@ -73,10 +73,10 @@ export async function serve(
   const gone = new AbortController();
   response.on('close', () => gone.abort());
   const { method = '', url = '/' } = message;
+  const [path = '', ...query] = url.split('?');
   let of_session = sessionSecretOf(message) !== null;
   try {
     refuseForeign(message);
-    const [path = '', ...query] = url.split('?');
     const { resource, params } = route(method, path);
     if (resource.login) refuseForeignOrigin(message);
     of_session ||= resource.own_account === true;
@@ -115,7 +115,11 @@ export async function serve(
     if (gone.signal.aborted) return;
     const refusal = of_session ? toSessionError(error) : toHttpError(error);
     if (refusal.status === 500)
-      deps.env.log('error', 'remote API request failed', { method, url, error: (error as Error).stack });
+      deps.env.log('error', 'remote API request failed', {
+        method,
+        url: path,
+        error: (error as Error).stack,
+      });
     if (response.headersSent) {
       response.destroy();
       return;

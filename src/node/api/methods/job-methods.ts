@@ -1,10 +1,12 @@
 /** API methods that submit, watch and control single jobs. */
+
 import * as z from 'zod';
 import { jobKey } from '../../../config/keys.ts';
 import type { Job } from '../../../config/model.ts';
 import { checkId } from '../../../config/validate.ts';
 import { withLookedUpNames } from '../../../ops/engine/looked-up-names.ts';
 import { maintenance_id } from '../../../ops/opcodes/node/maintenance-run.ts';
+import { redactUrls } from '../../../text/redact.ts';
 import { needs } from '../../access/bearer.ts';
 import { needJob, permitJobs } from '../../access/token-jobs.ts';
 import { within } from '../../host/within.ts';
@@ -77,13 +79,13 @@ export const job_methods = {
     async run(member, { job: id }, ctx): Promise<Job> {
       await readState(member, false);
       if (member.archive && member.state.get('jobs', jobKey(id)) === undefined) {
-        const [job] = await member.archive.read([id], null);
+        const [job] = redactUrls(await member.archive.read([id], null));
         if (job) {
           ctx.event({ type: 'job', job } satisfies JobEvent);
           return job;
         }
       }
-      return watchJob(member, id, (event) => ctx.event(event), ctx.signal);
+      return redactUrls(await watchJob(member, id, (event) => ctx.event(redactUrls(event)), ctx.signal));
     },
   }),
   /** `unless_begun`: one that runs goes on, as in Ganeti. */

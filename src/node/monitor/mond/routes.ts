@@ -2,7 +2,7 @@
 import { type Collector, reportText } from './report.ts';
 
 export interface MondAnswer {
-  readonly status: 200 | 404;
+  readonly status: 200 | 403 | 404;
   readonly body: string;
 }
 

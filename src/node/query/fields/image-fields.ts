@@ -1,6 +1,8 @@
 /** Fields of the images in the catalog. */
+
 import type { StateView } from '../../../config/api.ts';
 import type { Image } from '../../../config/model.ts';
+import { redactUrls } from '../../../text/redact.ts';
 import { type Field, field } from '../field.ts';
 
 export interface ImageRow extends Image {
@@ -28,6 +30,8 @@ export const image_fields: readonly Field<ImageRow>[] = [
     mib(disk_bytes),
   ),
   field('sha256', 'SHA256', 'text', 'Checksum of the file, after it was unpacked', ({ sha256 }) => sha256),
-  field('source', 'Source', 'text', 'The URL or path that it was added from', ({ source }) => source),
+  field('source', 'Source', 'text', 'The URL or path that it was added from', ({ source }) =>
+    redactUrls(source),
+  ),
   field('nodes', 'Nodes', 'other', 'Nodes that stored it when it was added', ({ node_names }) => node_names),
 ];

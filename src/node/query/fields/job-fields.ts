@@ -3,6 +3,7 @@
 import { opcodeReasons, submitterOf } from '../../../config/jobs/reason-trail.ts';
 import { withoutSecrets } from '../../../config/jobs/secrets.ts';
 import type { Job, JobOp, OpInput } from '../../../config/model.ts';
+import { redactUrls } from '../../../text/redact.ts';
 import { opSummary } from '../../api/events.ts';
 import { type Field, field } from '../field.ts';
 
@@ -45,7 +46,7 @@ function inputs(job: Job): unknown {
   return job.ops.map(({ input }, at) => {
     // What the first one came with is the job's.
     const before = at > 0 && Array.isArray(input.reason) ? input.reason : job.reason;
-    return { ...withoutSecrets(input), reason: [...before, queued[at]] };
+    return { ...redactUrls(withoutSecrets(input)), reason: [...before, queued[at]] };
   });
 }
 
@@ -70,7 +71,7 @@ export const job_fields: readonly Field<JobRow>[] = [
     'OpCode_result',
     'other',
     'List of opcodes results',
-    ofOps(({ result }) => result),
+    ofOps(({ result }) => redactUrls(result)),
   ),
   field(
     'opstatus',
@@ -84,7 +85,7 @@ export const job_fields: readonly Field<JobRow>[] = [
     'OpCode_log',
     'other',
     'List of opcode output logs',
-    ofOps(({ log }) => log),
+    ofOps(({ log }) => redactUrls(log)),
   ),
   field(
     'opstart',

@@ -30,6 +30,7 @@ const health: Schemas<Health> = {
   time: number,
   status: { enum: ['ok', 'warning', 'critical'] },
   stale_s: orNull('number'),
+  require_authentication: flag,
   quorum: having({
     ok: flag,
     leader: orNull('string'),

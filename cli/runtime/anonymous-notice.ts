@@ -1,0 +1,12 @@
+/** Tells whoever grants rights that the cluster can also be read without any. */
+import type { Session } from './session.ts';
+
+export async function noteAnonymousReading(session: Session): Promise<void> {
+  // The user or token exists by now, so a failed query must not fail the command.
+  const [cluster] = await session.query('cluster', [], false, ['require_authentication']).catch(() => []);
+  if (cluster === undefined || cluster['require_authentication'] === true) return;
+  session.terminal.err(
+    'Note: the cluster does not require authentication for reading, so limited rights hide no nodes, instances or jobs.\n' +
+      'To require it: skein cluster modify --require-authentication yes\n',
+  );
+}
