@@ -2,7 +2,7 @@
 
 import { formatTable } from '../output/table.ts';
 import { noteAnonymousReading } from '../runtime/anonymous-notice.ts';
-import { askNewPassword, askSecret } from '../runtime/ask-secret.ts';
+import { askCode, askNewPassword } from '../runtime/ask-secret.ts';
 import { addExamples } from '../runtime/examples.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -72,7 +72,7 @@ async function totp(session: Session, name: string, { disable }: { disable?: boo
   const { secret, uri, qr } = await session.call('user.totp-offer', { name });
   if (terminal.err_is_tty) terminal.err(drawQrCode(qr));
   terminal.err(`Add this account to an authenticator app.\nSecret: ${secret}\nURI: ${uri}\n`);
-  const code = await askSecret(terminal, 'Code from the app: ');
+  const code = await askCode(terminal);
   await session.call('user.set', { name, totp: { secret, code } });
   done(session, `Enabled TOTP for ${name}`);
 }

@@ -1,20 +1,42 @@
 /** Reads a password or a code. They are never arguments, which other users of the host can see. */
-import { CliError, exit_status } from './exit-status.ts';
+import { TextError } from '../../src/text/decode.ts';
+import { decodeFirstLines, passwordLine } from '../../src/text/password-line.ts';
+import { CliError, exit_status, usageError } from './exit-status.ts';
 import type { Terminal } from './terminal.ts';
 
-/** Reads one line without echo. The prompt is shown only on a terminal. */
-export async function askSecret(terminal: Terminal, prompt: string): Promise<string> {
+/** Picks the secret from piped text. */
+type Picker = (text: string) => string | null;
+
+async function typedLine(terminal: Terminal, prompt: string): Promise<string | null> {
   const { createInterface } = await import('node:readline');
   // On a terminal, readline switches the echo off, and it has no output to write its own echo to.
-  const lines = createInterface({ input: terminal.stdin, terminal: terminal.stdin_is_tty, historySize: 0 });
-  if (terminal.stdin_is_tty) terminal.err(prompt);
+  const lines = createInterface({ input: terminal.stdin, terminal: true, historySize: 0 });
+  terminal.err(prompt);
   const line = await new Promise<string | null>((resolve) => {
     lines.once('line', resolve);
     lines.once('close', () => resolve(null));
   });
   lines.close();
-  if (terminal.stdin_is_tty) terminal.err('\n');
-  if (line !== null) return line.replace(/^\uFEFF/, '');
+  terminal.err('\n');
+  return line;
+}
+
+async function pipedLine(terminal: Terminal, pick: Picker): Promise<string | null> {
+  try {
+    return pick(await decodeFirstLines(terminal.stdin));
+  } catch (error) {
+    if (!(error instanceof TextError)) throw error;
+    throw usageError(
+      `cannot read standard input: ${error.message}`,
+      'correct the input, or type it at the prompt',
+    );
+  }
+}
+
+/** Reads one line without echo. The prompt is shown only on a terminal. */
+async function ask(terminal: Terminal, prompt: string, pick: Picker): Promise<string> {
+  const line = await (terminal.stdin_is_tty ? typedLine(terminal, prompt) : pipedLine(terminal, pick));
+  if (line !== null) return line;
   throw new CliError(
     'there was no input: nothing was changed',
     'type it at the prompt, or pipe it to standard input',
@@ -22,10 +44,15 @@ export async function askSecret(terminal: Terminal, prompt: string): Promise<str
   );
 }
 
+/** Spaces around a one-time code cannot be part of it. */
+export function askCode(terminal: Terminal): Promise<string> {
+  return ask(terminal, 'Code from the app: ', (text) => /\S.*/.exec(text)?.[0].trim() ?? null);
+}
+
 /** On a terminal the password is asked for twice. Otherwise it is the first line of standard input. */
 export async function askNewPassword(terminal: Terminal): Promise<string> {
-  const password = await askSecret(terminal, 'New password: ');
-  if (terminal.stdin_is_tty && password !== (await askSecret(terminal, 'Repeat the password: ')))
+  const password = await ask(terminal, 'New password: ', passwordLine);
+  if (terminal.stdin_is_tty && password !== (await ask(terminal, 'Repeat the password: ', passwordLine)))
     throw new CliError('the passwords differ: nothing was changed', 'the same command again');
   return password;
 }

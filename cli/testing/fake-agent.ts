@@ -127,7 +127,7 @@ export function rowsHandler(
 
 export interface RunOptions {
   readonly tty?: boolean;
-  readonly input?: string;
+  readonly input?: string | Uint8Array;
   /** Otherwise standard input stays open, as on a terminal. */
   readonly input_ends?: true;
   readonly env?: Readonly<Record<string, string>>;

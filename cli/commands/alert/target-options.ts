@@ -1,5 +1,8 @@
 /** Turns the options of `skein alert target add` into settings. Secrets can come from files, which keeps them out of `ps`. */
+
 import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import { cleanPem } from '../../../src/text/decode.ts';
+import { passwordLine } from '../../../src/text/password-line.ts';
 import { usageError } from '../../runtime/exit-status.ts';
 
 type Settings = ApiMethods['alert.target-add']['params']['settings'];
@@ -45,6 +48,15 @@ function webhookSettings(options: TargetOptions, read: ReadFile): Settings {
   return { kind: 'webhook', url, headers: Object.fromEntries(lines.map(parseHeader)) };
 }
 
+function readPassword(path: string, read: ReadFile): string {
+  const text = read(path, '--password-file');
+  try {
+    return passwordLine(text) ?? '';
+  } catch (error) {
+    throw usageError(`--password-file ${path}: ${(error as Error).message}`, 'remove the space');
+  }
+}
+
 function mailSettings(options: TargetOptions, read: ReadFile): Settings {
   refuseOptions(options, ['header', 'headerFile'], 'mail');
   const { smtp = '', from, to, user, passwordFile } = options;
@@ -56,8 +68,7 @@ function mailSettings(options: TargetOptions, read: ReadFile): Settings {
   if ((user === undefined) !== (passwordFile === undefined))
     throw usageError('--user and --password-file must be given together', help);
   const tls = options.tls ?? (port === '465' ? 'implicit' : 'starttls');
-  const password =
-    passwordFile === undefined ? '' : read(passwordFile, '--password-file').replace(/[\r\n].*/s, '');
+  const password = passwordFile === undefined ? '' : readPassword(passwordFile, read);
   return {
     ...{ kind: 'mail', host, tls, from },
     port: port === undefined ? default_ports[tls] : Number(port),
@@ -71,5 +82,5 @@ export function targetSettings(options: TargetOptions, read: ReadFile): Settings
   if ([webhook, webhookFile, smtp].filter((given) => given !== undefined).length !== 1)
     throw usageError('expected exactly one of --webhook, --webhook-file and --smtp', help);
   const settings = smtp === undefined ? webhookSettings(options, read) : mailSettings(options, read);
-  return caFile === undefined ? settings : { ...settings, ca: read(caFile, '--ca-file') };
+  return caFile === undefined ? settings : { ...settings, ca: cleanPem(read(caFile, '--ca-file')) };
 }

@@ -6,6 +6,7 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { decodeText } from '../../../../text/decode.ts';
 import type { NicSpec } from '../../../network/types.ts';
 import { createTurns } from '../../../process/turns.ts';
 import type { GuestSpec } from '../../types.ts';
@@ -167,7 +168,7 @@ export class GuestDomain {
     this.#guest = (await readRecord(this.#files))?.guest ?? this.#guest;
     const { vnc_bind_address, vnc_password_file } = this.#guest.hvparams;
     const file = vnc_bind_address && vnc_password_file ? String(vnc_password_file) : null;
-    const vnc_password = file === null ? '' : (await readFile(file, 'utf8')).trim();
+    const vnc_password = file === null ? '' : await readVncPassword(file);
     if (file !== null && vnc_password === '') throw new Error(`vnc_password_file ${file} is empty`);
     const text = xlConfig(this.#record.hypervisor, this.#guest, { devices: this.#devices, vnc_password });
     await writeFile(this.#files.config, text, { mode: 0o600 });
@@ -223,4 +224,13 @@ async function storedValue(id: number, key: string): Promise<string> {
     await sleep(poll_ms);
   }
   return '';
+}
+
+async function readVncPassword(path: string): Promise<string> {
+  try {
+    // A guest whose file is in Latin-1 has always started, and must do so after a failover too.
+    return decodeText(await readFile(path), { lenient: true }).trim();
+  } catch (error) {
+    throw new Error(`vnc_password_file ${path}: ${(error as Error).message}`);
+  }
 }
