@@ -132,6 +132,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/logs.ts')).register,
   },
   {
+    name: 'support-bundle',
+    summary: 'write one file with what is needed to diagnose the cluster',
+    load: async () => (await import('./commands/support/support-bundle.ts')).register,
+  },
+  {
     name: 'host',
     summary: 'check whether this host is ready to run guests',
     load: async () => (await import('./commands/host.ts')).register,

@@ -9,7 +9,7 @@ import { haNotice, startStatusPage } from './api/agent-status.ts';
 import { memberMethods, withoutCluster } from './api/api-methods.ts';
 import { type ApiHandler, startApiServer } from './api/api-server.ts';
 import { bindMethods } from './api/method.ts';
-import { host_methods } from './api/methods/host-methods.ts';
+import { host_methods, serveHostReports } from './api/methods/host-methods.ts';
 import { log_methods } from './api/methods/log-methods.ts';
 import { membershipMethods } from './api/methods/membership-methods.ts';
 import { keepSsconf, removeSsconf } from './hooks/ssconf-files.ts';
@@ -127,6 +127,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     });
     monitor = startMonitor(member);
     member.mesh.handle('rapi.certificate', async () => rapi?.certificate() ?? null);
+    serveHostReports(member, view);
     alerting = startAlerting(member, notify);
     methods = new Map([...host_handlers, ...memberMethods(member), ...monitor.methods, ...alerting.methods]);
     endSsconf = keepSsconf(member);

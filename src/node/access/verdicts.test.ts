@@ -62,7 +62,7 @@ const methods: Verdicts = {
     api-token.list api-token.remove cluster.capacity cluster.follow cluster.info cluster.init cluster.join
     cluster.leave cluster.recover config.get filter.list ha.arm ha.disarm ha.lift-brake ha.status host.check
     instance.console instance.console-log instance.dry-start job.archive job.autoarchive job.priority
-    node.command node.copy-file node.log node.vouch node.vouch-look placement.cluster queue.drain queue.info
+    node.command node.copy-file node.log node.report node.vouch node.vouch-look placement.cluster queue.drain queue.info
     raft.status raft.transfer recover.look recover.word status test.crash test.flush test.propose
     token.create token.revoke user.add user.list user.remove user.set user.totp-offer unknown constructor`,
   'admin* reader* planner* shop*': 'backup.list instance.consoles instance.why',

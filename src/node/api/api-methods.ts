@@ -26,6 +26,7 @@ import { raft_methods } from './methods/raft-methods.ts';
 import { remote_methods } from './methods/remote-methods.ts';
 import { report_methods } from './methods/report-methods.ts';
 import { storage_methods, storageDeps } from './methods/storage-methods.ts';
+import { support_methods } from './methods/support-methods.ts';
 import { token_methods } from './methods/token-methods.ts';
 import { user_methods } from './methods/user-methods.ts';
 
@@ -43,6 +44,7 @@ const member_methods = {
   ...ha_methods,
   ...instance_methods,
   ...raft_methods,
+  ...support_methods,
   ...test_methods,
 };
 

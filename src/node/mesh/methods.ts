@@ -118,6 +118,9 @@ export interface PeerMethods {
   /** The deliveries that fail on this node as the leader, by the UUID of the target. */
   'alerts.failures': { params: None; result: readonly (readonly [string, DeliveryFailure])[] };
   'os.list': { params: None; result: readonly OsDefinition[] };
+  /** The results of the node's API methods `status` and `host.check`. */
+  'agent.status': { params: None; result: unknown };
+  'agent.host-check': { params: None; result: unknown };
   'log.read': { params: { lines: number; cursor?: LogCursor | undefined }; result: LogPage };
   'command.run': {
     params: { command: string; timeout_ms: number };

@@ -91,6 +91,30 @@ async function kvmProblem(drivers: HostDrivers): Promise<string> {
   return String(found?.details['accel_reason'] || found?.reason || 'reason unknown');
 }
 
+async function checkHost(
+  { host, options, drivers, member }: HostDeps,
+  given: z.output<typeof settings_schema>,
+): Promise<{ findings: Finding[] }> {
+  const joined = member()?.state.get('cluster', 'cluster');
+  const settings = { ...(joined ? settingsOf(joined) : default_host_settings), ...given };
+  // A member listens on these ports itself.
+  const ports = joined ? [] : [Number(options.listen[0]?.split('/')[4]), options.gate_listen.port];
+  const findings = (await host.check?.(settings, { ports, kvmProblem: () => kvmProblem(drivers) })) ?? [];
+  return {
+    findings: [
+      ...findings,
+      ...(await switchFindings(drivers, member())),
+      ...(await sectorFindings(member())),
+    ],
+  };
+}
+
+/** Answers the node that writes a support bundle. */
+export function serveHostReports({ mesh }: Member, deps: HostDeps): void {
+  mesh.handle('agent.status', () => agentStatus(deps));
+  mesh.handle('agent.host-check', () => checkHost(deps, {}));
+}
+
 export const host_methods = {
   /** This agent alone, without quorum. */
   status: hostMethod({
@@ -103,20 +127,7 @@ export const host_methods = {
     params: settings_schema,
     help: 'skein host check --help',
     access: 'root',
-    async run({ host, options, drivers, member }: HostDeps, given) {
-      const joined = member()?.state.get('cluster', 'cluster');
-      const settings = { ...(joined ? settingsOf(joined) : default_host_settings), ...given };
-      // A member listens on these ports itself.
-      const ports = joined ? [] : [Number(options.listen[0]?.split('/')[4]), options.gate_listen.port];
-      const findings = (await host.check?.(settings, { ports, kvmProblem: () => kvmProblem(drivers) })) ?? [];
-      return {
-        findings: [
-          ...findings,
-          ...(await switchFindings(drivers, member())),
-          ...(await sectorFindings(member())),
-        ],
-      };
-    },
+    run: checkHost,
   }),
   /** Hands the lead on, stops serving; guests go on. */
   'agent.stop': hostMethod({
