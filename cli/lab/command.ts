@@ -18,7 +18,7 @@ import { type Lab, labUp, openLab } from './lab.ts';
 import { most_nodes } from './layout.ts';
 import { labStatus, printLabStatus } from './status.ts';
 import { describeTorture, type TortureCommandOptions, torture } from './torture.ts';
-import { labWeb } from './web.ts';
+import { awaitRemoteApi, labWeb } from './web.ts';
 
 interface DirOptions {
   readonly dir?: string;
@@ -56,6 +56,9 @@ async function up(session: Session, options: UpOptions): Promise<void> {
     ...(options.namespaces ? {} : { namespaces: false }),
     log: (line) => session.terminal.err(`${line}\n`),
   });
+  // A lab without namespaces must also start on a machine that has no `ss`.
+  if (options.init && !already && !(await awaitRemoteApi(lab).catch(() => false)))
+    session.terminal.err('The remote API may not be ready on every node yet.\n');
   if (session.globals.json) {
     session.printJson(await labStatus(lab));
     return;

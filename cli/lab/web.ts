@@ -2,17 +2,21 @@
  * Makes the web interface of a lab reachable from this machine. A relay runs in the client's network namespace, and
  * inherits sockets that listen on this machine's loopback address. So no route or interface is added outside the lab.
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { CliError } from '../runtime/exit-status.ts';
 import { hostArgv } from './host.ts';
 import type { Lab } from './lab.ts';
 import { isAlive, type ProcessId, statOf } from './proc.ts';
+import { runTool } from './run-tool.ts';
 
 const api_port = 5080;
+const api_timeout_ms = 10_000;
 const start_timeout_ms = 30_000;
 
 /** The base URL of each node by its name, and that of the master IP as `master`. */
@@ -68,6 +72,24 @@ async function startRelay(
   child.unref();
   const { pid, start_ticks } = statOf(child.pid!)!;
   return { relay: { pid, start_ticks }, urls };
+}
+
+/** A new node needs a moment for its certificate. Returns false if the remote API of some node does not listen in time. */
+export async function awaitRemoteApi({ client, nodes }: Lab): Promise<boolean> {
+  const deadline = Date.now() + api_timeout_ms;
+  for (const node of nodes) {
+    const [program = '', ...args] = hostArgv(node, [
+      'ss',
+      '-Hltn',
+      'src',
+      `${client ? '*' : node.address}:${api_port}`,
+    ]);
+    while ((await runTool([program, ...args])).trim() === '') {
+      if (Date.now() > deadline) return false;
+      await sleep(100);
+    }
+  }
+  return true;
 }
 
 /** Starts the relay unless it is running. `skein lab down` ends it. */
