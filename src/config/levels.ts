@@ -44,6 +44,9 @@ const since = {
   'the original UUID of an instance': 4,
   'a snapshot that is known to be of one instant': 4,
   'a kept replica': 4,
+  'more than 12 kB of user data or 4 kB of SSH keys': 4,
+  'binary user data': 4,
+  'the network settings of cloud-init': 4,
   'moving local snapshots': 4,
   'syncing a stopped instance': 4,
 };

@@ -28,6 +28,7 @@ import { born, type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import type { Infer } from '../table-schema.ts';
 import { detachRetired } from './apply-retired.ts';
+import { hasLargeCloudInitData, osParams, privateOsParams } from './cloud-init-values.ts';
 import { checkEpoch } from './epoch.ts';
 import * as schemas from './instance-schemas.ts';
 
@@ -61,6 +62,8 @@ export const instance_commands = {
 
       if (instance.name.includes('_')) checkLevel('an underscore in an instance name', cluster.feature_level);
       checkHypervisorLevels([instance], cluster.feature_level);
+      if (hasLargeCloudInitData(instance))
+        checkLevel('more than 12 kB of user data or 4 kB of SSH keys', cluster.feature_level);
       checkRateLevel(instance.nics, cluster.feature_level);
       if (instance.description !== undefined)
         checkLevel('the description of an instance', cluster.feature_level);
@@ -105,8 +108,8 @@ export const instance_commands = {
         admin_state_source: z.exactOptional(schemas.adminStateSource),
         beparams: z.exactOptional(is.params),
         hvparams: z.exactOptional(is.params),
-        osparams: z.exactOptional(is.params),
-        osparams_private: z.exactOptional(is.sealedParams),
+        osparams: z.exactOptional(osParams),
+        osparams_private: z.exactOptional(privateOsParams),
         os: z.exactOptional(is.text),
         /** '' removes it. */
         description: z.exactOptional(is.text),
@@ -124,6 +127,8 @@ export const instance_commands = {
       const beparams = withoutMemoryAlias(after.beparams);
       if (command.changes.beparams !== undefined) checkBeParams(fillBeParams(draft.cluster(), { beparams }));
       checkHypervisorLevels([after], draft.cluster().feature_level);
+      if (hasLargeCloudInitData(after))
+        checkLevel('more than 12 kB of user data or 4 kB of SSH keys', draft.cluster().feature_level);
       if (after.forthcoming && after.admin_state !== 'down')
         refuse(
           'invalid',

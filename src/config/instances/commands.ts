@@ -7,6 +7,8 @@ import type { Draft } from '../store/draft.ts';
 import { mergeUnique } from '../store/merge-unique.ts';
 import { instance_commands } from './apply-instance.ts';
 import { retired_commands } from './apply-retired.ts';
+import { hasLargeCloudInitData } from './cloud-init-values.ts';
+import { cloud_init_params } from './os-parameters.ts';
 
 export const commands = mergeUnique([instance_commands, retired_commands]);
 
@@ -15,6 +17,9 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
     if (level < 3 && instance.name.includes('_'))
       yield [2, 'underscores in instance names; change them first'];
     if (level < 4 && 'description' in instance) yield [25, 'descriptions of instances; remove them first'];
+    const is_binary = instance.osparams_private?.[cloud_init_params.user_data_base64];
+    if (level < 4 && (is_binary || hasLargeCloudInitData(instance)))
+      yield [26, 'binary user data, or more than 12 kB of user data or 4 kB of SSH keys; remove them first'];
     if (level < 2 && 'forthcoming' in instance) yield [20, 'forthcoming instances; remove them first'];
     if (level < 3 && 'retired' in instance)
       yield [22, 'disk or NIC changes that wait for the next start of their instance; remove them first'];
@@ -32,6 +37,9 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
 
 export function forgetAbove(draft: Draft, level: number): void {
   if (levelHas(level, 'the original UUID of an instance')) return;
-  for (const { original_uuid, former_names, ...instance } of [...draft.values('instances')])
-    if (original_uuid || former_names) draft.put('instances', instance.uuid, instance);
+  for (const { original_uuid, former_names, ...instance } of [...draft.values('instances')]) {
+    const { [cloud_init_params.network]: network, ...osparams } = instance.osparams;
+    if (original_uuid || former_names || network)
+      draft.put('instances', instance.uuid, { ...instance, osparams });
+  }
 }

@@ -5,6 +5,7 @@ import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
 import { address_wishes } from '../networks/addresses.ts';
 import { checkMac } from '../validate.ts';
+import { osParams, privateOsParams } from './cloud-init-values.ts';
 
 /** Who may run an instance. Every change raises `epoch` and is conditional on the old one. */
 export const owner = z.strictObject({
@@ -58,9 +59,9 @@ export const newInstance = z.strictObject({
   hypervisor: is.name,
   hvparams: is.params,
   beparams: is.params,
-  osparams: is.params,
+  osparams: osParams,
   /** The values are encrypted. */
-  osparams_private: z.exactOptional(is.sealedParams),
+  osparams_private: z.exactOptional(privateOsParams),
   /** Set if it was re-created from a backup of a removed instance: the uuid that it had first (backup-owner.ts). */
   original_uuid: z.exactOptional(is.id),
   /** It is only a reservation: no host has its disks or anything else of it, and it is never up. */

@@ -13,8 +13,21 @@ export const cloud_init_params = {
   ssh_keys: 'cloud-init-ssh-keys',
   /** It may be private. */
   user_data: 'cloud-init-user-data',
+  /** In place of `user_data`, for data that is not UTF-8 text. It must be private. */
+  user_data_base64: 'cloud-init-user-data-base64',
   dns: 'cloud-init-dns',
+  /** When the guest applies its network settings: `every-boot` or `first-boot`. Without it, the volume is as at feature level 3. */
+  network: 'cloud-init-network',
 } as const;
+
+export const user_data_params: readonly string[] = [
+  cloud_init_params.user_data,
+  cloud_init_params.user_data_base64,
+];
+
+export const max_user_data_bytes: number = 256 * 1024;
+/** Even in UTF-8, this fits into one environment variable of an OS script. */
+export const max_ssh_keys_chars = 32_768;
 
 export const own_os_params: readonly string[] = [
   os_image_param,

@@ -8,8 +8,8 @@ import type { Job, JobOp, OpInput, Params } from '../model.ts';
 export { redacted };
 
 type Scalar = Params[string];
-/** @param name of the parameter of the opcode that it is in */
-type Change = (value: NonNullable<Scalar>, name: string) => Scalar;
+/** `name` is the parameter of the opcode that the value is in, and `key` is the value's own name there. */
+type Change = (value: NonNullable<Scalar>, name: string, key: string) => Scalar;
 
 const private_names = [
   'osparams_private',
@@ -20,10 +20,12 @@ const private_names = [
   's3_key_secret',
 ] as const;
 
-function changed(value: unknown, name: string, change: Change): unknown {
+function changed(value: unknown, name: string, change: Change, own_key = ''): unknown {
   if (value === null || value === undefined) return value;
-  if (typeof value !== 'object') return change(value as NonNullable<Scalar>, name);
-  return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, changed(one, name, change)]));
+  if (typeof value !== 'object') return change(value as NonNullable<Scalar>, name, own_key);
+  return Object.fromEntries(
+    Object.entries(value).map(([key, one]) => [key, changed(one, name, change, key)]),
+  );
 }
 
 /** An opcode with every such value replaced, those of the opcodes within it too. The same object where there is none. */

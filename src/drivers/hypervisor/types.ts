@@ -3,6 +3,7 @@
 import type { DiskLimits } from '../../config/disks/disk-limits.ts';
 import type { DiskRole } from '../../config/hypervisors/kvm-firmware.ts';
 import type { CpuSupport } from '../../config/model.ts';
+import type { SeedContents } from '../image/types.ts';
 import type { MirrorJob } from '../mirror/types.ts';
 import type { NicSpec } from '../network/types.ts';
 import type { Capabilities } from '../types.ts';
@@ -77,6 +78,8 @@ export interface GuestSpec {
   /** What the nodes of its group support, for `cpu_type=common`. A running guest has a real model instead. */
   readonly group_cpus?: readonly CpuSupport[];
   readonly helper?: Helper;
+  /** What is in the cloud-init volume. It is set only on the way to the target of a live migration. */
+  readonly seed_contents?: SeedContents;
   /** Which CD-ROM images Skein has provided: a catalog image by name, and the cloud-init volume. `ejected`: the first drive is empty. */
   readonly media?: { readonly iso?: string; readonly seed?: true; readonly ejected?: true };
 }

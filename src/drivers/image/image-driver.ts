@@ -3,7 +3,7 @@
 import { DriverError } from '../types.ts';
 import { FileImageCache } from './image-cache.ts';
 import { openFile, openSource } from './open-image.ts';
-import { removeSeed, writeSeed } from './seed.ts';
+import { removeSeed, seedContents, writeSeed } from './seed.ts';
 import type { ImageDriver } from './types.ts';
 
 /** Says which image an error is about, and adds the reason that `fetch` hides in its cause. */
@@ -31,7 +31,8 @@ export function createImageDriver(dir: string, seed_dir: string): ImageDriver {
         throw imageError(typeof source === 'string' ? source : source.name, error);
       }
     },
-    writeSeed: (instance, files) => writeSeed(seed_dir, instance, files),
+    writeSeed: (instance, files, contents) => writeSeed(seed_dir, instance, files, contents),
+    seedContents: (instance) => seedContents(seed_dir, instance),
     removeSeed: (instance) => removeSeed(seed_dir, instance),
   };
 }

@@ -1,8 +1,9 @@
 /** The NoCloud volumes of cloud-init: ISO images with the label `cidata`, which a host makes whenever it starts a guest. */
 
-import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runCommand } from '../process/run-command.ts';
+import type { SeedContents } from './types.ts';
 
 const timeout_ms = 30_000;
 
@@ -15,7 +16,8 @@ function seedPath(dir: string, instance: string): string {
 export async function writeSeed(
   dir: string,
   instance: string,
-  files: Readonly<Record<string, string>>,
+  files: Readonly<Record<string, string | Uint8Array>>,
+  contents?: SeedContents,
 ): Promise<string> {
   const path = seedPath(dir, instance);
   // User data often holds passwords.
@@ -28,6 +30,8 @@ export async function writeSeed(
       timeout_ms,
       cwd,
     });
+    await writeFile(join(cwd, 'seed.json'), JSON.stringify(contents ?? null));
+    await rename(join(cwd, 'seed.json'), `${path}.json`);
     await rename(join(cwd, 'seed.iso'), path);
     return path;
   } finally {
@@ -35,6 +39,17 @@ export async function writeSeed(
   }
 }
 
-export function removeSeed(dir: string, instance: string): Promise<void> {
-  return rm(seedPath(dir, instance), { force: true });
+export async function seedContents(dir: string, instance: string): Promise<SeedContents | null> {
+  try {
+    return JSON.parse(await readFile(`${seedPath(dir, instance)}.json`, 'utf8')) as SeedContents | null;
+  } catch (error) {
+    // A power failure can leave an incomplete file, but no guest that needs it.
+    if (error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    throw error;
+  }
+}
+
+export async function removeSeed(dir: string, instance: string): Promise<void> {
+  const path = seedPath(dir, instance);
+  await Promise.all([path, `${path}.json`].map((file) => rm(file, { force: true })));
 }

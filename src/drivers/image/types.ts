@@ -70,6 +70,18 @@ export interface ImageDriver {
     use: (image: OpenImage) => Promise<T>,
   ): Promise<T>;
   /** Writes an instance's cloud-init volume with these files, and resolves with its path. */
-  writeSeed(instance: string, files: Readonly<Record<string, string>>): Promise<string>;
+  writeSeed(
+    instance: string,
+    files: Readonly<Record<string, string | Uint8Array>>,
+    contents?: SeedContents,
+  ): Promise<string>;
+  /** The `contents` that the volume was last written with, or null. */
+  seedContents(instance: string): Promise<SeedContents | null>;
   removeSeed(instance: string): Promise<void>;
+}
+
+/** All that another host needs to write the same cloud-init volume. Private user data stays encrypted. */
+export interface SeedContents {
+  readonly files: Readonly<Record<string, string>>;
+  readonly user_data?: { readonly sealed: string; readonly encoding: 'utf8' | 'base64' };
 }

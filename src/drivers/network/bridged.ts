@@ -1,7 +1,7 @@
 /** NIC mode `bridged`: a tap on an existing bridge, in the VLANs that the NIC names. It never makes a bridge. */
 import { DriverError } from '../types.ts';
 import { type Vlans, vlanIds } from '../vlan.ts';
-import { listed, run } from './host-commands.ts';
+import { listed, mtuOf, run } from './host-commands.ts';
 import { createTapDriver, isGuestInterface, type TapOptions, vlansOf } from './tap.ts';
 import type { NetworkDriver, NicLink, NicSpec } from './types.ts';
 
@@ -67,5 +67,5 @@ async function attach(tap: string, nic: NicSpec): Promise<void> {
 
 /** Creates the driver of NIC mode `bridged`. */
 export function createBridgedNetworkDriver(options: TapOptions = {}): NetworkDriver {
-  return createTapDriver({ mode: 'bridged', check: findBridge, attach }, options);
+  return { ...createTapDriver({ mode: 'bridged', check: findBridge, attach }, options), mtuOf };
 }

@@ -18,6 +18,12 @@ export async function interfaceExists(name: string): Promise<boolean> {
   return (await listed<{ ifname: string }>('ip', 'link', 'show')).some(({ ifname }) => ifname === name);
 }
 
+/** Undefined if there is no such interface. */
+export async function mtuOf(name: string): Promise<number | undefined> {
+  const all = await listed<{ ifname: string; mtu: number }>('ip', 'link', 'show');
+  return all.find(({ ifname }) => ifname === name)?.mtu;
+}
+
 /** Does nothing if there is no such interface. */
 export async function removeInterface(name: string): Promise<void> {
   if (!(await interfaceExists(name))) return;

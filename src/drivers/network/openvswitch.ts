@@ -1,6 +1,6 @@
 /** NIC mode `openvswitch`: a tap as a port of an existing switch, in the VLANs that the NIC names. */
 import { DriverError } from '../types.ts';
-import { listed, run } from './host-commands.ts';
+import { mtuOf, run } from './host-commands.ts';
 import { createTapDriver, type TapOptions, vlansOf } from './tap.ts';
 import type { NetworkDriver, NicLink, NicSpec } from './types.ts';
 
@@ -41,10 +41,8 @@ async function attach(tap: string, nic: NicSpec): Promise<void> {
   ];
   await forget(tap);
   // A switch takes the lowest MTU of its ports, so a new tap would end jumbo frames for the host.
-  const own = (await listed<{ ifname: string; mtu: number }>('ip', 'link', 'show')).find(
-    ({ ifname }) => ifname === nic.link,
-  );
-  if (own !== undefined) await run('ip', 'link', 'set', 'dev', tap, 'mtu', String(own.mtu));
+  const mtu = await mtuOf(nic.link);
+  if (mtu !== undefined) await run('ip', 'link', 'set', 'dev', tap, 'mtu', String(mtu));
   // In one transaction: a port without them is in every VLAN.
   await run('ovs-vsctl', 'add-port', nic.link, tap, ...columns);
   await run('ip', 'link', 'set', 'dev', tap, 'up');
@@ -52,5 +50,5 @@ async function attach(tap: string, nic: NicSpec): Promise<void> {
 
 /** Creates the driver of NIC mode `openvswitch`. */
 export function createOpenvswitchNetworkDriver(options: TapOptions = {}): NetworkDriver {
-  return createTapDriver({ mode: 'openvswitch', check, attach, forget }, options);
+  return { ...createTapDriver({ mode: 'openvswitch', check, attach, forget }, options), mtuOf };
 }

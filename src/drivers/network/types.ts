@@ -53,6 +53,8 @@ export interface NetworkDriver {
   capabilities(): Promise<Capabilities>;
   /** Changes nothing. @throws DriverError when this host has nothing that such a NIC could be connected to */
   check(link: NicLink): Promise<void>;
+  /** The MTU of a bridge or switch, if this host has it. Absent in modes whose link is no device. */
+  mtuOf?(link: string): Promise<number | undefined>;
   /** The tap alone, of a guest that still runs elsewhere; `up` follows once it is here. Absent: `up` does no harm before. */
   prepare?(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }>;
   /** Makes the tap and connects it (nothing for `user`). Answers what QEMU needs. */

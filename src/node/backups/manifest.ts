@@ -6,6 +6,7 @@
 import * as z from 'zod';
 import { disk_roles } from '../../config/disks/state-disks.ts';
 import * as is from '../../config/field-schemas.ts';
+import { osParams, privateOsParams } from '../../config/instances/cloud-init-values.ts';
 import type { Verification } from '../../drivers/backup-store/types.ts';
 import type { InstanceBackup } from '../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
@@ -46,8 +47,8 @@ const settings = z.object({
   hypervisor: is.name,
   hvparams: is.params,
   beparams: is.params,
-  osparams: is.params,
-  osparams_private: z.exactOptional(is.sealedParams),
+  osparams: osParams,
+  osparams_private: z.exactOptional(privateOsParams),
   tags: is.tags,
   description: z.exactOptional(is.text),
   nics: z

@@ -5,6 +5,8 @@ import { cloud_init_params, wordsIn } from '../../config/instances/os-parameters
 import type { Params } from '../../config/model.ts';
 import { addressValue, contains, prefixRange } from '../../config/networks/addresses.ts';
 import { communication_link, type NicSpec } from '../../drivers/network/types.ts';
+import { type GuestNic, guestNetwork } from '../../ops/opcodes/image/guest-network.ts';
+import { networkConfigText } from '../images/network-config.ts';
 
 type Subnet = { readonly type: string; readonly address?: string; readonly gateway?: string };
 
@@ -22,8 +24,8 @@ function staticSubnets({ ip, more_ips = [], network }: NicSpec): readonly Subnet
   });
 }
 
-/** Version 1, which every renderer of cloud-init supports. */
-function networkConfig(nics: readonly NicSpec[], dns: readonly string[]): object {
+/** For instances from before feature level 4, whose volume must be the same on hosts of either version. */
+function level3NetworkConfig(nics: readonly NicSpec[], dns: readonly string[]): object {
   const routed = new Set<string>();
   const config = nics.map((nic, index) => {
     const own = nic.link === communication_link ? [] : staticSubnets(nic);
@@ -45,12 +47,21 @@ function networkConfig(nics: readonly NicSpec[], dns: readonly string[]): object
   return { version: 1, config };
 }
 
-/** @param osparams with private values decrypted */
+/** As vendor data, this leaves the user data unchanged, and the user data can override it. */
+const update_at_boot = `#cloud-config\n${JSON.stringify({ updates: { network: { when: ['boot-new-instance', 'boot'] } } })}\n`;
+
+/** Private user data is not included. */
 export function seedFiles(
-  { uuid, name, nics }: { readonly uuid: string; readonly name: string; readonly nics: readonly NicSpec[] },
+  {
+    uuid,
+    name,
+    nics,
+  }: { readonly uuid: string; readonly name: string; readonly nics: readonly (NicSpec & GuestNic)[] },
   osparams: Params,
 ): Readonly<Record<string, string>> {
   const keys = String(osparams[cloud_init_params.ssh_keys] ?? '').split('\n');
+  const dns = wordsIn(osparams[cloud_init_params.dns]);
+  const when = osparams[cloud_init_params.network];
   const meta = {
     'instance-id': uuid,
     'local-hostname': name,
@@ -59,6 +70,9 @@ export function seedFiles(
   return {
     'meta-data': JSON.stringify(meta),
     'user-data': String(osparams[cloud_init_params.user_data] || '#cloud-config\n{}\n'),
-    'network-config': JSON.stringify(networkConfig(nics, wordsIn(osparams[cloud_init_params.dns]))),
+    'network-config': when
+      ? networkConfigText(guestNetwork(nics), dns)
+      : JSON.stringify(level3NetworkConfig(nics, dns)),
+    ...(when && { 'vendor-data': when === 'every-boot' ? update_at_boot : '#cloud-config\n{}\n' }),
   };
 }

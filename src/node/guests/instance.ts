@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { isLocal, usesDiskGate } from '../../config/disk-templates.ts';
 import { halfWritten } from '../../config/disks/overwrite.ts';
+import { limits } from '../../config/limits.ts';
 import type { Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
 import type { GuestDisk, Helper, HypervisorDriver } from '../../drivers/hypervisor/types.ts';
@@ -259,6 +260,13 @@ export async function needNoGuest(
     throw new Error(`${name} is still running on this host and must be shut down first`);
 }
 
+/** Only user data can be this large. It is meant for the guest, and Linux starts no program with a variable of 128 KiB. */
+function withoutLargeValues(params: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    Object.entries(params).filter(([, value]) => value.length <= limits.sealed_chars),
+  );
+}
+
 /** What a script of its OS definition is told, with the private and secret parameters opened. */
 export function osRunOf(
   world: ActionWorld,
@@ -271,8 +279,8 @@ export function osRunOf(
   const disks = all_disks.filter((_disk, at) => !world.state.get('disks', instance.disks[at] ?? '')?.role);
   const cluster = world.state.get('cluster', 'cluster');
   if (!cluster) throw new Error('this host has no cluster configuration');
-  const kept = unsealed(world, asText(fillPrivateOsParams(cluster, instance)));
-  const secret = unsealed(world, args.secrets ?? {});
+  const kept = withoutLargeValues(unsealed(world, asText(fillPrivateOsParams(cluster, instance))));
+  const secret = withoutLargeValues(unsealed(world, args.secrets ?? {}));
   const osparams = { ...asText(fillOsParams(cluster, instance)), ...kept, ...args.osparams, ...secret };
   const secret_by_name = Object.entries(osparams).flatMap(([name, value]) =>
     isSecretName(name) ? [value] : [],

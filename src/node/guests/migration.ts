@@ -15,6 +15,7 @@ import { exclusiveOn } from '../../ops/planning/exclusive.ts';
 import { clientRecorder, hasClients } from '../disks/disk-clients.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { withOwnMedia, withoutOwnMedia } from '../images/media.ts';
+import { withSeedContents } from '../images/seed-volume.ts';
 import { RpcError } from '../mesh/mesh-types.ts';
 import { checkReplicas, proveDrained } from '../mirror/drained.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
@@ -46,7 +47,7 @@ function migrationHere(world: ActionWorld, uuid: string, epoch: number): Migrati
 
 export const describeInstance: Actions['instance.describe'] = async (world, args) => {
   const driver = hypervisorOf(world.drivers, args.hypervisor);
-  const guest = withoutOwnMedia(await driver.describe(args.name));
+  const guest = withoutOwnMedia(await withSeedContents(world, await driver.describe(args.name)));
   return driver.platformOf ? { guest, platform: await driver.platformOf(args.name) } : { guest };
 };
 

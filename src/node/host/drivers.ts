@@ -28,7 +28,7 @@ export interface Drivers {
   /** Absent in simulations. */
   readonly images?: ImageDriver;
   /** By NIC mode. Taps are made by the hypervisor's driver. */
-  readonly network: ReadonlyMap<string, Pick<NetworkDriver, 'check'>>;
+  readonly network: ReadonlyMap<string, Pick<NetworkDriver, 'check' | 'mtuOf'>>;
   /** Absent in simulations. */
   readonly switches?: SwitchDriver;
   readonly mirror: MirrorDriver;

@@ -3,28 +3,13 @@
  * Each host has its own files, so their paths are filled in at every start and migration.
  */
 
-import { identityOf } from '../../config/backups/backup-owner.ts';
-import { cloud_init_params, os_iso_param, usesCloudInit } from '../../config/instances/os-parameters.ts';
+import { os_iso_param, usesCloudInit } from '../../config/instances/os-parameters.ts';
 import type { Instance, Params } from '../../config/model.ts';
-import { fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
 import type { GuestSpec } from '../../drivers/hypervisor/types.ts';
-import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
-import { seedFiles } from '../guests/cloud-init.ts';
 import { hypervisorOf } from '../host/drivers.ts';
 import type { Actions, ActionWorld } from '../steps/types.ts';
 import { cachedImage, imageDriver } from './images.ts';
-
-async function writeSeed(world: ActionWorld, instance: Instance, guest: GuestSpec): Promise<string> {
-  const cluster = clusterOf(world.state);
-  const sealed = fillPrivateOsParams(cluster, instance)[cloud_init_params.user_data];
-  const user_data = sealed ? { [cloud_init_params.user_data]: world.unseal(String(sealed)) } : {};
-  // With a new instance ID, cloud-init would repeat the first boot of a re-created instance and replace its host keys.
-  const files = seedFiles(
-    { ...guest, uuid: identityOf(instance) },
-    { ...fillOsParams(cluster, instance), ...user_data },
-  );
-  return imageDriver(world.drivers).writeSeed(guest.uuid, files);
-}
+import { writeSeed } from './seed-volume.ts';
 
 async function isoPath(world: ActionWorld, name: string, signal?: AbortSignal): Promise<string> {
   const task = { signal: signal ?? new AbortController().signal, progress: () => undefined };
@@ -43,7 +28,8 @@ export async function withOwnMedia(
     ...(iso !== undefined && { cdrom_image_path: await isoPath(world, iso, signal) }),
     ...(seed && { cdrom2_image_path: await writeSeed(world, instance, guest) }),
   };
-  return { ...guest, hvparams: { ...guest.hvparams, ...paths } };
+  const { seed_contents: _written, ...rest } = guest;
+  return { ...rest, hvparams: { ...guest.hvparams, ...paths } };
 }
 
 /** Removes the paths that {@link withOwnMedia} has added, for a guest that is described to another host. */

@@ -10,6 +10,11 @@
 import { createHash } from 'node:crypto';
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
+import {
+  cloud_init_params,
+  max_user_data_bytes,
+  user_data_params,
+} from '../../config/instances/os-parameters.ts';
 import { mapSecrets } from '../../config/jobs/secrets.ts';
 import { cluster_key } from '../../config/keys.ts';
 import { limits, most_secret_bytes } from '../../config/limits.ts';
@@ -96,10 +101,14 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
     return publicKey()!;
   }
 
-  function sealed(value: unknown, name: string, public_key: string): string | null {
+  function sealed(value: unknown, name: string, key: string, public_key: string): string | null {
     // In sets that are merged: not set any more.
     if (value === 'default' && name !== 'osparams_secret') return null;
     const text = needSealer().seal({ public_key }, String(value));
+    if (name === 'osparams_private' && user_data_params.includes(key)) {
+      checkUserData(key, String(value));
+      return text;
+    }
     if (text.length <= limits.sealed_chars) return text;
     throw Object.assign(
       new Error(`a value in ${name} is too long: expected at most ${most_secret_bytes} bytes`),
@@ -156,7 +165,7 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
       const public_key = await needPublicKey();
       return jobs.map((job) => ({
         ...job,
-        ops: job.ops.map((op) => mapSecrets(op, (value, name) => sealed(value, name, public_key))),
+        ops: job.ops.map((op) => mapSecrets(op, (value, name, key) => sealed(value, name, key, public_key))),
       }));
     },
     seal: async (text) => needSealer().seal({ public_key: await needPublicKey() }, text),
@@ -167,4 +176,14 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
       cancel();
     },
   };
+}
+
+/** No job can check user data, because jobs see it only sealed. */
+function checkUserData(key: string, text: string): void {
+  const invalid = (why: string): Error =>
+    Object.assign(new Error(`OS parameter ${key} ${why}`), { code: 'invalid' });
+  const is_base64 = key === cloud_init_params.user_data_base64;
+  if (is_base64 && !/^[A-Za-z0-9+/]*={0,2}$/.test(text)) throw invalid('is not Base64 on one line');
+  if (Buffer.byteLength(text, is_base64 ? 'base64' : 'utf8') > max_user_data_bytes)
+    throw invalid(`is too long: expected at most ${max_user_data_bytes / 1024} KiB of user data`);
 }

@@ -41,7 +41,7 @@ export function checkDiskImage(state: StateView, image: string, disk_mib: number
 type Configured = Pick<Instance, 'hypervisor' | 'os' | 'hvparams' | 'osparams' | 'osparams_private'>;
 
 function checkCloudInit({ osparams, osparams_private = {} }: Configured): void {
-  const { enabled, user_data, ...open } = cloud_init_params;
+  const { enabled, user_data, user_data_base64, ...open } = cloud_init_params;
   const value = osparams[enabled] ?? 'no';
   if (!['yes', 'no', '', true, false].includes(value as string))
     throw wrongInput(`OS parameter ${enabled} is ${shorten(value)}: expected yes or no`);

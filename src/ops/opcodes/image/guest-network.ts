@@ -1,0 +1,92 @@
+/** Decides how a guest configures each of its NICs. The cloud-init volume and the warnings of jobs both follow from it. Pure. */
+
+import { isIPv6 } from 'node:net';
+import { addressValue, contains, prefixRange } from '../../../config/networks/addresses.ts';
+import { communication_link, type NicSpec } from '../../../drivers/network/types.ts';
+
+export type GuestNic = Pick<NicSpec, 'mac' | 'ip' | 'more_ips' | 'mode' | 'link' | 'network'> & {
+  readonly mtu?: number | undefined;
+};
+
+export interface GuestAddress {
+  readonly ip: string;
+  readonly prefix_length: number;
+  /** Set on at most one address of each IP version, because a guest has one default route for each. */
+  readonly gateway?: string;
+  readonly routes: readonly { readonly to: string; readonly via: string }[];
+}
+
+export interface GuestInterface {
+  readonly mac: string;
+  readonly mtu: number | undefined;
+  readonly dhcp: boolean;
+  readonly addresses: readonly GuestAddress[];
+}
+
+/** The `via` of a route that needs no gateway. */
+export const on_link = '0.0.0.0';
+
+/** The host of a routed NIC answers for the first by proxy ARP, and has the second on the NIC's tap. */
+const host_gateway = '169.254.1.1';
+const host_gateway6 = 'fe80::1';
+
+function isInside(prefix: string, ip: string): boolean {
+  const value = addressValue(ip);
+  return value !== null && contains(prefixRange(prefix), { first: value, last: value });
+}
+
+/** Null if the guest cannot use the address. The gateway is only a candidate for the default route. */
+function addressFor(
+  { mode, link, network }: GuestNic,
+  ip: string,
+  has_gateway: boolean,
+): GuestAddress | null {
+  if (mode === 'user') return null;
+  const is_v6 = isIPv6(ip);
+  const [prefix, gateway] = is_v6
+    ? [network?.network6, network?.gateway6]
+    : [network?.network, network?.gateway];
+  const length = prefix && isInside(prefix, ip) ? Number(prefix.split('/')[1]) : null;
+  if (mode !== 'routed' || link === communication_link) {
+    if (length === null) return null;
+    return { ip, prefix_length: length, routes: [], ...(gateway && mode !== 'routed' && { gateway }) };
+  }
+  // The host does not answer for IPv6 neighbors, so even the guest's own network is behind the gateway.
+  if (is_v6)
+    return {
+      ip,
+      prefix_length: 128,
+      gateway: host_gateway6,
+      routes: prefix ? [{ to: prefix, via: host_gateway6 }] : [],
+    };
+  if (length !== null && (gateway || has_gateway))
+    return { ip, prefix_length: length, routes: [], ...(gateway && { gateway }) };
+  return { ip, prefix_length: length ?? 32, gateway: host_gateway, routes: [] };
+}
+
+export function guestNetwork(nics: readonly GuestNic[]): readonly GuestInterface[] {
+  const has_gateway = nics.some(({ ip, network }) => ip !== null && network?.gateway);
+  const routed_versions = new Set<number>();
+  let has_lease = false;
+
+  function withRoutes({ gateway, ...address }: GuestAddress): GuestAddress {
+    const version = isIPv6(address.ip) ? 6 : 4;
+    if (gateway === undefined || routed_versions.has(version) || (gateway === host_gateway && has_lease))
+      return address;
+    routed_versions.add(version);
+    return {
+      ...address,
+      gateway,
+      routes: gateway === host_gateway ? [{ to: `${gateway}/32`, via: on_link }] : [],
+    };
+  }
+
+  return nics.map((nic, index) => {
+    const ips = [nic.ip ?? [], nic.more_ips ?? []].flat();
+    const addresses = ips.flatMap((ip) => addressFor(nic, ip, has_gateway) ?? []).map(withRoutes);
+    // A further NIC without a DHCP server would delay every boot. In mode `user`, QEMU is the server.
+    const dhcp = addresses.length === 0 && (index === 0 || nic.mode === 'user');
+    has_lease ||= dhcp;
+    return { mac: nic.mac, mtu: nic.mtu, dhcp, addresses };
+  });
+}
