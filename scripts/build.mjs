@@ -53,6 +53,7 @@ const rare = [
   'lab/command',
   'commands/sim',
   'commands/top/top',
+  'options/user-data-check',
   'ovf/import-package',
   'ovf/export-instance',
 ].map((name) => `./cli/${name}.ts`);

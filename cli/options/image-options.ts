@@ -1,14 +1,20 @@
 /** The options for images, ISOs and cloud-init. Each stands for one of Skein's own OS parameters. */
 
 import type { Command } from 'commander';
-import { cloud_init_params, os_image_param, os_iso_param } from '../../src/config/instances/os-parameters.ts';
-import { filledLines } from '../../src/text/decode.ts';
+import {
+  cloud_init_params,
+  max_ssh_keys_chars,
+  os_image_param,
+  os_iso_param,
+} from '../../src/config/instances/os-parameters.ts';
+import { decodeText, filledLines } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
-import { readTextFileSync } from '../../src/text/read-file.ts';
+import { readBytesSync } from '../../src/text/read-file.ts';
 import { usageError } from '../runtime/exit-status.ts';
 import { collect } from './collect.ts';
 import type { KeyValues } from './key-values.ts';
 import { type OsParameterOptions, osParametersOf } from './os-parameters.ts';
+import { userDataParam } from './user-data.ts';
 
 export interface ImageOptions {
   readonly image?: string;
@@ -17,16 +23,30 @@ export interface ImageOptions {
   readonly sshKey?: readonly string[];
   readonly userData?: string;
   readonly dns?: string;
+  readonly commit?: boolean;
 }
 
 /** A line of `authorized_keys`, which may begin with options. */
 const public_key = /(^|\s)(ssh|ecdsa|sk)-[\w@.-]+\s+AAAA[A-Za-z0-9+/]+=*(\s|$)/;
 
+function onlyUserData(path: string, earlier?: string): string {
+  if (earlier === undefined) return path;
+  throw usageError('--user-data can be given only once', 'join the files with cloud-init devel make-mime');
+}
+
 export function addCloudInitOptions(command: Command): Command {
   return command
     .option('--ssh-key <file>', 'file with public SSH keys for cloud-init; can be repeated', collect)
-    .option('--user-data <file>', 'file with user data for cloud-init')
-    .option('--dns <addresses>', 'name servers for cloud-init, separated by commas');
+    .option(
+      '--user-data <file>',
+      'file with user data for cloud-init or another reader, up to 256 KiB',
+      onlyUserData,
+    )
+    .option(
+      '--dns <addresses>',
+      'name servers for cloud-init, separated by commas; can be repeated',
+      (more: string, earlier?: string) => (earlier === undefined ? more : `${earlier},${more}`),
+    );
 }
 
 export function addImageOptions(command: Command): Command {
@@ -42,9 +62,9 @@ export function addImageOptions(command: Command): Command {
     .option('--no-cloud-init', 'do not give the guest a cloud-init volume');
 }
 
-function readFile(option: string, path: string): string {
+function readFile<T>(option: string, path: string, parse: (bytes: Buffer) => T): T {
   try {
-    return readTextFileSync(path, input_limits.small_file);
+    return parse(readBytesSync(path, input_limits.small_file));
   } catch (error) {
     throw usageError(`${option}: ${path}: ${(error as Error).message}`, `${option} FILE`);
   }
@@ -52,7 +72,7 @@ function readFile(option: string, path: string): string {
 
 /** No error repeats a line, because the file may be a private key. */
 function keysIn(path: string): readonly string[] {
-  const text = readFile('--ssh-key', path);
+  const text = readFile('--ssh-key', path, decodeText);
   if (text.includes('PRIVATE KEY'))
     throw usageError(`--ssh-key: ${path} is a private key`, `--ssh-key ${path}.pub`);
   const lines = filledLines(text).filter(({ line }) => !line.trimStart().startsWith('#'));
@@ -64,14 +84,12 @@ function keysIn(path: string): readonly string[] {
   );
 }
 
-/** cloud-init would ignore anything else without telling the administrator. */
-function userDataIn(path: string): string {
-  const text = readFile('--user-data', path).replaceAll('\r\n', '\n').trimStart();
-  if (/^(#cloud-|#!|#include|#part-handler|## *template:|Content-Type:|MIME-Version:)/i.test(text))
-    return text;
+function allKeysIn(paths: readonly string[]): string {
+  const text = paths.flatMap(keysIn).join('\n');
+  if (text.length <= max_ssh_keys_chars) return text;
   throw usageError(
-    `--user-data: ${path} does not begin with #cloud-config or #!`,
-    'add #cloud-config as its first line',
+    `--ssh-key: the keys have ${text.length} characters: expected ${max_ssh_keys_chars} at most`,
+    'list further keys under ssh_authorized_keys in --user-data',
   );
 }
 
@@ -89,10 +107,12 @@ function imageParametersOf(options: ImageOptions): {
       ...(image !== undefined && { [os_image_param]: image }),
       ...(iso !== undefined && { [os_iso_param]: iso }),
       ...(enabled && { [cloud_init_params.enabled]: 'yes' }),
-      ...(sshKey && { [cloud_init_params.ssh_keys]: sshKey.flatMap(keysIn).join('\n') }),
+      // The reservation may have it enabled.
+      ...(options.commit && options.cloudInit === false && { [cloud_init_params.enabled]: 'no' }),
+      ...(sshKey && { [cloud_init_params.ssh_keys]: allKeysIn(sshKey) }),
       ...(dns !== undefined && { [cloud_init_params.dns]: dns }),
     },
-    hidden: userData === undefined ? {} : { [cloud_init_params.user_data]: userDataIn(userData) },
+    hidden: userData === undefined ? {} : readFile('--user-data', userData, userDataParam),
   };
 }
 
@@ -102,6 +122,15 @@ export function osParametersWithImage(
 ): ReturnType<typeof osParametersOf> {
   const given = osParametersOf(options);
   const { open, hidden } = imageParametersOf(options);
+  const direct = { ...given.osparams, ...given.osparams_private };
+  for (const [name, value] of Object.entries({ ...open, ...hidden }))
+    if (name in direct && direct[name] !== value && !(direct[name] === true && value === 'yes'))
+      throw usageError(
+        `the OS parameter ${name} is given directly, but another option sets it to a different value`,
+        name === cloud_init_params.enabled
+          ? '--no-cloud-init, to use an image without cloud-init'
+          : 'only one of them',
+      );
   return {
     ...given,
     ...(Object.keys(open).length > 0 && { osparams: { ...given.osparams, ...open } }),

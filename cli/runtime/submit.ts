@@ -4,6 +4,7 @@
  */
 
 import type { Command } from 'commander';
+import { user_data_params } from '../../src/config/instances/os-parameters.ts';
 import type { Job, OpInput } from '../../src/config/model.ts';
 import type { JobLines } from '../ganeti/job-lines.ts';
 import { jobsWithOwnTemplates } from '../options/own-templates.ts';
@@ -81,6 +82,7 @@ export async function submitJobs(
     localUserReason(terminal),
   ];
   if (options.reason !== undefined) reason.unshift(['gnt:user', options.reason, time_ns]);
+  if (!options.quiet) await warnOfUserData(session, jobs.flat());
   const own_jobs = await jobsWithOwnTemplates(session, jobs);
   const answer = await session.callAgain('submit', {
     // Not by node:crypto, which takes 8 ms to load: a tenth of a command.
@@ -164,4 +166,14 @@ async function waitForJobs(
   say(lines.closing?.(ended));
   if (session.globals.json) session.printJson(ids.length === 1 ? ended[0] : ended);
   return status;
+}
+
+/** The job cannot do this, because it sees user data only encrypted. */
+async function warnOfUserData({ terminal }: Session, ops: readonly OpInput[]): Promise<void> {
+  for (const op of ops) {
+    const params = { ...(op['osparams'] as object), ...(op['osparams_private'] as object) };
+    if (!user_data_params.some((name) => name in params)) continue;
+    const problem = (await import('../options/user-data-check.ts')).userDataProblem(params);
+    if (problem !== null) terminal.err(`WARNING: user data: ${problem}\n`);
+  }
 }

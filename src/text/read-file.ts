@@ -4,6 +4,11 @@ import { checkSize, decodeText } from './decode.ts';
 
 /** @param path a path, or 0 for the standard input. @throws TextError, and what `fs` throws */
 export function readTextFileSync(path: string | 0, max_bytes: number): string {
+  return decodeText(readBytesSync(path, max_bytes));
+}
+
+/** Like {@link readTextFileSync}, for a file that need not be text. */
+export function readBytesSync(path: string | 0, max_bytes: number): Buffer {
   const fd = path === 0 ? 0 : openSync(path, 'r');
   try {
     checkSize(fstatSync(fd).size, max_bytes);
@@ -15,7 +20,7 @@ export function readTextFileSync(path: string | 0, max_bytes: number): string {
       checkSize(size, max_bytes, false);
       chunks.push(Buffer.from(buffer.subarray(0, count)));
     }
-    return decodeText(Buffer.concat(chunks));
+    return Buffer.concat(chunks);
   } finally {
     if (path !== 0) closeSync(fd);
   }

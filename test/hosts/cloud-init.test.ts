@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { gzipSync } from 'node:zlib';
 import { findProgram } from '../../src/drivers/process/program-path.ts';
 import { allMembers, cliOk, onClient, waitUntil, withLab } from '../cluster/support.ts';
 import { consoleLog } from '../cluster/support-guest.ts';
@@ -26,7 +27,7 @@ async function cloudImage(): Promise<{ readonly root: string; readonly image: st
   return { root, image };
 }
 
-test('a Debian guest gets its name, address and user data, grows its root, and accepts its SSH key', {
+test('a Debian guest gets its name, address and user data, grows its root, accepts its SSH key, and follows a change of address', {
   skip,
 }, async (t) => {
   const { root, image } = await cloudImage();
@@ -36,7 +37,7 @@ test('a Debian guest gets its name, address and user data, grows its root, and a
   execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', key]);
   writeFileSync(
     user_data,
-    '#cloud-config\nssh_genkeytypes: [ed25519]\nwrite_files: [{path: /note, content: grüß}]\n',
+    gzipSync('#cloud-config\nssh_genkeytypes: [ed25519]\nwrite_files: [{path: /note, content: grüß}]\n'),
   );
   await allMembers(lab, 'n1');
   await run('network add --network 10.77.0.0/24 --gateway 10.77.0.1 lan');
@@ -52,21 +53,26 @@ test('a Debian guest gets its name, address and user data, grows its root, and a
     'BatchMode=yes',
     'ConnectTimeout=20',
   ];
-  const ssh = [
-    'ssh',
-    '-F',
-    'none',
-    '-i',
-    key,
-    ...options.map((option) => `-o${option}`),
-    'debian@10.77.0.150',
-  ];
-  const logIn = () =>
-    onClient(lab, [...ssh, 'hostname; cat /note; echo; df -m --output=size /'], 60_000).catch(() => null);
-  const said = await waitUntil(logIn, 'a login by SSH', slow_ms, 5_000).catch((error: unknown) => {
-    t.diagnostic(consoleLog(lab, 'n1', 'web1').slice(-8_000));
-    throw error;
-  });
+  const ssh = ['ssh', '-F', 'none', '-i', key, ...options.map((option) => `-o${option}`)];
+  const inGuest = (address: string, command: string) => {
+    const logIn = () => onClient(lab, [...ssh, `debian@${address}`, command], 60_000).catch(() => null);
+    return waitUntil(logIn, 'a login by SSH', slow_ms, 5_000).catch((error: unknown) => {
+      t.diagnostic(consoleLog(lab, 'n1', 'web1').slice(-8_000));
+      throw error;
+    });
+  };
+  const said = await inGuest('10.77.0.150', 'hostname; cat /note; echo; df -m --output=size /');
   assert.match(said, /^web1\ngrüß\n/);
   assert.ok(Number(/(\d+)\s*$/.exec(said)![1]) > 1_800, `the root file system has not grown: ${said}`);
+
+  const show_key = 'sync; cat /etc/ssh/ssh_host_ed25519_key.pub';
+  const host_key = await inGuest('10.77.0.150', show_key);
+  await run('instance shutdown --timeout 0 web1');
+  await run('instance modify --net 0:ip=10.77.0.151 --net add:mode=routed,link=main,ip=2001:db8::5 web1');
+  await run('instance startup web1');
+  assert.equal(await inGuest('10.77.0.151', show_key), host_key);
+  assert.match(
+    await inGuest('10.77.0.151', 'ip -6 address; ip -6 route'),
+    /2001:db8::5\/128.*default via fe80::1 dev eth1/s,
+  );
 });

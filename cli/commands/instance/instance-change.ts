@@ -2,10 +2,15 @@
 
 import type { Command } from 'commander';
 import { hasDisks, listTemplates, templateOf } from '../../../src/config/disk-templates.ts';
+import { user_data_params } from '../../../src/config/instances/os-parameters.ts';
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
 import { parseDeviceChanges } from '../../options/device-changes.ts';
-import { osParametersWithImage } from '../../options/image-options.ts';
+import {
+  addCloudInitOptions,
+  type ImageOptions,
+  osParametersWithImage,
+} from '../../options/image-options.ts';
 import { parseHypervisorParams, parseKeyValues } from '../../options/key-values.ts';
 import {
   addMigrationOptions,
@@ -22,7 +27,7 @@ import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 
-interface ModifyOptions extends SubmitOptions, OsParameterOptions {
+interface ModifyOptions extends ImageOptions, SubmitOptions, OsParameterOptions {
   readonly backendParameters?: string;
   readonly hypervisorParameters?: string;
   readonly runtimeMemory?: string;
@@ -59,6 +64,11 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
   }
   if (options.runtimeMemory !== undefined) op.runtime_mem = parseSize(options.runtimeMemory, '-m');
   Object.assign(op, osParametersWithImage(options));
+  if (options.userData !== undefined) {
+    // Text replaces binary user data, and the other way around.
+    const cleared = Object.fromEntries(user_data_params.map((name) => [name, null]));
+    op.osparams_private = { ...cleared, ...(op.osparams_private as object) };
+  }
   if (options.osType !== undefined) op.os_name = options.osType;
   if (options.description !== undefined) op.skein_description = options.description;
   if (options.disk !== undefined) op.disks = parseDeviceChanges(options.disk, '--disk');
@@ -198,10 +208,14 @@ async function routeOf(session: Session, name: string, target: string | undefine
 export function registerInstanceChange(parent: Command, wrap: Wrap): void {
   addOsParameterOptions(
     addSubmitOptions(
-      addExamples(parent.command('modify'), 'skein instance modify -B memory=4g,vcpus=4 web1', {
-        note: 'Add a disk',
-        line: 'skein instance modify --disk add:size=20g web1',
-      }),
+      addExamples(
+        addCloudInitOptions(parent.command('modify')),
+        'skein instance modify -B memory=4g,vcpus=4 web1',
+        {
+          note: 'Add a disk',
+          line: 'skein instance modify --disk add:size=20g web1',
+        },
+      ),
     ),
     false,
   )

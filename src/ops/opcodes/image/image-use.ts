@@ -17,6 +17,7 @@ import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf } from '../common/lookup.ts';
 import { isImageLocation } from '../instance/os-image.ts';
+import { checkNewerParams } from './cloud-init-params.ts';
 
 const media_level = 3;
 
@@ -55,6 +56,7 @@ function checkCloudInit({ osparams, osparams_private = {} }: Configured): void {
 /** Refuses an ISO or a cloud-init volume that the instance could not be started with. */
 export function checkMedia(state: StateView, instance: Configured): void {
   checkCloudInit(instance);
+  checkNewerParams(state, instance);
   const iso = String(instance.osparams[os_iso_param] ?? '');
   const drives = [
     ...(iso === '' ? [] : [['an ISO from the catalog', 'cdrom_image_path'] as const]),

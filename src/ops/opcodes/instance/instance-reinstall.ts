@@ -19,6 +19,7 @@ import {
 } from '../common/lookup.ts';
 import { checkHvConflicts } from '../common/param-check.ts';
 import { endOverwrite } from '../disk/overwrite.ts';
+import { reinstallWarnings } from '../image/cloud-init-warnings.ts';
 import { checkDiskImage } from '../image/image-use.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
 import { checkOs, neededOs, osParamTexts, sealedOsParams } from './os-check.ts';
@@ -65,7 +66,14 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
   summary: (given) => summary('OP_INSTANCE_REINSTALL', given.instance),
   locks: (given, state) => instanceLocks(state, given.instance),
   async run(ctx: RunContext, given) {
-    const { os, changes_os, image, incomplete, ...facts } = await ctx.learn('facts', () => {
+    const {
+      os,
+      changes_os,
+      image,
+      incomplete,
+      cloud_init = [],
+      ...facts
+    } = await ctx.learn('facts', () => {
       const found = instanceFacts(ctx.state, given.instance);
       refuseUnlessDown(found);
       if (found.admin_state === 'offline')
@@ -88,9 +96,21 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
         checkHvConflicts(clusterOf(ctx.state), { ...instance, os: wanted });
       }
       const incomplete = instance.overwritten_by !== undefined;
-      return { ...found, os: wanted, changes_os: wanted !== had, image, incomplete };
+      const is_new_image = wanted === '' && osImageIn(given.osparams) !== '';
+      const cloud_init = [
+        ...reinstallWarnings(instance, { ...given.osparams, ...given.sealed.secrets }, is_new_image),
+      ];
+      return {
+        ...found,
+        os: wanted,
+        changes_os: wanted !== had,
+        image,
+        incomplete,
+        ...(cloud_init.length > 0 && { cloud_init }),
+      };
     });
     await awaitDown(ctx, facts);
+    for (const warning of cloud_init) await ctx.log(warning, 'warning');
     await checkOs(ctx, facts, neededOs(os, given.force_variant));
     const { uuid, owner } = facts;
     await writeOsImage(ctx, owner.node, { instance: uuid, image });

@@ -14,6 +14,7 @@ import { listOf, name, nullable, parser, text, wrongInput } from '../../params.t
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { cluster_shared, needNetwork, networkLock } from '../common/lookup.ts';
+import { gatewayWarnings } from '../image/cloud-init-warnings.ts';
 import { none, readMacPrefix } from './network-spec.ts';
 
 const ranges = nullable(listOf(text, limits.reserved_ranges));
@@ -67,7 +68,13 @@ export const networkSetParams: Opcode<SetNetwork> = {
       const after = { ...network, ...changes };
       const wrong = checkRanges(after, [...reserve, ...release]) ?? checkNetwork(after);
       if (wrong !== null) throw wrongInput(`network ${network.name}: ${wrong}`);
-      return { uuid: network.uuid, warnings: withoutEffect(network, reserve, release) };
+      return {
+        uuid: network.uuid,
+        warnings: [
+          ...withoutEffect(network, reserve, release),
+          ...gatewayWarnings(ctx.state, network, after),
+        ],
+      };
     });
     await ctx.commit('set', [{ type: 'network-set', time: ctx.wall(), uuid, changes, reserve, release }]);
     for (const warning of warnings) await ctx.log(warning, 'warning');

@@ -9,6 +9,7 @@ import { needNode } from '../../common/lookup.ts';
 import { checkName } from '../../common/name-check.ts';
 import { placed } from '../../disk/new-disks.ts';
 import { fitNewDisks } from '../../disk/whole-volumes.ts';
+import { withNetworkDefault, withoutNewerParams } from '../../image/cloud-init-params.ts';
 import { checkDiskImage, checkMedia } from '../../image/image-use.ts';
 import {
   cannotTake,
@@ -29,6 +30,14 @@ import { unusedSettings } from './unused-settings.ts';
 /** `image` is the OS image for the first disk, or ''. Earlier releases recorded one for a restore too, where it must be ignored. */
 export type CheckedPlan = Plan & { readonly image: string; readonly unused?: readonly string[] };
 
+function withCloudInitDefaults({ state }: RunContext, { data_source }: CreateParams, plan: Plan): Plan {
+  const { instance } = plan;
+  const own = isNewSystem(data_source) ? instance.osparams : withoutNewerParams(state, instance.osparams);
+  // An instance that is re-created from its backup keeps its identity, so it has no new first boot.
+  const osparams = instance.original_uuid === undefined ? withNetworkDefault(state, own) : own;
+  return { ...plan, instance: { ...instance, osparams } };
+}
+
 /** Where placement chooses, a node that could not run the instance is passed over. */
 export async function planAndCheck(
   ctx: RunContext,
@@ -42,7 +51,8 @@ export async function planAndCheck(
   for (let tries = 0; ; tries++) {
     const plan = await ctx
       .learn(tries === 0 ? 'plan' : replanStep(tries), async () => {
-        const made = await (given.commit ? planCommit(ctx, given) : makePlan(ctx, given, passed));
+        const bare = await (given.commit ? planCommit(ctx, given) : makePlan(ctx, given, passed));
+        const made = withCloudInitDefaults(ctx, given, bare);
         const nics = withEarlyAddresses(ctx, made.instance.uuid, made.instance.nics);
         const image = isNewSystem(source) ? imageFor(made) : '';
         checkMedia(ctx.state, made.instance);

@@ -1,8 +1,10 @@
 /** Names the settings of a request that its new instance does not use. Earlier releases accepted them, so they are only warnings. */
 import type { StateView } from '../../../../config/api.ts';
+import { os_image_param, os_iso_param } from '../../../../config/instances/os-parameters.ts';
 import { ignoredTags } from '../../../planning/ignored-tags.ts';
 import { groupOfNode } from '../../common/lookup.ts';
 import { unusedSubDirectory } from '../../disk/sub-directory.ts';
+import { copyWarnings, creationWarnings } from '../../image/cloud-init-warnings.ts';
 import type { CreateParams } from './create-params.ts';
 import type { Plan } from './create-plan.ts';
 
@@ -23,5 +25,14 @@ export function unusedSettings(state: StateView, given: CreateParams, plan: Plan
     );
   if (given.skein_description && instance.description === undefined)
     found.push('the description is left out, because it needs feature level 4 (skein cluster upgrade)');
+  const from_image =
+    [os_image_param, os_iso_param].some((name) => instance.osparams[name]) ||
+    (data_source.kind === 'images' && data_source.disk_images.length > 0);
+  found.push(
+    ...creationWarnings(state, instance, given.osparams_secret ?? {}, from_image && instance.os === ''),
+  );
+  const is_copy =
+    data_source.kind === 'clone' || (data_source.kind === 'backup' && instance.original_uuid === undefined);
+  if (is_copy) found.push(...copyWarnings(instance));
   return found;
 }

@@ -4,7 +4,7 @@ import type { StateView } from '../../../../config/api.ts';
 import type { Command } from '../../../../config/commands.ts';
 import { isReplicated } from '../../../../config/disk-templates.ts';
 import { dataDisks } from '../../../../config/disks/state-disks.ts';
-import { os_iso_param } from '../../../../config/instances/os-parameters.ts';
+import { os_iso_param, usesCloudInit } from '../../../../config/instances/os-parameters.ts';
 import { redactedParams } from '../../../../config/jobs/secrets.ts';
 import type { Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
@@ -55,6 +55,8 @@ import { withAddedSizes } from '../../disk/adoption.ts';
 import { type Conversion, conversionLocks, convertDisks, convertible } from '../../disk/instance-convert.ts';
 import { waitForSync } from '../../disk/secondary-replica.ts';
 import { sub_directory } from '../../disk/sub-directory.ts';
+import { withNetworkDefault } from '../../image/cloud-init-params.ts';
+import { changeWarnings } from '../../image/cloud-init-warnings.ts';
 import { checkMedia } from '../../image/image-use.ts';
 import { changePrimary } from '../../move/new-primary.ts';
 import { communicationChanges } from '../communication.ts';
@@ -253,7 +255,9 @@ export const instanceSetParams: Opcode<SetParams> = {
     const plan = await ctx.learn('plan', async () => {
       const instance = needInstance(ctx.state, given.instance);
       const hvparams = checkHvParams(instance.hypervisor, given.hvparams);
-      const changes = changesOf(instance, given, hvparams);
+      const changes = { ...changesOf(instance, given, hvparams) };
+      if (changes.osparams && !usesCloudInit(instance.osparams))
+        changes.osparams = withNetworkDefault(ctx.state, changes.osparams);
       if (changes.os !== undefined && changes.os !== instance.os)
         refuseBlacklisted(clusterOf(ctx.state), changes.os);
       if (changes.hvparams !== undefined || changes.os !== undefined)
@@ -267,9 +271,14 @@ export const instanceSetParams: Opcode<SetParams> = {
         checkCpuMask(clusterOf(ctx.state), { ...instance, ...changes });
       checkExclusive(ctx, instance.owner.node, { ...instance, ...changes }, instance);
       if (instance.forthcoming) await admitLarger(ctx, instance, changes, devices);
+      const after = { ...instance, ...changes, nics: devices?.nics ?? instance.nics };
+      const cloud_init = [
+        ...changeWarnings(ctx.state, instance, after, { ...given.osparams, ...given.osparams_private }),
+      ];
       return {
         uuid: instance.uuid,
         changes,
+        ...(cloud_init.length > 0 && { cloud_init }),
         devices,
         trunk: devices?.links.length
           ? trunkWarning(ctx.state, { ...instance, ...changes }, devices.nics ?? [])
@@ -327,6 +336,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     ]);
     ctx.pointOfNoReturn();
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
+    for (const warning of plan.cloud_init ?? []) await ctx.log(warning, 'warning');
     const restart =
       os_iso_param in given.osparams ||
       [given.beparams, given.hvparams].some((set) => Object.keys(set).length > 0);

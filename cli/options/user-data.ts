@@ -1,0 +1,48 @@
+/** Turns a file of user data into its OS parameter. */
+
+import { isUtf8 } from 'node:buffer';
+import { cloud_init_params, max_user_data_bytes } from '../../src/config/instances/os-parameters.ts';
+import { decodeText, TextError } from '../../src/text/decode.ts';
+
+/** What cloud-init recognizes at the beginning of user data. */
+export const cloud_init_header: RegExp =
+  /^(#cloud-(config|boothook)|#!|#include|#part-handler|## *template:|Content-Type:|MIME-Version:)/i;
+
+/** Null for binary data. */
+export function readableText(bytes: Uint8Array): string | null {
+  try {
+    return decodeText(bytes, { lenient: true });
+  } catch (error) {
+    if (error instanceof TextError) return null;
+    throw error;
+  }
+}
+
+/** cloud-init needs UTF-8 without a byte order mark, and its scripts need Unix line ends. What other programs need is not known. */
+function forGuest(bytes: Buffer): Buffer {
+  const start = readableText(bytes)?.trimStart();
+  if (start === '') throw new TextError('it is empty');
+  if (start === undefined || !cloud_init_header.test(start)) return bytes;
+  const text = decodeText(bytes);
+  // Blank lines move below the header of YAML, so that the line numbers in warnings are those of the file.
+  return Buffer.from(
+    /^#cloud-config/i.test(start)
+      ? text.replace(
+          /^(\s+)(.*)/,
+          (_all, blank: string, header: string) => header + blank.replace(/[^\n]/g, ''),
+        )
+      : text.trimStart(),
+  );
+}
+
+/** @throws TextError */
+export function userDataParam(file: Buffer): Readonly<Record<string, string>> {
+  const bytes = forGuest(file);
+  if (bytes.length > max_user_data_bytes)
+    throw new TextError(
+      `it is too large (${bytes.length} bytes): expected ${max_user_data_bytes / 1024} KiB at most; cloud-init also reads gzip`,
+    );
+  return isUtf8(bytes) && !bytes.includes(0)
+    ? { [cloud_init_params.user_data]: bytes.toString() }
+    : { [cloud_init_params.user_data_base64]: bytes.toString('base64') };
+}
