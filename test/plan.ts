@@ -246,6 +246,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/guest-agent.test.ts': { seconds: 90, covers: ['kvm'] },
   'test/hosts/guest-volume-groups.test.ts': { seconds: 60, covers: ['lvm', 'ext'], needs: ['uml'], alone: true },
   'test/hosts/hotplug.test.ts': { seconds: 100, covers: ['kvm', 'instances'] },
+  'test/hosts/user-data.test.ts': { seconds: 40, covers: ['images'] },
   'test/hosts/images.test.ts': { seconds: 30, covers: ['images'] },
   'test/hosts/kvm-host.test.ts': { seconds: 110, covers: ['keeper'], needs: ['kernel'], alone: true },
   'test/hosts/live-conversion.test.ts': { seconds: 60, covers: ['disks'] },

@@ -5,7 +5,8 @@ import { randomBytes } from 'node:crypto';
 import { globSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { allMembers, cliOk, onHost, withLab } from './support.ts';
+import { namespaceFile } from '../../cli/lab/layout.ts';
+import { allMembers, cliOk, withLab } from '../cluster/support.ts';
 
 test('the volume survives a clone, a backup, an export, a migration and a failover', async (t) => {
   const lab = await withLab(t, { nodes: 2, hypervisor: 'kvm', lease: 'default' });
@@ -21,14 +22,18 @@ test('the volume survives a clone, a backup, an export, a migration and a failov
   for (const [name, data] of Object.entries({ binary, text, keys: keys.join('\n') }))
     writeFileSync(join(lab.dir, name), data);
   await allMembers(lab, 'n1');
-  await onHost(lab, 'n1', ['ip', 'link', 'add', 'br9', 'mtu', '1400', 'type', 'bridge']);
-  await onHost(lab, 'n2', ['ip', 'link', 'add', 'br9', 'mtu', '9000', 'type', 'bridge']);
+  for (const [at, mtu] of ['1400', '9000'].entries()) {
+    const enter = [`--net=${namespaceFile(lab.nodes[at]!.namespace!)}`, '--'];
+    execFileSync('nsenter', [...enter, 'ip', 'link', 'add', 'br9', 'mtu', mtu, 'type', 'bridge'], {
+      timeout: 30_000,
+    });
+  }
 
   await run(`instance add -t sharedfile -s 8m -n n1 -B memory=32 -H kernel_path=,initrd_path= --net 0:link=br9
     -o noop --user-data ${lab.dir}/binary --ssh-key ${lab.dir}/keys web`);
   await run('instance clone -n n2 web cloned');
   mkdirSync(join(lab.dir, 'backups'));
-  await run(`backup target add -n n2 store ${lab.dir}/backups`);
+  await run(`backup target add --node n2 store ${lab.dir}/backups`);
   await run('backup create web');
   await run('backup restore -n n2 --as restored web');
   await run('backup export -f --noshutdown -n n2 web');

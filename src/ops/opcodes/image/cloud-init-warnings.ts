@@ -69,6 +69,8 @@ function* networkWarnings(state: StateView, guest: Guest): Iterable<string> {
     ((has_dns && interfaces[0]?.dhcp) || nics.some(({ mode }) => mode === 'routed'))
   )
     yield `cloud-init gets no name servers for DHCP and only partial settings for routed NICs; at feature level 4, set -O ${when}=every-boot`;
+  else if (has_dns && interfaces[0]?.dhcp)
+    yield 'NIC 0 uses DHCP, so a guest without netplan may prefer the name servers of the DHCP server to the given ones';
 }
 
 function* withoutVolume(given: Params): Iterable<string> {

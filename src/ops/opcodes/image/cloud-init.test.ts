@@ -37,7 +37,8 @@ test('a new instance is told of each setting that will not reach its guest', asy
   assert.match(await add('b', { nics: [{ ip: '192.0.2.6', mode: 'user' }] }), /QEMU assigns/);
   assert.match(await add('c', { osparams: dns }), /no effect without -O cloud-init=yes/);
   assert.match(await add('d', { osparams: { ...enabled, ...dns }, nics: [] }), /has no NIC/);
-  assert.match(await add('e', { osparams: { ...enabled, ...dns } }), /^success(?!.*warning)/);
+  assert.match(await add('e', { osparams: { ...enabled, ...dns } }), /without netplan/);
+  assert.match(await add('f'), /^success(?!.*warning)/);
 });
 
 test('a change says when it reaches the guest', async () => {
