@@ -5,7 +5,7 @@ import {
   cloud_init_params,
   max_ssh_keys_chars,
   os_image_param,
-  os_iso_param,
+  os_iso_params,
 } from '../../src/config/instances/os-parameters.ts';
 import { decodeText, filledLines } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
@@ -18,7 +18,7 @@ import { userDataParam } from './user-data.ts';
 
 export interface ImageOptions {
   readonly image?: string;
-  readonly iso?: string;
+  readonly iso?: readonly string[];
   readonly cloudInit?: boolean;
   readonly sshKey?: readonly string[];
   readonly userData?: string;
@@ -57,7 +57,8 @@ export function addImageOptions(command: Command): Command {
     )
     .option(
       '--iso <image>',
-      'put this ISO from the catalog into the CD-ROM drive, and boot it while the disk is empty',
+      'put this ISO from the catalog into the CD-ROM drive, and boot it while the disk is empty; repeat it for a second drive',
+      collect,
     )
     .option('--no-cloud-init', 'do not give the guest a cloud-init volume');
 }
@@ -93,6 +94,15 @@ function allKeysIn(paths: readonly string[]): string {
   );
 }
 
+function isoParameters(names: readonly string[] = []): KeyValues {
+  if (names.length > os_iso_params.length)
+    throw usageError(
+      `--iso was given ${names.length} times, but an instance has two CD-ROM drives`,
+      'at most two ISOs',
+    );
+  return Object.fromEntries(names.map((name, at) => [os_iso_params[at], name]));
+}
+
 function imageParametersOf(options: ImageOptions): {
   readonly open: KeyValues;
   readonly hidden: KeyValues;
@@ -105,7 +115,7 @@ function imageParametersOf(options: ImageOptions): {
   return {
     open: {
       ...(image !== undefined && { [os_image_param]: image }),
-      ...(iso !== undefined && { [os_iso_param]: iso }),
+      ...isoParameters(iso),
       ...(enabled && { [cloud_init_params.enabled]: 'yes' }),
       // The reservation may have it enabled.
       ...(options.commit && options.cloudInit === false && { [cloud_init_params.enabled]: 'no' }),

@@ -44,6 +44,7 @@ const since = {
   'the original UUID of an instance': 4,
   'a snapshot that is known to be of one instant': 4,
   'a kept replica': 4,
+  'a second ISO': 4,
   'more than 12 kB of user data or 4 kB of SSH keys': 4,
   'binary user data': 4,
   'the network settings of cloud-init': 4,
@@ -108,6 +109,10 @@ export function hypervisorRequirements({ hypervisor, hvparams }: HypervisorUse):
   return [
     [`hypervisor ${hypervisor}`, level],
     ...names.map((name): Requirement => [`hypervisor parameter ${name}`, params[name]?.level ?? 1]),
+    ...names.flatMap((name): Requirement[] => {
+      const needed = params[name]?.choice_levels?.get(hvparams[name]!);
+      return needed === undefined ? [] : [[`hypervisor parameter ${name}=${hvparams[name]}`, needed]];
+    }),
   ];
 }
 

@@ -141,7 +141,10 @@ export function splitHvParams({ hypervisor, hvparams }: ExportConfig): readonly 
   const traits = hypervisorTraits(hypervisor ?? '');
   const known = traits?.toGaneti?.(hvparams) ?? hvparams;
   const isTheirs = ([key]: readonly [string, unknown]): boolean =>
-    Object.hasOwn(known, key) && traits?.params[key]?.level === undefined && !cluster_wide.includes(key);
+    Object.hasOwn(known, key) &&
+    traits?.params[key]?.level === undefined &&
+    !traits?.params[key]?.choice_levels?.has(hvparams[key]!) &&
+    !cluster_wide.includes(key);
   const all = Object.entries(hvparams);
   return [Object.fromEntries(all.filter(isTheirs)), Object.fromEntries(all.filter((one) => !isTheirs(one)))];
 }

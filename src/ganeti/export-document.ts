@@ -138,6 +138,14 @@ function hvParamsThere(hypervisor: string, params: Params, about: string, notes:
   for (const name of left_out)
     notes.add(about, `hypervisor parameter ${name} is not exported: Ganeti has no such parameter`);
   const kept = Object.fromEntries(Object.entries(params).filter(([name]) => !left_out.includes(name)));
+  for (const [name, value] of Object.entries(kept)) {
+    if (!table[name]?.choice_levels?.has(value)) continue;
+    kept[name] = table[name].default;
+    notes.add(
+      about,
+      `hypervisor parameter ${name}=${value} becomes "${kept[name]}": Ganeti has no such device`,
+    );
+  }
   return hypervisorTraits(hypervisor)?.toGaneti?.(kept) ?? kept;
 }
 

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { os_iso_param } from '../../src/config/instances/os-parameters.ts';
+import { os_iso_params } from '../../src/config/instances/os-parameters.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { may } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
@@ -52,7 +52,7 @@ function Compute({ instance, editable }: Props) {
 }
 
 function Machine({ instance, editable }: Props) {
-  const iso = instance.osparams[os_iso_param];
+  const iso = os_iso_params.flatMap((name) => instance.osparams[name] || []).join(', ');
   const parameters = Object.entries(instance.custom_hvparams).map(
     ([key, value]): Fact => [key, String(value)],
   );

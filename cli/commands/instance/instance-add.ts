@@ -1,9 +1,10 @@
 /** `skein instance add`: from Ganeti's options to one OP_INSTANCE_CREATE. */
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
-import type { OpInput } from '../../../src/config/model.ts';
+import type { OpInput, Params } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
+import { windowsGuest } from '../../options/guest-presets.ts';
 import { addImageOptions, type ImageOptions, osParametersWithImage } from '../../options/image-options.ts';
 import { type KeyValues, parseHypervisorParams, parseIndexed } from '../../options/key-values.ts';
 import { parseNodePair } from '../../options/node-pair.ts';
@@ -26,6 +27,7 @@ export interface InstanceAddOptions extends SubmitOptions, OsParameterOptions, I
   readonly nics: boolean;
   readonly backendParameters?: string;
   readonly hypervisorParameters?: string;
+  readonly guest?: 'windows';
   readonly start: boolean;
   readonly install: boolean;
   readonly waitForSync?: boolean;
@@ -121,6 +123,8 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
     if (hypervisor !== null) op.hypervisor = hypervisor;
     op.hvparams = typeHypervisorParams(values);
   }
+  if (options.guest === 'windows')
+    Object.assign(op, windowsGuest(op.hypervisor, op.hvparams as Params | undefined));
   // Most installers need a screen. This address is reached through an SSH tunnel to the node.
   if (options.iso !== undefined && !/vnc_bind_address|spice_bind/.test(options.hypervisorParameters ?? ''))
     op.hvparams = { vnc_bind_address: '127.0.0.1', ...(op.hvparams as object) };
@@ -188,6 +192,12 @@ export function registerInstanceAdd(parent: Command, wrap: Wrap): void {
     .option(
       '-H, --hypervisor-parameters <params>',
       '[HYPERVISOR:]key=value,… (see `skein instance list-parameters`)',
+    )
+    .addOption(
+      new Option(
+        '--guest <system>',
+        'choose the firmware and devices that this system needs; -H overrides them',
+      ).choices(['windows']),
     )
     .option('--forthcoming', 'only reserve the name, addresses and capacity')
     .option('--commit', 'create an instance that was reserved with --forthcoming')

@@ -223,7 +223,11 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
       'change an instance; disks and NICs change at once, as do vCPUs and memory up to max_vcpus and max_memory; the rest changes at the next start',
     )
     .argument('<instance>')
-    .option('--iso <image>', 'put this ISO from the catalog into the CD-ROM drive at the next start')
+    .option(
+      '--iso <image>',
+      'put this ISO from the catalog into the CD-ROM drive at the next start; repeat it for a second drive',
+      collect,
+    )
     .option(
       '-B, --backend-parameters <params>',
       'memory and CPUs, such as memory=2g,vcpus=2; the value `default` resets a parameter',

@@ -6,7 +6,7 @@ import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/
 
 export function registerEject(parent: Command, wrap: Wrap): void {
   addSubmitOptions(addExamples(parent.command('eject'), 'skein instance eject app2'))
-    .description('remove the ISO from the CD-ROM drive, even while the instance runs')
+    .description('remove the ISOs from the CD-ROM drives, even while the instance runs')
     .argument('<instance>')
     .action(
       wrap((session, instance_name: string, options: SubmitOptions) =>

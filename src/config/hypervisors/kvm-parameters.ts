@@ -18,6 +18,7 @@ import {
 } from './kvm-values.ts';
 import {
   bool,
+  choicesSince,
   integer,
   oneOf,
   type ParameterTable,
@@ -49,9 +50,9 @@ const cpu_mask = textRule(
 );
 
 function diskType(...more: readonly string[]): ValueRule {
-  const rule = oneOf('paravirtual', 'ide', 'scsi', 'scsi-hd', 'scsi-cd', ...more);
+  const rule = oneOf('paravirtual', 'ide', 'sata', 'scsi', 'scsi-hd', 'scsi-cd', ...more);
   return {
-    ...rule,
+    ...choicesSince(4, ['sata'], rule),
     expected: `${rule.expected} (scsi-block, scsi-generic, sd, mtd and pflash are not supported)`,
   };
 }
@@ -66,6 +67,8 @@ const nic_type = oneOf(
   'i82559er',
   'pcnet',
   'e1000',
+  'e1000e',
+  'vmxnet3',
 );
 
 /** These options defeat fencing: QEMU would escape its keeper, or something other than the agent would decide when it runs. */
@@ -155,6 +158,11 @@ export const kvm_parameters: ParameterTable = {
     '',
     "CPU model, as for QEMU's -cpu; empty means the host's CPU, and common the best one for the whole node group",
   ),
+  hyperv: parameterSince(
+    4,
+    bool,
+    "Offer Hyper-V enlightenments, which speed up Windows, if the host's KVM has them",
+  ),
   disk_aio: parameter(
     oneOf('threads', 'native', 'io_uring'),
     'threads',
@@ -172,11 +180,15 @@ export const kvm_parameters: ParameterTable = {
   ),
   disk_type: parameter(diskType(), 'paravirtual', 'Bus of the disks; paravirtual is virtio'),
   scsi_controller_type: parameter(
-    oneOf('lsi', 'virtio-scsi-pci', 'megasas'),
+    choicesSince(4, ['pvscsi'], oneOf('lsi', 'virtio-scsi-pci', 'megasas', 'pvscsi')),
     'lsi',
     'Model of the controller for SCSI disks',
   ),
-  nic_type: parameter(nic_type, 'paravirtual', 'Model of the NICs; paravirtual is virtio'),
+  nic_type: parameter(
+    choicesSince(4, ['e1000e', 'vmxnet3'], nic_type),
+    'paravirtual',
+    'Model of the NICs; paravirtual is virtio',
+  ),
   vhost_net: parameter(bool, true, "Speed up paravirtual NICs with the host kernel's vhost-net"),
   virtio_net_queues: parameter(integer(1, 32), 1, 'Queues per paravirtual NIC'),
   virtio_net_vlan_filter: parameterSince(

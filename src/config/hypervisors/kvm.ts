@@ -35,6 +35,9 @@ export function kvmParameterConflict(params: Params): Conflict | null {
     return conflict(params, 'security_model', 'requires security_domain');
   if (['multifd', 'postcopy-ram'].every((each) => String(params['migration_caps']).includes(each)))
     return conflict(params, 'migration_caps', 'may contain only one of multifd and postcopy-ram');
+  const on_sata = ['disk_type', 'cdrom_disk_type'].find((name) => params[name] === 'sata');
+  if (on_sata && !/^(pc|q35)/.test(String(params['machine_version'] || 'pc')))
+    return conflict(params, on_sata, 'requires the machine type pc or q35');
   const privileged = isSandboxed(params) ? needsRoot(params) : null;
   if (privileged)
     return conflict(

@@ -12,6 +12,8 @@ export interface ValueRule {
   readonly syntax: string;
   /** All accepted values, if they can be listed. */
   readonly choices?: readonly Value[];
+  /** The feature levels of the choices that came later than the parameter. */
+  readonly choice_levels?: ReadonlyMap<Value, number>;
   /** It is a number of MiB, which may also be given with a unit. */
   readonly is_size?: true;
   readonly accepts: (value: Value) => boolean;
@@ -59,6 +61,11 @@ export function oneOf(...choices: readonly string[] | readonly number[]): ValueR
     choices,
     accepts: (value) => choices.some((choice) => choice === value),
   };
+}
+
+/** Marks the choices that older releases, and Ganeti, refuse. */
+export function choicesSince(level: number, choices: readonly string[], rule: ValueRule): ValueRule {
+  return { ...rule, choice_levels: new Map(choices.map((choice) => [choice, level])) };
 }
 
 export function integer(min: number, max: number): ValueRule {

@@ -8,7 +8,7 @@ import { mergeUnique } from '../store/merge-unique.ts';
 import { instance_commands } from './apply-instance.ts';
 import { retired_commands } from './apply-retired.ts';
 import { hasLargeCloudInitData } from './cloud-init-values.ts';
-import { cloud_init_params } from './os-parameters.ts';
+import { cloud_init_params, os_iso2_param } from './os-parameters.ts';
 
 export const commands = mergeUnique([instance_commands, retired_commands]);
 
@@ -20,6 +20,8 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
     const is_binary = instance.osparams_private?.[cloud_init_params.user_data_base64];
     if (level < 4 && (is_binary || hasLargeCloudInitData(instance)))
       yield [26, 'binary user data, or more than 12 kB of user data or 4 kB of SSH keys; remove them first'];
+    if (level < 4 && instance.osparams[os_iso2_param])
+      yield [27, 'instances with a second ISO; eject it first'];
     if (level < 2 && 'forthcoming' in instance) yield [20, 'forthcoming instances; remove them first'];
     if (level < 3 && 'retired' in instance)
       yield [22, 'disk or NIC changes that wait for the next start of their instance; remove them first'];

@@ -7,6 +7,11 @@ export const os_image_param = 'os-image';
 /** The name of an ISO in the catalog, for the first CD-ROM drive. */
 export const os_iso_param = 'os-iso';
 
+/** The same for the second drive, which the cloud-init volume cannot use then. */
+export const os_iso2_param = 'os-iso2';
+
+export const os_iso_params: readonly string[] = [os_iso_param, os_iso2_param];
+
 export const cloud_init_params = {
   enabled: 'cloud-init',
   /** One on each line. */
@@ -31,7 +36,7 @@ export const max_ssh_keys_chars = 32_768;
 
 export const own_os_params: readonly string[] = [
   os_image_param,
-  os_iso_param,
+  ...os_iso_params,
   ...Object.values(cloud_init_params),
 ];
 

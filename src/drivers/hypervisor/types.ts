@@ -81,7 +81,14 @@ export interface GuestSpec {
   /** What is in the cloud-init volume. It is set only on the way to the target of a live migration. */
   readonly seed_contents?: SeedContents;
   /** Which CD-ROM images Skein has provided: a catalog image by name, and the cloud-init volume. `ejected`: the first drive is empty. */
-  readonly media?: { readonly iso?: string; readonly seed?: true; readonly ejected?: true };
+  readonly media?: {
+    readonly iso?: string;
+    readonly seed?: true;
+    readonly ejected?: true;
+    /** The same for the second drive, which holds either an ISO or the cloud-init volume. */
+    readonly iso2?: string;
+    readonly ejected2?: true;
+  };
 }
 
 /** An image that an instance boots once instead of its own system. */

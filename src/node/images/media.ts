@@ -1,9 +1,14 @@
 /**
- * The CD-ROMs that Skein provides: an ISO from the catalog in the first drive, and the cloud-init volume in the second.
+ * The CD-ROMs that Skein provides: an ISO from the catalog in the first drive, and another or the cloud-init volume in the second.
  * Each host has its own files, so their paths are filled in at every start and migration.
  */
 
-import { os_iso_param, usesCloudInit } from '../../config/instances/os-parameters.ts';
+import {
+  os_iso_param,
+  os_iso_params,
+  os_iso2_param,
+  usesCloudInit,
+} from '../../config/instances/os-parameters.ts';
 import type { Instance, Params } from '../../config/model.ts';
 import type { GuestSpec } from '../../drivers/hypervisor/types.ts';
 import { hypervisorOf } from '../host/drivers.ts';
@@ -23,9 +28,10 @@ export async function withOwnMedia(
   guest: GuestSpec,
   signal?: AbortSignal,
 ): Promise<GuestSpec> {
-  const { iso, seed } = guest.media ?? {};
+  const { iso, iso2, seed } = guest.media ?? {};
   const paths = {
     ...(iso !== undefined && { cdrom_image_path: await isoPath(world, iso, signal) }),
+    ...(iso2 !== undefined && { cdrom2_image_path: await isoPath(world, iso2, signal) }),
     ...(seed && { cdrom2_image_path: await writeSeed(world, instance, guest) }),
   };
   const { seed_contents: _written, ...rest } = guest;
@@ -34,10 +40,10 @@ export async function withOwnMedia(
 
 /** Removes the paths that {@link withOwnMedia} has added, for a guest that is described to another host. */
 export function withoutOwnMedia(guest: GuestSpec): GuestSpec {
-  const { iso, seed } = guest.media ?? {};
+  const { iso, iso2, seed } = guest.media ?? {};
   const paths = {
     ...(iso !== undefined && { cdrom_image_path: '' }),
-    ...(seed && { cdrom2_image_path: '' }),
+    ...((seed || iso2 !== undefined) && { cdrom2_image_path: '' }),
   };
   return { ...guest, hvparams: { ...guest.hvparams, ...paths } };
 }
@@ -55,7 +61,7 @@ function isoBootOrder({ boot_order }: Params): Params {
 }
 
 export function hasMedia({ osparams }: Instance): boolean {
-  return Boolean(osparams[os_iso_param]) || usesCloudInit(osparams);
+  return os_iso_params.some((name) => osparams[name]) || usesCloudInit(osparams);
 }
 
 /** Adds the media that an instance is configured with to a guest that is about to boot. */
@@ -66,19 +72,25 @@ export async function withMedia(
   signal?: AbortSignal,
 ): Promise<GuestSpec> {
   const { hvparams } = guest;
-  // A path that was given for this start takes the drive.
-  let iso = hvparams['cdrom_image_path'] ? '' : String(instance.osparams[os_iso_param] ?? '');
-  const seed = usesCloudInit(instance.osparams) && !hvparams['cdrom2_image_path'];
-  if (iso !== '')
-    await isoPath(world, iso, signal).catch((error: Error) => {
+  const availableIso = async (param: string, drive: string): Promise<string> => {
+    // A path that was given for this start takes the drive.
+    const name = hvparams[drive] ? '' : String(instance.osparams[param] ?? '');
+    try {
+      if (name !== '') await isoPath(world, name, signal);
+      return name;
+    } catch (error) {
       // An ISO that was never ejected must not prevent a failover.
       world.env.log('warn', 'starting a guest without its ISO', {
         instance: guest.name,
-        error: error.message,
+        error: (error as Error).message,
       });
-      iso = '';
-    });
-  const media = { ...(iso !== '' && { iso }), ...(seed && { seed }) };
+      return '';
+    }
+  };
+  const seed = usesCloudInit(instance.osparams) && !hvparams['cdrom2_image_path'];
+  const iso = await availableIso(os_iso_param, 'cdrom_image_path');
+  const iso2 = seed ? '' : await availableIso(os_iso2_param, 'cdrom2_image_path');
+  const media = { ...(iso !== '' && { iso }), ...(iso2 !== '' && { iso2 }), ...(seed && { seed }) };
   const more = { ...(seed && seedBus(hvparams, iso !== '')), ...(iso !== '' && isoBootOrder(hvparams)) };
   return withOwnMedia(world, instance, { ...guest, media, hvparams: { ...hvparams, ...more } }, signal);
 }

@@ -38,18 +38,18 @@ echo "the guest is up"
 while :; do sh; done
 `;
 
-function run(argv: readonly string[], cwd = '/'): string {
+export function run(argv: readonly string[], cwd = '/'): string {
   return execFileSync(argv[0] ?? '', argv.slice(1), { cwd, encoding: 'utf8', timeout: 600_000 });
 }
 
-function dependency(of: string, pattern: RegExp): string {
+export function dependency(of: string, pattern: RegExp): string {
   const name = pattern.exec(run(['apt-cache', 'depends', of]))?.[0];
   if (name === undefined) throw new Error(`apt knows no package ${of}: run apt-get update on Debian`);
   return name;
 }
 
 /** Writes an initramfs with BusyBox, `init`, and the modules in the order in which they must be loaded. */
-function writeInitrd(file: string, init: string, modules: readonly string[]): void {
+export function writeInitrd(file: string, init: string, modules: readonly string[]): void {
   const dir = `${file}.d`;
   fs.mkdirSync(join(dir, 'modules'), { recursive: true });
   for (const [index, module] of modules.entries())
@@ -61,13 +61,13 @@ function writeInitrd(file: string, init: string, modules: readonly string[]): vo
 }
 
 /** Decompressing a kernel takes long under emulation, and Xen also boots the ELF file inside it. */
-function decompressKernel(from: string, to: string): void {
+export function decompressKernel(from: string, to: string): void {
   const image = fs.readFileSync(from);
   fs.writeFileSync(from, image.subarray(image.indexOf(Buffer.from('\xfd7zXZ\0', 'latin1'))));
   run(['sh', '-c', 'xz -dc --single-stream < "$0" > "$1"', from, to]);
 }
 
-function unpack(packages: readonly string[], work: string, root: string): void {
+export function unpack(packages: readonly string[], work: string, root: string): void {
   run(['apt-get', '-qq', '-o', 'APT::Sandbox::User=root', 'download', ...packages], work);
   for (const dir of ['bin', 'sbin', 'lib']) {
     fs.mkdirSync(join(root, 'usr', dir), { recursive: true });

@@ -173,7 +173,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   const timeout_ms = options.start_timeout_ms ?? default_start_timeout_ms;
   const guests = new GuestProcesses(run_dir, options.keeper);
   const choice = createQemuChoice(run_dir, options.accel ?? 'auto', options.emulation_allowed);
-  const models = createCpuModels(run_dir, choice);
+  const models = createCpuModels(run_dir, choice, onWarning);
   const cpus = createCpuBinding({ onWarning, running: () => claims(guests) });
   const users = createPoolUsers(async () => (await claims(guests)).map(({ uid }) => uid));
   const rescue = createRescueMonitors();

@@ -1,14 +1,14 @@
 /** CD-ROM images are not in a backup, so a restore must not depend on them. Pure. */
 
 import { cdrom_images } from '../../../config/hypervisors/kvm-values.ts';
-import { os_iso_param } from '../../../config/instances/os-parameters.ts';
+import { os_iso_params } from '../../../config/instances/os-parameters.ts';
 import type { InstanceBackup } from '../../verbs/export-verbs.ts';
 
 /** The parameters that put an image into a drive, with their values. */
 export function mediaOf({ hvparams, osparams }: InstanceBackup): readonly (readonly [string, string])[] {
   const drives = [
     ...cdrom_images.map((name) => [name, hvparams[name]] as const),
-    [os_iso_param, osparams[os_iso_param]] as const,
+    ...os_iso_params.map((name) => [name, osparams[name]] as const),
   ];
   return drives.flatMap(([name, image]) => (image ? [[name, String(image)] as const] : []));
 }
@@ -19,7 +19,7 @@ export function withoutMedia(
   names: readonly string[] = mediaOf(settings).map(([name]) => name),
 ): InstanceBackup {
   const [hvparams, osparams] = [{ ...settings.hvparams }, { ...settings.osparams }];
-  if (names.includes(os_iso_param)) delete osparams[os_iso_param];
+  for (const name of os_iso_params) if (names.includes(name)) delete osparams[name];
   for (const name of cdrom_images) if (names.includes(name)) hvparams[name] = '';
   if (names.length > 0 && hvparams['boot_order'] === 'cdrom') hvparams['boot_order'] = 'disk';
   return { ...settings, hvparams, osparams };

@@ -3,7 +3,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { findByIdentity } from '../../../config/backups/backup-owner.ts';
 import { isReplicated, template_names } from '../../../config/disk-templates.ts';
-import { os_iso_param } from '../../../config/instances/os-parameters.ts';
+import { os_iso_params } from '../../../config/instances/os-parameters.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, OpInput } from '../../../config/model.ts';
 import type { LockWish } from '../../engine/locks.ts';
@@ -75,7 +75,9 @@ function refuseLoneReplica(state: StateView, template: string): void {
 /** An ISO stays in its drive if the catalog has it, and a path or a URL if the administrator asks for the saved settings. */
 function unavailableMedia(state: StateView, settings: InstanceBackup, trust: Trust): readonly string[] {
   return mediaOf(settings).flatMap(([name, image]) => {
-    const stays = name === os_iso_param ? state.get('images', image)?.format === 'iso' : trust.trust_settings;
+    const stays = os_iso_params.includes(name)
+      ? state.get('images', image)?.format === 'iso'
+      : trust.trust_settings;
     return stays ? [] : [name];
   });
 }

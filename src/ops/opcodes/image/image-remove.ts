@@ -1,6 +1,6 @@
 /** Removes an image from the catalog, and its files from every node that answers. Disks that were made from it are copies. */
 
-import { os_image_param, os_iso_param } from '../../../config/instances/os-parameters.ts';
+import { os_image_param, os_iso_params } from '../../../config/instances/os-parameters.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -24,7 +24,7 @@ export const imageRemove: Opcode<ReturnType<typeof parse>> = {
         ctx.state
           .list('instances')
           .flatMap((each) => (each.osparams[param] === image_name ? [each.name] : []));
-      const [inserted] = using(os_iso_param);
+      const [inserted] = os_iso_params.flatMap(using);
       if (inserted !== undefined)
         throw new OpError(
           'OpPrereqError',

@@ -7,9 +7,12 @@ import {
   cloud_init_params,
   os_image_param,
   os_iso_param,
+  os_iso_params,
+  os_iso2_param,
   usesCloudInit,
   wordsIn,
 } from '../../../config/instances/os-parameters.ts';
+import { levelHas } from '../../../config/levels.ts';
 import type { Image, Instance } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
@@ -46,7 +49,7 @@ function checkCloudInit({ osparams, osparams_private = {} }: Configured): void {
   const value = osparams[enabled] ?? 'no';
   if (!['yes', 'no', '', true, false].includes(value as string))
     throw wrongInput(`OS parameter ${enabled} is ${shorten(value)}: expected yes or no`);
-  const hidden = [enabled, os_iso_param, ...Object.values(open)].find((key) => key in osparams_private);
+  const hidden = [enabled, ...os_iso_params, ...Object.values(open)].find((key) => key in osparams_private);
   if (hidden !== undefined) throw wrongInput(`${hidden} cannot be a private OS parameter; pass it with -O`);
   const server = wordsIn(osparams[open.dns]).find((word) => isIP(word) === 0);
   if (server !== undefined)
@@ -58,11 +61,19 @@ export function checkMedia(state: StateView, instance: Configured): void {
   checkCloudInit(instance);
   checkNewerParams(state, instance);
   const iso = String(instance.osparams[os_iso_param] ?? '');
+  const iso2 = String(instance.osparams[os_iso2_param] ?? '');
   const drives = [
+    ...(iso2 === '' ? [] : [['a second ISO', 'cdrom2_image_path'] as const]),
     ...(iso === '' ? [] : [['an ISO from the catalog', 'cdrom_image_path'] as const]),
     ...(usesCloudInit(instance.osparams) ? [['cloud-init', 'cdrom2_image_path'] as const] : []),
   ];
   const cluster = clusterOf(state);
+  if (iso2 !== '' && !levelHas(cluster.feature_level, 'a second ISO'))
+    throw wrongInput('a second ISO needs feature level 4; run skein cluster upgrade');
+  if (iso2 !== '' && usesCloudInit(instance.osparams))
+    throw wrongInput(
+      'a second ISO and cloud-init both need the second CD-ROM drive; use one ISO, or turn cloud-init off',
+    );
   for (const [what, drive] of drives) {
     if (cluster.feature_level < media_level)
       throw wrongInput(`${what} needs feature level ${media_level}; run skein cluster upgrade`);
@@ -73,6 +84,7 @@ export function checkMedia(state: StateView, instance: Configured): void {
     if (fillHvParams(cluster, instance)[drive])
       throw wrongInput(`${what} needs the CD-ROM drive that the hypervisor parameter ${drive} is using`);
   }
-  if (iso !== '' && needImage(state, iso).format !== 'iso')
-    throw wrongInput(`image ${iso} is a disk image, not an ISO; use it with --image (${os_image_param})`);
+  for (const name of [iso, iso2])
+    if (name !== '' && needImage(state, name).format !== 'iso')
+      throw wrongInput(`image ${name} is a disk image, not an ISO; use it with --image (${os_image_param})`);
 }

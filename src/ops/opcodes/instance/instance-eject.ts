@@ -1,8 +1,8 @@
-/** Empties an instance's first CD-ROM drive, at once and for later starts. */
+/** Empties an instance's first CD-ROM drive and removes its second ISO, at once and for later starts. */
 
 import { levelHasCommand } from '../../../config/commands.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
-import { os_iso_param } from '../../../config/instances/os-parameters.ts';
+import { os_iso_param, os_iso2_param } from '../../../config/instances/os-parameters.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser, wrongInput } from '../../params.ts';
@@ -21,7 +21,7 @@ function planEject({ state }: RunContext, ref: string) {
   // An older host could not receive a guest with an empty drive.
   if (!levelHasCommand(cluster.feature_level, 'image-add'))
     throw wrongInput('ejecting a CD-ROM needs feature level 3; run skein cluster upgrade');
-  const { [os_iso_param]: _iso, ...osparams } = instance.osparams;
+  const { [os_iso_param]: _iso, [os_iso2_param]: _iso2, ...osparams } = instance.osparams;
   const { cdrom_image_path, boot_order } = fillHvParams(cluster, instance);
   const hvparams = {
     ...instance.hvparams,

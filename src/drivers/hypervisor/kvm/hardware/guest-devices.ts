@@ -125,7 +125,7 @@ export function diskParts(
     'auto-read-only': false,
   };
   const device = {
-    driver: { paravirtual: 'virtio-blk-pci', ide: 'ide-hd', scsi: 'scsi-hd' }[type] ?? type,
+    driver: { paravirtual: 'virtio-blk-pci', ide: 'ide-hd', sata: 'ide-hd', scsi: 'scsi-hd' }[type] ?? type,
     id: deviceId(name),
     drive: name,
     serial: (disk.moved?.first_uuid ?? disk.uuid).replaceAll('-', '').slice(0, 20),

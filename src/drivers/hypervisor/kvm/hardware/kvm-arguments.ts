@@ -13,10 +13,12 @@ import {
   withAccelerator,
   wordsOf,
 } from '../../../../config/hypervisors/kvm-extra.ts';
-import { cdrom_images, isUrl } from '../../../../config/hypervisors/kvm-values.ts';
+import { isUrl } from '../../../../config/hypervisors/kvm-values.ts';
 import type { GuestSpec } from '../../types.ts';
 import { firmwareArguments } from '../firmware/firmware-arguments.ts';
 import type { GuestFiles } from '../guest-directory.ts';
+import { cdromDrives } from './cdrom-drives.ts';
+import { cpuOption } from './cpu-option.ts';
 import {
   bootIndex,
   diskParts,
@@ -33,6 +35,7 @@ import { helperDisk } from './helper-guest.ts';
 import { type IdePosition, idePositions } from './ide-positions.ts';
 import { hotplugBridge } from './pci-slots.ts';
 import { chipsetUsb, floppy, hostUsb, peripherals, separateAgents, sound } from './peripherals.ts';
+import { sataControllers, sataPorts } from './sata-ports.ts';
 
 /** QEMU's block driver for a CD-ROM image, which is a file or a URL. */
 const imageSource = (image: string): object =>
@@ -65,7 +68,7 @@ function machine(params: Params): readonly string[] {
 function processor(input: KvmArguments): readonly string[] {
   const { accel, guest } = input;
   const { hvparams } = guest;
-  const type = str(hvparams, 'cpu_type', accel === 'kvm' ? 'host' : '');
+  const type = cpuOption(hvparams, accel);
   // QEMU uses the first -accel that works, and would ignore the properties of one in kvm_extra.
   const in_extra = likeGaneti(hvparams) && extra(input).some(({ name }) => name === '-accel');
   return [
@@ -90,7 +93,7 @@ function scsi({ hvparams, disks }: GuestSpec): readonly string[] {
   return ['-device', likeGaneti(hvparams) ? `${driver},id=${id}` : JSON.stringify({ driver, id })];
 }
 
-/** @param positions of IDE disks, in order; QEMU places those that have none */
+/** @param positions of IDE or SATA disks, in order; QEMU places those that have none */
 function disks(guest: GuestSpec, positions: readonly IdePosition[] = []): readonly string[] {
   return guest.disks.flatMap((_disk, index) => {
     const { file, node, device } = diskParts(guest, index);
@@ -105,13 +108,11 @@ interface Cdrom {
   readonly driver: string;
 }
 
-function cdromsOf({ hvparams: params, media }: GuestSpec): readonly Cdrom[] {
-  return cdrom_images.flatMap((name, index) => {
-    const path = str(params, name);
-    const type = str(params, 'cdrom_disk_type', 'ide');
-    const driver = { ide: 'ide-cd', paravirtual: 'virtio-blk-pci', scsi: 'scsi-cd' }[type] ?? type;
-    return path === '' && !(index === 0 && media?.ejected) ? [] : [{ index, path, driver }];
-  });
+function cdromsOf(guest: GuestSpec): readonly Cdrom[] {
+  const type = str(guest.hvparams, 'cdrom_disk_type', 'ide');
+  const driver =
+    { ide: 'ide-cd', sata: 'ide-cd', paravirtual: 'virtio-blk-pci', scsi: 'scsi-cd' }[type] ?? type;
+  return cdromDrives(guest).map((drive) => ({ ...drive, driver }));
 }
 
 function cdrom(params: Params, { index, path, driver }: Cdrom, position?: object): readonly string[] {
@@ -245,7 +246,10 @@ function ganetiDevices(input: KvmArguments): readonly string[] {
   const { guest } = input;
   const { hvparams } = guest;
   const cdroms = cdromsOf(guest);
-  const on_ide = cdroms.filter(({ driver }) => driver === 'ide-cd');
+  const cdrom_bus = str(hvparams, 'cdrom_disk_type', 'ide');
+  const sata_disks = str(hvparams, 'disk_type') === 'sata' ? guest.disks.length : 0;
+  const ports = sataPorts(sata_disks + (cdrom_bus === 'sata' ? cdroms.length : 0));
+  const on_ide = cdrom_bus === 'ide' ? cdroms : [];
   const ide_disks = str(hvparams, 'disk_type') === 'ide' ? guest.disks.length : 0;
   const positions = idePositions(hvparams, on_ide.length + ide_disks);
   const onScsi = ({ driver }: Cdrom, at: number) =>
@@ -263,9 +267,10 @@ function ganetiDevices(input: KvmArguments): readonly string[] {
     ...extra(input).flatMap(wordsOf),
     ...helperDisk(guest),
     ...hotplugBridge(hvparams),
-    ...disks(guest, positions.slice(on_ide.length)),
+    ...sataControllers(ports.length),
+    ...disks(guest, sata_disks > 0 ? ports : positions.slice(on_ide.length)),
     ...cdroms.flatMap((each, at) =>
-      cdrom(hvparams, each, onScsi(each, at) ?? positions[on_ide.indexOf(each)]),
+      cdrom(hvparams, each, onScsi(each, at) ?? ports[sata_disks + at] ?? positions[on_ide.indexOf(each)]),
     ),
     ...hostUsb(hvparams),
     ...(guest.nics.length === 0 ? ['-nic', 'none'] : nics(input)),

@@ -10,6 +10,7 @@ import { claimedPciSlots, extraOptions } from '../../../../config/hypervisors/kv
 import { isQ35 } from '../../../../config/hypervisors/kvm-hotplug.ts';
 import { isConfined, soundCards } from '../../../../config/hypervisors/kvm-values.ts';
 import type { GuestSpec, PlugChange } from '../../types.ts';
+import { most_sata_controllers } from './sata-ports.ts';
 import { disksOnScsi, scsiProblem } from './scsi-ids.ts';
 
 type Params = GuestSpec['hvparams'];
@@ -70,7 +71,8 @@ function ownSlots(params: Params): number {
   ];
   // Revision 2 always has a display, and a controller for each of the two agents.
   if (params['hardware_revision']) others.push(!others[0], params['use_guest_agent'] && params['spice_bind']);
-  return chipset_and_balloon + others.filter(Boolean).length;
+  const sata = params['disk_type'] === 'sata' ? most_sata_controllers : Number(cdrom === 'sata');
+  return chipset_and_balloon + sata + others.filter(Boolean).length;
 }
 
 function firstSlot(params: Params): number {

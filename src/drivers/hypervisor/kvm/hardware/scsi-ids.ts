@@ -4,8 +4,8 @@
  * guest can migrate to hosts that do not know that revision. Pure.
  */
 
-import { cdrom_images } from '../../../../config/hypervisors/kvm-values.ts';
 import type { GuestSpec } from '../../types.ts';
+import { cdromDrives } from './cdrom-drives.ts';
 
 type Params = GuestSpec['hvparams'];
 
@@ -30,9 +30,10 @@ export function withScsiIds(guest: GuestSpec): GuestSpec {
 }
 
 /** For a guest that {@link withScsiIds} returned. */
-export function freeScsiId({ hvparams, disks, first_cdrom_id = 0 }: GuestSpec): number {
+export function freeScsiId(guest: GuestSpec): number {
+  const { hvparams, disks, first_cdrom_id = 0 } = guest;
   const on_scsi = String(hvparams['cdrom_disk_type']).startsWith('scsi');
-  const cdroms = cdrom_images.filter((name) => on_scsi && hvparams[name]).map((_, at) => first_cdrom_id + at);
+  const cdroms = (on_scsi ? cdromDrives(guest) : []).map((_, at) => first_cdrom_id + at);
   const taken = new Set([...cdroms, ...disks.map(({ slot }) => slot)]);
   return [...Array(id_count).keys()].find((id) => !taken.has(id))!;
 }

@@ -1,9 +1,11 @@
 /** Asks this host's QEMU which CPU models it can run, and replaces `cpu_type=common` by one of them. */
+
 import { commonCpu, isSameKind, wantsCommonCpu } from '../../../../config/hypervisors/common-cpu.ts';
 import type { CpuSupport } from '../../../../config/model.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestSpec } from '../../types.ts';
 import { command_timeout_ms } from '../guest-monitor.ts';
+import { cpuOption } from '../hardware/cpu-option.ts';
 import { str } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 import { type CpuModel, rankCpuModels } from './cpu-ranking.ts';
@@ -50,8 +52,13 @@ export interface CpuModels {
   decide(guest: GuestSpec): Promise<GuestSpec>;
 }
 
-export function createCpuModels(run_dir: string, choice: QemuChoice): CpuModels {
+export function createCpuModels(
+  run_dir: string,
+  choice: QemuChoice,
+  onWarning?: (text: string) => void,
+): CpuModels {
   const trials = createTrials(run_dir, askModels);
+  const starts = createTrials(run_dir, async () => ({}));
 
   async function supportOf(qemu: string, accel: Accel): Promise<CpuSupport> {
     const answer = await trials([qemu, '-machine', 'pc', ...acceleratorOption(accel)]);
@@ -68,11 +75,30 @@ export function createCpuModels(run_dir: string, choice: QemuChoice): CpuModels 
     return { ...hvparams, cpu_type: str(hvparams, 'cpu_type').replace('common', () => model) };
   }
 
+  /** A kernel can be built without Hyper-V support. That must not prevent a start or a failover. */
+  async function withUsableHyperv(name: string, hvparams: Params): Promise<Params> {
+    if (hvparams['hyperv'] !== true) return hvparams;
+    const qemu = await choice.qemu(hvparams);
+    const { accel } = await choice.accelerator(qemu, hvparams);
+    if (accel !== 'kvm') return hvparams;
+    const answer = await starts([
+      qemu,
+      '-machine',
+      'pc',
+      ...acceleratorOption(accel),
+      '-cpu',
+      cpuOption(hvparams, accel),
+    ]);
+    if (typeof answer !== 'string') return hvparams;
+    onWarning?.(`${name} starts without Hyper-V enlightenments: ${answer}`);
+    return { ...hvparams, hyperv: false };
+  }
+
   return {
     resolve,
     decide: async ({ group_cpus, ...guest }) => ({
       ...guest,
-      hvparams: await resolve(guest.hvparams, group_cpus),
+      hvparams: await withUsableHyperv(guest.name, await resolve(guest.hvparams, group_cpus)),
     }),
     async support() {
       const known = choice.known();

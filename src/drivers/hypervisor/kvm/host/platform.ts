@@ -7,6 +7,7 @@ import { extraOptions } from '../../../../config/hypervisors/kvm-extra.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestPlatform, GuestSpec } from '../../types.ts';
 import { command_timeout_ms } from '../guest-monitor.ts';
+import { cpuOption } from '../hardware/cpu-option.ts';
 import { str } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 import { acceleratorOption, createTrials } from './trial.ts';
@@ -47,7 +48,7 @@ export async function cpuOf(client: QmpClient): Promise<Cpu> {
 /** The options that decide on the machine and the CPU. `kvm_extra` comes last on a guest's command line, so it wins. */
 function trialOptions(hvparams: Params, accel: Accel): readonly string[] {
   const extra = extraOptions(str(hvparams, 'kvm_extra')).findLast(({ name }) => name === '-cpu')?.value;
-  const cpu = extra ?? str(hvparams, 'cpu_type', accel === 'kvm' ? 'host' : '');
+  const cpu = extra ?? cpuOption(hvparams, accel);
   return [
     ...['-machine', str(hvparams, 'machine_version', 'pc')],
     ...acceleratorOption(accel),
@@ -88,7 +89,8 @@ export function createPlatformCheck(run_dir: string): PlatformCheck {
     // Every QEMU has its own default machine and CPU.
     if (running === undefined && str(hvparams, 'machine_version') === '' && str(hvparams, 'cpu_type') === '')
       return;
-    const options = trialOptions(hvparams, accel);
+    // A guest that boots here can do without the enlightenments, but one that already uses them cannot.
+    const options = trialOptions(running === undefined ? { ...hvparams, hyperv: false } : hvparams, accel);
     const here = await cpuHere([qemu, ...options]);
     if (typeof here === 'string')
       throw new DriverError(

@@ -4,7 +4,7 @@ import type { StateView } from '../../../../config/api.ts';
 import type { Command } from '../../../../config/commands.ts';
 import { isReplicated } from '../../../../config/disk-templates.ts';
 import { dataDisks } from '../../../../config/disks/state-disks.ts';
-import { os_iso_param, usesCloudInit } from '../../../../config/instances/os-parameters.ts';
+import { os_iso_params, usesCloudInit } from '../../../../config/instances/os-parameters.ts';
 import { redactedParams } from '../../../../config/jobs/secrets.ts';
 import type { Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
@@ -338,7 +338,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     for (const warning of plan.cloud_init ?? []) await ctx.log(warning, 'warning');
     const restart =
-      os_iso_param in given.osparams ||
+      os_iso_params.some((name) => name in given.osparams) ||
       [given.beparams, given.hvparams].some((set) => Object.keys(set).length > 0);
     if (plan.up && restart && !plan.resize)
       await ctx.log('the new parameters take effect at the next start (skein instance reboot)', 'warning');

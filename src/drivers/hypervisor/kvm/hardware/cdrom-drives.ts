@@ -1,0 +1,12 @@
+/** The CD-ROM drives of a guest. A drive whose medium was ejected stays until the guest stops. Pure. */
+
+import { cdrom_images } from '../../../../config/hypervisors/kvm-values.ts';
+import type { GuestSpec } from '../../types.ts';
+
+/** `path` is empty for an empty drive. */
+export function cdromDrives({ hvparams, media }: GuestSpec): readonly { index: number; path: string }[] {
+  const ejected = [media?.ejected, media?.ejected2];
+  return cdrom_images
+    .map((name, index) => ({ index, path: String(hvparams[name] ?? '') }))
+    .filter(({ index, path }) => path !== '' || ejected[index]);
+}

@@ -1,0 +1,21 @@
+/** Where SATA disks and CD-ROMs are attached. They have their own AHCI controllers, because pc has none and q35 only one. Pure. */
+
+import type { IdePosition } from './ide-positions.ts';
+
+const ports_per_controller = 6;
+
+/** Enough for 16 disks and two CD-ROMs. */
+export const most_sata_controllers = 3;
+
+export function sataPorts(drives: number): readonly IdePosition[] {
+  return Array.from({ length: drives }, (_drive, at) => ({
+    bus: `skein-sata${Math.floor(at / ports_per_controller)}.${at % ports_per_controller}`,
+    unit: 0,
+  }));
+}
+
+/** QEMU's arguments for the controllers of {@link sataPorts}. */
+export function sataControllers(drives: number): readonly string[] {
+  const length = Math.ceil(drives / ports_per_controller);
+  return Array.from({ length }, (_controller, at) => ['-device', `ich9-ahci,id=skein-sata${at}`]).flat();
+}
