@@ -24,7 +24,8 @@ const windows: Params = {
 export function withOverrides(suggested: Params, given: Params = {}): Params {
   const kept = { ...suggested };
   const is_q35 = String(given['machine_version'] || 'q35').includes('q35');
-  if (given['uefi'] === false || given['kernel_path'] || !is_q35) delete kept['secure_boot'];
+  const wants_bios = /^(false|no|off|0)$/i.test(String(given['uefi']));
+  if (wants_bios || given['kernel_path'] || !is_q35) delete kept['secure_boot'];
   if (given['spice_bind']) delete kept['vnc_bind_address'];
   return { ...kept, ...given };
 }

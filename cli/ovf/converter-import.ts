@@ -42,7 +42,7 @@ function disksOf(
   if (given === undefined) return machine.disks;
   return parseIndexed(given, '--disk').map(({ size }, at) => {
     if (typeof size !== 'string') throw usageError(`--disk: disk ${at} has no size`, `--disk ${at}:size=10g`);
-    return { size_bytes: parseSize(size, '--disk') * bytes_per_mib, file: null, on_ide: false };
+    return { size_bytes: parseSize(size, '--disk') * bytes_per_mib, file: null, bus: null };
   });
 }
 

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { readDescriptor } from './descriptor.ts';
-import { hypervisorParams, instanceName } from './machine-settings.ts';
+import { hypervisorParams, instanceName, replacedDevices } from './machine-settings.ts';
 import { diskItem, envelope, item, memory, system } from './testing/packages.ts';
 
 const alone = (...hardware: string[]) => envelope([], [], system('vm', ...hardware));
@@ -83,6 +83,54 @@ test('a descriptor that is dangerous or wrong is refused with the reason', () =>
   refused(alone(), /the memory size is missing/);
   refused(alone(memory(-1)), /the memory size is "-1"/);
   refused(alone(memory(64), diskItem('d')), /does not describe the disk "ovf:\/disk\/d"/);
+});
+
+test('each drive of the chosen size gets a disk, and a disk that no size uses is kept', () => {
+  const disks = [1, 2, 3].map((n) => `o:diskId="d${n}" o:capacity="${n}"`);
+  const options =
+    '<DeploymentOptionSection><Configuration o:id="s"/><Configuration o:id="l"/></DeploymentOptionSection>';
+  const drives = [
+    diskItem('d1'),
+    item(17, { InstanceID: 5, HostResource: 'ovf:/disk/d1' }),
+    item(17, { InstanceID: 6, HostResource: 'ovf:/disk/d2' }, 'o:configuration="l"'),
+    item(17, { InstanceID: 7, VirtualQuantity: 2, AllocationUnits: 'byte*10*10' }),
+  ];
+  const text = envelope([], disks, options + system('vm', memory(64), ...drives));
+  const sizes = (option: string) => readDescriptor(text, option)[0]!.disks.map((disk) => disk.size_bytes);
+  assert.deepEqual(sizes('s'), [1, 1, 200, 3]);
+  assert.deepEqual(sizes('l'), [1, 1, 2, 200, 3]);
+});
+
+const efi = '<vmw:Config vmw:key="firmware" vmw:value="efi"/>';
+
+test('Secure Boot and a TPM are imported, and other hardware is named', () => {
+  const secure = '<vmw:Config vmw:key="bootOptions.efiSecureBootEnabled" vmw:value="true"/>';
+  const devices = item(1, { ResourceSubType: 'vmware.vtpm' }) + item(35, { ElementName: 'Sound' });
+  const machine = readDescriptor(alone(memory(64), efi, secure, devices))[0]!;
+  const { secure_boot, tpm } = hypervisorParams(machine);
+  assert.deepEqual([secure_boot, tpm, machine.left_out], [true, true, ['other devices (Sound)']]);
+  assert.equal(readDescriptor(alone(memory(64), secure))[0]!.secure_boot, false);
+});
+
+test('controllers and NICs are kept on request, and each replacement is named', () => {
+  const outcome = (controller: string, keep: boolean, firmware = '') => {
+    const devices = [
+      item(6, { InstanceID: 1, ResourceSubType: controller }),
+      item(17, { InstanceID: 2, Parent: 1, VirtualQuantity: 1 }),
+      item(10, { InstanceID: 3, ResourceSubType: 'VmxNet3' }),
+    ];
+    const machine = readDescriptor(alone(memory(64), firmware, ...devices))[0]!;
+    const params = hypervisorParams(machine, keep);
+    return [
+      params['scsi_controller_type'] ?? params['disk_type'],
+      params['nic_type'],
+      replacedDevices(machine, params).length,
+    ];
+  };
+  assert.deepEqual(outcome('VirtualSCSI', false), [undefined, undefined, 2]);
+  assert.deepEqual(outcome('VirtualSCSI', true), ['pvscsi', 'vmxnet3', 0]);
+  assert.deepEqual(outcome('VirtualSCSI', true, efi), ['sata', 'vmxnet3', 1]);
+  assert.deepEqual(outcome('lsilogicsas', true), ['sata', 'vmxnet3', 1]);
 });
 
 const public_dir = process.env['SKEIN_OVF_TESTDATA'] ?? '';

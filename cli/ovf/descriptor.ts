@@ -1,6 +1,17 @@
 /** Reads the virtual machines of an OVF descriptor, in versions 0.9, 1.x and 2.0. Pure. */
 
 import { bytes_per_mib } from '../../src/text/quantities.ts';
+import {
+  busOf,
+  type DiskBus,
+  hasSecureBoot,
+  hasTpm,
+  type Item,
+  leftOut,
+  ofType,
+  resource,
+  vmwareSetting,
+} from './hardware.ts';
 import { attribute, children, childText, descendants, type Element, OvfError, parseXml } from './xml.ts';
 
 export interface OvfFile {
@@ -15,7 +26,7 @@ export interface OvfDisk {
   readonly size_bytes: number | null;
   /** null for an empty disk. */
   readonly file: OvfFile | null;
-  readonly on_ide: boolean;
+  readonly bus: DiskBus;
 }
 
 export interface OvfNic {
@@ -28,15 +39,15 @@ export interface OvfMachine {
   readonly vcpus: number;
   readonly memory_mib: number;
   readonly firmware: 'bios' | 'efi';
+  readonly secure_boot: boolean;
+  readonly tpm: boolean;
   readonly is_windows: boolean;
   readonly disks: readonly OvfDisk[];
   readonly nics: readonly OvfNic[];
-  /** The files that are in its CD-ROM drives. */
-  readonly cdroms: readonly string[];
+  /** What the descriptor asks for and an instance does not get. */
+  readonly left_out: readonly string[];
 }
 
-/** The values of `ResourceType`, from CIM. */
-const resource = { cpu: 3, memory: 4, ide: 5, nic: 10, cd: 15, dvd: 16, disk: 17, logical_disk: 31 } as const;
 const named_units: Readonly<Record<string, number>> = {
   k: 2 ** 10,
   m: bytes_per_mib,
@@ -48,8 +59,11 @@ const named_units: Readonly<Record<string, number>> = {
 function unitBytes(unit: string | undefined, fallback: number): number {
   if (!unit) return fallback;
   const text = unit.replaceAll(' ', '').toLowerCase();
-  const power = /^bytes?(?:\*(\d+)(?:\^(\d+))?)?$/.exec(text);
-  if (power !== null) return Number(power[1] ?? 1) ** Number(power[2] ?? 1);
+  if (/^bytes?(\*\d+(\^\d+)?)*$/.test(text))
+    return [...text.matchAll(/\*(\d+)(?:\^(\d+))?/g)].reduce(
+      (product, [, base, power]) => product * Number(base) ** Number(power ?? 1),
+      1,
+    );
   if (/^([kmgt]i?b|(kilo|mega|giga|tera)bytes?)$/.test(text)) return named_units[text.charAt(0)]!;
   throw new OvfError(`it has the unknown unit ${JSON.stringify(unit)}`);
 }
@@ -87,17 +101,12 @@ function isFor(element: Element, option: string | null): boolean {
   );
 }
 
-/** The fields of a hardware item. Those of a later item with the same id replace earlier ones. */
-type Item = (field: string) => string | undefined;
+const item_kinds = ['Item', 'StorageItem', 'EthernetPortItem'];
 
+/** The fields of an item for the deployment option replace those of a general item with the same id. */
 function itemsOf(system: Element, option: string | null): readonly Item[] {
   const by_id = new Map<unknown, Element[]>();
-  const all = children(
-    children(system, 'VirtualHardwareSection')[0],
-    'Item',
-    'StorageItem',
-    'EthernetPortItem',
-  );
+  const all = children(children(system, 'VirtualHardwareSection')[0], ...item_kinds);
   const general = (item: Element): boolean => attribute(item, 'configuration') === undefined;
   for (const item of all) {
     // An item with a bound only gives the range that a user may choose from.
@@ -115,9 +124,6 @@ function itemsOf(system: Element, option: string | null): readonly Item[] {
   );
 }
 
-const ofType = (items: readonly Item[], ...types: readonly number[]): readonly Item[] =>
-  items.filter((item) => types.includes(Number(item('ResourceType'))));
-
 /** `ovf:/disk/ID`, `/disk/ID`, or oVirt's `GROUP/ID`. */
 const resourceId = (item: Item): string | undefined => item('HostResource')?.split('/').at(-1);
 
@@ -130,8 +136,8 @@ function vcpusOf([cpu]: readonly Item[]): number {
 
 /** The standard has no field for it, so each writer has its own. */
 function firmwareOf(system: Element): OvfMachine['firmware'] {
-  const vmware = descendants(system, 'Config').find((each) => attribute(each, 'key') === 'firmware');
-  const named = attribute(vmware, 'value') ?? attribute(descendants(system, 'Firmware')[0], 'type') ?? '';
+  const named =
+    vmwareSetting(system, 'firmware') ?? attribute(descendants(system, 'Firmware')[0], 'type') ?? '';
   return /^efi/i.test(named) || /^[23]$/.test(childText(system, 'BiosType') ?? '') ? 'efi' : 'bios';
 }
 
@@ -166,40 +172,68 @@ class Descriptor {
       vcpus: vcpusOf(ofType(items, resource.cpu)),
       memory_mib: Math.ceil(memory_bytes / bytes_per_mib),
       firmware: firmwareOf(system),
+      secure_boot: firmwareOf(system) === 'efi' && hasSecureBoot(system),
+      tpm: hasTpm(system, items),
       is_windows: isWindows(system),
-      disks: this.#disksOf(items, is_only),
+      disks: this.#disksOf(system, items, is_only),
       nics: ofType(items, resource.nic).map((nic) => ({
         model: nic('ResourceSubType') ?? null,
         network: nic('Connection') ?? null,
       })),
-      cdroms: ofType(items, resource.cd, resource.dvd).flatMap((drive) =>
-        drive('HostResource')?.includes('/file/') ? [this.#file(resourceId(drive)).href] : [],
-      ),
+      left_out: [
+        ...ofType(items, resource.cd, resource.dvd).flatMap((drive) =>
+          drive('HostResource')?.includes('/file/')
+            ? `the CD-ROM ${this.#file(resourceId(drive)).href} (see skein instance modify --iso)`
+            : [],
+        ),
+        ...leftOut(this.#envelope, system, items),
+      ],
     };
   }
 
-  /** In the order of the items. The only machine of a package also gets the disks that no item names, so that none is lost. */
-  #disksOf(items: readonly Item[], is_only: boolean): readonly OvfDisk[] {
-    const ide = ofType(items, resource.ide).map((controller) => controller('InstanceID'));
-    const on_ide = new Map<Element, boolean>();
-    for (const item of ofType(items, resource.disk, resource.logical_disk)) {
-      const disk = this.#disks.find(
-        (each) => attribute(each, 'diskId')?.split('/').at(-1) === resourceId(item),
-      );
+  /** One for each drive, in order. The only machine of a package also gets the disks that no drive of any size names, so that none is lost. */
+  #disksOf(system: Element, items: readonly Item[], is_only: boolean): readonly OvfDisk[] {
+    const idOf = (disk: Element) => attribute(disk, 'diskId')?.split('/').at(-1);
+    const seen = new Set<Element>();
+    const attached = ofType(items, resource.disk, resource.logical_disk).flatMap((drive): OvfDisk | [] => {
+      const bus = busOf(drive, items);
+      if (drive('HostResource') === undefined && drive('VirtualQuantity') !== undefined) {
+        const unit = unitBytes(drive('VirtualQuantityUnits') ?? drive('AllocationUnits'), 1);
+        return {
+          size_bytes: amount('the capacity of a disk', drive('VirtualQuantity'), unit),
+          file: null,
+          bus,
+        };
+      }
+      const disk = this.#disks.find((each) => idOf(each) === resourceId(drive));
       if (disk === undefined)
-        throw new OvfError(`it does not describe the disk ${JSON.stringify(item('HostResource') ?? '')}`);
-      on_ide.set(disk, ide.includes(item('Parent') ?? ''));
-    }
-    return [...new Set([...on_ide.keys(), ...(is_only ? this.#disks : [])])].map((disk) => {
-      if (attribute(disk, 'parentRef'))
-        throw new OvfError('it has a disk that only holds the changes to another one');
-      const file = attribute(disk, 'fileRef') ? this.#file(attribute(disk, 'fileRef')) : null;
-      const capacity = this.#withProperty(attribute(disk, 'capacity'));
-      const unit = unitBytes(attribute(disk, 'capacityAllocationUnits'), 1);
-      const size_bytes =
-        capacity === undefined && file !== null ? null : amount('the capacity of a disk', capacity, unit);
-      return { size_bytes, file, on_ide: on_ide.get(disk) ?? false };
+        throw new OvfError(`it does not describe the disk ${JSON.stringify(drive('HostResource') ?? '')}`);
+      // A blank disk only gives a size. Two copies of a disk with contents would have the same file system IDs.
+      if (seen.has(disk) && attribute(disk, 'fileRef')) return [];
+      seen.add(disk);
+      return this.#disk(disk, bus);
     });
+    const of_sizes = children(children(system, 'VirtualHardwareSection')[0], ...item_kinds).map(
+      (item): Item =>
+        (field) =>
+          childText(item, field),
+    );
+    const named = new Set(ofType(of_sizes, resource.disk, resource.logical_disk).map(resourceId));
+    const unnamed = this.#disks.filter(
+      (disk) => is_only && !named.has(idOf(disk)) && isFor(disk, this.#option),
+    );
+    return [...attached, ...unnamed.map((disk) => this.#disk(disk, null))];
+  }
+
+  #disk(disk: Element, bus: DiskBus): OvfDisk {
+    if (attribute(disk, 'parentRef'))
+      throw new OvfError('it has a disk that only holds the changes to another one');
+    const file = attribute(disk, 'fileRef') ? this.#file(attribute(disk, 'fileRef')) : null;
+    const capacity = this.#withProperty(attribute(disk, 'capacity'));
+    const unit = unitBytes(attribute(disk, 'capacityAllocationUnits'), 1);
+    const size_bytes =
+      capacity === undefined && file !== null ? null : amount('the capacity of a disk', capacity, unit);
+    return { size_bytes, file, bus };
   }
 
   #withProperty(text: string | undefined): string | undefined {

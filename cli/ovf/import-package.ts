@@ -7,21 +7,24 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { hasDisks, template_names } from '../../src/config/disk-templates.ts';
+import type { Params } from '../../src/config/model.ts';
 import { TextError } from '../../src/text/decode.ts';
 import { bytes_per_mib } from '../../src/text/quantities.ts';
 import { imageAddOp } from '../commands/image.ts';
 import { type InstanceAddOptions, instanceCreateOp } from '../commands/instance/instance-add.ts';
+import { withOverrides } from '../options/guest-presets.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
 import { submitJobs } from '../runtime/submit.ts';
 import { type OvfMachine, readDescriptor } from './descriptor.ts';
-import { hypervisorParams, instanceName, machineReport } from './machine-settings.ts';
+import { hypervisorParams, instanceName, machineReport, replacedDevices } from './machine-settings.ts';
 import { descriptorText, diskFiles, isArchive, unpackArchive, verifyManifest } from './package-files.ts';
 import { OvfError } from './xml.ts';
 
 export interface ImportOptions extends InstanceAddOptions {
   readonly vm?: string;
   readonly deploymentOption?: string;
+  readonly keepDevices?: boolean;
   readonly tempDir: string;
 }
 
@@ -47,7 +50,39 @@ function plan(
   });
 }
 
-function describe({ name, machine }: Planned): readonly string[] {
+/** How the instance differs from what the package and the options ask for. */
+function warningsOf(machine: OvfMachine, hvparams: Params, options: ImportOptions): readonly string[] {
+  const hint = options.keepDevices ? '' : '; see --keep-devices';
+  const drops_template = machine.disks.length === 0 && options.diskTemplate !== undefined;
+  return [
+    ...replacedDevices(options.nics ? machine : { ...machine, nics: [] }, hvparams).map(
+      (text) => text + hint,
+    ),
+    ...(machine.secure_boot && !('secure_boot' in hvparams)
+      ? ['Secure Boot is off, because it cannot be combined with the values of -H']
+      : []),
+    ...(machine.tpm
+      ? ['the contents of the TPM are not imported, so an encrypted disk needs its recovery key']
+      : []),
+    ...(drops_template ? ['-t has no effect, because the machine has no disks'] : []),
+    ...machine.left_out.map((what) => `not imported: ${what}`),
+  ];
+}
+
+/** What `--dry-run` adds to the contents of the package: the settings after the options were applied. */
+function outcomeOf(planned: Planned, options: ImportOptions) {
+  const { hvparams, beparams, nics } = createOp(planned, [], options);
+  const warnings = warningsOf(planned.machine, hvparams, options);
+  return { hvparams, beparams, nic_count: (nics as readonly unknown[]).length, warnings };
+}
+
+const listed = (params: object): string =>
+  Object.entries(params)
+    .map(([key, value]) => `${key}=${value}`)
+    .join(',');
+
+function describe({ name, machine }: Planned, options: ImportOptions): readonly string[] {
+  const { hvparams, beparams, nic_count, warnings } = outcomeOf({ name, machine }, options);
   const { vcpus, memory_mib, firmware, disks, nics } = machine;
   return [
     `${name} (from "${machine.name}"): vCPUs ${vcpus}, memory ${memory_mib} MiB, firmware ${firmware}`,
@@ -59,6 +94,8 @@ function describe({ name, machine }: Planned): readonly string[] {
     ...nics.map(
       ({ model, network }, at) => `  NIC ${at}: ${model ?? 'any model'}${network ? ` in "${network}"` : ''}`,
     ),
+    `  created with: -B ${listed(beparams)} -H ${listed(hvparams)}, NICs ${nic_count}`,
+    ...warnings.map((text) => `  WARNING: ${text}`),
   ];
 }
 
@@ -70,6 +107,7 @@ function createOp({ name, machine }: Planned, networks: readonly unknown[], opti
   const shape =
     disks.length === 0 ? { diskTemplate: template_names.find((each) => !hasDisks(each))! } : { osSize: '1' };
   const given = instanceCreateOp(name, { ...options, ...shape, install: false });
+  const sizes = Object.keys(given.beparams ?? {}).filter((key) => key.includes('mem'));
   const own_nics = machine.nics.map(({ network }) =>
     networks.includes(network) ? { network, ip: 'pool' } : {},
   );
@@ -78,11 +116,15 @@ function createOp({ name, machine }: Planned, networks: readonly unknown[], opti
     disks,
     nics: options.net !== undefined || !options.nics ? given.nics : own_nics,
     beparams: {
-      ...(!/mem/.test(options.backendParameters ?? '') && { memory: machine.memory_mib }),
+      ...(sizes.length === 0 && { memory: machine.memory_mib }),
+      ...(sizes.join() === 'minmem' && { maxmem: machine.memory_mib }),
       vcpus: machine.vcpus,
       ...(given.beparams as object),
     },
-    hvparams: { ...hypervisorParams(machine), ...(given.hvparams as object) },
+    hvparams: withOverrides(
+      hypervisorParams(machine, options.keepDevices),
+      given.hvparams as Params | undefined,
+    ),
     hypervisor: given.hypervisor ?? 'kvm',
     start: options.start,
   };
@@ -137,10 +179,13 @@ async function importAll(
     if (!(await verifyManifest(descriptor)))
       session.terminal.err('WARNING: the package has no manifest, so its files were not verified\n');
     for (const [at, { name, machine }] of planned.entries()) {
-      for (const cdrom of machine.cdroms)
-        session.terminal.err(
-          `WARNING: ${name} is created without its CD-ROM ${cdrom}; see skein instance modify --iso\n`,
-        );
+      const unknown = machine.nics.flatMap(({ network }, index) =>
+        network === null || networks.includes(network) || options.net !== undefined || !options.nics
+          ? []
+          : `NIC ${index} uses the default link, because the cluster has no network "${network}"`,
+      );
+      for (const text of [...warningsOf(machine, ops[at]!.hvparams, options), ...unknown])
+        session.terminal.err(`WARNING: ${name}: ${text}\n`);
       const own = await importMachine(
         session,
         ops[at]!,
@@ -166,8 +211,10 @@ export async function importPackage(
     const planned = plan(readDescriptor(await descriptorText(path), options.deploymentOption), name, options);
     if (!options.dryRun) return await importAll(session, path, planned, options);
     if (session.globals.json)
-      session.printJson(planned.map((each) => machineReport(each.machine, each.name)));
-    else session.printLines(planned.flatMap(describe));
+      session.printJson(
+        planned.map((each) => ({ ...machineReport(each.machine, each.name), ...outcomeOf(each, options) })),
+      );
+    else session.printLines(planned.flatMap((each) => describe(each, options)));
     return exit_status.ok;
   } catch (error) {
     const is_input =

@@ -24,7 +24,7 @@ type Fields = Readonly<Record<string, string | number | null | undefined>>;
 const cim = 'http://schemas.dmtf.org/wbem/wscim/1/cim-schema/2/CIM_';
 const envelope = 'http://schemas.dmtf.org/ovf/envelope/1';
 /** VMware refuses virtio, so its own paravirtual model stands for everything that it cannot emulate. */
-const nic_models: Readonly<Record<string, string>> = { e1000: 'E1000', pcnet: 'PCNet32' };
+const nic_models: Readonly<Record<string, string>> = { e1000: 'E1000', e1000e: 'E1000E', pcnet: 'PCNet32' };
 
 function escaped(value: string | number): string {
   const text = String(value);
@@ -66,12 +66,19 @@ function positive(what: string, value: Params[string] | undefined): number {
   throw new OvfError(`it does not give ${what}`);
 }
 
+function controllerOf({ disk_type, scsi_controller_type }: Params): Fields {
+  if (disk_type === 'ide') return { ResourceType: 5 };
+  if (disk_type === 'sata') return { ResourceType: 20, ResourceSubType: 'vmware.sata.ahci' };
+  const is_pvscsi = String(disk_type).startsWith('scsi') && scsi_controller_type === 'pvscsi';
+  return { ResourceType: 6, ResourceSubType: is_pvscsi ? 'VirtualSCSI' : 'lsilogic' };
+}
+
 function diskItems({ hvparams }: ExportConfig, count: number): Lines {
   const is_ide = hvparams['disk_type'] === 'ide';
   const per_controller = is_ide ? 2 : 7;
   return Array.from({ length: count }, (_disk, at) => {
     const [bus, unit] = [Math.floor(at / per_controller), at % per_controller];
-    const kind = is_ide ? { ResourceType: 5 } : { ResourceType: 6, ResourceSubType: 'lsilogic' };
+    const kind = controllerOf(hvparams);
     return [
       ...(unit === 0
         ? item({ ...kind, InstanceID: 10 + bus, Address: bus, ElementName: `Controller ${bus}` })

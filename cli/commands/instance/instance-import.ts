@@ -19,9 +19,13 @@ export function registerInstanceImport(parent: Command, wrap: Wrap): void {
     .description('create instances from an OVA file or an OVF descriptor')
     .argument('<file>')
     .argument('[new-name]', 'default: made from the name in the package')
-    .option('--dry-run', 'only print what the package describes')
+    .option('--dry-run', 'only print what the package describes and what would be left out')
     .option('--vm <name>', 'import only this virtual machine of the package')
     .option('--deployment-option <id>', 'choose one of the sizes that the package offers')
+    .option(
+      '--keep-devices',
+      "keep the package's disk controller and NIC model, for a guest without virtio drivers",
+    )
     .option('-t, --disk-template <template>', listTemplates(hasDisks))
     .option('-n, --node <node>', 'node to create it on, or PRIMARY:SECONDARY (default: chosen automatically)')
     .option('-g, --node-group <group>', 'choose a node in this node group')

@@ -42,6 +42,10 @@ function problemOf(role: DiskRole, params: Params): string | null {
   const machine = String(withImpliedMachine(params)['machine_version'] || 'pc');
   if (params['acpi'] === false) return 'requires acpi';
   if (!/^(pc|q35)/.test(machine)) return `requires the machine type pc or q35, not ${machine}`;
+  const on_pvscsi =
+    String(params['disk_type']).startsWith('scsi') && params['scsi_controller_type'] === 'pvscsi';
+  if (role !== 'tpm' && on_pvscsi && !params['kernel_path'])
+    return 'cannot boot from scsi_controller_type=pvscsi, for which the firmware has no driver; use disk_type=sata';
   if (role === 'secure_boot') {
     if (!/^(pc-)?q35/.test(machine)) return `requires machine_version=q35, not ${machine}`;
     if (params['uefi'] === false) return 'cannot be combined with uefi=false';

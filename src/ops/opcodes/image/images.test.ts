@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
+import type { InstanceBackup } from '../../verbs/export-verbs.ts';
+import { withoutMedia } from '../backup/restore-media.ts';
 
 async function setUp() {
   const world = createFakeWorld();
@@ -65,4 +67,34 @@ test('the catalog needs feature level 3', async () => {
     /needs feature level 3/,
   );
   assert.match(await add({ 'cloud-init': 'yes' }), /needs feature level 3/);
+});
+
+test('a second ISO is checked, protected and ejected like the first', async () => {
+  const { world, run, add } = await setUp();
+  const lower = () => world.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 3 } });
+  const osparams = { 'os-iso2': 'setup' };
+  assert.match(await add({ 'os-iso2': 'debian' }), /is a disk image, not an ISO/);
+  assert.match(await add({ ...osparams, 'cloud-init': 'yes' }), /both need the second CD-ROM drive/);
+  await add(osparams);
+  assert.match(await run('IMAGE_REMOVE', { image_name: 'setup' }), /eject it first/);
+  assert.throws(lower, /a second ISO/);
+  await run('INSTANCE_EJECT', { instance_name: 'web' });
+  lower();
+  assert.match(await run('INSTANCE_SET_PARAMS', { instance_name: 'web', osparams }), /needs feature level 4/);
+  assert.deepEqual(withoutMedia({ hvparams: {}, osparams } as unknown as InstanceBackup).osparams, {});
+});
+
+test('devices that the firmware or an older host cannot use are refused', async () => {
+  const { world, add } = await setUp();
+  const pvscsi = { disk_type: 'scsi', scsi_controller_type: 'pvscsi' };
+  assert.match(await add({}, { hvparams: { ...pvscsi, uefi: true } }), /the firmware has no driver/);
+  world.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 3 } });
+  for (const hvparams of [
+    pvscsi,
+    { disk_type: 'sata' },
+    { nic_type: 'e1000e' },
+    { nic_type: 'vmxnet3' },
+    { hyperv: true },
+  ])
+    assert.match(await add({}, { hvparams }), /needs feature level 4/);
 });

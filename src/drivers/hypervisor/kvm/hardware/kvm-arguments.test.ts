@@ -3,6 +3,7 @@ import test from 'node:test';
 import { guestSpec, nicSpec } from '../../../testing/guest-spec.ts';
 import type { GuestSpec } from '../../types.ts';
 import { kvmArguments } from './kvm-arguments.ts';
+import { freeScsiId } from './scsi-ids.ts';
 
 const files = {
   qmp: '/run/a/qmp.sock',
@@ -192,4 +193,29 @@ test('NICs: a boot ROM only for who boots from the network; a tap for every mode
     () => kvmArguments({ qemu: 'q', accel: 'tcg', guest, files, taps: [null] }),
     /NIC 0 of mode bridged/,
   );
+});
+
+test('each SATA drive has a port of its own, and an ejected drive keeps its place', () => {
+  const hvparams = {
+    hardware_revision: 2,
+    disk_type: 'sata',
+    cdrom_disk_type: 'sata',
+    cdrom_image_path: '/a',
+  };
+  const devices = values(
+    argv(hvparams, { disks: Array(6).fill(disk), media: { ejected2: true } }),
+    '-device',
+  );
+  assert.deepEqual(
+    devices.flatMap((device) => (device as { bus?: string }).bus?.replace('skein-sata', '') ?? []),
+    ['0.0', '0.1', '0.2', '0.3', '0.4', '0.5', '1.0', '1.1'],
+  );
+  assert.equal(devices.filter((device) => String(device).startsWith('ich9-ahci')).length, 2);
+  assert.equal(freeScsiId(guestSpec({ hvparams: { cdrom_disk_type: 'scsi' }, media: { ejected: true } })), 1);
+});
+
+test('Hyper-V enlightenments need KVM, and the flags of cpu_type override them', () => {
+  assert.deepEqual(values(argv({ hyperv: true }), '-cpu'), []);
+  const [cpu] = values(argv({ hyperv: true, cpu_type: 'EPYC,hv-ipi=off' }, {}, 'kvm'), '-cpu');
+  assert.match(String(cpu), /^EPYC,hv-relaxed,.*,hv-ipi=off$/);
 });

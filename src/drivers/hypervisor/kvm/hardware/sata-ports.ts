@@ -1,13 +1,11 @@
 /** Where SATA disks and CD-ROMs are attached. They have their own AHCI controllers, because pc has none and q35 only one. Pure. */
 
-import type { IdePosition } from './ide-positions.ts';
-
 const ports_per_controller = 6;
 
 /** Enough for 16 disks and two CD-ROMs. */
 export const most_sata_controllers = 3;
 
-export function sataPorts(drives: number): readonly IdePosition[] {
+export function sataPorts(drives: number): readonly { bus: string; unit: number }[] {
   return Array.from({ length: drives }, (_drive, at) => ({
     bus: `skein-sata${Math.floor(at / ports_per_controller)}.${at % ports_per_controller}`,
     unit: 0,

@@ -23,6 +23,7 @@ import { command_timeout_ms, pause, queryStatus, type Talk } from '../guest-moni
 import type { QmpClient } from '../qmp.ts';
 import { capabilitiesFor, disksDiverge, downtimeAt, memoryDiverges } from './convergence.ts';
 import { dh_params } from './dh-params.ts';
+import { refuseHeldRequests, usesPvscsi } from './held-requests.ts';
 import {
   beginMirrors,
   disksPort,
@@ -190,7 +191,9 @@ async function begin(
     .map((name) => [name, capabilitiesFor(limits).includes(name)] as const)
     .filter(([name, asked]) => asked || known.has(name));
   // Between the guest's standing still and its end there the last of the disks is sent.
-  const pause_before = { 'pause-before-switchover': endpoint.disks_port !== null || hasTpm(files) };
+  const pause_before = {
+    'pause-before-switchover': endpoint.disks_port !== null || hasTpm(files) || (await usesPvscsi(files)),
+  };
   // Both ends must agree, whatever is configured by now.
   const multifd = endpoint.multifd === true;
   await setCapabilities(client, { ...Object.fromEntries(wanted), ...pause_before, multifd });
@@ -305,6 +308,7 @@ async function sendAll(
     const ports = endpoint.disks_port === null ? [endpoint.port] : [endpoint.port, endpoint.disks_port];
     await writeFile(sentToFile(files), JSON.stringify({ host: endpoint.host, ports }));
     await sendDisks(talk, files, disks, endpoint, limits, onProgress, signal);
+    await talk((client) => refuseHeldRequests(client, files));
     await talk((client) => begin(client, files, endpoint, limits));
   }
   const progress = new ProgressWatch('memory', onProgress);
@@ -335,6 +339,7 @@ async function sendAll(
     if (now.info.status === 'pre-switchover' && !continued) {
       continued = true;
       await talk(async (client) => {
+        await refuseHeldRequests(client, files);
         await unexportTpmDisk(client, files);
         await finishMirrors(client);
         await client.execute('migrate-continue', { state: 'pre-switchover' }, command_timeout_ms);

@@ -1,0 +1,27 @@
+import assert from 'node:assert/strict';
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'node:test';
+import { guestSpec } from '../../../testing/guest-spec.ts';
+import { guestFiles, writeGuestRecord } from '../guest-directory.ts';
+import type { QmpClient } from '../qmp.ts';
+import { refuseHeldRequests } from './held-requests.ts';
+
+test('only a pvscsi guest with a full disk is kept from migrating', async (t) => {
+  const dir = await mkdtemp(join(tmpdir(), 'held-'));
+  t.after(() => rm(dir, { recursive: true }));
+  const files = guestFiles(dir, 'a');
+  await mkdir(files.directory);
+  const check = async (scsi_controller_type: string, status: string) => {
+    const guest = guestSpec({ hvparams: { disk_type: 'scsi', scsi_controller_type } });
+    await writeGuestRecord(files, { version: 1, guest, paused: false, accel: 'tcg' });
+    await refuseHeldRequests(
+      { execute: async () => [{}, { 'io-status': status }] } as unknown as QmpClient,
+      files,
+    );
+  };
+  await check('pvscsi', 'ok');
+  await check('virtio-scsi-pci', 'nospace');
+  await assert.rejects(check('pvscsi', 'nospace'), /cannot migrate while it waits for a full disk/);
+});
