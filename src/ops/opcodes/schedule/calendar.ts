@@ -2,6 +2,7 @@
 
 import { Cron } from 'croner';
 import { shorten, wrongInput } from '../../params.ts';
+import { cronOfEvent } from './calendar-event.ts';
 
 export interface Calendar {
   readonly cron: string;
@@ -9,10 +10,16 @@ export interface Calendar {
 }
 
 const named: Readonly<Record<string, string>> = {
+  minutely: '* * * * *',
   hourly: '0 * * * *',
   daily: '0 0 * * *',
   weekly: '0 0 * * sun',
   monthly: '0 0 1 * *',
+  quarterly: '0 0 1 1,4,7,10 *',
+  semiannually: '0 0 1 1,7 *',
+  'semi-annually': '0 0 1 1,7 *',
+  yearly: '0 0 1 1 *',
+  annually: '0 0 1 1 *',
 };
 
 /** Enough for the gaps of a week, such as a night or a weekend, unless it runs every few minutes. */
@@ -44,12 +51,10 @@ export function checkTimezone(timezone: string): void {
 export function cronOf(given: string): string {
   const text = given.trim().toLowerCase().replace(/\s+/g, ' ');
   const word = text.replace(/^@/, '');
-  const [, days = '*', hour, minute] = /^(?:([a-z,-]+) )?(\d\d?):(\d\d)$/.exec(text) ?? [];
-  const clock = hour === undefined ? text : `${Number(minute)} ${Number(hour)} * * ${days}`;
-  const cron = Object.hasOwn(named, word) ? named[word]! : clock;
   const invalid = (why: string) => wrongInput(`invalid time ${shorten(given)}: ${why}`);
+  const cron = Object.hasOwn(named, word) ? named[word]! : (cronOfEvent(text, invalid) ?? text);
   const expected = 'expected a time such as 02:30 or "sat,sun 02:30", hourly, or five cron fields';
-  if (!/^[\w*/,-]+( [\w*/,-]+){4}$/.test(cron)) throw invalid(expected);
+  if (!/^[\w*/,-]+( [\w*/,-]+){3} \+?[\w*/,#-]*[\w*]$/.test(cron)) throw invalid(expected);
   let runs: readonly number[];
   try {
     runs = nextRuns({ cron, timezone: 'UTC' }, 0, 2);

@@ -13,6 +13,7 @@ import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, needGroup } from '../common/lookup.ts';
 import { checkTimezone, cronOf, longestGap, nextRun } from './calendar.ts';
+import { splitTimezone } from './calendar-event.ts';
 
 const kept = nullable(integer(0, 10_000));
 
@@ -43,7 +44,11 @@ const parse: typeof parseSettings = (input) => {
     if (wrong !== null) throw wrongInput(wrong);
   }
   if (given.all && selectsSome(given)) throw wrongInput('all cannot be combined with tags or groups');
-  return { ...given, at: given.at === null ? null : cronOf(given.at) };
+  if (given.at === null) return given;
+  const { time, timezone } = splitTimezone(given.at);
+  if (timezone !== null) checkTimezone(timezone);
+  // Clients send their own time zone by default, so one that is part of the time comes first.
+  return { ...given, at: cronOf(time), timezone: timezone ?? given.timezone };
 };
 
 const locks = ({ schedule_name }: Pick<Given, 'schedule_name'>): readonly LockWish[] => [
