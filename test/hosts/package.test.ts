@@ -99,7 +99,8 @@ for (const suite of ['bookworm', 'trixie'])
       await host.sh('echo SKEIN_REMOTE_COMMANDS=no >>/etc/skein/skeind.conf');
       const [keeper, agent, guest] = [await unit('MainPID'), await agentPid(), await guestRuns()];
       assert.equal(await host.sh('find /usr -newer /run/installed'), '', 'written under /usr at run time');
-      assert.doesNotMatch(await install(), /old agent/);
+      assert.doesNotMatch(await install(), /old agent|has not answered/);
+      assert.notEqual(String(JSON.parse(await host.sh('skein --json status')).pid), agent);
       await until('a new agent', async () => ![agent, ''].includes(await agentPid()));
       assert.equal(await guestRuns(), guest);
       assert.equal(await unit('MainPID'), keeper);
