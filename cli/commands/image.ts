@@ -1,7 +1,11 @@
 /** `skein image`: the cluster's catalog of disk images and ISOs. */
 
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { OpInput } from '../../src/config/model.ts';
+import { checksumFor } from '../../src/text/checksum.ts';
+import { input_limits } from '../../src/text/input-limits.ts';
+import { readTextFileSync } from '../../src/text/read-file.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../output/list.ts';
 import { addExamples } from '../runtime/examples.ts';
 import { usageError } from '../runtime/exit-status.ts';
@@ -13,6 +17,22 @@ interface AddOptions {
   readonly checksum?: string;
   readonly node?: string;
   readonly copies?: string;
+}
+
+/** @param given a checksum, or the path of a file of checksums */
+function readChecksum(given: string, source: string, cwd: string): string {
+  const path = resolve(cwd, given);
+  try {
+    return checksumFor(
+      given !== '' && existsSync(path) ? readTextFileSync(path, input_limits.small_file) : given,
+      source,
+    );
+  } catch (error) {
+    throw usageError(
+      `--checksum: ${(error as Error).message}`,
+      '--checksum sha256:HEX, or the path of a downloaded file such as SHA256SUMS',
+    );
+  }
 }
 
 /** A file is read on this host, unless `--node` names another. */
@@ -32,7 +52,7 @@ export async function imageAddOp(
     image_name: name,
     source: is_url ? given : resolve(session.terminal.cwd, given),
     node_name,
-    ...(checksum !== undefined && { checksum }),
+    ...(checksum !== undefined && { checksum: readChecksum(checksum, given, session.terminal.cwd) }),
     ...(copies !== undefined && { copies: Number(copies) }),
   };
 }
@@ -49,7 +69,7 @@ export const register: Register = (program, wrap) => {
     .description('download or copy an image, check it and add it to the catalog')
     .argument('<new-name>')
     .argument('<url-or-file>')
-    .option('--checksum <checksum>', 'sha256:HEX or sha512:HEX of the file as it is published')
+    .option('--checksum <checksum>', 'the published checksum, or a file such as SHA256SUMS')
     .option('-n, --node <node>', 'node that downloads the URL or has the file (default: this one)')
     .option('--copies <count>', 'number of nodes that store it from the start (default: 2)')
     .action(

@@ -17,7 +17,7 @@ function archive(t: TestContext, script: string) {
 }
 
 test('an OVA is unpacked and verified, also compressed, in a folder and with its descriptor last', async (t) => {
-  const manifest = String.raw`(openssl sha1 a.ovf; sha256sum --tag d.0*) | sed 's/$/\r/' >a.mf`;
+  const manifest = String.raw`(openssl sha1 a.ovf; openssl sha256 a.ovf; md5sum -b a.ovf; sha256sum --tag d.0*) | sed 's/$/\r/' >a.mf`;
   for (const tar of [
     'tar -cf a.ova a.ovf a.mf d.0*',
     'mkdir p; mv a.* d.0* p; tar -czf a.ova ./p/d.0* p/a.mf p/a.ovf',
@@ -44,7 +44,7 @@ test('a package that is damaged or leads outside is refused', async (t) => {
     'sha256sum --tag d.0* >a.mf; echo x >>d.000000001; tar -cf a.ova a.* d.0*',
     /"d.000000001" does not have the checksum/,
   );
-  await refused('md5sum --tag a.ovf >a.mf; tar -cf a.ova a.*', /line 1 of its manifest/);
+  await refused('cksum a.ovf >a.mf; tar -cf a.ova a.*', /line 1 of its manifest/);
   await refused('tar -c a.ovf d.0* | head -c 100000 >a.ova', /not a complete tar archive/);
   await refused('tar -cf a.ova d.0*', /contains no .ovf file/);
   await refused('ln -s a.ovf link; tar -cf a.ova a.ovf link', /"link", which is not a regular file/);

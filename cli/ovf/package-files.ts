@@ -15,6 +15,7 @@ import { open } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { entries, type ReadEntry } from 'tar';
+import { checksumInLine } from '../../src/text/checksum.ts';
 import { decodeStream, filledLines } from '../../src/text/decode.ts';
 import { fileFormatOf } from '../../src/text/file-format.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
@@ -135,13 +136,14 @@ export async function verifyManifest(descriptor: string): Promise<boolean> {
   for (const { number, line } of filledLines(
     readTextFileSync(packageFile(dir, manifest), input_limits.small_file),
   )) {
-    const [, bits, href, expected] = /^\s*SHA-?(1|256|512)\s*\((.+)\)\s*=\s*([\da-f]+)\s*$/i.exec(line) ?? [];
-    if (href === undefined)
-      throw new OvfError(`line ${number} of its manifest is not a SHA-1, SHA-256 or SHA-512 checksum`);
-    const hash = createHash(`sha${bits}`);
-    for await (const bytes of contentOf(partsOf(dir, { href: href.trim(), chunked: true })))
-      hash.update(bytes);
-    if (hash.digest('hex') !== expected!.toLowerCase())
+    if (line.trimStart().startsWith('#')) continue;
+    const listed = checksumInLine(line);
+    if (listed?.file === undefined)
+      throw new OvfError(`line ${number} of its manifest is not a checksum with a file name`);
+    const { algorithm, file: href, hex } = listed;
+    const hash = createHash(algorithm);
+    for await (const bytes of contentOf(partsOf(dir, { href, chunked: true }))) hash.update(bytes);
+    if (hash.digest('hex') !== hex)
       throw new OvfError(
         `its file ${JSON.stringify(href)} does not have the checksum that the manifest lists`,
       );

@@ -7,6 +7,8 @@ export interface FileFormat {
   readonly advice: string;
   /** The program that Skein unpacks it with, where it is a disk image. */
   readonly decompressor?: string;
+  /** Present if Skein can take a disk image out of it. */
+  readonly archive?: 'tar' | 'zip';
   /** Present if Skein can read it as a disk image. */
   readonly disk_format?: 'qcow2' | 'vmdk' | 'vdi' | 'vhd' | 'vhdx';
 }
@@ -42,10 +44,10 @@ const formats: readonly Entry[] = [
   packed(/^\x04\x22\x4d\x18|^\x02\x21\x4c\x18/, 'an lz4 file', 'unlz4'),
   packed(/^LZIP\x01/, 'an lzip file', 'lzip -d'),
   packed(/^\x89LZO\0/, 'an lzop file', 'lzop -d'),
-  packed(/^PK(\x03\x04|\x07\x08)/, 'a zip archive', 'unzip'),
+  [/^PK(\x03\x04|\x07\x08)/, 'a zip archive', 'unpack it first (unzip)', { archive: 'zip' }],
   packed(/^7z\xbc\xaf\x27\x1c/, 'a 7z archive', '7z x'),
   packed(/^Rar!\x1a\x07/, 'a RAR archive', 'unrar x'),
-  packed(/^.{257}ustar[\0 ]/s, 'a tar archive', 'tar -xf'),
+  [/^.{257}ustar[\0 ]/s, 'a tar archive', 'unpack it first (tar -xf)', { archive: 'tar' }],
   packed(/^07070[127][\dA-Fa-f]{16}/, 'a cpio archive', 'cpio -i'),
   packed(/^VMA\0/, 'a Proxmox VMA archive', 'vma extract'),
   packed(/^\x3a\xff\x26\xed/, 'an Android sparse image', 'simg2img'),

@@ -1,14 +1,18 @@
 /** The actions on images. Pure. */
+import { checksumFor } from '../../src/text/checksum.ts';
 import type { Action } from '../actions/action.ts';
 
-/** Checksum files list the bare digits, whose number tells the algorithm. */
-function withAlgorithm(checksum: string): string {
-  if (/^[\da-f]{64}$/i.test(checksum)) return `sha256:${checksum}`;
-  return /^[\da-f]{128}$/i.test(checksum) ? `sha512:${checksum}` : checksum;
+function withAlgorithm(checksum: string, url: string): string {
+  try {
+    return checksumFor(checksum, url);
+  } catch {
+    // The cluster refuses it and says why.
+    return checksum;
+  }
 }
 
 export function addImage(name: string, url: string, given_checksum: string): Action {
-  const checksum = withAlgorithm(given_checksum);
+  const checksum = withAlgorithm(given_checksum, url);
   return {
     title: 'Add an image',
     verb: 'Download',

@@ -44,7 +44,7 @@ function AddImageDialog() {
         label="Checksum"
         value={checksum}
         placeholder="Optional"
-        hint="The published SHA-256 or SHA-512 sum. Without it, the download is not verified."
+        hint="The published checksum, or its line in a checksum file. Without it, the download is not verified."
       />
     </ActionDialog>
   );

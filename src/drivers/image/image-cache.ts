@@ -73,13 +73,18 @@ export class FileImageCache implements ImageCache {
         const actual = await digest(download, algorithm, task);
         if (expected !== undefined && actual !== expected)
           throw new Error(`its checksum is ${algorithm}:${actual}, but ${checksum} was expected`);
-        const file = await withContent(readSource(download, task.signal), task.signal, async (content) => {
-          if (!content.unpacked) return download;
-          await savePieces(this.#files, unpacked, content.pieces, (end) =>
-            task.progress('unpacking', end, null),
-          );
-          return unpacked;
-        });
+        const file = await withContent<string>(
+          readSource(download, task.signal),
+          task.signal,
+          (_pieces, read) => read(download),
+          async (content) => {
+            if (!content.unpacked) return download;
+            await savePieces(this.#files, unpacked, content.pieces, (end) =>
+              task.progress('unpacking', end, null),
+            );
+            return unpacked;
+          },
+        );
         const shape = await inspectImage(file, task.signal);
         const sha256 =
           file === download && algorithm === 'sha256' ? actual : await digest(file, 'sha256', task);

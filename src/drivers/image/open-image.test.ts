@@ -55,6 +55,10 @@ const formats = {
   'a VDI': convert('vdi'),
   'a VHD': convert('vpc -o force_size'),
   'a VHDX': convert('vhdx -o block_size=1M'),
+  'raw in a sparse tar.gz': 'cp --sparse=always raw disk.raw; tar --format=oldgnu -Sczf out disk.raw',
+  'raw in a sparse pax archive with other files':
+    'cp --sparse=always raw "dïsk [1]"; echo >notes; ln -s raw link.img; tar --format=pax -Scf out notes link.img d*',
+  'qcow2 in a zip': `mkdir vm; ${convert('qcow2', '"vm/dïsk [1].qcow2"')}; echo >vm/README; zip -1r out.zip vm; mv out.zip out`,
   'raw in gzip': 'gzip -1 <raw >out',
   'raw in zstd': 'zstd <raw >out',
   'raw in bzip2': 'bzip2 -1 <raw >out',
@@ -94,8 +98,15 @@ test('what is no disk image, or a damaged one, is refused with the reason', { sk
   await refused('/dev/zero', /expected a regular file/);
   await refused(make(': >out'), /it is empty/);
   await refused(await serve(t, (_, answer) => answer.writeHead(404).end('no')), /answered 404/);
-  await refused(make('tar -cf out raw'), /it is a tar archive, which Skein cannot use/);
-  await refused(make('tar -czf out raw'), /it contains a tar archive/);
+  await refused(
+    make('cp raw two; tar -cf out raw two'),
+    /2 files that could be the disk, such as "raw", "two"/,
+  );
+  await refused(make('ln -s raw link.img; tar -czf out link.img'), /contains no disk image/);
+  await refused(make('tar -c raw | head -c 99999 >out'), /not a complete tar archive/);
+  await refused(make('mkdir in; cd in; tar -cPf ../out ../raw'), /Member name contains '..'/);
+  await refused(make('tar -cf inner raw; tar -cf out inner'), /it contains a tar archive/);
+  await refused(make('zip -0 -P secret out.zip raw; mv out.zip out'), /needs a password/);
   await refused(make(convert('qed')), /it is a QED image.*convert it first/);
   await refused(make(String.raw`printf '\n<!DOCTYPE html>\n<title>Log in</title>' >out`), /it is a web page/);
   await refused(make(`${convert('qcow2', 'inner')}; head -c 30 inner >out`), /not a valid qcow2 image/);

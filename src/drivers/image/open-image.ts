@@ -69,9 +69,10 @@ export function openSource<T>(
   task: ImageTask,
   use: (image: OpenImage) => Promise<T>,
 ): Promise<T> {
-  return withContent(
+  return withContent<T>(
     readSource(source, task.signal),
     task.signal,
+    (pieces, read) => withCopy(dir, pieces, task, read),
     async ({ format, unpacked, first, pieces }) => {
       if (format === undefined) {
         if ((first.size_bytes ?? 0) > most_bytes) throw tooLarge(String(first.size_bytes), most_bytes);

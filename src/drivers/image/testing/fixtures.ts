@@ -20,9 +20,10 @@ export const disk = Buffer.concat([
 export const task = { signal: new AbortController().signal, progress: () => undefined };
 
 const programs = await Promise.all(
-  ['qemu-img', 'xz', 'zstd', 'bzip2', 'genisoimage'].map((name) => findProgram(name)),
+  ['qemu-img', 'xz', 'zstd', 'bzip2', 'zip', 'unzip', 'genisoimage'].map((name) => findProgram(name)),
 );
-export const skip = programs.includes(null) && 'needs qemu-utils, xz-utils, zstd, bzip2 and genisoimage';
+export const skip =
+  programs.includes(null) && 'needs qemu-utils, xz-utils, zstd, bzip2, zip, unzip and genisoimage';
 
 export async function serve(t: TestContext, answer: RequestListener): Promise<string> {
   const server = createServer(answer).listen(0, '127.0.0.1');

@@ -3,6 +3,7 @@
 import { levelHasCommand } from '../../../config/commands.ts';
 import type { Node } from '../../../config/model.ts';
 import { checkImageName } from '../../../config/validate.ts';
+import { checksumFor } from '../../../text/checksum.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { integer, name, nullable, optional, type Param, parser, shorten, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -11,12 +12,9 @@ import { cluster_shared, clusterOf, needNode, unavailableText } from '../common/
 import { isImageLocation } from '../instance/os-image.ts';
 
 const checksum: Param<string> = {
-  expected: 'sha256: with 64 hexadecimal digits, or sha512: with 128',
+  expected: 'a checksum, or lines of a checksum file, of at most 16,384 characters',
   required: true,
-  read: (value) =>
-    typeof value === 'string' && /^(sha256:[\da-f]{64}|sha512:[\da-f]{128})$/i.test(value)
-      ? value.toLowerCase()
-      : undefined,
+  read: (value) => (typeof value === 'string' && value.length <= 16_384 ? value : undefined),
 };
 
 const source: Param<string> = {
@@ -73,7 +71,14 @@ export const imageAdd: Opcode<AddParams> = {
     if (wrong !== null) throw wrongInput(wrong);
     if (given.source.startsWith('/') && given.node_name === null)
       throw wrongInput(`${shorten(given.source)} is a file, so node_name must say which node has it`);
-    return given;
+    try {
+      return {
+        ...given,
+        checksum: given.checksum === null ? null : checksumFor(given.checksum, given.source),
+      };
+    } catch (error) {
+      throw wrongInput(`invalid checksum: ${(error as Error).message}`);
+    }
   },
   summary: ({ image_name }) => summary('OP_IMAGE_ADD', image_name),
   locks: ({ image_name }) => [cluster_shared, { name: `image/${image_name}`, exclusive: true }],
@@ -86,6 +91,8 @@ export const imageAdd: Opcode<AddParams> = {
     const facts = await ctx.step('fetch', first!, 'image.fetch', { image: uuid, source, checksum }, { undo });
     if (checksum === null && !source.startsWith('/'))
       await ctx.log(`no checksum was given, so the download was not verified`, 'warning');
+    if (/^(md5|sha1):/.test(checksum ?? ''))
+      await ctx.log('MD5 and SHA-1 detect a damaged file, but not a forged one', 'warning');
     const image = { uuid, name: image_name, source, ...facts, nodes: [first!, ...others] };
     const time = ctx.wall();
     await ctx.commit(
