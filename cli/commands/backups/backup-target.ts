@@ -134,7 +134,10 @@ export function addTargetCommands(backup: Command, wrap: Wrap): void {
   )
     .description('add a backup target; backups that it already has can then be restored')
     .argument('<new-name>')
-    .argument('<directory-or-url>', 'an absolute path, or http(s)://HOST[:PORT]/BUCKET[/PREFIX]')
+    .argument(
+      '<directory-or-url>',
+      'an absolute path, http(s)://HOST[:PORT]/BUCKET[/PREFIX], or http(s)://BUCKET.HOST[:PORT][//PREFIX]',
+    )
     .option('-n, --node <node>', 'the directory is on this node')
     .option('--shared', 'the directory is the same on all nodes')
     .option('--access-key <key>', 'S3 access key')

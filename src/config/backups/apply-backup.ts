@@ -1,6 +1,7 @@
 /** Commands on backup targets, and on the record of how each instance's last backups ended. */
 
 import * as is from '../field-schemas.ts';
+import { requireLevel } from '../levels.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
@@ -11,6 +12,7 @@ import {
   backupTarget,
   backupTargetChanges,
   checkTargetLocation,
+  hasBucketInHost,
 } from './backups.ts';
 
 export const backup_commands = {
@@ -18,13 +20,14 @@ export const backup_commands = {
     level: 3,
     fields: { target: backupTarget },
     apply(draft, { target, time }): void {
-      draft.cluster();
+      const { feature_level } = draft.cluster();
       const { name, kind, node } = target;
       if (draft.get('backup_targets', name) !== undefined)
         refuse('exists', `backup target ${name} already exists`);
       draft.checkLimit('backup_targets');
       const wrong = checkTargetLocation(kind, target.location);
       if (wrong !== null) refuse('invalid', wrong);
+      if (hasBucketInHost(target.location)) requireLevel('a bucket in the host name', 4, feature_level);
       if ((kind === 'local') !== (node !== null) || (kind === 's3') !== (target.s3 !== undefined))
         refuse('invalid', 'only a local target has a node, and only an S3 target has credentials');
       if (node !== null) draft.node(node);

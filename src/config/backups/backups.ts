@@ -19,12 +19,18 @@ export function checkTargetName(text: string): Verdict {
 
 const s3_url = /^https?:\/\/([\w.-]+|\[[\da-fA-F:]+\])(:\d{1,5})?\/[a-z0-9][a-z0-9.-]{1,62}(\/\w[\w.-]*)*$/;
 
+/** The path of such a URL has no bucket, so a prefix follows two slashes. It needs feature level 4. */
+export const hasBucketInHost = (location: string): boolean =>
+  /^https?:\/\/[a-z0-9][a-z0-9-]{2,62}(\.[\w-]+)*\.[a-zA-Z][\w-]*(:\d{1,5})?(\/(\/\w[\w.-]*)+)?$/.test(
+    location,
+  );
+
 export function checkTargetLocation(kind: BackupTargetKind, location: string): Verdict {
   if (kind !== 's3') return location === '' ? 'the directory must not be empty' : checkDirectory(location);
   // The text is not repeated, because it may contain a password.
-  return s3_url.test(location)
+  return s3_url.test(location) || hasBucketInHost(location)
     ? null
-    : 'invalid S3 URL: expected http(s)://HOST[:PORT]/BUCKET[/PREFIX], without credentials or a trailing slash';
+    : 'invalid S3 URL: expected http(s)://HOST[:PORT]/BUCKET[/PREFIX] or http(s)://BUCKET.HOST[:PORT][//PREFIX], without credentials or a trailing slash';
 }
 
 export const backupTarget = z.strictObject({
@@ -53,8 +59,14 @@ function isSameLocation(a: Place, b: Place): boolean {
   return a.location === b.location && (a.node === null || b.node === null || a.node === b.node);
 }
 
-const s3Address = (url: string): string =>
-  url.replace(/^https?:\/\/([^/]*?)(?::80|:443)?\//, (_all, host: string) => `${host.toLowerCase()}/`);
+/** The same text for both address styles. */
+function s3Address(url: string): string {
+  const path_style = hasBucketInHost(url) ? url.replace(/\/\/([^.]+)\.([^/]+)\/?/, '//$2/$1') : url;
+  return path_style.replace(
+    /^https?:\/\/([^/]*?)(?::80|:443)?\//,
+    (_all, host: string) => `${host.toLowerCase()}/`,
+  );
+}
 
 /** The names of the other targets with the same location. Earlier releases accepted such duplicates. */
 export function duplicatesOf(target: Place, all: readonly Place[]): readonly string[] {

@@ -1,7 +1,9 @@
 /** Runs the transfer process for one file, and kills it when it stalls. */
 
 import { fileURLToPath } from 'node:url';
+import { caVariables } from '../outbound/site-settings.ts';
 import { containedArgv } from '../process/contained-argv.ts';
+import { default_path } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
 import type { TransferJob, TransferLine } from './transfer/main.ts';
@@ -21,6 +23,8 @@ export async function runTransfer(job: TransferJob, task: TransferTask): Promise
   let last: TransferLine | undefined;
   const failure = await runCommand(argv, {
     timeout_ms: lifetime_ms,
+    // It checks the certificate of an https proxy.
+    env: { PATH: process.env.PATH ?? default_path, LC_ALL: 'C', ...caVariables() },
     // It may contain credentials, so it is not an argument.
     input: JSON.stringify(job),
     signal: AbortSignal.any([task.signal, stall.signal]),

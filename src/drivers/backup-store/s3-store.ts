@@ -3,6 +3,8 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { proxyFor, proxyUrl } from '../outbound/proxy-choice.ts';
+import { caVariables } from '../outbound/site-settings.ts';
 import { default_path, findProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
@@ -12,15 +14,40 @@ import type { BackupStore, Endpoint, S3Settings } from './types.ts';
 
 const listing_bytes = 32 << 20;
 
+/** If the path has no bucket, the first label of the host is taken for it. rclone puts that back, so it asks the same host. */
+function addressOf(url: string): { endpoint: string; bucket_and_prefix: string; is_path_style: boolean } {
+  const { origin, protocol, host, pathname } = new URL(url);
+  const path = pathname.slice(1);
+  if (/^[^/]/.test(path)) return { endpoint: origin, bucket_and_prefix: path, is_path_style: true };
+  const [bucket, ...service] = host.split('.');
+  return {
+    endpoint: `${protocol}//${service.join('.')}`,
+    bucket_and_prefix: `${bucket}${path}`,
+    is_path_style: false,
+  };
+}
+
 function environmentOf(
   { url, region, access_key, secret_key }: S3Settings,
   timeout_s: number,
 ): Record<string, string> {
+  const { endpoint, is_path_style } = addressOf(url);
+  // rclone has other rules than curl for these variables, so it only gets the result.
+  const proxy = proxyFor(new URL(url));
   return {
     PATH: default_path,
+    ...caVariables(),
+    ...(proxy && { HTTP_PROXY: proxyUrl(proxy), HTTPS_PROXY: proxyUrl(proxy) }),
     RCLONE_CONFIG: '/dev/null',
-    RCLONE_S3_PROVIDER: 'Other',
-    RCLONE_S3_ENDPOINT: new URL(url).origin,
+    // With the provider Other, rclone always puts the bucket into the path. The list options are those of Other.
+    RCLONE_S3_PROVIDER: is_path_style ? 'Other' : 'AWS',
+    ...(!is_path_style && {
+      RCLONE_S3_FORCE_PATH_STYLE: 'false',
+      RCLONE_S3_LIST_VERSION: '1',
+      RCLONE_S3_LIST_URL_ENCODE: 'false',
+      RCLONE_S3_USE_MULTIPART_ETAG: 'false',
+    }),
+    RCLONE_S3_ENDPOINT: endpoint,
     RCLONE_S3_REGION: region,
     // Otherwise rclone could look for credentials at a cloud's metadata service.
     RCLONE_S3_ENV_AUTH: 'false',
@@ -43,7 +70,7 @@ async function rcloneProgram(): Promise<string> {
 
 export function createS3Store(settings: S3Settings, timeout_s: number, until?: AbortSignal): BackupStore {
   const env = environmentOf(settings, timeout_s);
-  const bucket = new URL(settings.url).pathname.slice(1);
+  const bucket = addressOf(settings.url).bucket_and_prefix;
   const remote = (...names: string[]): string => `:s3:${[bucket, ...pathParts(...names)].join('/')}`;
 
   async function attempt(args: readonly string[], input?: string): Promise<string> {
@@ -84,6 +111,7 @@ export function createS3Store(settings: S3Settings, timeout_s: number, until?: A
       kind: 'rclone',
       program: await rcloneProgram(),
       remote: remote(folder, name),
+      origin: new URL(settings.url).origin,
       env,
       timeout_s,
     });

@@ -39,6 +39,8 @@ export interface RcloneEndpoint {
   readonly kind: 'rclone';
   readonly program: string;
   readonly remote: string;
+  /** The server that rclone connects to, which is not its endpoint if the bucket is part of the host name. */
+  readonly origin: string;
   readonly env: Readonly<Record<string, string>>;
   readonly timeout_s: number;
 }

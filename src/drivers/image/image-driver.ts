@@ -6,7 +6,7 @@ import { openFile, openSource } from './open-image.ts';
 import { removeSeed, seedContents, writeSeed } from './seed.ts';
 import type { ImageDriver } from './types.ts';
 
-/** Says which image an error is about, and adds the reason that `fetch` hides in its cause. */
+/** Says which image an error is about, and adds its cause. */
 export function imageError(name: string, error: unknown): DriverError {
   const { message, cause } = error as Error;
   const text = `image ${name}: ${message}${cause instanceof Error ? `: ${cause.message}` : ''}`;

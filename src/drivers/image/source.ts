@@ -1,12 +1,15 @@
 /** Reads a file of this host or a URL in order, a MiB at a time. */
 
 import { constants } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import { sendRequest } from '../outbound/request.ts';
 import { filesFor } from '../storage/storage-files.ts';
 import type { ImagePiece } from './types.ts';
 
 export const piece_bytes = 1 << 20;
 /** For each piece, so that a very slow server does not hold a job forever. */
 const default_patience_ms = 120_000;
+const most_redirects = 20;
 
 export type Pieces = AsyncGenerator<ImagePiece, void>;
 
@@ -44,25 +47,58 @@ async function fromFile(path: string): Promise<Source> {
   return { offset: 0, size_bytes: found.size, chunks: fileChunks(path) };
 }
 
+async function followRedirects(
+  source: string,
+  headers: Record<string, string>,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
+  let url = new URL(source);
+  const allowed = url.protocol === 'https:' ? ['https'] : ['http', 'https'];
+  for (let redirects = 0; redirects <= most_redirects; redirects += 1) {
+    const answer = await sendRequest(url, { headers, signal });
+    const { location } = answer.headers;
+    if (location === undefined || ![301, 302, 303, 307, 308].includes(answer.statusCode ?? 0)) return answer;
+    answer.destroy();
+    url = new URL(Buffer.from(location, 'latin1').toString(), url);
+    if (!allowed.includes(url.protocol.slice(0, -1)))
+      throw new Error(
+        `it redirects to ${url.protocol}//${url.host}${url.pathname}: expected ${allowed.join(' or ')}`,
+      );
+  }
+  throw new Error(`it redirects more than ${most_redirects} times`);
+}
+
+async function* bodyOf(answer: IncomingMessage): AsyncGenerator<Uint8Array> {
+  try {
+    yield* answer;
+  } catch (cause) {
+    throw new Error('the connection was terminated', { cause });
+  }
+}
+
 async function fromUrl(url: string, resume: Resume, signal: AbortSignal): Promise<Source> {
   const { offset, validator } = resume;
   const range = offset > 0 && { range: `bytes=${offset}-`, ...(validator && { 'if-range': validator }) };
-  const answer = await fetch(url, { signal, headers: { 'accept-encoding': 'identity', ...range } });
-  const { status, headers, body } = answer;
-  if (url.startsWith('https:') && !answer.url.startsWith('https:'))
-    throw new Error(`it redirects to ${answer.url}: expected https`);
-  const [, first, total] = /^bytes (\d+)-\d+\/(\d+)$/.exec(headers.get('content-range') ?? '') ?? [];
-  if (status === 206 && Number(first) === offset && body !== null)
-    return { offset, size_bytes: Number(total), chunks: body };
+  const answer = await followRedirects(url, { 'accept-encoding': 'identity', ...range }, signal);
+  const { statusCode: status, headers } = answer;
+  const [, first, total] = /^bytes (\d+)-\d+\/(\d+)$/.exec(headers['content-range'] ?? '') ?? [];
+  if (status === 206 && Number(first) === offset)
+    return { offset, size_bytes: Number(total), chunks: bodyOf(answer) };
+  if (status !== 200) answer.destroy();
   if (range && (status === 206 || status === 416)) {
-    await body?.cancel();
     resume.offset = 0;
     return fromUrl(url, resume, signal);
   }
-  if (status !== 200 || body === null) throw new Error(`the server answered ${status}: expected 200`);
-  resume.validator = headers.get('etag') ?? headers.get('last-modified');
-  const length = headers.has('content-encoding') ? null : headers.get('content-length');
-  return { offset: 0, size_bytes: length === null ? null : Number(length), chunks: body };
+  if (status !== 200)
+    throw new Error(`the ${status === 407 ? 'proxy' : 'server'} answered ${status}: expected 200`);
+  // Like curl, this keeps the bytes as they are sent. gzip and zstd are recognized later, but others would pass for a raw disk.
+  if (/\b(br|deflate)\b/i.test(headers['content-encoding'] ?? ''))
+    throw new Error(
+      `the server sent it with the encoding ${headers['content-encoding']}, which was not requested`,
+    );
+  resume.validator = headers.etag ?? headers['last-modified'] ?? null;
+  const length = headers['content-length'];
+  return { offset: 0, size_bytes: length === undefined ? null : Number(length), chunks: bodyOf(answer) };
 }
 
 /** All pieces but the last are whole. */

@@ -1,5 +1,6 @@
 /** Sends a message through an SMTP server. */
 import { Socket } from 'node:net';
+import { hostTrust } from '../outbound/site-settings.ts';
 import type { MailSettings, Message } from './types.ts';
 
 /** Resolves with the recipients that the server refused, if it accepted at least one. */
@@ -24,7 +25,7 @@ export async function sendMail(
     },
     ...{ connectionTimeout: timeout_ms, greetingTimeout: timeout_ms, socketTimeout: timeout_ms },
     ...(login && { auth: { user: login.user, pass: login.password } }),
-    ...(ca && { tls: { ca } }),
+    tls: ca ? { ca } : { secureContext: await hostTrust() },
   });
   const late = Promise.withResolvers<never>();
   const timer = setTimeout(

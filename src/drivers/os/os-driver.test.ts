@@ -5,6 +5,7 @@ import { chmod, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
+import { siteVariables } from '../outbound/site-settings.ts';
 import { guestSpec, nicSpec } from '../testing/guest-spec.ts';
 import { waitFor } from '../testing/wait-for.ts';
 import type { DriverError } from '../types.ts';
@@ -83,6 +84,7 @@ test('the environment is complete and clean, the directory the definition, stand
   const rig = await setUp(t, 'echo "pwd=$(pwd) input=$(cat)"; env | sort');
   process.env['SKEIN_LEAK'] = 'secret';
   t.after(() => delete process.env['SKEIN_LEAK']);
+  for (const name of [...Object.keys(siteVariables()), 'CURL_CA_BUNDLE']) delete process.env[name];
   const lines: string[] = [];
   await rig.driver.create(rig.run({ reinstall: true }), (line) => lines.push(line), idle);
   assert.equal(lines[0], `pwd=${rig.top}/demo input=`);
@@ -259,4 +261,13 @@ test('what is private is struck from all that a script says', async (t) => {
 
 test('OS_VARIANT is empty, not unset, for a definition of API 10', () => {
   assert.equal(verifyEnvironment({ os: 'demo', osparams: {} }, 10).OS_VARIANT, '');
+});
+
+test('a script inherits the proxy of the agent', async (t) => {
+  const rig = await setUp(t, 'echo "$https_proxy"');
+  process.env['https_proxy'] = 'http://proxy.test:3128';
+  t.after(() => delete process.env['https_proxy']);
+  const lines: string[] = [];
+  await rig.driver.create(rig.run({}), (line) => lines.push(line), idle);
+  assert.deepEqual(lines, ['http://proxy.test:3128']);
 });

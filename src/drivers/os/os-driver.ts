@@ -7,6 +7,7 @@ import { createWriteStream, type WriteStream } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { tapName } from '../network/tap.ts';
+import { siteVariables } from '../outbound/site-settings.ts';
 import { containedArgv } from '../process/contained-argv.ts';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
@@ -137,7 +138,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
       const argv = await command([], 'verify', 'parameters');
       await runCommand(argv, {
         timeout_ms: Math.min(verify_timeout_ms, run.timeout_ms),
-        env: verifyEnvironment(run, version),
+        env: { ...siteVariables(), ...verifyEnvironment(run, version) },
         onLine: hear,
         signal,
       });
@@ -149,7 +150,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
       await (script.run ?? runCommand)([...prefix, ...(await command(script.wrapper ?? [], script.name))], {
         timeout_ms: run.timeout_ms,
         admit: run.admit,
-        env: { ...common, ...script.env?.(common) },
+        env: { ...siteVariables(), ...common, ...script.env?.(common) },
         onLine: hear,
         signal,
       });

@@ -106,7 +106,8 @@ export async function tellRelease(
   const { request } = await import('node:http');
   const post = (url: string): Promise<boolean> =>
     new Promise((resolve) => {
-      const call = request(url, { method: 'POST', timeout: request_timeout_ms }, (response) => {
+      // The default agent would use a proxy if NODE_USE_ENV_PROXY is set.
+      const call = request(url, { method: 'POST', agent: false, timeout: request_timeout_ms }, (response) => {
         response.resume();
         resolve(response.statusCode === 200);
       });

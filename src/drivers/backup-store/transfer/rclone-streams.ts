@@ -56,7 +56,7 @@ export async function startUpload(
   alive: () => void,
 ): Promise<Channel> {
   const { part_mib, in_flight } = partsFor(size_bytes);
-  const tunnel = await openTunnel(to.env['RCLONE_S3_ENDPOINT']!, to.timeout_s, alive);
+  const tunnel = await openTunnel(to.origin, to.timeout_s, alive, to.env['HTTPS_PROXY']);
   const upload = start({ ...to, env: { ...to.env, ...tunnel.env } }, [
     'rcat',
     `--s3-chunk-size=${part_mib}M`,

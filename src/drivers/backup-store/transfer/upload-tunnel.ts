@@ -6,6 +6,8 @@
 
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { hostOf, isLoopback, parseProxy, portOf, proxyUrl } from '../../outbound/proxy-choice.ts';
+import { connectToProxy } from '../../outbound/proxy-connection.ts';
 import { silenceLimitS } from '../rclone-failures.ts';
 
 export interface Tunnel {
@@ -18,28 +20,35 @@ export interface Tunnel {
 
 /** A smaller read may be no more than the headers of a request that fails. */
 const least_data_bytes = 8 << 10;
-const loopback = /^(localhost|127\.[\d.]+|\[::1\])$/;
 /** A SOCKS 5 server's answers to the greeting and to the request. The tunnel has one destination, so it reads neither. */
 const socks_answers = [Buffer.from([5, 0]), Buffer.from([5, 0, 0, 1, 0, 0, 0, 0, 0, 0])];
 
-/** @param alive is called whenever the service takes data */
-export async function openTunnel(endpoint: string, timeout_s: number, alive: () => void): Promise<Tunnel> {
-  const { protocol, hostname, port } = new URL(endpoint);
-  const service = {
-    host: hostname.replace(/^\[|\]$/g, ''),
-    port: Number(port || (protocol === 'https:' ? 443 : 80)),
-  };
+/**
+ * @param alive is called whenever the service takes data
+ * @param site_proxy the URL of a proxy. The tunnel then leads there, and rclone speaks to the proxy through it.
+ */
+export async function openTunnel(
+  endpoint: string,
+  timeout_s: number,
+  alive: () => void,
+  site_proxy?: string,
+): Promise<Tunnel> {
+  const url = new URL(endpoint);
+  const { protocol, hostname } = url;
+  const service = { host: hostOf(url), port: portOf(url) };
+  const upstream = site_proxy === undefined ? null : parseProxy(site_proxy, 'the proxy');
   // rclone uses no proxy for a loopback address, so it is given the tunnel's port instead.
-  const is_proxy = !loopback.test(hostname);
+  const is_proxy = !isLoopback(url);
   let problem: string | undefined;
 
   async function carry(near: Socket): Promise<void> {
     near.on('error', () => undefined);
-    for (const answer of is_proxy ? socks_answers : []) {
+    for (const answer of is_proxy && upstream === null ? socks_answers : []) {
       await once(near, 'data');
       near.write(answer);
     }
-    const far = connect({ ...service, timeout: silenceLimitS(timeout_s) * 1000, noDelay: true });
+    const far = upstream === null ? connect(service) : await connectToProxy(upstream);
+    far.setTimeout(silenceLimitS(timeout_s) * 1000).setNoDelay();
     far.on('timeout', () => far.destroy(new Error('the connection timed out')));
     far.on('error', (error: NodeJS.ErrnoException) => (problem = error.message || error.code));
     near.on('data', ({ length }) => length > least_data_bytes && far.writable && !far.pending && alive());
@@ -52,7 +61,9 @@ export async function openTunnel(endpoint: string, timeout_s: number, alive: () 
   const server = createServer({ noDelay: true }, (near) => void carry(near).catch(() => near.destroy()));
   await once(server.listen(0, is_proxy ? '127.0.0.1' : service.host), 'listening');
   const own_port = (server.address() as AddressInfo).port;
-  const proxy = `socks5://127.0.0.1:${own_port}`;
+  // The tunnel adds the TLS of an https proxy.
+  const scheme = upstream === null || upstream.scheme === 'socks5' ? 'socks5' : 'http';
+  const proxy = proxyUrl({ scheme, login: upstream?.login ?? '', host: '127.0.0.1', port: own_port });
   return {
     env: is_proxy
       ? { HTTP_PROXY: proxy, HTTPS_PROXY: proxy }

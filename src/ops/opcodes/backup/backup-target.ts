@@ -7,6 +7,7 @@ import {
   checkTargetName,
   duplicateRefusal,
   duplicatesOf,
+  hasBucketInHost,
 } from '../../../config/backups/backups.ts';
 import { levelHasCommand } from '../../../config/commands.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -30,10 +31,9 @@ const parseAdd = parser({
 type AddParams = ReturnType<typeof parseAdd>;
 
 /** The nodes that try the target. The first one prepares it. */
-function probingNodes(
-  { state }: RunContext,
-  { target, kind, location, node_name }: AddParams,
-): readonly string[] {
+function probingNodes(ctx: RunContext, { target, kind, location, node_name }: AddParams): readonly string[] {
+  const { state } = ctx;
+  if (hasBucketInHost(location)) needLevel(ctx, 'a bucket in the host name');
   if (!levelHasCommand(clusterOf(state).feature_level, 'backup-target-add'))
     throw wrongInput('backup targets need feature level 3; run skein cluster upgrade');
   if (state.get('backup_targets', target) !== undefined)

@@ -1,0 +1,71 @@
+/** Sends an HTTP request to a server outside the cluster, with the host's proxy and CAs. Nodes never use this among themselves. */
+
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { connect, type Socket } from 'node:net';
+import { addAbortSignal } from 'node:stream';
+import { connect as connectTls } from 'node:tls';
+import { hostOf, type ProxyServer, portOf, proxyFor, proxyUrl } from './proxy-choice.ts';
+import { askHttpProxy, askSocksProxy, connectToProxy, proxyHeaders, tlsNames } from './proxy-connection.ts';
+import { hostTrust } from './site-settings.ts';
+
+export interface OutboundRequest {
+  readonly headers: Readonly<Record<string, string>>;
+  /** Makes it a POST request. */
+  readonly body?: string;
+  /** Replaces the host's CAs for the server. */
+  readonly ca?: string | undefined;
+  /** Ends the connection at any stage. The caller sets the time limit with it. */
+  readonly signal: AbortSignal;
+}
+
+/** The error for a name with several addresses has no message. */
+const reasonOf = ({ message, code }: NodeJS.ErrnoException): string => message || String(code);
+
+async function throughProxy(proxy: ProxyServer, url: URL, signal: AbortSignal): Promise<Socket> {
+  // Each stage that uses the socket reports its errors.
+  const socket = addAbortSignal(signal, await connectToProxy(proxy)).on('error', () => undefined);
+  try {
+    await once(socket, proxy.scheme === 'https' ? 'secureConnect' : 'connect');
+    if (proxy.scheme === 'socks5') await askSocksProxy(socket, proxy, url);
+    else if (url.protocol === 'https:') await askHttpProxy(socket, proxy, url, signal);
+    return socket;
+  } catch (error) {
+    socket.destroy();
+    throw new Error(`cannot use the proxy ${proxyUrl({ ...proxy, login: '' })}: ${reasonOf(error as Error)}`);
+  }
+}
+
+/** Resolves when the headers of the answer have arrived. It follows no redirect. */
+export async function sendRequest(
+  url: URL,
+  { headers, body, ca, signal }: OutboundRequest,
+): Promise<IncomingMessage> {
+  const proxy = proxyFor(url);
+  const trust = url.protocol === 'https:' && (ca ? { ca } : { secureContext: await hostTrust() });
+  const socket = proxy === null ? undefined : await throughProxy(proxy, url, signal);
+  const server = { ...tlsNames(hostOf(url)), port: portOf(url) };
+  // Most proxies allow CONNECT only to port 443, so they get a plain request with the whole URL.
+  const is_forwarded = proxy !== null && proxy.scheme !== 'socks5' && !trust;
+  return new Promise((resolve, reject) => {
+    request(url, {
+      // The socket does the TLS.
+      protocol: 'http:',
+      method: body === undefined ? 'GET' : 'POST',
+      path: `${is_forwarded ? url.origin : ''}${url.pathname}${url.search}`,
+      headers: {
+        host: url.host,
+        'user-agent': 'skein',
+        accept: '*/*',
+        ...headers,
+        ...(is_forwarded && proxyHeaders(proxy)),
+      },
+      createConnection: () =>
+        trust ? connectTls({ ...server, ...trust, socket }) : (socket ?? connect(server)),
+      signal,
+    })
+      .on('response', resolve)
+      .on('error', (error) => reject(new Error(reasonOf(error))))
+      .end(body);
+  });
+}
