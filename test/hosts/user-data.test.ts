@@ -30,7 +30,8 @@ test('the volume survives a clone, a backup, an export, a migration and a failov
   }
 
   await run(`instance add -t sharedfile -s 8m -n n1 -B memory=32 -H kernel_path=,initrd_path= --net 0:link=br9
-    -o noop --user-data ${lab.dir}/binary --ssh-key ${lab.dir}/keys web`);
+    --no-install --user-data ${lab.dir}/binary --ssh-key ${lab.dir}/keys web`);
+  await run('instance startup web');
   await run('instance clone -n n2 web cloned');
   mkdirSync(join(lab.dir, 'backups'));
   await run(`backup target add --node n2 store ${lab.dir}/backups`);
