@@ -4,6 +4,7 @@
  */
 
 import { changesUser, isConfined, isSandboxed } from '../../../config/hypervisors/kvm-values.ts';
+import { siteVariables } from '../../outbound/site-settings.ts';
 import { default_path } from '../../process/program-path.ts';
 import type { KeptProcess } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
@@ -170,7 +171,12 @@ export class GuestStarter {
         ...confined,
         ...seccompArguments(guest),
       ],
-      env: { PATH: default_path, LC_ALL: 'C', ...(user && { TMPDIR: helper_scratch }) },
+      env: {
+        PATH: default_path,
+        LC_ALL: 'C',
+        ...(user && { TMPDIR: helper_scratch }),
+        ...cdromVariables(guest),
+      },
       cwd: isConfined(guest.hvparams) || isSandboxed(guest.hvparams) ? files.jail : '/',
       log_file: files.qemu_log,
       cpuset,
@@ -244,4 +250,10 @@ async function checkSameGuest(
     const message = `${guest.name} is waiting for an incoming migration on this host`;
     throw new DriverError('exists', message, `skein instance migrate --cleanup ${guest.name}`);
   }
+}
+
+/** The address of a proxy may have a password, so QEMU gets it only if it reads a CD-ROM from a URL. */
+function cdromVariables({ hvparams }: GuestSpec): Record<string, string> {
+  const images = [hvparams['cdrom_image_path'], hvparams['cdrom2_image_path']];
+  return images.some((image) => /^(http|ftp)s?:\/\//.test(String(image))) ? siteVariables() : {};
 }
