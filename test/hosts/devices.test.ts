@@ -15,15 +15,16 @@ const shape = '-t mirror -s 16m -n n2:n3 -B memory=256m --net 0:mode=user';
 async function works(node: string, name: string, devices: string): Promise<void> {
   const log = () => consoleLog(theLab(), node, name);
   const before = log().length;
-  await waitUntil(() => log().includes(`works: ${devices}.`, before), devices, 70_000).catch(() =>
-    assert.fail(`${name} does not use ${devices}:\n${log().slice(-2000)}`),
+  await waitUntil(() => log().includes(`works: ${devices} end`, before), devices, 50_000).catch(() =>
+    assert.fail(`${name} does not use ${devices}:\n${[...new Set(log().split('\n'))].slice(-30).join('\n')}`),
   );
   assert.doesNotMatch(log(), /DAMAGED/);
 }
 
-async function changeAndMigrate(name: string, no_disk_hotplug: RegExp): Promise<void> {
+async function changeAndMigrate(name: string, devices: string, no_disk_hotplug: RegExp): Promise<void> {
   await run(`snapshot create ${name} first`);
   await run(`instance modify --hotplug --net add:mode=user ${name}`);
+  await works('n2', name, devices);
   const disk = await cli(
     theLab(),
     'n1',
@@ -32,6 +33,7 @@ async function changeAndMigrate(name: string, no_disk_hotplug: RegExp): Promise<
   );
   assert.match(disk.stdout + disk.stderr, no_disk_hotplug);
   await run(`instance migrate -f ${name}`);
+  await works('n3', name, devices);
 }
 
 test('SATA, e1000e and two ISOs', async (t) => {
@@ -43,13 +45,10 @@ test('SATA, e1000e and two ISOs', async (t) => {
     });
     await run(`image add ${name} ${dir}/${name}.iso --copies 1`);
   }
-  await run(
-    `instance add ${shape} --guest windows --iso install --iso drivers -H uefi=false,${deviceGuest(dir)} win`,
-  );
+  await run(`instance add ${shape} --guest windows --iso install --iso drivers -H ${deviceGuest(dir)} win`);
   t.after(() => run('instance shutdown --timeout 0 win'));
   await works('n2', 'win', 'ahci e1000e drivers install');
-  await changeAndMigrate('win', /disk_type is sata, but hotplug needs/);
-  await works('n3', 'win', 'ahci e1000e e1000e drivers install');
+  await changeAndMigrate('win', 'ahci e1000e e1000e drivers install', /disk_type is sata, but hotplug needs/);
   await run('instance failover -f --shutdown-timeout 0 win');
   await works('n2', 'win', 'ahci e1000e e1000e drivers install');
   await run('instance eject win');
@@ -64,6 +63,9 @@ test('pvscsi and vmxnet3', async () => {
   await run(`instance add ${shape} --no-install -H ${devices},${deviceGuest(theLab().dir)} vmw`);
   await run('instance startup vmw');
   await works('n2', 'vmw', 'vmw_pvscsi vmxnet3');
-  await changeAndMigrate('vmw', /scsi_controller_type is pvscsi, but hotplug needs/);
-  await works('n3', 'vmw', 'vmw_pvscsi vmxnet3 vmxnet3');
+  await changeAndMigrate(
+    'vmw',
+    'vmw_pvscsi vmxnet3 vmxnet3',
+    /scsi_controller_type is pvscsi, but hotplug needs/,
+  );
 });

@@ -2,7 +2,7 @@
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { decompressKernel, dependency, run, unpack, writeInitrd } from './xen-image.ts';
+import { dependency, run, unpack, writeInitrd } from './xen-image.ts';
 
 const modules = ['ahci', 'vmw_pvscsi', 'sd_mod', 'sr_mod', 'e1000e', 'vmxnet3'];
 
@@ -21,7 +21,7 @@ while sleep 0.3; do
   ping -c 1 -W 1 10.0.2.2 >/dev/null || continue
   controller=$(readlink -f /sys/block/sda | sed 's,/\\(ata\\|host\\)[0-9].*,,')
   drivers=$(for each in $controller /sys/class/net/eth*/device; do basename $(readlink $each/driver); done)
-  echo works: $drivers $(for cd in /dev/sr?; do dd if=$cd bs=1 skip=32808 count=7 2>/dev/null; echo; done | sort).
+  echo works: $drivers $(for cd in /dev/sr?; do dd if=$cd bs=1 skip=32808 count=7 2>/dev/null; echo; done | sort) end
 done
 `;
 
@@ -37,7 +37,6 @@ export function deviceGuest(dir: string): string {
     try {
       unpack([kernel], work, work);
       run(['depmod', '--basedir', work, version]);
-      decompressKernel(join(work, 'boot', `vmlinuz-${version}`), join(work, 'vmlinux'));
       fs.renameSync(work, root);
     } finally {
       fs.rmSync(work, { recursive: true, force: true });
@@ -45,5 +44,5 @@ export function deviceGuest(dir: string): string {
   }
   const needed = run(['modprobe', '-d', root, '-S', version, '--all', '--show-depends', ...modules]);
   writeInitrd(join(dir, 'devices.initrd'), init, [...new Set(needed.match(/(?<=^insmod )\S+/gm))]);
-  return `kernel_path=${root}/vmlinux,initrd_path=${dir}/devices.initrd,kernel_args=cryptomgr.notests`;
+  return `kernel_path=${root}/boot/vmlinuz-${version},initrd_path=${dir}/devices.initrd,kernel_args=cryptomgr.notests`;
 }

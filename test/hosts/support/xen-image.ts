@@ -61,7 +61,7 @@ export function writeInitrd(file: string, init: string, modules: readonly string
 }
 
 /** Decompressing a kernel takes long under emulation, and Xen also boots the ELF file inside it. */
-export function decompressKernel(from: string, to: string): void {
+function decompressKernel(from: string, to: string): void {
   const image = fs.readFileSync(from);
   fs.writeFileSync(from, image.subarray(image.indexOf(Buffer.from('\xfd7zXZ\0', 'latin1'))));
   run(['sh', '-c', 'xz -dc --single-stream < "$0" > "$1"', from, to]);
