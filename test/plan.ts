@@ -232,7 +232,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/ballooning.test.ts': { seconds: 110, covers: ['memory'], needs: ['uml'], alone: true },
   'test/hosts/cloud-init.test.ts': { seconds: 400, covers: ['images'], needs: ['containers'], alone: true },
   'test/hosts/cpu-model.test.ts': { seconds: 90, covers: ['kvm'], needs: ['qemu10'] },
-  'test/hosts/devices.test.ts': { seconds: 120, covers: ['kvm', 'images'], needs: ['kernel'] },
+  'test/hosts/devices.test.ts': { seconds: 150, covers: ['kvm', 'images'], needs: ['kernel', 'uefi'] },
   'test/hosts/debian-guest.test.ts': { seconds: 900, covers: ['os'], alone: true, release_only: too_long },
   'test/hosts/drbd.test.ts': { seconds: 240, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },
   'test/hosts/drbd-driver.test.ts': { seconds: 260, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },

@@ -83,7 +83,7 @@ test('an external package has the hardware but no settings of Ganeti, and option
   const text = readFileSync(join(cwd, 'web', 'app.ovf'), 'utf8');
   const { firmware, memory_mib, disks, nics } = readDescriptor(text)[0]!;
   assert.deepEqual(
-    [firmware, memory_mib, disks[0]!.on_ide, nics.map(({ network }) => network)],
+    [firmware, memory_mib, disks[0]!.bus === 'ide', nics.map(({ network }) => network)],
     ['efi', 512, true, ['br0', 'lan']],
   );
   assert.doesNotMatch(text, /gnt:/);

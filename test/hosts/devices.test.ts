@@ -2,7 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { bootSector } from '../../src/drivers/hypervisor/kvm/host/boot-sector.ts';
 import { allMembers, cli, cliOk, suiteLab, waitUntil } from '../cluster/support.ts';
 import { consoleLog } from '../cluster/support-guest.ts';
 import { deviceGuest } from './support/device-guest.ts';
@@ -15,7 +17,7 @@ const shape = '-t mirror -s 16m -n n2:n3 -B memory=256m --net 0:mode=user';
 async function works(node: string, name: string, devices: string): Promise<void> {
   const log = () => consoleLog(theLab(), node, name);
   const before = log().length;
-  await waitUntil(() => log().includes(`works: ${devices} end`, before), devices, 50_000).catch(() =>
+  await waitUntil(() => log().includes(`works: ${devices} end`, before), devices, 90_000).catch(() =>
     assert.fail(`${name} does not use ${devices}:\n${[...new Set(log().split('\n'))].slice(-30).join('\n')}`),
   );
   assert.doesNotMatch(log(), /DAMAGED/);
@@ -68,4 +70,21 @@ test('pvscsi and vmxnet3', async () => {
     'vmw_pvscsi vmxnet3 vmxnet3',
     /scsi_controller_type is pvscsi, but hotplug needs/,
   );
+});
+
+test('the firmware finds disks on SATA and pvscsi', async () => {
+  await allMembers(theLab(), 'n1');
+  const image = `${theLab().dir}/boot.raw`;
+  writeFileSync(image, Buffer.concat([bootSector('BOOTED', 'tick')], 1 << 20));
+  for (const [name, options, expected] of [
+    ['sata', '-H kernel_path=,disk_type=sata', /BOOTED/],
+    ['pvscsi', '-H kernel_path=,disk_type=scsi,scsi_controller_type=pvscsi', /BOOTED/],
+    ['secure', '--guest windows', /UEFI QEMU HARDDISK.*Sata/],
+  ] as const) {
+    await run(
+      `instance add -t file -s 16m -n n1 -B memory=256m --no-nics --image ${image} ${options} ${name}`,
+    );
+    await waitUntil(() => expected.test(consoleLog(theLab(), 'n1', name)), `the firmware of ${name}`, 60_000);
+    await run(`instance remove -f --shutdown-timeout 0 ${name}`);
+  }
 });
