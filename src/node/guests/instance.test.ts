@@ -6,7 +6,7 @@ import { instanceAdd, now, stateWith, three_nodes } from '../../config/testing/f
 import { createOpenCaptures } from '../disks/open-captures.ts';
 import { ballooning_off } from '../memory/testing/off.ts';
 import type { ActionContext, ActionWorld } from '../steps/types.ts';
-import { createOs, startInstance, stopInstance } from './instance.ts';
+import { createOs, osRunOf, startInstance, stopInstance } from './instance.ts';
 
 const activation = {
   activate: async () => ({ kind: 'file', path: '/disk' }),
@@ -169,4 +169,18 @@ test('a guest does not start while an interrupted job still reads its disks', as
   setImmediate(reading.resolve);
   await started;
   assert.deepEqual(acts, ['read', 'start']);
+});
+
+test('an OS script does not get user data that is too large for its environment', () => {
+  const osparams_private = { 'cloud-init-user-data': 'x'.repeat(256 << 10), password: 'secret' };
+  const upgrade = { type: 'cluster-set', time: now, changes: { feature_level: 4 } } as const;
+  const state = stateWith(...three_nodes, upgrade, instanceAdd('web1', 'diskless', { osparams_private }));
+  const world = {
+    state,
+    unseal: String,
+    log_dir: '/logs',
+    env: { wall_s: () => now },
+  } as unknown as ActionWorld;
+  const run = osRunOf(world, { instance: 'instance-web1', reinstall: false, osparams: {} }, [], 'create');
+  assert.deepEqual(Object.keys(run.osparams), ['password']);
 });

@@ -76,6 +76,14 @@ test('every node reads what was sealed, and the log never has it in the clear; a
     assert.equal(key.unseal(String(sealed.osparams_secret.pin)), '4711');
   }
 
+  const sealOne = (key: string, value: string) =>
+    one.sealJobs([{ ops: [{ ...op, osparams_private: { [key]: value } }] }]);
+  const largest = 'x'.repeat(256 << 10);
+  await sealOne('cloud-init-user-data', largest);
+  await assert.rejects(sealOne('cloud-init-user-data', `${largest}x`), /256 KiB/);
+  await assert.rejects(sealOne('cloud-init-user-data-base64', '#!'), /not Base64/);
+  await assert.rejects(sealOne('root_pw', largest), /too long/);
+
   join(3, hosts[2].peer_id);
   const three = keyOf('node-3', hosts[2]);
   assert.throws(
