@@ -360,3 +360,48 @@ test('a report that was collected before a repair ended does not count as a cras
   assert.equal(rig.ops.length, 2);
   rig.stop();
 });
+
+test('repairs begin in waves, and those that keep failing do not crowd out the others', async () => {
+  const env = createTestEnv();
+  const state = createState();
+  const apply = (command) => {
+    const applied = state.apply(state.index + 1, command);
+    assert.ok(applied.ok, JSON.stringify(applied));
+    return { index: state.index, value: applied.value };
+  };
+  apply(init);
+  for (let at = 2; at <= 200; at++) [tokenAdd(`t${at}`), nodeJoin(at, `t${at}`)].forEach(apply);
+  for (let at = 1; at <= 28; at++)
+    apply(instanceAdd(`vm${at}`, 'diskless', { primary_node: `node-${at}`, nics: [] }));
+  const ofNodes = (facts) =>
+    new Map(state.list('nodes').map(({ uuid }) => [uuid, { uuid, boot: 1, ...facts }]));
+  const tried = new Set();
+  const loop = createHaLoop({
+    ...{ env, machine: { state }, term: 1, since_ms: env.now_ms(), self_member: 1, self_boot: 1 },
+    clocksOff: () => new Map(),
+    votesAlone: () => false,
+    isOverloaded: () => true,
+    granter: {
+      heard: () =>
+        ofNodes({ heard_at_ms: env.now_ms(), lease_ms: 10_000, guard_slack_ms: 2_000, kill_ms: 1_000 }),
+      live: () => ofNodes({ age_ms: 0, guests: [] }),
+    },
+    async propose(command) {
+      const applied = apply(command);
+      for (const { id: job, ops } of state.find('jobs', 'open')) {
+        const time = env.wall_s();
+        tried.add(ops[0].input.instance_name);
+        apply({ type: 'job-start', time, job, locks: [] });
+        apply({ type: 'op-start', time, job, op: 0, version: 1 });
+        apply({ type: 'op-end', time, job, op: 0, status: 'error', result: null });
+        apply({ type: 'job-end', time, job, status: 'error' });
+      }
+      return applied;
+    },
+  });
+  await env.advance(5_000);
+  assert.equal(tried.size, 16);
+  await env.advance(20_000);
+  assert.equal(tried.size, 28);
+  loop.stop();
+});

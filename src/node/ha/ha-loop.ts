@@ -156,13 +156,18 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     await Promise.all(actions.filter((action) => !('instance' in action)).map(perform));
     if (stopped) return;
     // That took time, in which another job may have moved an instance.
-    const wanted = actions.filter((action) => 'instance' in action && !hasMoved(seen, action.instance));
+    const wanted = actions
+      .filter((action) => 'instance' in action)
+      .filter(({ instance }) => !hasMoved(seen, instance));
     const admitted = admit(wanted.length, {
       now_ms: env.now_ms(),
       nodes: seen.nodes.length,
       ha: cluster.ha,
       is_overloaded: deps.isOverloaded?.() === true,
     });
+    // Repairs that keep failing would otherwise fill every wave.
+    const failures = (uuid: string): number => seen.failures.get(uuid)?.count ?? 0;
+    if (admitted < wanted.length) wanted.sort((a, b) => failures(a.instance) - failures(b.instance));
     await Promise.all(wanted.slice(0, admitted).map(perform));
     await handleReturned(seen);
     await handleDegraded({ ...seen, memory, busy: view.occupied() });
