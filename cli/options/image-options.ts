@@ -29,19 +29,10 @@ export interface ImageOptions {
 /** A line of `authorized_keys`, which may begin with options. */
 const public_key = /(^|\s)(ssh|ecdsa|sk)-[\w@.-]+\s+AAAA[A-Za-z0-9+/]+=*(\s|$)/;
 
-function onlyUserData(path: string, earlier?: string): string {
-  if (earlier === undefined) return path;
-  throw usageError('--user-data can be given only once', 'join the files with cloud-init devel make-mime');
-}
-
 export function addCloudInitOptions(command: Command): Command {
   return command
     .option('--ssh-key <file>', 'file with public SSH keys for cloud-init; can be repeated', collect)
-    .option(
-      '--user-data <file>',
-      'file with user data for cloud-init or another reader, up to 256 KiB',
-      onlyUserData,
-    )
+    .option('--user-data <file>', 'file with user data for cloud-init or another reader, up to 256 KiB')
     .option(
       '--dns <addresses>',
       'name servers for cloud-init, separated by commas; can be repeated',
