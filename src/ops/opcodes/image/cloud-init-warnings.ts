@@ -143,8 +143,6 @@ export function* reinstallWarnings(
 
 export function* gatewayWarnings(state: StateView, before: Network, after: Network): Iterable<string> {
   if (before.gateway === after.gateway && before.gateway6 === after.gateway6) return;
-  const is_affected = ({ osparams, nics }: Guest): boolean =>
-    usesCloudInit(osparams) && nics.some(({ network }) => network === after.uuid);
-  if (state.list('instances').some(is_affected))
+  if (state.find('instances', `network ${after.uuid}`).some(({ osparams }) => usesCloudInit(osparams)))
     yield `guests with ${when}=every-boot get the new gateway at their next start; in other guests, change it yourself`;
 }
