@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdir, open, readFile, writeFile } from 'node:fs/promises';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { createUserNetworkDriver } from '../../../network/user.ts';
@@ -64,7 +65,24 @@ test('a copy that cannot load the state is reported, and the guest can continue 
     0,
   );
   const door = await target.driver.migration.endpoint(guest.name);
-  await source.driver.migration.send(guest.name, door, limits, nothing, never);
+  // Like a network's buffers, the relay takes the source's last bytes even if the copy has already exited.
+  const relay = createServer((near) => {
+    const far = connect(door.port, loopback).on('error', nothing);
+    near
+      .on('error', nothing)
+      .on('data', (bytes) => far.write(bytes))
+      .on('end', () => far.end());
+    far.pipe(near, { end: false });
+  });
+  await once(relay.listen(0, loopback), 'listening');
+  t.after(() => relay.close());
+  await source.driver.migration.send(
+    guest.name,
+    { ...door, port: relay.address().port },
+    limits,
+    nothing,
+    never,
+  );
   assert.match(
     (await target.driver.migration.loadProblem!(guest.name, 20_000)) ?? '',
     /QEMU exited.*load of migration failed/s,
