@@ -99,6 +99,14 @@ test('starts, pauses with CPUs really still, resumes, resets, stops', { skip }, 
   }
   await assert.rejects(driver.cleanup(name), (error: DriverError) => error.code === 'exists');
 
+  await driver.whilePaused(name, 60_000, async () => {
+    assert.equal(await state(rig), 'running', 'the brief pause for a snapshot is not reported');
+    await driver.pause(name, 5_000);
+    assert.equal(await state(rig), 'paused', 'a pause for fencing is reported during a snapshot');
+  });
+  assert.equal(await state(rig), 'paused');
+  await driver.resume(name);
+
   await driver.pause(name, 5_000);
   assert.equal(await state(rig), 'paused');
   const still = (await stat(consoleLog(rig))).size;

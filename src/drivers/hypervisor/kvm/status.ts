@@ -26,6 +26,8 @@ interface Observed {
   own_pause?: boolean;
   /** The guest has run since {@link GuestStatus.whilePausedBetweenTurns} last began. */
   resumed?: boolean;
+  /** {@link GuestStatus.whilePausedBetweenTurns} is in progress. */
+  brief_pause?: boolean;
   /** Its own pause is over, but the monitor did not answer then. */
   resume_owed?: boolean;
   console_checked_ms?: number;
@@ -82,7 +84,9 @@ export class GuestStatus {
       const screen_port = await screenPort(client, guest.hvparams, timeout_ms);
       this.#note(name, { details: { memory_mib, ...(screen_port && { screen_port }) } });
     }
-    return status;
+    // The leader would keep showing a pause for a snapshot until the next report, after the guest has resumed.
+    const { own_pause, brief_pause } = this.#observed.get(name) ?? {};
+    return status === 'paused' && own_pause && brief_pause ? 'running' : status;
   }
 
   /** Asks the monitor if it is free; otherwise answers the last known state. */
@@ -186,7 +190,7 @@ export class GuestStatus {
     const timer = setTimeout(() => end().catch(() => undefined), limit_ms);
     try {
       await this.#guests.monitor(name, async (client) => {
-        this.#note(name, { resumed: false, resume_owed: false });
+        this.#note(name, { resumed: false, resume_owed: false, brief_pause: true });
         if ((await queryStatus(client, limit_ms)) !== 'running') return;
         this.#note(name, { own_pause: true });
         await client.execute('stop', undefined, limit_ms);
@@ -200,6 +204,7 @@ export class GuestStatus {
     } finally {
       clearTimeout(timer);
       await end().catch(() => this.#note(name, { resume_owed: true }));
+      this.#note(name, { brief_pause: false });
     }
   }
 
