@@ -3,7 +3,7 @@ import { oneLine } from '../../src/text/escape.ts';
 import { formatSize } from '../options/sizes.ts';
 import type { Row } from './fields.ts';
 
-/** A fact without a value is left out. */
+/** A fact without a value is left out. A list is printed as one line for each item. */
 export type Fact = readonly [label: string, value: unknown];
 
 export const list = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
@@ -19,13 +19,15 @@ export function parameters(values: unknown): readonly Fact[] {
   return Object.entries(record(values)).map(([name, value]) => [name, value === '' ? "''" : value]);
 }
 
+function factLines([label, value]: Fact, width: number): readonly string[] {
+  const [first, ...rest] = [value].flat().map((line) => oneLine(String(line)));
+  const indent = ' '.repeat(width + 3);
+  return [`  ${`${label}:`.padEnd(width)} ${first ?? ''}`, ...rest.map((line) => line && indent + line)];
+}
+
 export function section(heading: string, facts: readonly Fact[]): readonly string[] {
   const given = facts.filter(([, value]) => isGiven(value));
   if (given.length === 0) return [];
   const width = Math.max(15, ...given.map(([label]) => label.length + 1));
-  return [
-    '',
-    heading,
-    ...given.map(([label, value]) => `  ${`${label}:`.padEnd(width)} ${oneLine(String(value))}`),
-  ];
+  return ['', heading, ...given.flatMap((fact) => factLines(fact, width))];
 }

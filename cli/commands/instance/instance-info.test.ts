@@ -23,3 +23,9 @@ test('instance info begins with state, node, memory, CPUs and addresses, and gro
     '  Disk 0:         10.0 GiB',
   ]);
 });
+
+test('a description keeps its lines, indented and without control characters', () => {
+  const lines = instanceInfoLines({ name: 'web1', description: 'Shop\r\n\nState: \u001b[2J\rup\n' });
+  assert.deepEqual(lines.slice(1, 4), ['  Description:    Shop', '', '                  State: ?[2J?up']);
+  assert.match(lines[4]!, /^ {2}\w+:/);
+});

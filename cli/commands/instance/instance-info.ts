@@ -55,7 +55,7 @@ function summary(row: Row): readonly Fact[] {
   const memory = minmem === maxmem ? size(maxmem) : `${size(minmem)} to ${size(maxmem)}`;
   const group = row['pnode.group'];
   return [
-    ['Description', row.description],
+    ['Description', row.description && String(row.description).trimEnd().split(/\r?\n/)],
     ['State', stateOf(row)],
     ['Node', isGiven(group) ? `${row.pnode} (group ${group})` : row.pnode],
     ['Unreachable since', isGiven(row.unknown_since) ? formatTime(row.unknown_since) : ''],
