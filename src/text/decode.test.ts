@@ -43,3 +43,8 @@ test('JSON that is nested too deep is refused; brackets in strings do not count'
   const value = [`\\"${'['.repeat(200)}`];
   assert.deepEqual(parseJson(JSON.stringify(value)), value);
 });
+
+test('XML with a NUL byte is not called a web page', () => {
+  const ovf = `<?xml version="1.0"?><Envelope>${' '.repeat(600)}\0</Envelope>`;
+  assert.throws(() => decodeText(Buffer.from(ovf)), /contains NUL bytes/);
+});

@@ -48,7 +48,8 @@ function characters(bytes: Uint8Array, lenient: boolean): string {
   // Only now: a password may well begin like an archive.
   const format = fileFormatOf(bytes);
   const binary = bytes.includes(0);
-  if (format !== null) throw new TextError(`it is ${format.name}: expected text; ${format.advice}`);
+  if (format !== null && !(binary && format.is_text))
+    throw new TextError(`it is ${format.name}: expected text; ${format.advice}`);
   if (encoding === 'utf-32') throw new TextError('it is UTF-32 or binary data: save it as UTF-8 text');
   if (encoding !== 'utf-8') throw new TextError('it is damaged UTF-16: save it as UTF-8');
   if (binary) throw new TextError('it contains NUL bytes: expected UTF-8 text');

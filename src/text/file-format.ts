@@ -5,6 +5,8 @@ export interface FileFormat {
   readonly name: string;
   /** What to do with such a file. */
   readonly advice: string;
+  /** Present if the format is text, which cannot explain a NUL byte. */
+  readonly is_text?: true;
   /** The program that Skein unpacks it with, where it is a disk image. */
   readonly decompressor?: string;
   /** Present if Skein can take a disk image out of it. */
@@ -63,8 +65,14 @@ const formats: readonly Entry[] = [
     /^(\xef\xbb\xbf)?\s*<(!doctype|!--|\?xml|html|head|body|title|meta|script|h1)[^\0]*$/i,
     'a web page (HTML or XML)',
     'check the address that it was downloaded from, and whether that needs a login',
+    { is_text: true },
   ],
-  [/^version https:\/\/git-lfs\./, 'a Git LFS pointer', 'fetch the real file first (git lfs pull)'],
+  [
+    /^version https:\/\/git-lfs\./,
+    'a Git LFS pointer',
+    'fetch the real file first (git lfs pull)',
+    { is_text: true },
+  ],
 ];
 
 /** null if the bytes are in none of the known formats. */
