@@ -25,6 +25,7 @@ import {
 } from './guest-directory.ts';
 import { command_timeout_ms, firstContact, queryStatus } from './guest-monitor.ts';
 import { type GuestProcesses, guestIdentity } from './guest-processes.ts';
+import { hasRemoteCdrom } from './hardware/cdrom-drives.ts';
 import { type Networks, networkOf, nicsDown, nicsUp } from './hardware/guest-nics.ts';
 import { withHardware } from './hardware/hardware-revision.ts';
 import { asBooted } from './hardware/helper-guest.ts';
@@ -254,6 +255,5 @@ async function checkSameGuest(
 
 /** The address of a proxy may have a password, so QEMU gets it only if it reads a CD-ROM from a URL. */
 function cdromVariables({ hvparams }: GuestSpec): Record<string, string> {
-  const images = [hvparams['cdrom_image_path'], hvparams['cdrom2_image_path']];
-  return images.some((image) => /^(http|ftp)s?:\/\//.test(String(image))) ? siteVariables() : {};
+  return hasRemoteCdrom(hvparams) ? siteVariables() : {};
 }

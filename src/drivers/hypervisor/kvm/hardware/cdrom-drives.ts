@@ -1,7 +1,11 @@
 /** The CD-ROM drives of a guest. A drive whose medium was ejected stays until the guest stops. Pure. */
 
-import { cdrom_images } from '../../../../config/hypervisors/kvm-values.ts';
+import { cdrom_images, isUrl } from '../../../../config/hypervisors/kvm-values.ts';
 import type { GuestSpec } from '../../types.ts';
+
+export function hasRemoteCdrom(hvparams: GuestSpec['hvparams']): boolean {
+  return cdrom_images.some((name) => isUrl(hvparams[name]));
+}
 
 /** `path` is empty for an empty drive. */
 export function cdromDrives({ hvparams, media }: GuestSpec): readonly { index: number; path: string }[] {
