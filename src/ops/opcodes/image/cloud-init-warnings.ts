@@ -96,9 +96,15 @@ export function* creationWarnings(
 }
 
 /** For an instance whose disks are a copy of another's. */
-export function* copyWarnings({ nics, osparams }: Guest): Iterable<string> {
+export function* copyWarnings(state: StateView, guest: Guest): Iterable<string> {
+  const { osparams } = guest;
+  const nics = linkedNics(state, guest);
+  // In the mode `user`, each guest has a DHCP server of its own.
+  const shares_server = guestNetwork(nics).some(({ dhcp }, index) => dhcp && nics[index]!.mode !== 'user');
   if (nics.length > 0 && !(usesCloudInit(osparams) && osparams[when]))
     yield 'the copy keeps the /etc/machine-id of its source and may get the same DHCP lease; if it uses DHCP, empty that file in the copy and restart it';
+  else if (shares_server)
+    yield 'if the guest uses systemd-networkd without netplan, the copy may get the DHCP lease of its source; in that case, empty /etc/machine-id in the copy and restart it';
 }
 
 function howToApply(before: Guest, { name, osparams }: Guest): string {

@@ -74,3 +74,12 @@ test('long keys, binary user data and the network settings need feature level 4'
   for (const change of [keys, binary, { osparams: { 'cloud-init-network': 'every-boot' } }])
     assert.match(await modify(change), /needs feature level 4/);
 });
+
+test('a clone with cloud-init is warned of its DHCP identity only if it shares a DHCP server', async () => {
+  const { run, add } = await setUp();
+  const clone = (name: string) => run('INSTANCE_CLONE', { instance_name: name, new_name: `${name}2` });
+  await add('web');
+  assert.match(await clone('web'), /^success.*systemd-networkd without netplan.*machine-id/);
+  await add('db', { nics: [{ mode: 'user' }] });
+  assert.match(await clone('db'), /^success(?!.*machine-id)/);
+});

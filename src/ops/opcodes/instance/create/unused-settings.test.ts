@@ -92,3 +92,27 @@ test('a description survives a commit and a clone, and blocks a downgrade until 
   assert.match(await set('web', text), /needs feature level 4/);
   assert.match(await create('db', { skein_description: text }), /description is left out/);
 });
+
+test('a dry run warns of the replaced template and of unused settings', async () => {
+  const { create, instance, enable } = setUp([]);
+  await enable('sharedfile', 'file');
+  const log = await create('web', { dry_run: true, osparams: { 'cloud-init-dns': '192.0.2.53' } });
+  assert.match(log, /gets file.*no effect without -O cloud-init=yes/);
+  assert.equal(instance('web'), undefined);
+});
+
+test('a NIC is warned of the settings that its mode ignores, when it is added or changed', async () => {
+  const { create, run } = setUp();
+  const modify = (...change: unknown[]) =>
+    run('INSTANCE_SET_PARAMS', { instance_name: 'web', nics: [change] });
+  const nics = [{ vlan: '5' }, { mode: 'routed', ip: '192.0.2.5', link: '100', vlan: '6' }];
+  const warnings = (log: string) => log.match(/NIC \d: [^"]*/g);
+  assert.deepEqual(warnings(await create('web', { nics })), [
+    'NIC 1: vlan=6 has no effect in the mode routed',
+  ]);
+  assert.deepEqual(warnings(await modify('modify', 0, { mode: 'user', link: 'br1' })), [
+    'NIC 0: link=br1 has no effect in the mode user',
+    'NIC 0: vlan=5 has no effect in the mode user',
+  ]);
+  assert.equal(warnings(await modify('add', -1, { mode: 'user' })), null);
+});

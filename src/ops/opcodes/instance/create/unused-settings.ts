@@ -5,13 +5,14 @@ import { ignoredTags } from '../../../planning/ignored-tags.ts';
 import { groupOfNode } from '../../common/lookup.ts';
 import { unusedSubDirectory } from '../../disk/sub-directory.ts';
 import { copyWarnings, creationWarnings } from '../../image/cloud-init-warnings.ts';
+import { unusedNicSettings } from '../unused-nic-settings.ts';
 import type { CreateParams } from './create-params.ts';
 import type { Plan } from './create-plan.ts';
 
 export function unusedSettings(state: StateView, given: CreateParams, plan: Plan): readonly string[] {
   const { instance, disks, node_name } = plan;
   const { group_name, data_source } = given;
-  const found = [...ignoredTags(instance.tags)];
+  const found = [...ignoredTags(instance.tags), ...unusedNicSettings(state, instance.nics)];
   const group = groupOfNode(state, instance.primary_node);
   if (group_name !== null && group_name !== group?.name && group_name !== group?.uuid)
     found.push(
@@ -33,6 +34,6 @@ export function unusedSettings(state: StateView, given: CreateParams, plan: Plan
   );
   const is_copy =
     data_source.kind === 'clone' || (data_source.kind === 'backup' && instance.original_uuid === undefined);
-  if (is_copy) found.push(...copyWarnings(instance));
+  if (is_copy) found.push(...copyWarnings(state, instance));
   return found;
 }

@@ -75,6 +75,7 @@ import { openScreenWarning } from '../open-console.ts';
 import { neededOs } from '../os-check.ts';
 import { osImageIn } from '../os-image.ts';
 import { trunkWarning } from '../trunk-warning.ts';
+import { unusedNicSettings } from '../unused-nic-settings.ts';
 import { type PlugWish, whenToPlug } from './device-plug.ts';
 import { planResize, resizeGuest } from './live-resize.ts';
 import { planMemory, setMemory } from './runtime-memory.ts';
@@ -272,6 +273,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       checkExclusive(ctx, instance.owner.node, { ...instance, ...changes }, instance);
       if (instance.forthcoming) await admitLarger(ctx, instance, changes, devices);
       const after = { ...instance, ...changes, nics: devices?.nics ?? instance.nics };
+      const unused = unusedNicSettings(ctx.state, after.nics, instance.nics);
       const cloud_init = [
         ...changeWarnings(ctx.state, instance, after, { ...given.osparams, ...given.osparams_private }),
       ];
@@ -279,6 +281,7 @@ export const instanceSetParams: Opcode<SetParams> = {
         uuid: instance.uuid,
         changes,
         ...(cloud_init.length > 0 && { cloud_init }),
+        ...(unused.length > 0 && { unused }),
         devices,
         trunk: devices?.links.length
           ? trunkWarning(ctx.state, { ...instance, ...changes }, devices.nics ?? [])
@@ -322,6 +325,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     const balloon_last = plan.resize?.args.memory !== undefined;
     if (plan.memory && !balloon_last) await setMemory(ctx, start.node, plan.memory);
     if (plan.warning) await ctx.log(plan.warning, 'warning');
+    for (const warning of plan.unused ?? []) await ctx.log(warning, 'warning');
     if (plan.trunk) await ctx.log(plan.trunk, 'warning');
     const open_screen = openScreenWarning(start.hvparams, given.hvparams);
     if (open_screen) await ctx.log(open_screen, 'warning');
