@@ -135,21 +135,3 @@ test('a restore of an instance that was created from an image writes only the ba
   const writes = world.calls.map(({ verb }) => verb).filter((verb) => /^(backup\.load|os\.)/.test(verb));
   assert.deepEqual(writes, ['backup.load']);
 });
-
-test('a console on 127.0.0.1 needs no trust, unlike one on the network or in a directory', () => {
-  const refused = (vnc_bind_address: string) => {
-    const windows = {
-      machine_version: 'q35',
-      hyperv: true,
-      disk_type: 'sata',
-      cdrom_disk_type: 'sata',
-      nic_type: 'e1000e',
-      usb_mouse: 'tablet',
-    };
-    const saved = { hypervisor: 'kvm', hvparams: { ...windows, vnc_bind_address } };
-    return hostSettings(saved as unknown as InstanceBackup, {});
-  };
-  assert.deepEqual(refused('127.0.0.1'), []);
-  for (const address of ['0.0.0.0', '/run/vnc', '127.0.0.1,to=9'])
-    assert.deepEqual(refused(address), ['vnc_bind_address']);
-});

@@ -47,8 +47,6 @@ export function matchDisks(saved: Sized, present: Sized, pending: readonly strin
 /** Free text that only the guest sees. */
 const guest_texts =
   /^(kernel_args|root_path|boot_order|cpu_type|cpu_mask|machine_version|keymap|soundhw|vga)$/;
-/** Skein sets this for installers and appliances. Another value could expose the console or name a directory of the host. */
-const local_console = 'vnc_bind_address=127.0.0.1';
 const unconfined = /^(sandbox=false|use_chroot=false|use_bootloader=true|security_model=.*)$/;
 
 /**
@@ -61,7 +59,6 @@ export function hostSettings({ hypervisor, hvparams }: InstanceBackup, trusted: 
   return Object.keys(hvparams).filter((name) => {
     const value = hvparams[name];
     if (value === trusted[name] || !Object.hasOwn(table, name)) return false;
-    if (`${name}=${value}` === local_console) return false;
     const is_free_text = typeof value === 'string' && value !== '' && table[name]!.choices === undefined;
     return unconfined.test(`${name}=${value}`) || (is_free_text && !guest_texts.test(name));
   });
