@@ -69,6 +69,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/node/host/version.ts'),
       all('src/drivers/host/host-check.ts'),
       all('src/drivers/image/raw-file.ts'),
+      all('src/drivers/outbound/request.ts'),
       all('src/config/cluster/cluster-parameters.ts'),
       all('src/config/ha/ha-parameters.ts'),
       all('src/config/instances/os-parameters.ts'),

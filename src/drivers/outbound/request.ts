@@ -11,12 +11,15 @@ import { hostTrust } from './site-settings.ts';
 
 export interface OutboundRequest {
   readonly headers: Readonly<Record<string, string>>;
-  /** Makes it a POST request. */
+  /** The default is POST with a body, and GET without one. */
+  readonly method?: string;
   readonly body?: string;
   /** Replaces the host's CAs for the server. */
   readonly ca?: string | undefined;
   /** Ends the connection at any stage. The caller sets the time limit with it. */
   readonly signal: AbortSignal;
+  /** Called when the connection is established and the request has been written. */
+  readonly onSent?: () => void;
 }
 
 /** The error for a name with several addresses has no message. */
@@ -39,7 +42,7 @@ async function throughProxy(proxy: ProxyServer, url: URL, signal: AbortSignal): 
 /** Resolves when the headers of the answer have arrived. It follows no redirect. */
 export async function sendRequest(
   url: URL,
-  { headers, body, ca, signal }: OutboundRequest,
+  { method, headers, body, ca, signal, onSent }: OutboundRequest,
 ): Promise<IncomingMessage> {
   const proxy = proxyFor(url);
   const trust = url.protocol === 'https:' && (ca ? { ca } : { secureContext: await hostTrust() });
@@ -51,7 +54,7 @@ export async function sendRequest(
     request(url, {
       // The socket does the TLS.
       protocol: 'http:',
-      method: body === undefined ? 'GET' : 'POST',
+      method: method ?? (body === undefined ? 'GET' : 'POST'),
       path: `${is_forwarded ? url.origin : ''}${url.pathname}${url.search}`,
       headers: {
         host: url.host,
@@ -64,6 +67,7 @@ export async function sendRequest(
         trust ? connectTls({ ...server, ...trust, socket }) : (socket ?? connect(server)),
       signal,
     })
+      .on('finish', () => onSent?.())
       .on('response', resolve)
       .on('error', (error) => reject(new Error(reasonOf(error))))
       .end(body);

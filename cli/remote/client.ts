@@ -1,0 +1,120 @@
+/** A client of the remote API for workstations. It moves on to the next node when one fails or has no leader. */
+
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { sendRequest } from '../../src/drivers/outbound/request.ts';
+import { decodeStream } from '../../src/text/decode.ts';
+import { input_limits } from '../../src/text/input-limits.ts';
+import { endpointUrl, type RemoteSettings } from './settings.ts';
+
+export class RemoteError extends Error {
+  /** The status of Skein's own refusal. It is null if no node gave an answer, so a change may or may not have been made. */
+  readonly status: number | null;
+  constructor(message: string, status: number | null) {
+    super(message);
+    this.name = 'RemoteError';
+    this.status = status;
+  }
+}
+
+export interface RequestOptions {
+  readonly body?: unknown;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface RemoteClient {
+  /** Every attempt has the same `Idempotency-Key`, so a job is submitted only once. @throws RemoteError */
+  request<T = unknown>(method: string, path: string, options?: RequestOptions): Promise<T>;
+}
+
+type Attempt = { readonly value: unknown } | { readonly failure: string; readonly may_pass: boolean };
+
+const connect_timeout_ms = 5_000;
+/** A node waits up to half a minute for a leader before it answers. */
+const answer_timeout_ms = 40_000;
+const retry_pause_ms = 500;
+const transient_statuses = new Set([408, 429, 502, 503, 504]);
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/** A proxy's or another server's 404 must not be taken for Skein's statement that an object is gone. */
+function readAnswer(status: number, text: string): Attempt {
+  const value = parsed(text);
+  if (status >= 200 && status < 300 && value !== undefined) return { value };
+  const { code, message, explain } = (value ?? {}) as Record<string, unknown>;
+  const may_pass = transient_statuses.has(status);
+  if (code !== status || typeof explain !== 'string')
+    return { failure: `the answer, with HTTP status ${status}, is not from Skein's API`, may_pass };
+  const failure = explain || String(message);
+  if (may_pass) return { failure, may_pass };
+  throw new RemoteError(failure, status);
+}
+
+async function attempt(
+  url: URL,
+  { token, ca }: RemoteSettings,
+  { method, key, body, signal }: RequestOptions & { readonly method: string; readonly key: string },
+): Promise<Attempt> {
+  const slow = new AbortController();
+  const timers = [connect_timeout_ms, answer_timeout_ms].map((ms) =>
+    setTimeout(() => slow.abort(`it did not answer within ${ms / 1000} s`), ms),
+  );
+  const json = body === undefined ? '' : JSON.stringify(body);
+  const headers = {
+    'idempotency-key': key,
+    'content-type': 'application/json',
+    'content-length': String(Buffer.byteLength(json)),
+    ...(token && { authorization: `Bearer ${token}` }),
+  };
+  try {
+    const response = await sendRequest(url, {
+      ...{ method, headers, ca, body: json },
+      signal: AbortSignal.any([slow.signal, ...(signal ? [signal] : [])]),
+      onSent: () => clearTimeout(timers[0]),
+    });
+    return readAnswer(response.statusCode ?? 0, await decodeStream(response, input_limits.cluster_file));
+  } catch (error) {
+    signal?.throwIfAborted();
+    if (error instanceof RemoteError) throw error;
+    const failure = slow.signal.aborted ? String(slow.signal.reason) : (error as Error).message;
+    return { failure, may_pass: !/certificate|ENOTFOUND/.test(failure) };
+  } finally {
+    timers.forEach(clearTimeout);
+  }
+}
+
+/** @throws Error if a setting is invalid */
+export function createRemoteClient(settings: RemoteSettings): RemoteClient {
+  const { token = '', timeout_ms = 120_000 } = settings;
+  let urls = settings.endpoints.map(endpointUrl);
+  if (urls.length === 0) throw new Error('no endpoint is given: name at least one node of the cluster');
+  if (/[^!-~]/.test(token))
+    throw new Error('the token is invalid: expected the line that skein token add printed');
+  return {
+    async request<T>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
+      const deadline_ms = performance.now() + timeout_ms;
+      const call = { ...options, method, key: randomUUID() };
+      for (;;) {
+        const failures: string[] = [];
+        let may_pass = false;
+        for (const url of urls) {
+          const result = await attempt(new URL(`${url.origin}${path}`), settings, call);
+          if ('value' in result) return result.value as T;
+          // Later requests need not wait for a dead node first.
+          urls = [...urls.filter((other) => other !== url), url];
+          failures.push(`${url.host}: ${result.failure}`);
+          may_pass ||= result.may_pass;
+        }
+        if (!may_pass || performance.now() >= deadline_ms)
+          throw new RemoteError(`cannot use the cluster's API (${failures.join('; ')})`, null);
+        await sleep(retry_pause_ms, undefined, { signal: options.signal });
+      }
+    },
+  };
+}
