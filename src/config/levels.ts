@@ -43,6 +43,7 @@ const since = {
   'the description of an instance': 4,
   'the original UUID of an instance': 4,
   'a snapshot that is known to be of one instant': 4,
+  'the format of an alert target': 4,
   'a kept replica': 4,
   'a second ISO': 4,
   'more than 12 kB of user data or 4 kB of SSH keys': 4,

@@ -12,9 +12,9 @@ function table(titles: readonly string[], rows: readonly (readonly string[])[]):
 }
 
 export function targetLines({ targets }: Listing): readonly string[] {
-  const rows = targets.map(({ name, kind, min_severity, destination }) => [
+  const rows = targets.map(({ name, kind, format, min_severity, destination }) => [
     name,
-    kind,
+    format && format !== 'json' ? format : kind,
     min_severity,
     destination,
   ]);

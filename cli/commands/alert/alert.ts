@@ -71,14 +71,24 @@ function addCommand(parent: Command): Command {
     parent.command('add').alias('create'),
     { note: 'Post to Slack or Mattermost', line: 'skein alert target add chat --webhook-file hook-url.txt' },
     {
+      note: 'Post to Microsoft Teams',
+      line: 'skein alert target add teams --format teams --webhook-file hook-url.txt',
+    },
+    {
       note: 'Send critical alerts by mail',
       line: 'skein alert target add oncall --smtp mail.example.org --from skein@example.org --to ops@example.org --user skein --password-file password.txt --min-severity critical',
     },
   )
     .description('send alerts to a webhook or by mail')
     .argument('<name>')
-    .option('--webhook <url>', 'URL to post JSON to')
+    .option('--webhook <url>', 'URL to post to')
     .option('--webhook-file <file>', 'file with that URL, if it contains a secret (- for standard input)')
+    .addOption(
+      new Option(
+        '--format <format>',
+        'what the webhook expects (default: json, which Slack and Mattermost read)',
+      ).choices(['json', 'teams', 'ntfy', 'alertmanager']),
+    )
     .option('--header <header>', "HTTP header as 'NAME: VALUE'; may be repeated", collect)
     .option('--header-file <file>', 'file with one HTTP header on each line')
     .option('--smtp <host[:port]>', 'mail server (default port: 587, or 465 or 25, according to --tls)')

@@ -1,5 +1,6 @@
 /** Turns the options of `skein alert target add` into settings. Secrets can come from files, which keeps them out of `ps`. */
 
+import type { WebhookFormat } from '../../../src/config/alerts/alert-schemas.ts';
 import type { ApiMethods } from '../../../src/node/api/api-types.ts';
 import { cleanPem } from '../../../src/text/decode.ts';
 import { passwordLine } from '../../../src/text/password-line.ts';
@@ -10,6 +11,7 @@ type Settings = ApiMethods['alert.target-add']['params']['settings'];
 export interface TargetOptions {
   readonly webhook?: string;
   readonly webhookFile?: string;
+  readonly format?: WebhookFormat;
   readonly header?: readonly string[];
   readonly headerFile?: string;
   readonly smtp?: string;
@@ -41,11 +43,16 @@ function parseHeader(line: string): [string, string] {
 
 function webhookSettings(options: TargetOptions, read: ReadFile): Settings {
   refuseOptions(options, ['tls', 'from', 'to', 'user', 'passwordFile'], 'a webhook');
-  const { webhook, webhookFile = '', header = [], headerFile } = options;
+  const { webhook, webhookFile = '', format, header = [], headerFile } = options;
   const url = webhook ?? read(webhookFile, '--webhook-file').trim();
   const saved = headerFile === undefined ? [] : read(headerFile, '--header-file').split(/\r\n?|\n/);
   const lines = [...saved.filter((line) => line.trim() !== ''), ...header];
-  return { kind: 'webhook', url, headers: Object.fromEntries(lines.map(parseHeader)) };
+  return {
+    kind: 'webhook',
+    url,
+    ...(format && { format }),
+    headers: Object.fromEntries(lines.map(parseHeader)),
+  };
 }
 
 function readPassword(path: string, read: ReadFile): string {
@@ -58,7 +65,7 @@ function readPassword(path: string, read: ReadFile): string {
 }
 
 function mailSettings(options: TargetOptions, read: ReadFile): Settings {
-  refuseOptions(options, ['header', 'headerFile'], 'mail');
+  refuseOptions(options, ['format', 'header', 'headerFile'], 'mail');
   const { smtp = '', from, to, user, passwordFile } = options;
   const [, bracketed, plain, port] = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d+))?$/.exec(smtp) ?? [];
   const host = bracketed ?? plain;

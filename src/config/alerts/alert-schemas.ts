@@ -5,6 +5,8 @@ import { limits } from '../limits.ts';
 import type { Infer } from '../table-schema.ts';
 
 export const severity = z.enum(['warning', 'critical']);
+export const webhookFormat = z.enum(['json', 'teams', 'ntfy', 'alertmanager']);
+export type WebhookFormat = z.infer<typeof webhookFormat>;
 export const alertId = z.string().min(1).max(limits.alert_chars);
 const sentence = z.string().max(limits.alert_chars);
 
@@ -13,6 +15,8 @@ export const newAlertTarget = z.strictObject({
   /** Distinguishes it from an earlier target with the same name. */
   uuid: is.id,
   kind: z.enum(['webhook', 'mail']),
+  /** Repeats the format in the sealed settings, unless that is `json` (feature level 4). */
+  format: z.optional(webhookFormat),
   /** Where it sends to, without any secret. */
   destination: is.text,
   min_severity: severity,

@@ -5,8 +5,9 @@
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
+import { checkLevel, levelHas } from '../levels.ts';
 import { limits } from '../limits.ts';
-import { command } from '../store/declare-command.ts';
+import { command, type Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import * as schemas from './alert-schemas.ts';
@@ -19,13 +20,20 @@ function dropDelivered(draft: Draft): void {
       draft.delete('alerts', id);
 }
 
+export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  if (levelHas(level, 'the format of an alert target')) return;
+  for (const { format } of draft.values('alert_targets'))
+    if (format !== undefined) yield [13, `alert targets with the format ${format}; remove them first`];
+}
+
 export const commands = {
   /** A new target is told of all alerts that the table holds. */
   'alert-target-add': command({
     level: 3,
     fields: { target: schemas.newAlertTarget },
     apply(draft, { target }): void {
-      draft.cluster();
+      const { feature_level } = draft.cluster();
+      if (target.format !== undefined) checkLevel('the format of an alert target', feature_level);
       if (draft.get('alert_targets', target.name) !== undefined)
         refuse('exists', `alert target ${target.name} already exists`);
       draft.checkLimit('alert_targets');

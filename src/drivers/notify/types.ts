@@ -1,8 +1,11 @@
 /** How a message reaches people: by webhook or by mail. */
+import type { Alert, WebhookFormat } from '../../config/alerts/alert-schemas.ts';
 
 export interface WebhookSettings {
   readonly kind: 'webhook';
   readonly url: string;
+  /** The default is `json`. */
+  readonly format?: WebhookFormat | undefined;
   readonly headers: Readonly<Record<string, string>>;
   /** PEM certificates to trust instead of the usual CAs. */
   readonly ca?: string | undefined;
@@ -26,6 +29,8 @@ export interface Message {
   readonly subject: string;
   /** Plain text. */
   readonly body: string;
+  /** Absent in a test message. */
+  readonly alerts?: readonly Alert[];
   /** Further fields of a webhook's JSON. */
   readonly fields: Readonly<Record<string, unknown>>;
 }

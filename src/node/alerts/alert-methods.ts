@@ -12,7 +12,7 @@ import type { Health } from '../health/health-types.ts';
 import type { Member } from '../member-types.ts';
 import type { DeliveryFailure, TargetStatus, TestResult } from './alert-types.ts';
 import { owedTo, type Sender, testMessage } from './message.ts';
-import { destinationOf, parseSettings } from './target-settings.ts';
+import { destinationOf, formatOf, parseSettings } from './target-settings.ts';
 
 /** Resolves with the recipients that were refused. */
 type Post = (target: AlertTarget, write: (sender: Sender) => Message) => Promise<readonly string[]>;
@@ -31,7 +31,17 @@ async function targetStatus(
   return targets.map((target) => {
     const { name, kind, destination, min_severity, sent_at, delivered, uuid } = target;
     const pending = owedTo(target, delivered, state.list('alerts')).length;
-    return { name, kind, destination, min_severity, sent_at, pending, failure: failures.get(uuid) ?? null };
+    const format = kind === 'webhook' ? (target.format ?? 'json') : null;
+    return {
+      name,
+      kind,
+      format,
+      destination,
+      min_severity,
+      sent_at,
+      pending,
+      failure: failures.get(uuid) ?? null,
+    };
   });
 }
 
@@ -64,6 +74,7 @@ export const alert_methods = {
       await readState(member, false);
       const target = {
         ...{ name, uuid: member.env.uuid(), min_severity, kind: settings.kind },
+        ...formatOf(settings),
         destination: destinationOf(settings),
         settings: await member.seal(json),
       };

@@ -1,5 +1,5 @@
 /** What the local API reports about alert targets. */
-import type { AlertTarget } from '../../config/alerts/alert-schemas.ts';
+import type { AlertTarget, WebhookFormat } from '../../config/alerts/alert-schemas.ts';
 
 export interface DeliveryFailure {
   readonly error: string;
@@ -10,6 +10,8 @@ export interface DeliveryFailure {
 
 export interface TargetStatus
   extends Pick<AlertTarget, 'name' | 'kind' | 'destination' | 'min_severity' | 'sent_at'> {
+  /** Null for mail. */
+  readonly format: WebhookFormat | null;
   /** The number of alerts that it has not been told of yet. */
   readonly pending: number;
   /** Null if the leader's last attempt succeeded, or it has made none, or there is no leader. */

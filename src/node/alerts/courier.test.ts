@@ -17,7 +17,8 @@ const short = ({ subject, resolved_at }: Alert): string =>
 function world(...targets: readonly ReturnType<typeof aTarget>[]) {
   const [env, state] = [createTestEnv(), createState()];
   const run = (command: Command) => assert.ok(apply(state, command).ok, command.type);
-  run({ type: 'cluster-init', time: now, cluster: { ...cluster, feature_level: 3 }, group, node });
+  const feature_level = targets.some(({ format }) => format) ? 4 : 3;
+  run({ type: 'cluster-init', time: now, cluster: { ...cluster, feature_level }, group, node });
   for (const target of targets) run({ type: 'alert-target-add', time: now, target });
   const faults = new Map<string, 'refuses' | 'hangs' | 'no record'>();
   const attempts: string[] = [];
@@ -63,6 +64,28 @@ test('changes that follow each other give one message, and the state is then lef
   assert.deepEqual([await pass(100), state.index], [[], index]);
   change([], 'n1');
   assert.deepEqual([await pass(20), state.list('alerts').map(short)], [['a -n1'], ['+n2']]);
+});
+
+test('Alertmanager gets the active alerts every minute, also from a new leader, without log entries', async () => {
+  const { change, pass, state, newLeader } = world({ ...aTarget('a'), format: 'alertmanager' });
+  change([aNewAlert('n1'), aNewAlert('n2')]);
+  assert.deepEqual(await pass(15), ['a +n1+n2']);
+  const { index } = state;
+  assert.deepEqual([await pass(120), state.index], [['a +n1+n2', 'a +n1+n2'], index]);
+  change([], 'n1');
+  assert.deepEqual(await pass(40), ['a -n1+n2']);
+  newLeader();
+  assert.deepEqual(await pass(5), ['a +n2']);
+  change([], 'n2');
+  assert.deepEqual(await pass(300), ['a -n2']);
+});
+
+test('a format needs feature level 4', () => {
+  const target = { ...aTarget('a'), format: 'ntfy' };
+  assert.match(
+    JSON.stringify(apply(world().state, { type: 'alert-target-add', time: now, target })),
+    /needs feature level 4/,
+  );
 });
 
 test('changes that never stop are still sent', async () => {

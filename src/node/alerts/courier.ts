@@ -24,12 +24,20 @@ interface Route {
   /** A message for this serial was accepted. It is not sent again if only its record is missing. */
   accepted: number;
   not_before_ms: number;
+  repeat_at_ms: number;
   failure: Omit<DeliveryFailure, 'retry_in_s'> | null;
 }
 
 /** Changes that never stop are sent after this many times of gathering. */
 const most_gatherings = 6;
 const between_messages_ms = 30_000;
+const repeat_every_ms = 60_000;
+
+/** Alertmanager forgets an active alert unless it is sent again and again. */
+function toRepeat(target: AlertTarget, alerts: readonly Alert[]): readonly Alert[] {
+  if (target.format !== 'alertmanager') return [];
+  return owedTo(target, 0, alerts).filter(({ resolved_at }) => resolved_at === null);
+}
 
 /** 5 s, doubling to 5 minutes. */
 export const retryMs = (attempts: number): number => Math.min(300_000, 5_000 * 2 ** (attempts - 1));
@@ -50,7 +58,13 @@ export class Courier {
       if (!targets.some((target) => target.uuid === uuid)) this.#routes.delete(uuid);
     for (const target of targets) {
       const route = this.#routeOf(target);
-      if (route.busy || serial <= target.delivered) continue;
+      if (route.busy) continue;
+      const repeated = toRepeat(target, alerts);
+      if (serial <= target.delivered) {
+        if (repeated.length > 0 && now_ms >= Math.max(route.repeat_at_ms, route.not_before_ms))
+          void this.#deliver(route, target, repeated, serial, scale);
+        continue;
+      }
       if (route.waiting?.serial !== serial)
         route.waiting = { serial, changed_ms: now_ms, since_ms: route.waiting?.since_ms ?? now_ms };
       const gather_ms = this.#ports.gather_ms * scale;
@@ -60,7 +74,7 @@ export class Courier {
       );
       if (now_ms < Math.max(due_ms, route.not_before_ms)) continue;
       const owed = owedTo(target, Math.max(target.delivered, route.accepted), alerts);
-      void this.#deliver(route, target, owed, serial, scale);
+      void this.#deliver(route, target, [...new Set([...owed, ...repeated])], serial, scale);
     }
   }
 
@@ -79,6 +93,7 @@ export class Courier {
       waiting: null,
       accepted: 0,
       not_before_ms: 0,
+      repeat_at_ms: 0,
       failure: null,
     };
     this.#routes.set(uuid, route);
@@ -93,15 +108,17 @@ export class Courier {
     scale: number,
   ): Promise<void> {
     const { env, send, record } = this.#ports;
+    const is_new = serial > target.delivered;
     route.busy = true;
     try {
       if (owed.length > 0) {
         await send(target, owed);
         route.accepted = serial;
         route.not_before_ms = env.now_ms() + between_messages_ms * scale;
-        env.log('info', 'sent alerts', { target: target.name, count: owed.length });
+        route.repeat_at_ms = env.now_ms() + repeat_every_ms * scale;
+        if (is_new) env.log('info', 'sent alerts', { target: target.name, count: owed.length });
       }
-      await record(target, serial, route.accepted > target.delivered);
+      if (is_new) await record(target, serial, route.accepted > target.delivered);
       route.waiting = null;
       route.failure = null;
     } catch (error) {

@@ -81,6 +81,7 @@ export function alertMessage(sender: Sender, given: readonly Alert[]): Message {
   return {
     subject: printable(oneLine(subject)),
     body: printable([...paragraphs, footer(sender)].join('\n\n')),
+    alerts,
     fields: {
       ...sender,
       status: first.resolved_at === null ? 'firing' : 'resolved',

@@ -1,5 +1,6 @@
 /** Checks the settings of a new alert target. No message repeats a value, because any of them may be a secret. Pure. */
 import * as z from 'zod';
+import { type AlertTarget, webhookFormat } from '../../config/alerts/alert-schemas.ts';
 import type { NotifySettings } from '../../drivers/notify/types.ts';
 import { ApiFailure } from '../api/api-server.ts';
 
@@ -18,6 +19,7 @@ const isHeader = ([name, value]: [string, string]): boolean =>
 const webhook = z.object({
   kind: z.literal('webhook'),
   url: z.string().refine(isHttpUrl, 'expected one URL that begins with http:// or https://'),
+  format: webhookFormat.optional(),
   headers: z
     .record(z.string(), z.string())
     .refine(
@@ -56,6 +58,12 @@ export function parseSettings(given: unknown): NotifySettings {
   const { path, message } = parsed.error.issues[0]!;
   const what = path.length === 0 ? 'settings' : `setting "${String(path[0])}"`;
   throw new ApiFailure('invalid', `invalid ${what}: ${message}`, 'skein alert target add --help');
+}
+
+/** The default format is not stored, so that such a target needs only feature level 3. */
+export function formatOf(settings: NotifySettings): Pick<AlertTarget, 'format'> {
+  const format = settings.kind === 'webhook' ? settings.format : undefined;
+  return format === undefined || format === 'json' ? {} : { format };
 }
 
 /** What lists show. The path of a webhook's URL is often its secret. */
