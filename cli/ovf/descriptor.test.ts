@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { readDescriptor } from './descriptor.ts';
 import { hypervisorParams, instanceName, replacedDevices } from './machine-settings.ts';
 import { diskItem, envelope, item, memory, system } from './testing/packages.ts';
+import { writeDescriptor } from './write-descriptor.ts';
 
 const alone = (...hardware: string[]) => envelope([], [], system('vm', ...hardware));
 const withFile = (href: string) =>
@@ -13,6 +14,15 @@ const withFile = (href: string) =>
     ['o:diskId="d" o:fileRef="f"'],
     system('vm', memory(64), diskItem('d')),
   );
+
+test('an exported instance keeps its description, and is still known as Windows', () => {
+  const config = { name: 'pc', nics: [], beparams: { vcpus: 1, maxmem: 64 }, description: 'R&D <1>\nZürich' };
+  const read = (hyperv) => readDescriptor(writeDescriptor({ ...config, hvparams: { hyperv } }, [], true))[0];
+  assert.deepEqual(
+    [read('True').description, read('True').is_windows, read('False').is_windows],
+    [config.description, true, false],
+  );
+});
 
 test('each machine gets its own disks, in the order of its items', () => {
   const disks = [1, 2, 3].map(

@@ -36,6 +36,7 @@ export interface OvfNic {
 
 export interface OvfMachine {
   readonly name: string;
+  readonly description: string;
   readonly vcpus: number;
   readonly memory_mib: number;
   readonly firmware: 'bios' | 'efi';
@@ -169,6 +170,7 @@ class Descriptor {
     );
     return {
       name: childText(system, 'Name') ?? attribute(system, 'id') ?? '',
+      description: childText(children(system, 'AnnotationSection')[0], 'Annotation') ?? '',
       vcpus: vcpusOf(ofType(items, resource.cpu)),
       memory_mib: Math.ceil(memory_bytes / bytes_per_mib),
       firmware: firmwareOf(system),

@@ -21,8 +21,13 @@ export interface ExportOptions {
   readonly shutdown?: boolean;
 }
 
-function warningsAbout({ hvparams }: ExportConfig): readonly string[] {
+function warningsAbout({ hvparams, tags }: ExportConfig): readonly string[] {
+  const switches = ['hyperv', 'use_localtime']
+    .filter((name) => isOn(hvparams[name]))
+    .map((name) => `${name}=true`);
   return [
+    switches.length > 0 && `an OVA cannot hold all of its settings; import it with -H ${switches.join(',')}`,
+    tags.length > 0 && 'an OVA cannot hold its tags',
     hvparams['kernel_path'] &&
       'it boots a kernel from its host, so the OVA boots only if the disk has a boot loader',
     isOn(hvparams['tpm']) && 'an OVA cannot hold its TPM',
@@ -31,13 +36,17 @@ function warningsAbout({ hvparams }: ExportConfig): readonly string[] {
   ].filter((text): text is string => typeof text === 'string' && text !== '');
 }
 
-async function convert({ terminal }: Session, dir: string, path: string): Promise<void> {
+async function convert({ terminal }: Session, dir: string, path: string, description: string): Promise<void> {
   const config = readExportConfig(readTextFileSync(join(dir, config_file), input_limits.small_file));
   for (const warning of warningsAbout(config)) terminal.err(`WARNING: ${config.name}: ${warning}\n`);
-  await writePackage(dir, config, {
-    ...{ format: 'vmdk', gzip: false, external: true, output_dir: dirname(path), ova: basename(path) },
-    tell: (text) => terminal.err(`${text}\n`),
-  });
+  await writePackage(
+    dir,
+    { ...config, description },
+    {
+      ...{ format: 'vmdk', gzip: false, external: true, output_dir: dirname(path), ova: basename(path) },
+      tell: (text) => terminal.err(`${text}\n`),
+    },
+  );
 }
 
 async function exportTo(
@@ -48,7 +57,7 @@ async function exportTo(
 ): Promise<ExitStatus> {
   refuseExisting(path);
   accessSync(dirname(path), constants.W_OK);
-  const { name } = await session.queryOne('instance', instance);
+  const { name, description } = await session.queryOne('instance', instance);
   const { name: target_node } = await session.call('status', {});
   const skein_export_name = `ova-export-${randomBytes(4).toString('hex')}`;
   const op = { OP_ID: 'OP_BACKUP_EXPORT', instance_name: name, target_node, shutdown, skein_export_name };
@@ -66,7 +75,7 @@ async function exportTo(
       },
     );
     if (status !== exit_status.ok) return status;
-    await convert(session, dir, path);
+    await convert(session, dir, path, String(description ?? ''));
   } finally {
     await submitJobs(session, [[{ OP_ID: 'OP_BACKUP_REMOVE', instance_name: skein_export_name }]], {
       quiet: true,

@@ -28,6 +28,9 @@ export interface ImportOptions extends InstanceAddOptions {
   readonly tempDir: string;
 }
 
+/** The longest description that an instance can have. */
+const description_chars = 4_096;
+
 interface Planned {
   readonly name: string;
   readonly machine: OvfMachine;
@@ -65,6 +68,9 @@ function warningsOf(machine: OvfMachine, hvparams: Params, options: ImportOption
       ? ['the contents of the TPM are not imported, so an encrypted disk needs its recovery key']
       : []),
     ...(drops_template ? ['-t has no effect, because the machine has no disks'] : []),
+    ...(machine.description.length > description_chars
+      ? [`the description is cut after ${description_chars} characters`]
+      : []),
     ...machine.left_out.map((what) => `not imported: ${what}`),
   ];
 }
@@ -112,6 +118,9 @@ function createOp({ name, machine }: Planned, networks: readonly unknown[], opti
     networks.includes(network) ? { network, ip: 'pool' } : {},
   );
   return {
+    ...(machine.description !== '' && {
+      skein_description: machine.description.slice(0, description_chars).toWellFormed(),
+    }),
     ...given,
     disks,
     nics: options.net !== undefined || !options.nics ? given.nics : own_nics,

@@ -18,6 +18,9 @@ export interface DiskFile {
   readonly gzip: boolean;
 }
 
+/** Ganeti's exports have no description, so it comes from the instance. */
+export type Exported = ExportConfig & { readonly description?: string };
+
 type Lines = readonly string[];
 type Fields = Readonly<Record<string, string | number | null | undefined>>;
 
@@ -165,8 +168,21 @@ function ganetiSection(config: ExportConfig, networks: Lines): Lines {
   );
 }
 
+/** An instance does not store its guest type, but only Windows is given Hyper-V enlightenments. */
+function systemSections({ hvparams, description }: Exported): Lines {
+  // In CIM's list, 1 is "Other" and 102 is "Other 64-Bit". VMware's name stands for Windows 10 and later.
+  const os = isOn(hvparams['hyperv']) ? { 'ovf:id': 1, 'vmw:osType': 'windows9_64Guest' } : { 'ovf:id': 102 };
+  const Annotation = description?.replace(/(?![\t\n\r])\p{Cc}/gu, ' ');
+  return [
+    ...(Annotation
+      ? element('AnnotationSection', {}, info('The description'), texts('', { Annotation }))
+      : []),
+    ...element('OperatingSystemSection', os, info('The operating system')),
+  ];
+}
+
 /** @param external leaves out Ganeti's own section. @throws OvfError */
-export function writeDescriptor(config: ExportConfig, files: readonly DiskFile[], external: boolean): string {
+export function writeDescriptor(config: Exported, files: readonly DiskFile[], external: boolean): string {
   // Ganeti makes one NIC for each network, and takes its mode from the name.
   const networks = config.nics.map(({ network, link, mode }, at) =>
     external ? (network ?? link ?? 'default') : `${mode ?? 'nic'}${at}`,
@@ -209,8 +225,7 @@ export function writeDescriptor(config: ExportConfig, files: readonly DiskFile[]
       'VirtualSystem',
       { 'ovf:id': config.name },
       texts('', { Info: 'A virtual machine', Name: config.name }),
-      // 102 is "Other 64-Bit" in CIM's list.
-      element('OperatingSystemSection', { 'ovf:id': 102 }, info('The operating system')),
+      systemSections(config),
       hardware(config, files.length, networks, external ? 'vmx-13' : 'ganeti-ovf'),
     ),
   );

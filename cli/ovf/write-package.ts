@@ -12,7 +12,7 @@ import { create } from 'tar';
 import { type ExportConfig, type ExportDisk, isScriptDump } from '../../src/ganeti/export-config.ts';
 import { contentOf } from './package-files.ts';
 import { withScratch } from './scratch.ts';
-import { type DiskFile, writeDescriptor } from './write-descriptor.ts';
+import { type DiskFile, type Exported, writeDescriptor } from './write-descriptor.ts';
 import { OvfError } from './xml.ts';
 
 export interface PackageOptions {
@@ -80,11 +80,7 @@ async function publish(from: string, to: string): Promise<void> {
 }
 
 /** Resolves with the path of the OVA or the descriptor, which appears only when the package is complete. */
-export async function writePackage(
-  dir: string,
-  config: ExportConfig,
-  options: PackageOptions,
-): Promise<string> {
+export async function writePackage(dir: string, config: Exported, options: PackageOptions): Promise<string> {
   const { format, gzip, external, output_dir, ova, tell } = options;
   const { name } = config;
   if (!/^\w[\w.-]*$/.test(name)) throw new OvfError(`${JSON.stringify(name)} is not an instance name`);
