@@ -36,7 +36,8 @@ type AddParams = ReturnType<typeof parse>;
 const isUsable = (node: Node): boolean => !node.offline && node.health === 'member';
 
 /** The node that fetches the image, and then those that copy it. Nodes with few images come first, then older members. */
-function chooseNodes({ state }: RunContext, { image_name, node_name, copies }: AddParams): readonly string[] {
+function chooseNodes({ state }: RunContext, given: AddParams): readonly string[] {
+  const { image_name, node_name, copies } = given;
   if (!levelHasCommand(clusterOf(state).feature_level, 'image-add'))
     throw wrongInput('the image catalog needs feature level 3; run skein cluster upgrade');
   if (state.get('images', image_name) !== undefined)
@@ -48,7 +49,7 @@ function chooseNodes({ state }: RunContext, { image_name, node_name, copies }: A
   if (unusable)
     throw new OpError(
       'OpPrereqError',
-      `node ${unusable.name} is ${unavailableText(unusable)}`,
+      `node ${unusable.name} is ${unavailableText(unusable)}${given.source.startsWith('/') ? '; it has to read the file, so try again later or on another node' : ''}`,
       'wrong_state',
     );
   const others = state
