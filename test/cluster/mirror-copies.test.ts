@@ -73,6 +73,9 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     await cliOk(lab, leader, ['instance', 'failover', '-f', instance], { timeout_ms: 120_000 });
     [home, second] = [second, home];
     await goes_on('started on the other host', null);
+    const before_reboot = written();
+    await cliOk(lab, leader, ['instance', 'reboot', '--shutdown-timeout', '0', instance]);
+    await goes_on('rebooted by force', before_reboot);
 
     const [{ pid }, before_kill] = [await runsOnce(lab, leader, instance), written()];
     process.kill(pid, 'SIGKILL');

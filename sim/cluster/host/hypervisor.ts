@@ -185,11 +185,11 @@ function createStop(control: Control): HypervisorDriver['stop'] {
     });
   }
 
-  return async (name, timeout_ms) => {
+  return async (name, timeout_ms, pause_first = timeout_ms > 0) => {
     const before = await kept(name);
     if (before !== undefined && timeout_ms > 0) await powerDown(name, timeout_ms);
     const left = kernel.guests.get(`${prefix}${name}`);
-    const may_ask = timeout_ms > 0 && left?.pid === before?.pid && left?.frozen === false;
+    const may_ask = pause_first && left?.pid === before?.pid && left?.frozen === false;
     const still = may_ask && isMirrored(left!) && !turns.busy(name) ? await endStill(left!) : [];
     const now = await kept(name);
     if (now !== undefined && (timeout_ms === 0 || now.pid === before?.pid))

@@ -481,9 +481,11 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   /**
    * Asks the guest to power off, and kills it after `timeout_ms` (0: at once). Resolves when it is proven gone and its
    * NICs are down.
+   * @param pause_first whether a guest with mirrored disks is paused before it is killed, which may take seconds; by
+   * default it is, unless the timeout is 0
    * @returns the final state of its mirrored disks if it could be paused first; otherwise only those known to have failed
    */
-  stop(name: string, timeout_ms: number): Promise<readonly MirrorJob[]>;
+  stop(name: string, timeout_ms: number, pause_first?: boolean): Promise<readonly MirrorJob[]>;
   /** A hard reset that keeps the process. @param key ASCII; a repeated call with the last key does nothing */
   reset(name: string, key: string): Promise<void>;
   /**

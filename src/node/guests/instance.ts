@@ -144,7 +144,10 @@ export const stopInstance: Actions['instance.stop'] = async (world, args) => {
   if (guest && guest.uuid !== args.instance) return { was_running: false };
   // Its keeper may have ended it while the agent was away: its taps and sockets are there still.
   world.stopping(args.instance);
-  const replicas = await driver.stop(args.name, guest ? args.timeout_ms : 0);
+  const timeout_ms = guest ? args.timeout_ms : 0;
+  // Even a forced stop keeps the replicas in sync, because an instance cannot fail over during a resync.
+  const pause_first = timeout_ms > 0 || (guest?.state === 'running' && args.cleanup !== true);
+  const replicas = await driver.stop(args.name, timeout_ms, pause_first);
   if (guest) await recordEven(world, guest, replicas);
   await deactivateInstance(world, args.instance);
   const was_running = guest !== undefined;

@@ -213,7 +213,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     resources: linuxResources,
     variableTemplate,
     start: (guest, { paused, here = false, opened }) => starter.boot(guest, paused, here, opened),
-    stop: (name, stop_timeout_ms) => sent.quit(name).then(() => stopGuest(stopping, name, stop_timeout_ms)),
+    stop: (name, ...how) => sent.quit(name).then(() => stopGuest(stopping, name, ...how)),
     endHelper: (name, id, stop_timeout_ms) => stopHelper(stopping, name, id, stop_timeout_ms),
     cleanup: (name) => cleanUp(stopping, name),
     reset: (name, key) =>

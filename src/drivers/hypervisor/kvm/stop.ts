@@ -148,13 +148,14 @@ export async function stopGuest(
   deps: StopDeps,
   name: string,
   timeout_ms: number,
+  pause_first: boolean = timeout_ms > 0,
 ): Promise<readonly MirrorJob[]> {
   const { guests, status, networks } = deps;
   const before = await guests.find(name);
   const guest = (await guests.record(name))?.guest;
   const mirrored = guest?.disks.some(({ mirror }) => mirror !== undefined) === true;
   if (before !== undefined && timeout_ms > 0) await powerDown(deps, name, timeout_ms, mirrored);
-  const left = timeout_ms > 0 && mirrored ? await guests.find(name) : undefined;
+  const left = pause_first && mirrored ? await guests.find(name) : undefined;
   const jobs =
     guest !== undefined && left !== undefined && left.pid === before?.pid && !left.frozen
       ? await Promise.race([reportAndKill(guests, guest, left.pid), pause(report_timeout_ms).then(() => [])])
