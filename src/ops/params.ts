@@ -151,7 +151,7 @@ const base: Table = {
   debug_level: { ...nullable(integer(0, 100)), unused: true },
   priority: { ...optional(integer(-20, 19), 0), unused: true },
   depends: {
-    ...nullable(required('a list', (value) => (Array.isArray(value) ? value : undefined))),
+    ...nullable(required('a list', (value) => (Array.isArray(value) ? value : undefined), { type: 'array' })),
     unused: true,
   },
   comment: { ...nullable(text), unused: true },

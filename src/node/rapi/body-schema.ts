@@ -27,7 +27,9 @@ export function bodyOf(
     if (name === 'reason' || fixed.includes(name)) continue;
     const others = Object.keys(renamed).filter((other) => renamed[other] === name);
     // Clients have a word of their own for one template (field-sets.ts).
-    const shape = name.includes('disk_template') ? {} : schema;
+    const shape = name.includes('disk_template')
+      ? { type: [name.endsWith('s') ? 'array' : 'string', 'null'] }
+      : schema;
     for (const each of [name, ...others])
       properties[each] = {
         ...shape,

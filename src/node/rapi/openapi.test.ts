@@ -47,6 +47,14 @@ test('a body has the parameters of its opcode, but for those that the address sa
     ['put', '/2/modify', { ipolicy: { minmax: [{ min: {} }] } }, false],
     ['post', '/2/instances-multi-alloc', { instances: [one] }, true],
     ['post', '/2/instances-multi-alloc', { instances: [{ ...one, mode: 'x' }] }, false],
+    ['post', '/skein/v1/jobs', { ops: [{ OP_ID: 'OP_NODE_UNDRAIN', node_name: 'a' }] }, true],
+    ['post', '/skein/v1/jobs', { ops: [{ OP_ID: 'OP_IMAGE_ADD', image_name: 'a' }] }, false],
+    [
+      'post',
+      '/skein/v1/jobs',
+      { ops: [{ OP_ID: 'OP_IMAGE_ADD', image_name: 'a', source: '/a', copies: 'x' }] },
+      false,
+    ],
     ['put', '/2/nodes/{name}/role', 'drained', true],
   ] as const)
     assert.equal(

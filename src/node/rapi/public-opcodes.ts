@@ -2,6 +2,7 @@
 import type { OpInput } from '../../config/model.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { HttpError, shortened } from '../api/http-error.ts';
+import { bodyOf, objectOf } from './body-schema.ts';
 import { isDict } from './request.ts';
 import { fillOpcode } from './resource.ts';
 
@@ -14,6 +15,12 @@ export const public_opcodes: readonly string[] = [...opcodes.values()]
 
 /** With these, a job would pass for one of the cluster's own. */
 const internal_params = ['skein_repair', 'skein_if_ended', 'admin_state_source'];
+
+/** The JSON Schema of what {@link readPublicOpcode} accepts for this opcode. */
+export function publicOpcodeSchema(id: string): object {
+  const { properties, required } = bodyOf(id, internal_params);
+  return { title: id, ...objectOf({ OP_ID: { const: id }, ...properties }, ['OP_ID', ...required]) };
+}
 
 const tagged_kinds: readonly unknown[] = ['cluster', 'instance', 'network', 'node', 'nodegroup'];
 

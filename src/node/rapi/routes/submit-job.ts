@@ -2,7 +2,7 @@
 
 import { HttpError, shortened } from '../../api/http-error.ts';
 import { objectOf } from '../body-schema.ts';
-import { public_opcodes, readPublicOpcode } from '../public-opcodes.ts';
+import { public_opcodes, publicOpcodeSchema, readPublicOpcode } from '../public-opcodes.ts';
 import { dictBody } from '../request.ts';
 import type { Resource } from '../resource.ts';
 
@@ -16,7 +16,12 @@ export const submit_job: Resource = {
   query: ['reason'],
   opcodes: public_opcodes,
   schema() {
-    const items = { type: 'object', properties: { OP_ID: { enum: public_opcodes } }, required: ['OP_ID'] };
+    const items = {
+      type: 'object',
+      properties: { OP_ID: { enum: public_opcodes } },
+      required: ['OP_ID'],
+      oneOf: public_opcodes.map(publicOpcodeSchema),
+    };
     return objectOf({ ops: { type: 'array', items, minItems: 1, maxItems: max_opcodes } }, ['ops']);
   },
   answer(request, cluster) {

@@ -13,12 +13,14 @@ import { isImageLocation } from '../instance/os-image.ts';
 
 const checksum: Param<string> = {
   expected: 'a checksum, or lines of a checksum file, of at most 16,384 characters',
+  schema: { type: 'string' },
   required: true,
   read: (value) => (typeof value === 'string' && value.length <= 16_384 ? value : undefined),
 };
 
 const source: Param<string> = {
   expected: 'an absolute path, or an http or https URL without credentials',
+  schema: { type: 'string' },
   required: true,
   read: (value) => (typeof value === 'string' && isImageLocation(value) ? value : undefined),
 };
