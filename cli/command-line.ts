@@ -137,6 +137,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/support/support-bundle.ts')).register,
   },
   {
+    name: 'inventory',
+    summary: 'print the instances as a dynamic inventory for Ansible',
+    load: async () => (await import('./remote/inventory-command.ts')).register,
+  },
+  {
     name: 'host',
     summary: 'check whether this host is ready to run guests',
     load: async () => (await import('./commands/host.ts')).register,

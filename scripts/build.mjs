@@ -56,6 +56,7 @@ const rare = [
   'options/user-data-check',
   'ovf/import-package',
   'ovf/export-instance',
+  'remote/inventory-command',
 ].map((name) => `./cli/${name}.ts`);
 
 const bundles = [

@@ -3,14 +3,23 @@
  * file without a row, and `npm test -- SUITE FILE` prints the seconds for a new one.
  */
 
+export interface CondaProgram {
+  readonly program: string;
+  /** Its package, as micromamba takes it. */
+  readonly spec: string;
+}
+
 export interface Need {
   /** Debian packages besides those of scripts/debian-packages.txt. */
   readonly packages: readonly string[];
+  /** A program that Debian lacks, from conda-forge. */
+  readonly conda?: CondaProgram;
   /** The time to install them on a new machine, and to fill the caches that the tests share. */
   readonly seconds: number;
 }
 
 export const needs = {
+  ansible: { packages: ['ansible-core'], seconds: 10 },
   bindfs: { packages: ['bindfs'], seconds: 5 },
   ceph: { packages: ['ceph-mon', 'ceph-mgr', 'ceph-osd', 'ceph-common'], seconds: 50 },
   chromium: { packages: ['chromium'], seconds: 40 },
@@ -23,8 +32,12 @@ export const needs = {
   prometheus: { packages: ['prometheus', 'curl'], seconds: 15 },
   /** Debian 13's QEMU is unpacked into a cache. */
   qemu10: { packages: ['debian-archive-keyring'], seconds: 20 },
-  /** MinIO comes from conda-forge. */
-  s3: { packages: ['rclone', 'curl'], seconds: 15 },
+  receivers: {
+    packages: ['prometheus-alertmanager'],
+    conda: { program: 'ntfy', spec: 'ntfy=2.21.0' },
+    seconds: 20,
+  },
+  s3: { packages: ['rclone', 'curl'], conda: { program: 'minio', spec: 'minio-server' }, seconds: 15 },
   smtp: { packages: ['python3-aiosmtpd'], seconds: 5 },
   uefi: { packages: ['ovmf', 'swtpm', 'swtpm-tools'], seconds: 10 },
   uml: { packages: ['user-mode-linux', 'lvm2', 'thin-provisioning-tools', 'socat', 'kmod'], seconds: 25 },
@@ -64,6 +77,7 @@ export const subjects = {
   placement: ['src/placement', 'cli/htools'],
   power: ['src/drivers/power'],
   rbd: ['src/drivers/storage/rbd'],
+  remote: ['cli/remote', 'docs/guide/ansible.md'],
   simulator: ['sim'],
   snapshots: ['{cli,src/node,src/ops,src/drivers}/**/*snapshot*'],
   /** Mutants quote lines from all over the source. */
@@ -225,7 +239,9 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/long/recorder.test.ts': { seconds: 2, covers: [] },
 
   // Features that need more than a plain lab.
+  'test/hosts/alert-formats.test.ts': { seconds: 50, covers: ['alerts'], needs: ['receivers'] },
   'test/hosts/alerts.test.ts': { seconds: 100, covers: ['alerts'], needs: ['smtp'] },
+  'test/hosts/ansible.test.ts': { seconds: 25, covers: ['remote'], needs: ['ansible'] },
   'test/hosts/backup-ownership.test.ts': { seconds: 90, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/backup-schedules.test.ts': { seconds: 150, covers: ['backups'] },
   'test/hosts/backups.test.ts': { seconds: 130, covers: ['backups', 'capture'], needs: ['s3'] },

@@ -4,36 +4,26 @@ import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { debianMirror, qemu10Programs } from '../../test/hosts/qemu10.ts';
-import { type NeedName, needs } from '../../test/plan.ts';
+import { type CondaProgram, type Need, type NeedName, needs } from '../../test/plan.ts';
 import { installPackages, notInstalled } from '../packages.ts';
 
 function isInPath(program: string): boolean {
   return spawnSync(program, ['--version'], { timeout: 60_000 }).error === undefined;
 }
 
-/** Debian has no MinIO. */
-function installMinio(): void {
-  if (process.env.SKEIN_TEST_MINIO || isInPath('minio')) return;
-  const prefix = join(process.env.SKEIN_TEST_CACHE || join(tmpdir(), 'skein-test-cache'), 'minio');
-  const program = join(prefix, 'bin/minio');
-  if (!existsSync(program)) {
+/** The tests find the program through a variable such as `SKEIN_TEST_MINIO`. */
+function installFromConda({ program, spec }: CondaProgram): void {
+  const variable = `SKEIN_TEST_${program.toUpperCase()}`;
+  if (process.env[variable] || isInPath(program)) return;
+  const prefix = join(process.env.SKEIN_TEST_CACHE || join(tmpdir(), 'skein-test-cache'), program);
+  const path = join(prefix, 'bin', program);
+  if (!existsSync(path)) {
     if (!isInPath('micromamba'))
-      throw new Error(
-        'The tests of S3 need MinIO. Install micromamba, or name the program minio in SKEIN_TEST_MINIO.',
-      );
-    const args = [
-      'create',
-      '--yes',
-      '--quiet',
-      '--prefix',
-      prefix,
-      '--channel',
-      'conda-forge',
-      'minio-server',
-    ];
+      throw new Error(`The tests need ${program}. Install micromamba, or name the program in ${variable}.`);
+    const args = ['create', '--yes', '--quiet', '--prefix', prefix, '--channel', 'conda-forge', spec];
     execFileSync('micromamba', args, { timeout: 600_000 });
   }
-  process.env.SKEIN_TEST_MINIO = program;
+  process.env[variable] = path;
 }
 
 /** Two tests that run at once must not both fill the cache. */
@@ -48,6 +38,6 @@ function unpackQemu10(): void {
 export function installNeeds(names: readonly NeedName[]): void {
   const missing = notInstalled(names.flatMap((name) => needs[name].packages));
   if (missing.length > 0) installPackages(missing);
-  if (names.includes('s3')) installMinio();
+  for (const { conda } of names.map((name): Need => needs[name])) if (conda) installFromConda(conda);
   if (names.includes('qemu10')) unpackQemu10();
 }
