@@ -53,6 +53,8 @@ function readAnswer(status: number, text: string): Attempt {
     return { failure: `the answer, with HTTP status ${status}, is not from Skein's API`, may_pass };
   const failure = explain || String(message);
   if (may_pass) return { failure, may_pass };
+  // The API repeats Ganeti's text for this status, which does not mention the token.
+  if (status === 401) throw new RemoteError('the token is missing, wrong, expired or revoked', status);
   throw new RemoteError(failure, status);
 }
 
