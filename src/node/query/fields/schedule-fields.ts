@@ -3,6 +3,7 @@ import type { StateView } from '../../../config/api.ts';
 import { covers } from '../../../config/backups/backup-coverage.ts';
 import { type BackupSchedule, retention_rules } from '../../../config/backups/backup-schedule.ts';
 import { jobKey } from '../../../config/keys.ts';
+import { calendarText } from '../../../ops/opcodes/schedule/calendar-text.ts';
 import { type Field, field } from '../field.ts';
 
 export interface ScheduleRow extends BackupSchedule {
@@ -33,6 +34,7 @@ export const schedule_fields: readonly Field<ScheduleRow>[] = [
   field('name', 'Schedule', 'text', 'Name', ({ name }) => name),
   field('target', 'Target', 'text', 'Backup target', ({ target }) => target),
   field('at', 'At', 'text', 'When it runs, as cron fields', ({ cron }) => cron),
+  field('when', 'When', 'text', 'When it runs, in words and with its time zone', calendarText),
   field(
     'timezone',
     'TimeZone',
@@ -45,6 +47,16 @@ export const schedule_fields: readonly Field<ScheduleRow>[] = [
   field('groups', 'Groups', 'other', 'Node groups that choose its instances', groupNames),
   field('instances', 'Instances', 'other', 'Instances that it covers now', instanceNames),
   field('keep', 'Keeps', 'text', 'Retention', retention),
+  ...retention_rules.map(
+    (rule): Field<ScheduleRow> =>
+      field(
+        `keep_${rule}`,
+        `Keep/${rule}`,
+        'number',
+        `The count of --keep-${rule}`,
+        ({ keep }) => keep[rule],
+      ),
+  ),
   field('parallel', 'Parallel', 'number', 'Number of backups that run at a time', ({ parallel }) => parallel),
   field('paused', 'Paused', 'bool', 'Whether it is paused', ({ paused }) => paused),
   field('next_run', 'NextRun', 'timestamp', 'When it runs next', ({ due, paused }) => (paused ? null : due)),

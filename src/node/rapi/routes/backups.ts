@@ -4,6 +4,7 @@ import { backup_target_kinds } from '../../../config/backups/backups.ts';
 import type { ApiMethods } from '../../api/api-types.ts';
 import { having, listOf, text } from '../answer-schema.ts';
 import { get, type Resource } from '../resource.ts';
+import { schedule_resources } from './backup-schedules.ts';
 
 type Listing = ApiMethods['backup.list']['result'];
 type Schemas<T> = Readonly<Record<keyof T, object>>;
@@ -50,4 +51,5 @@ export const backup_resources: readonly Resource[] = [
       result: () => having({ backups: listOf(having(backup)), targets: listOf(having(target)) }),
     },
   ),
+  ...schedule_resources,
 ];
