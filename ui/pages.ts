@@ -1,6 +1,7 @@
 /** The table of pages. The first path that matches is shown, and each page's code is loaded on demand. */
 
 import type { ComponentType } from 'preact';
+import { hasRights, type Right, session } from './api/session.ts';
 import type { IconName } from './components/icon.tsx';
 import type { PageProps } from './shell/router.ts';
 
@@ -12,93 +13,120 @@ export interface PageEntry {
   readonly title: string;
   /** The icon of the page in the side bar. Pages without one are not listed there. */
   readonly nav?: IconName;
+  /** A user who lacks one of these does not see the page. */
+  readonly rights: readonly Right[];
   load(): Promise<ComponentType<PageProps>>;
 }
+
+const read_plans: readonly Right[] = ['node:read:*', 'instance:read:*'];
 
 export const pages: readonly PageEntry[] = [
   {
     path: '/',
     title: 'Overview',
+    rights: ['cluster:read', ...read_plans],
     nav: 'overview',
     load: () => import('./overview/overview-page.tsx').then((m) => m.OverviewPage),
   },
   {
     path: '/instances',
     title: 'Instances',
+    rights: ['instance:read'],
     nav: 'instance',
     load: () => import('./instances/list-page.tsx').then((m) => m.InstanceListPage),
   },
   {
     path: '/nodes',
     title: 'Nodes',
+    rights: ['node:read'],
     nav: 'node',
     load: () => import('./nodes/list-page.tsx').then((m) => m.NodeListPage),
   },
   {
     path: '/nodes/:name/:tab?',
     title: 'Node',
+    rights: ['node:read'],
     load: () => import('./nodes/node-page.tsx').then((m) => m.NodePage),
   },
   {
     path: '/storage',
     title: 'Storage',
+    rights: ['cluster:read', ...read_plans],
     nav: 'storage',
     load: () => import('./storage/storage-page.tsx').then((m) => m.StoragePage),
   },
   {
     path: '/networks',
     title: 'Networks',
+    rights: ['network:read'],
     nav: 'network',
     load: () => import('./networks/networks-page.tsx').then((m) => m.NetworksPage),
   },
   {
     path: '/images',
     title: 'Images',
+    rights: ['cluster:read'],
     nav: 'image',
     load: () => import('./images/images-page.tsx').then((m) => m.ImagesPage),
   },
   {
     path: '/jobs',
     title: 'Jobs',
+    rights: [],
     nav: 'job',
     load: () => import('./jobs/list-page.tsx').then((m) => m.JobListPage),
   },
-  { path: '/jobs/:id', title: 'Job', load: () => import('./jobs/job-page.tsx').then((m) => m.JobPage) },
+  {
+    path: '/jobs/:id',
+    title: 'Job',
+    rights: [],
+    load: () => import('./jobs/job-page.tsx').then((m) => m.JobPage),
+  },
   {
     path: '/maintenance',
     title: 'Maintenance',
+    rights: read_plans,
     nav: 'plan',
     load: () => import('./maintenance/maintenance-page.tsx').then((m) => m.MaintenancePage),
   },
   {
     path: '/maintenance/:tab',
     title: 'Maintenance',
+    rights: read_plans,
     load: () => import('./maintenance/maintenance-page.tsx').then((m) => m.MaintenancePage),
   },
   {
     path: '/maintenance/jobs/:id',
     title: 'Maintenance',
+    rights: read_plans,
     load: () => import('./maintenance/run-page.tsx').then((m) => m.RunPage),
   },
   {
     path: '/failovers',
     title: 'Failovers',
+    rights: read_plans,
     nav: 'clock',
     load: () => import('./failovers/failovers-page.tsx').then((m) => m.FailoversPage),
   },
   {
     path: '/instances/:name/:tab?',
     title: 'Instance',
+    rights: ['instance:read'],
     load: () => import('./instances/instance-page.tsx').then((m) => m.InstancePage),
   },
   {
     path: '/create',
     title: 'Create instance',
+    rights: ['instance:create'],
     load: () => import('./create/create-page.tsx').then((m) => m.CreatePage),
   },
   {
     path: '/account',
     title: 'Account',
+    rights: [],
     load: () => import('./account/account-page.tsx').then((m) => m.AccountPage),
   },
 ];
+
+export const mayOpen = ({ path, rights }: PageEntry): boolean =>
+  session.value?.overview_only ? path === '/' : hasRights(rights);

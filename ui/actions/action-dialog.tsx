@@ -6,19 +6,23 @@ import { Button } from '../components/button.tsx';
 import { Command } from '../components/command.tsx';
 import { closeDialog, Dialog, openDialog } from '../components/dialog.tsx';
 import { TextField } from '../components/fields.tsx';
+import { createFormErrors, FormErrorsContext } from '../components/form-errors.ts';
 import { JobProgress } from '../components/job-progress.tsx';
 import { Notice } from '../components/states.tsx';
 import { toast } from '../components/toast.tsx';
 import { plural } from '../format.ts';
 import type { Action } from './action.ts';
+import { refusalText } from './refusal.ts';
 import { createRun, type Run } from './run.ts';
 
-interface Props {
+interface Props<Answer> {
   readonly action: Action;
   /** Disables the button while the form lacks a value. */
   readonly incomplete?: boolean;
   /** Called if all jobs succeed while the dialog is open. */
   readonly onSuccess?: (() => void) | undefined;
+  /** Shows the answer to the last request, such as a new secret, until the user closes the dialog. */
+  readonly result?: (answer: Answer) => ComponentChildren;
   /** The fields of a form. */
   readonly children?: ComponentChildren;
 }
@@ -55,8 +59,28 @@ function Losses({ loses }: { readonly loses: readonly string[] }) {
   );
 }
 
-export function ActionDialog({ action, incomplete = false, onSuccess, children }: Props) {
+function showResult(title: string, content: ComponentChildren): void {
+  const footer = (
+    <Button kind="primary" onClick={closeDialog}>
+      Done
+    </Button>
+  );
+  openDialog(
+    <Dialog title={title} footer={footer}>
+      {content}
+    </Dialog>,
+  );
+}
+
+export function ActionDialog<Answer>({
+  action,
+  incomplete = false,
+  onSuccess,
+  result,
+  children,
+}: Props<Answer>) {
   const run = useRef(createRun()).current;
+  const errors = useRef(createFormErrors(run.error)).current;
   const typed = useSignal('');
   const open = useRef(true);
   useEffect(
@@ -67,12 +91,14 @@ export function ActionDialog({ action, incomplete = false, onSuccess, children }
   );
 
   async function start(): Promise<void> {
-    const outcome = await run.start(action.jobs);
+    const outcome = await run.start(action);
     if (outcome === 'success') toast(`${action.title}: done`, 'ok');
     else if (!open.current) toast(`${action.title}: ${run.error.value ?? 'failed. See the jobs.'}`, 'bad');
-    if (outcome !== 'success' || !open.current) return;
-    closeDialog();
-    onSuccess?.();
+    if (outcome !== 'success') return;
+    // A secret is sent only once, so it is shown even if the user has closed the dialog.
+    if (result) showResult(action.title, result(run.answer.value as Answer));
+    else if (open.current) closeDialog();
+    if (open.current) onSuccess?.();
   }
 
   if (run.ids.value.length > 0) {
@@ -102,11 +128,13 @@ export function ActionDialog({ action, incomplete = false, onSuccess, children }
   return (
     <Dialog title={action.title} footer={footer} onSubmit={() => blocked || void start()}>
       {action.text && <p>{action.text}</p>}
-      {children}
+      <FormErrorsContext.Provider value={errors}>{children}</FormErrorsContext.Provider>
       {action.loses && <Losses loses={action.loses} />}
       {action.confirm && <TextField label={`Type ${action.confirm} to confirm`} value={typed} />}
       {!incomplete && <Command commands={action.commands} />}
-      {run.error.value && <Notice tone="bad">{run.error.value}</Notice>}
+      {run.error.value && errors.fields.value === 0 && (
+        <Notice tone="bad">{refusalText(run.error.value)}</Notice>
+      )}
     </Dialog>
   );
 }

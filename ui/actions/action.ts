@@ -1,8 +1,14 @@
-/** What a button does to the cluster, as data: the jobs that it submits and the equivalent commands. */
+/** What a button does to the cluster, as data: its jobs or requests, and the equivalent commands. */
 
 export interface Op {
   readonly OP_ID: string;
   readonly [parameter: string]: unknown;
+}
+
+export interface ApiRequest {
+  readonly method: 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  readonly url: string;
+  readonly body?: unknown;
 }
 
 export interface Action {
@@ -19,6 +25,8 @@ export interface Action {
   readonly commands: readonly (readonly string[])[];
   /** The opcodes of each job. */
   readonly jobs: readonly (readonly Op[])[];
+  /** Requests that take effect without a job. They are sent in order, before the jobs, and are never repeated. */
+  readonly requests?: readonly ApiRequest[];
 }
 
 const quote = (word: string) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`);

@@ -1,15 +1,25 @@
-/** Submits the jobs of an action and waits for them. The run continues when its dialog is closed. */
+/** Sends the requests of an action, submits its jobs and waits for them. The run continues when its dialog is closed. */
 import { signal } from '@preact/signals';
+import { ApiError, send } from '../api/client.ts';
 import { resync } from '../api/events.ts';
 import { submitJobs, waitForJobs } from '../api/jobs.ts';
-import type { Action } from './action.ts';
+import type { Action, ApiRequest } from './action.ts';
 
 export type Run = ReturnType<typeof createRun>;
+
+function sendOnce({ method, url, body }: ApiRequest): Promise<unknown> {
+  return send(method, url, body).catch((error: Error) => {
+    if (!(error instanceof ApiError) || ![0, 504].includes(error.status)) throw error;
+    throw new Error(`${error.message} (Check whether the change was made before you try again.)`);
+  });
+}
 
 export function createRun() {
   const ids = signal<readonly number[]>([]);
   const finished = signal(0);
   const failed = signal<readonly number[]>([]);
+  /** The answer to the last request. */
+  const answer = signal<unknown>(undefined);
   const busy = signal(false);
   const error = signal<string | null>(null);
 
@@ -20,12 +30,17 @@ export function createRun() {
     error.value = null;
   }
 
-  async function start(jobs: Action['jobs']): Promise<'success' | 'error'> {
+  async function submit({ requests = [], jobs }: Action): Promise<void> {
+    for (const request of requests) answer.value = await sendOnce(request);
+    await submitJobs(jobs, (accepted) => (ids.value = accepted));
+  }
+
+  async function start(action: Action): Promise<'success' | 'error'> {
     reset();
     busy.value = true;
     const report = (reason: Error) => (error.value = reason.message);
     // If one job is refused, those that were accepted before it still run.
-    await submitJobs(jobs, (accepted) => (ids.value = accepted)).catch(report);
+    await submit(action).catch(report);
     await waitForJobs(ids.value, (id, status) => {
       finished.value += 1;
       if (status !== 'success') failed.value = [...failed.value, id];
@@ -35,5 +50,5 @@ export function createRun() {
     return error.value === null && failed.value.length === 0 ? 'success' : 'error';
   }
 
-  return { ids, finished, failed, busy, error, reset, start };
+  return { ids, finished, failed, answer, busy, error, reset, start };
 }

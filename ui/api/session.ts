@@ -72,3 +72,9 @@ export function may(kind: RightKind, verb: RightVerb | 'console', name?: string)
   const allowed = namesAllowed(session.value?.rights ?? [], kind, verb as RightVerb);
   return name === undefined ? allowed.length > 0 : isAmong(name, allowed);
 }
+
+/** `KIND:VERB` is the right for at least one object, and `KIND:VERB:*` is the right for all of them. */
+export type Right = `${RightKind}:${RightVerb}${'' | ':*'}`;
+
+export const hasRights = (rights: readonly Right[]): boolean =>
+  rights.every((right) => may(...(right.split(':') as [RightKind, RightVerb, string?])));

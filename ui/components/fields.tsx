@@ -2,6 +2,9 @@
 import type { Signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useId } from 'preact/hooks';
+import type { ParamMatch } from '../actions/refusal.ts';
+import { parseSize, size_units } from '../actions/sizes.ts';
+import { useRefusal } from './form-errors.ts';
 
 interface FieldProps<T> {
   readonly label: string;
@@ -9,12 +12,17 @@ interface FieldProps<T> {
   readonly hint?: ComponentChildren;
   /** Why the value is invalid. It replaces the hint. */
   readonly error?: string | false | null | undefined;
+  /** If the API refuses this parameter, the field shows why. */
+  readonly param?: ParamMatch | readonly ParamMatch[];
   readonly required?: boolean;
 }
 
 /** Returns the attributes that tie a control to its label and hint, and a function that wraps the control. */
-function useField({ label, hint, error, required }: Omit<FieldProps<unknown>, 'value'>) {
+function useField(props: FieldProps<string>) {
+  const { label, hint, required, param = [], value } = props;
   const id = useId();
+  const refusal = useRefusal(id, [param].flat(), value.value);
+  const error = props.error || refusal;
   const note = error || hint;
   const attributes = {
     id,
@@ -58,6 +66,41 @@ export function TextField(props: TextProps) {
       value={value.value}
       onInput={(event) => (value.value = event.currentTarget.value)}
     />,
+  );
+}
+
+/** For a new password or a secret. The browser does not fill in the user's own password. */
+export const PasswordField = (props: TextProps) => (
+  <TextField autocomplete="new-password" {...props} type="password" />
+);
+
+/** A number with a choice of units. Set its value with `sizeText`, and read it with `parseSize`. */
+export function SizeField(props: FieldProps<string>) {
+  const { value, label } = props;
+  const [, amount = '', unit = 'GiB'] = /^(.*) (\w+)$/.exec(value.value) ?? [];
+  const invalid = amount !== '' && parseSize(value.value) === null;
+  const error = invalid ? 'Enter a number above zero, such as 1.5 or 20.' : props.error;
+  const { attributes, wrap } = useField({ ...props, error });
+  return wrap(
+    <div class="with-unit">
+      <input
+        {...attributes}
+        type="text"
+        inputMode="decimal"
+        autocomplete="off"
+        value={amount}
+        onInput={(event) => (value.value = `${event.currentTarget.value} ${unit}`)}
+      />
+      <select
+        aria-label={`${label}: unit`}
+        value={unit}
+        onChange={(event) => (value.value = `${amount} ${event.currentTarget.value}`)}
+      >
+        {Object.keys(size_units).map((each) => (
+          <option key={each}>{each}</option>
+        ))}
+      </select>
+    </div>,
   );
 }
 

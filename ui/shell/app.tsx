@@ -9,9 +9,9 @@ import { closeDialog, DialogHost } from '../components/dialog.tsx';
 import { Page } from '../components/page.tsx';
 import { Empty, Notice, Spinner } from '../components/states.tsx';
 import { Toasts } from '../components/toast.tsx';
-import { type PageEntry, type PageProps, pages } from '../pages.ts';
+import { mayOpen, type PageEntry, type PageProps, pages } from '../pages.ts';
 import { Layout } from './layout.tsx';
-import { current_path, href, matchPath } from './router.ts';
+import { current_path, href, matchPath, navigate } from './router.ts';
 
 const loaded_pages = new Map<PageEntry, ComponentType<PageProps>>();
 
@@ -36,6 +36,23 @@ function LazyPage({ entry, params }: PageProps & { readonly entry: PageEntry }) 
   );
 }
 
+/** A user who may not see the overview starts on the first page of their side bar. */
+function ForbiddenPage({ entry }: { readonly entry: PageEntry }) {
+  const leave = entry.path === '/' || session.value?.overview_only;
+  const home = `/ui${pages.find((page) => page.nav && mayOpen(page))?.path ?? '/account'}`;
+  useEffect(() => {
+    if (leave) navigate(home, { replace: true });
+  }, [leave]);
+  if (leave) return null;
+  return (
+    <Page title={entry.title}>
+      <Empty title="You do not have the right to see this page">
+        It needs {entry.rights.join(', ')}. <a href={home}>Go to the start page.</a>
+      </Empty>
+    </Page>
+  );
+}
+
 function CurrentPage() {
   const path = current_path.value;
   useEffect(() => closeDialog, [path]);
@@ -43,6 +60,7 @@ function CurrentPage() {
     const params = matchPath(entry.path, path);
     // The tabs of one object share their page's state, but different objects do not.
     const key = JSON.stringify([entry.path, { ...params, tab: '' }]);
+    if (params && !mayOpen(entry)) return <ForbiddenPage entry={entry} />;
     if (params) return <LazyPage key={key} entry={entry} params={params} />;
   }
   return (

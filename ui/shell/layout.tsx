@@ -8,7 +8,7 @@ import { Button } from '../components/button.tsx';
 import { Icon, type IconName, Logo } from '../components/icon.tsx';
 import { Notice } from '../components/states.tsx';
 import { toast } from '../components/toast.tsx';
-import { pages } from '../pages.ts';
+import { mayOpen, pages } from '../pages.ts';
 import { current_path, href } from './router.ts';
 import { dark, theme_choice } from './theme.ts';
 
@@ -51,9 +51,11 @@ export function Layout({ children }: { readonly children: ComponentChildren }) {
           </button>
         </div>
         <nav aria-label="Main">
-          {pages.map(
-            ({ path, nav, title }) => nav && <NavLink key={path} path={path} icon={nav} label={title} />,
-          )}
+          {pages
+            .filter(mayOpen)
+            .map(
+              ({ path, nav, title }) => nav && <NavLink key={path} path={path} icon={nav} label={title} />,
+            )}
         </nav>
         <div class="sidebar-foot">
           <NavLink path="/account" icon="user" label={session.value?.name ?? ''} />

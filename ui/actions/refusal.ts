@@ -1,0 +1,32 @@
+/** Finds the form field that an error from the API is about, and words the error for that field. Pure. */
+
+/** The ways in which the API names a parameter. */
+const patterns = [
+  /^invalid (?<param>[\w ]+?)(?: ["'([{\d-].*?)?: (?<text>expected .*)$/s,
+  /^invalid (?<param>[\w ]+?)(?: ".*?")?: (?<text>.*)$/s,
+  /^(?<param>\w+) is required: (?<text>.*)$/s,
+  /✖ (?<text>.*?) +→ at (?<param>[\w.]+)/s,
+  /^(?:Invalid body parameters: )?(?<param>[\w.]+): (?<text>.*)$/s,
+];
+
+/** A parameter's name in the API, or a pattern for errors that do not begin with that name. */
+export type ParamMatch = string | RegExp;
+
+const asSentence = (text: string): string =>
+  text.replace(/^[a-z]+ /, (word) => word.charAt(0).toUpperCase() + word.slice(1)).replace(/(?<![.?])$/, '.');
+
+/** The error without the parts that only API clients need. */
+export const refusalText = (message: string): string =>
+  message
+    .replace(/^Invalid body parameters: /, '')
+    .replace(/^[\w.-]+: (?=✖)/, '')
+    .replace(/✖ (.*?) +→ at (\S+)/g, '$2: $1');
+
+/** Returns what the field for this parameter shows, or null if the error is about something else. */
+export function fieldError(message: string, param: ParamMatch): string | null {
+  const named = patterns.map((pattern) => pattern.exec(message)?.groups).find(Boolean);
+  const path = named?.['param']?.replaceAll(' ', '_').split('.') ?? [];
+  if (typeof param !== 'string') return param.test(message) ? asSentence(refusalText(message)) : null;
+  if (!path.includes(param) && path.join('.') !== param) return null;
+  return asSentence(named!['text']!.replace(/^expected /, 'Enter '));
+}
