@@ -20,6 +20,7 @@ import {
 import type { FillTarget } from '../instance/create/data-source.ts';
 import { createInstance, instanceCreate, withBackupDefaults } from '../instance/create/instance-create.ts';
 import { hostSettings } from './restore-checks.ts';
+import { withoutLocalVnc } from './restore-console.ts';
 import { restoredDisks, type Trust } from './restore-disks.ts';
 import { mediaOf, withoutMedia } from './restore-media.ts';
 import type { LocatedBackup } from './target-lookup.ts';
@@ -96,7 +97,8 @@ function planRestore(
   const { state } = ctx;
   const { backup, node, owner, same_cluster } = located;
   const original = findByIdentity(state, owner ?? '') ?? findInstance(state, backup.name);
-  const settings = withoutMedia(located.settings, unavailableMedia(state, located.settings, trust));
+  const ejected = withoutMedia(located.settings, unavailableMedia(state, located.settings, trust));
+  const settings = trust.trust_settings ? ejected : withoutLocalVnc(ejected, original?.hvparams ?? {});
   if (!trust.trust_settings) refuseHostSettings(settings, original);
   const template = request.disk_template ?? settings.disk_template;
   refuseLoneReplica(state, template);
@@ -132,6 +134,11 @@ export async function createFromBackup(
         `the CD-ROM image ${shorten(image)} (${name}) is not in the backup, so its drive is empty`,
         'warning',
       );
+  if (settings.hvparams['vnc_bind_address'] && !given.hvparams['vnc_bind_address'])
+    await ctx.log(
+      'the VNC port on 127.0.0.1 was not restored; the web interface does not need it, but for another viewer set vnc_bind_address again',
+      'warning',
+    );
   if (given.original_uuid === undefined && isRecreation(ctx.state, located, request))
     await ctx.log(
       `below feature level 4, the earlier backups of ${backup.name} count as those of another instance; they are not pruned`,

@@ -212,3 +212,24 @@ test('a cluster of one node suggests another template for a mirrored instance', 
   assert.match(await run(world, { ...restore, new_name: 'web' }, answers), /^error.*-t file/);
   assert.match(await run(world, { ...restore, new_name: 'web', disk_template: 'file' }, answers), /^success/);
 });
+
+test('a local VNC port is closed unless the backup is trusted, and any other address is refused', async () => {
+  const world = newWorld();
+  await run(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', enabled_hypervisors: ['fake', 'kvm'] });
+  const restoreAs = (new_name: string, vnc_bind_address: string, trust_settings = false): Promise<string> =>
+    run(
+      world,
+      { ...restore, new_name, trust_settings },
+      { 'backup.find': saved({ hypervisor: 'kvm', hvparams: { vnc_bind_address } }) },
+    );
+  assert.match(await restoreAs('closed', '127.0.0.1'), /^success.*VNC port/);
+  assert.deepEqual(named(world, 'closed').hvparams, {
+    sandbox: true,
+    vnc_bind_address: '',
+    usb_mouse: 'tablet',
+  });
+  assert.doesNotMatch(await restoreAs('trusted', '127.0.0.1', true), /VNC port/);
+  assert.equal(named(world, 'trusted').hvparams['vnc_bind_address'], '127.0.0.1');
+  for (const address of ['0.0.0.0', '/run/vnc'])
+    assert.match(await restoreAs('open', address), /^error.*--trust-settings/);
+});
