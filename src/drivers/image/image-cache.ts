@@ -1,16 +1,17 @@
 /** The files of catalog images on this host. `DIR/UUID` is complete and verified, and `DIR/UUID.*` is not. */
 
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Image } from '../../config/model.ts';
 import { runCommand } from '../process/run-command.ts';
 import { createTurns } from '../process/turns.ts';
-import { filesIn, type StorageFiles } from '../storage/storage-files.ts';
+import { filesIn, isHanging, type StorageFiles } from '../storage/storage-files.ts';
 import { inspectImage } from './inspect.ts';
 import { SaveError, savePieces } from './save.ts';
 import { type Pieces, piece_bytes, type Resume, readSource } from './source.ts';
 import type { ImageCache, ImageFacts, ImageTask } from './types.ts';
 import { withContent } from './unpack.ts';
+import { uploadDirectory } from './upload-store.ts';
 
 const digest_timeout_ms = 6 * 3_600_000;
 /** Attempts in a row that get no further than before. */
@@ -68,7 +69,8 @@ export class FileImageCache implements ImageCache {
     return this.#turns.take(uuid, async () => {
       await this.#files.mkdir(this.#dir, { recursive: true, mode: 0o700 });
       try {
-        await this.#download(source, download, checksum !== null, task);
+        if (!(await this.#linkUpload(source, download)))
+          await this.#download(source, download, checksum !== null, task);
         const [algorithm = 'sha256', expected] = checksum?.split(':') ?? [];
         const actual = await digest(download, algorithm, task);
         if (expected !== undefined && actual !== expected)
@@ -144,6 +146,20 @@ export class FileImageCache implements ImageCache {
   async #resumeAt(path: string): Promise<number> {
     const size = (await this.#sizeOf(path)) ?? 0;
     return Math.max(0, Math.ceil(size / piece_bytes) - 1) * piece_bytes;
+  }
+
+  /** A complete upload never changes, so it need not take its space twice. Returns false if the source must be copied. */
+  async #linkUpload(source: string, path: string): Promise<boolean> {
+    if (dirname(source) !== uploadDirectory(this.#dir)) return false;
+    await this.#files.rm(path, { force: true });
+    try {
+      await this.#files.link(source, path);
+      return true;
+    } catch (error) {
+      // A link that appears late would let the copy overwrite the upload.
+      if (isHanging(error)) throw error;
+      return false;
+    }
   }
 
   /** @param is_checked a checksum will show whether the parts of several attempts belong together */

@@ -5,6 +5,7 @@ import { FileImageCache } from './image-cache.ts';
 import { openFile, openSource } from './open-image.ts';
 import { removeSeed, seedContents, writeSeed } from './seed.ts';
 import type { ImageDriver } from './types.ts';
+import { UploadStore } from './upload-store.ts';
 
 /** Says which image an error is about, and adds its cause. */
 export function imageError(name: string, error: unknown): DriverError {
@@ -23,6 +24,7 @@ export function createImageDriver(dir: string, seed_dir: string): ImageDriver {
   const cache = new FileImageCache(dir);
   return {
     cache,
+    uploads: new UploadStore(dir),
     async open(source, most_bytes, task, use) {
       try {
         if (typeof source === 'string') return await openSource(dir, source, most_bytes, task, use);

@@ -2,6 +2,7 @@
 
 import type { Image } from '../../config/model.ts';
 import type { WriteFence } from '../storage/types.ts';
+import type { UploadStore } from './upload-store.ts';
 
 /** A part of a file. */
 export interface ImagePiece {
@@ -59,6 +60,7 @@ export interface ImageCache {
 
 export interface ImageDriver {
   readonly cache: ImageCache;
+  readonly uploads: UploadStore;
   /**
    * Opens an image for a disk of `most_bytes`.
    * @param source a path, a URL, or a catalog image that is in the cache

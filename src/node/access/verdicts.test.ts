@@ -68,7 +68,8 @@ const methods: Verdicts = {
   'admin* reader* planner* shop*': 'backup.list instance.consoles instance.why',
   'admin reader planner': 'balance.plan evacuation.plan ha.history ha.what-if maintenance.plan',
   'admin reader': 'events query storage.pools',
-  'admin cluster': 'filter.delete filter.set job.hold',
+  'admin cluster':
+    'filter.delete filter.set job.hold upload.append upload.create upload.get upload.list upload.remove',
   'admin* reader* info*': 'health',
   'admin jobs': 'job.cancel',
   'admin reader jobs': 'job.watch job.why',
@@ -81,7 +82,7 @@ const methods: Verdicts = {
   'admin* cluster*': 'submit+urgent',
   'admin* reader* jobs*': 'submit+dependent',
   'admin* reader* planner*': 'backup.list+all',
-  'admin reader info': 'query+cluster',
+  'admin reader info': 'backup-target.check backup-target.list query+cluster',
 };
 
 const resources: Verdicts = {
@@ -105,6 +106,7 @@ const public_ops: Verdicts = {
   admin: `BACKUP_RESTORE+named INSTANCE_CREATE+import INSTANCE_CREATE+hvparams INSTANCE_CREATE+bridge
     INSTANCE_SET_PARAMS+hvparams TAGS_DEL+cluster TAGS_SET+cluster`,
   'admin cluster': `BACKUP_SCHEDULE_ADD BACKUP_SCHEDULE_REMOVE BACKUP_SCHEDULE_RUN
+    BACKUP_TARGET_ADD BACKUP_TARGET_REMOVE BACKUP_TARGET_SET_PARAMS BACKUP_TARGET_TAKE_OVER
     BACKUP_SCHEDULE_SET_PARAMS BALANCE_RUN CLUSTER_SET_PARAMS CLUSTER_VERIFY DISK_REMOVE GROUP_ASSIGN_NODES
     GROUP_EVACUATE IMAGE_ADD IMAGE_REMOVE INSTANCE_CHANGE_GROUP INSTANCE_MOVE INSTANCE_VERIFY_DISKS
     MAINTENANCE_RUN NETWORK_CONNECT NETWORK_DISCONNECT NODE_REMOVE NODE_UNDRAIN`,
@@ -120,8 +122,7 @@ const public_ops: Verdicts = {
 };
 
 const internal_ops: Verdicts = {
-  'admin cluster': `BACKUP_TARGET_ADD BACKUP_TARGET_REMOVE BACKUP_TARGET_SET_PARAMS
-    BACKUP_TARGET_TAKE_OVER CLUSTER_ACTIVATE_MASTER_IP CLUSTER_DEACTIVATE_MASTER_IP CLUSTER_DESTROY
+  'admin cluster': `CLUSTER_ACTIVATE_MASTER_IP CLUSTER_DEACTIVATE_MASTER_IP CLUSTER_DESTROY
     CLUSTER_IMPORT CLUSTER_POST_INIT CLUSTER_REDIST_CONF CLUSTER_RENAME CLUSTER_RENEW_CRYPTO
     CLUSTER_REPAIR_DISK_SIZES CLUSTER_UPGRADE CLUSTER_VERIFY_CONFIG CLUSTER_VERIFY_DISKS
     CLUSTER_VERIFY_GROUP GROUP_VERIFY_DISKS HOOKS_RUN INSTANCE_AWAIT_SYNC INSTANCE_CONSOLE INSTANCE_RELEASE

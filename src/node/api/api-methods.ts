@@ -5,7 +5,9 @@
 
 import { alert_methods } from '../alerts/alert-methods.ts';
 import { backup_methods } from '../backups/methods.ts';
+import { backup_target_methods } from '../backups/target-methods.ts';
 import { health_methods } from '../health/health-methods.ts';
+import { upload_methods } from '../images/upload-methods.ts';
 import type { Member } from '../member-types.ts';
 import type { MemberFile } from '../membership/member-file.ts';
 import { usage_methods } from '../monitor/usage-methods.ts';
@@ -34,6 +36,8 @@ import { user_methods } from './methods/user-methods.ts';
 const member_methods = {
   ...query_methods,
   ...backup_methods,
+  ...backup_target_methods,
+  ...upload_methods,
   ...report_methods,
   ...queue_methods,
   ...remote_methods,

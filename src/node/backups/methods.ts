@@ -6,7 +6,7 @@ import { findByIdentity, identityOf, isOfAnother, ownerOf } from '../../config/b
 import { type BackupTarget, duplicatesOf, duplicateWarning } from '../../config/backups/backups.ts';
 import type { Instance } from '../../config/model.ts';
 import { checkInstanceName } from '../../config/validate.ts';
-import type { BackupEntry } from '../../drivers/backup-store/types.ts';
+import type { BackupEntry, BackupStore } from '../../drivers/backup-store/types.ts';
 import { findNamedInstance } from '../../ops/engine/full-names.ts';
 import { findInstance } from '../../ops/opcodes/common/lookup.ts';
 import { mayAll, needAll, pinned } from '../access/bearer.ts';
@@ -22,12 +22,15 @@ import { openStore, type StoreWorld } from './stores.ts';
 const listing_timeout_s = 20;
 const folders_at_once = 4;
 
-async function listTarget(
+export const openForListing = (world: StoreWorld, target: BackupTarget): BackupStore =>
+  openStore(world, { ...target, timeout_s: Math.min(target.timeout_s, listing_timeout_s) });
+
+export async function listTarget(
   world: StoreWorld,
   target: BackupTarget,
   names: readonly string[] | undefined,
 ): Promise<readonly BackupEntry[]> {
-  const store = openStore(world, { ...target, timeout_s: Math.min(target.timeout_s, listing_timeout_s) });
+  const store = openForListing(world, target);
   await needMounted(store, target);
   const folders =
     names === undefined
@@ -45,6 +48,8 @@ interface ListedBackup extends Omit<BackupEntry, 'original_uuid'> {
   readonly target: string;
   /** It does not belong to the instance that has this name now. */
   readonly other_instance: boolean;
+  /** The instance that it belongs to no longer exists. */
+  readonly removed: boolean;
   /** The present name of that other instance, if it still exists. */
   readonly renamed_to: string | null;
   /** In the list of one instance: the name that it is filed under, if the instance has been renamed since. */
@@ -59,22 +64,24 @@ function listed(
   asked: Instance | undefined,
 ): ListedBackup[] {
   const { original_uuid: _original, ...shown } = entry;
-  const own = { ...shown, target, other_instance: false, renamed_to: null, former_name: null };
+  const namesake = findInstance(state, entry.instance);
+  const owner = ownerOf(entry) === '' ? namesake : findByIdentity(state, ownerOf(entry));
+  const removed = owner === undefined;
+  const own = { ...shown, target, removed, other_instance: false, renamed_to: null, former_name: null };
   if (asked !== undefined && asked.name !== entry.instance)
     return ownerOf(entry) === identityOf(asked)
       ? [{ ...own, instance: asked.name, former_name: entry.instance }]
       : [];
-  const namesake = findInstance(state, entry.instance);
   if (!isOfAnother(entry, namesake && identityOf(namesake))) return [own];
-  return [{ ...own, other_instance: true, renamed_to: findByIdentity(state, ownerOf(entry))?.name ?? null }];
+  return [{ ...own, other_instance: true, renamed_to: owner?.name ?? null }];
 }
 
-function warningOf(state: StateView, target: BackupTarget): string | null {
+export function warningOf(state: StateView, target: BackupTarget): string | null {
   const [duplicate] = duplicatesOf(target, state.list('backup_targets'));
   return duplicate === undefined ? null : duplicateWarning(target.name, duplicate);
 }
 
-function worldOf({ state, drivers, node_uuid, unseal, mesh }: Member): StoreWorld {
+export function worldOf({ state, drivers, node_uuid, unseal, mesh }: Member): StoreWorld {
   const ask: StoreWorld['ask'] = async (uuid, method, params, timeout_ms = listing_timeout_s * 1000) => {
     const node = state.get('nodes', uuid);
     if (node === undefined) throw new Error('it was removed from the cluster');

@@ -34,6 +34,7 @@ function operationOf(resource: Resource) {
       : {}),
     parameters: parametersOf(resource),
     ...(schema && { requestBody: { content: { 'application/json': { schema: schema() } } } }),
+    ...(resource.binary && { requestBody: { content: { 'application/octet-stream': {} } } }),
     security: resource.login
       ? []
       : [...(access === 'any' ? [{}] : []), { basic: [] }, { token: [] }, { session: [] }],

@@ -11,6 +11,7 @@ import type { RapiOptions } from '../agent-options.ts';
 import type { ApiHandler } from '../api/api-server.ts';
 import { type ConsoleKind, openConsoleStream } from '../api/methods/console-methods.ts';
 import { readState } from '../api/read-state.ts';
+import { keepSweepingUploads } from '../images/uploads.ts';
 import type { Member } from '../member-types.ts';
 import { createClusterApi } from './cluster-api.ts';
 import { type RapiServer, startRapiServer } from './server.ts';
@@ -97,6 +98,7 @@ export function runRapi(
     });
   }
   again(0, first_retry_ms);
+  const stopSweeping = keepSweepingUploads(member);
   const unwatch = member.onApplied(() => {
     if (refreshing || source() === seen) return;
     seen = source();
@@ -107,6 +109,7 @@ export function runRapi(
     certificate: async () => (ssl ? certificateReport(certificate, shown, expected()) : null),
     async close() {
       unwatch();
+      stopSweeping();
       closed = true;
       cancel();
       await server?.close();

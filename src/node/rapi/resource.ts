@@ -22,6 +22,8 @@ export interface Resource extends RouteAccess {
   readonly opcodes: readonly string[];
   /** JSON Schema of its body. Absent: it reads none. */
   readonly schema?: () => object;
+  /** Its body is not JSON: `request.body` yields the bytes as they arrive. */
+  readonly binary?: true;
   /** JSON Schema of its answer. Absent: the number of a job. */
   readonly result?: () => object;
   answer(request: RapiRequest, cluster: ClusterApi): Promise<unknown>;

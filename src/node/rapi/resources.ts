@@ -6,6 +6,7 @@ import { get, type Resource } from './resource.ts';
 import { backup_resources } from './routes/backups.ts';
 import { cluster_resources } from './routes/cluster.ts';
 import { console_resources } from './routes/console-routes.ts';
+import { upload_resources } from './routes/data/uploads.ts';
 import { explanation_resources } from './routes/explanations.ts';
 import { failure_resources } from './routes/failures.ts';
 import { filter_resources } from './routes/filters.ts';
@@ -39,6 +40,7 @@ export const resources: readonly Resource[] = [
   ...own_resources,
   health_resource,
   ...backup_resources,
+  ...upload_resources,
   submit_job,
   ...explanation_resources,
   ...plan_resources,

@@ -75,6 +75,7 @@ export async function serve(
   const { method = '', url = '/' } = message;
   const [path = '', ...query] = url.split('?');
   let of_session = sessionSecretOf(message) !== null;
+  let streamed = false;
   try {
     refuseForeign(message);
     const { resource, params } = route(method, path);
@@ -85,13 +86,16 @@ export async function serve(
     const admit = () => authorize(deps, resource, message);
     const client = await admit();
     const { name: user, cluster } = client;
-    const text = await readBody(message);
+    streamed = resource.binary === true;
+    const text = streamed ? '' : await readBody(message);
     // The body may have taken long to arrive.
     client.recheck();
     const request: RapiRequest = {
       path: params,
       query: new QueryArgs(query.join('?')),
-      body: parseBody(text, message.headers['content-type']),
+      body: streamed
+        ? message.iterator({ destroyOnReturn: false })
+        : parseBody(text, message.headers['content-type']),
       request_id: requestId(deps, message, user, text),
       last_event_id: message.headers['last-event-id']?.toString() ?? null,
       signal: gone.signal,
@@ -129,9 +133,10 @@ export async function serve(
     // With this header, a browser would show its own login dialog.
     if (refusal.status === 401 && !of_session && !isFromPage(message))
       headers['www-authenticate'] = `${scheme} realm="${realm}"`;
-    // What is left of the request is not read. Only a body that was announced as too large is discarded, until the
+    // What is left of the request is not read. Only an upload, or a body that was announced as too large, is discarded, until the
     // request times out: most clients send all of it before they read the answer, and would only see EPIPE.
-    const discard = refusal.status === 413 && 'content-length' in message.headers;
+    const discard = streamed || (refusal.status === 413 && 'content-length' in message.headers);
+    if (streamed) message.resume();
     if (!message.complete && !discard) headers['connection'] = 'close';
     await sendJson(response, refusal.status, errorBody(refusal), headers);
   }

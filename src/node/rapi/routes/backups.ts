@@ -4,7 +4,8 @@ import { backup_target_kinds } from '../../../config/backups/backups.ts';
 import type { ApiMethods } from '../../api/api-types.ts';
 import { having, listOf, text } from '../answer-schema.ts';
 import { get, type Resource } from '../resource.ts';
-import { schedule_resources } from './backup-schedules.ts';
+import { schedule_resources } from './data/backup-schedules.ts';
+import { target_resources } from './data/backup-targets.ts';
 
 type Listing = ApiMethods['backup.list']['result'];
 type Schemas<T> = Readonly<Record<keyof T, object>>;
@@ -17,6 +18,7 @@ const backup: Schemas<Listing['backups'][number]> = {
   instance: text,
   instance_uuid: text,
   other_instance: { type: 'boolean' },
+  removed: { type: 'boolean' },
   renamed_to: text_or_null,
   former_name: text_or_null,
   target: text,
@@ -51,5 +53,6 @@ export const backup_resources: readonly Resource[] = [
       result: () => having({ backups: listOf(having(backup)), targets: listOf(having(target)) }),
     },
   ),
+  ...target_resources,
   ...schedule_resources,
 ];

@@ -58,7 +58,7 @@ function probingNodes(ctx: RunContext, { target, kind, location, node_name }: Ad
 export const backupTargetAdd: Opcode<AddParams> = {
   id: 'OP_BACKUP_TARGET_ADD',
   version: 1,
-  rights: 'internal',
+  rights: 'cluster',
   parse(input) {
     const given = parseAdd(input);
     const { kind, access_key, s3_key_secret } = given;
@@ -141,7 +141,7 @@ function planModify(
 export const backupTargetSetParams: Opcode<ModifyParams> = {
   id: 'OP_BACKUP_TARGET_SET_PARAMS',
   version: 1,
-  rights: 'internal',
+  rights: 'cluster',
   parse(input) {
     const given = parseModify(input);
     if (given.access_key !== null && given.s3_key_secret === null)
@@ -168,7 +168,7 @@ const parseName = parser({ target: name });
 export const backupTargetTakeOver: Opcode<ReturnType<typeof parseName>> = {
   id: 'OP_BACKUP_TARGET_TAKE_OVER',
   version: 1,
-  rights: 'internal',
+  rights: 'cluster',
   parse: parseName,
   summary: ({ target }) => summary('OP_BACKUP_TARGET_TAKE_OVER', target),
   locks: ({ target }) => [cluster_shared, targetLock(target, true)],
@@ -186,7 +186,7 @@ export const backupTargetTakeOver: Opcode<ReturnType<typeof parseName>> = {
 export const backupTargetRemove: Opcode<ReturnType<typeof parseName>> = {
   id: 'OP_BACKUP_TARGET_REMOVE',
   version: 1,
-  rights: 'internal',
+  rights: 'cluster',
   parse: parseName,
   summary: ({ target }) => summary('OP_BACKUP_TARGET_REMOVE', target),
   locks: ({ target }) => [cluster_shared, targetLock(target, true)],

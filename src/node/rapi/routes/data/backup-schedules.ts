@@ -1,10 +1,10 @@
 /** `/skein/v1/backup-schedules`. Each change is a job. */
 
-import { HttpError } from '../../api/http-error.ts';
-import { schedule_fields } from '../../query/fields/schedule-fields.ts';
-import { having, listOf, rowOf, text } from '../answer-schema.ts';
-import type { Dict, RapiRequest } from '../request.ts';
-import { get, type Resource, submits } from '../resource.ts';
+import { HttpError } from '../../../api/http-error.ts';
+import { schedule_fields } from '../../../query/fields/schedule-fields.ts';
+import { having, listOf, rowOf, text } from '../../answer-schema.ts';
+import type { Dict, RapiRequest } from '../../request.ts';
+import { get, type Resource, submits } from '../../resource.ts';
 
 const base = '/skein/v1/backup-schedules';
 const fields = schedule_fields.map(({ name }) => name);

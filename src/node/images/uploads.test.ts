@@ -1,0 +1,78 @@
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { Readable } from 'node:stream';
+import { test } from 'node:test';
+import { disk, setUp, task } from '../../drivers/image/testing/fixtures.ts';
+import { type Upload, UploadStore } from '../../drivers/image/upload-store.ts';
+import { filesIn } from '../../drivers/storage/storage-files.ts';
+import type { Member } from '../member-types.ts';
+import { sweepUploads } from './uploads.ts';
+
+const mib = 1 << 20;
+const upload = (id: string, size_bytes: number): Upload => ({
+  id,
+  name: id,
+  size_bytes,
+  checksum: null,
+  fingerprint: null,
+  offset: 0,
+  mtime: 0,
+});
+
+test('a broken connection keeps what has arrived, and the catalog takes the file without a copy', async (t) => {
+  const { uploads, cache } = (await setUp(t)).driver;
+  await uploads.create(upload('a', disk.length));
+  async function* broken(): AsyncGenerator<Buffer> {
+    yield disk.subarray(0, 1000);
+    throw new Error('aborted');
+  }
+  const first = uploads.append('a', 0, broken(), 0);
+  await assert.rejects(uploads.append('a', 0, broken(), 0), /another request/);
+  assert.equal((await first).offset, 1000);
+  await uploads.append('a', 1000, Readable.from([disk.subarray(1000)]), 0);
+  await cache.add('image', uploads.pathOf('a'), null, task);
+  assert.equal(statSync(cache.pathOf('image')).ino, statSync(uploads.pathOf('a')).ino);
+  await uploads.remove('a');
+  assert.ok(readFileSync(cache.pathOf('image')).equals(disk));
+});
+
+test('uploads leave a reserve, also together, and also when something else fills the disk', async (t) => {
+  const { cache_dir } = await setUp(t);
+  const space = { bsize: mib, blocks: 100_000, bavail: 5_100 };
+  const store = new UploadStore(cache_dir, { ...filesIn(cache_dir), statfs: async () => space as never });
+  await store.create(upload('a', 60 * mib));
+  await assert.rejects(store.create(upload('b', 60 * mib)), /need 120 MiB.*5000 MiB must stay free/);
+  async function* whileFilling(): AsyncGenerator<Buffer> {
+    for (;;) {
+      yield disk;
+      space.bavail = 5_000;
+    }
+  }
+  await assert.rejects(store.append('a', 0, whileFilling(), 0), { reason: 'no-space' });
+  assert.deepEqual([(await store.get('a')).offset, statSync(store.pathOf('a')).size], [32 * mib, 32 * mib]);
+});
+
+test('an upload is removed after a day without data, or once it is added, but never under its job', async (t) => {
+  const { driver } = await setUp(t);
+  const { uploads } = driver;
+  for (const [id, time] of Object.entries({ old: 0, recent: 10, running: 0, success: 10, error: 10 })) {
+    await uploads.create(upload(id, 1));
+    await uploads.append(id, 0, Readable.from([Buffer.of(1)]), time);
+  }
+  writeFileSync(uploads.pathOf('orphan'), 'x');
+  const jobs = ['running', 'success', 'error'].map((status) => ({
+    status,
+    ops: [{ input: { source: uploads.pathOf(status) } }],
+  }));
+  const state = { get: () => undefined, list: () => jobs };
+  await sweepUploads({
+    state,
+    drivers: { images: driver },
+    env: { wall_s: () => 86_405 },
+  } as unknown as Member);
+  assert.deepEqual(
+    readdirSync(dirname(uploads.pathOf('old'))).sort(),
+    ['error', 'recent', 'running'].flatMap((id) => [`${id}.data`, `${id}.json`]),
+  );
+});

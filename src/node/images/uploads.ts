@@ -1,0 +1,68 @@
+/** The life of an upload on this node. Only the job that adds it to the catalog is in the replicated state. */
+
+import type { Job } from '../../config/model.ts';
+import type { Upload } from '../../drivers/image/upload-store.ts';
+import type { Member } from '../member-types.ts';
+import { imageDriver } from './images.ts';
+
+type World = Pick<Member, 'state' | 'drivers' | 'env' | 'node_uuid'>;
+
+export const upload_statuses = ['incomplete', 'complete', 'adding', 'added', 'failed'] as const;
+
+export interface UploadStatus extends Omit<Upload, 'mtime'> {
+  readonly node: string;
+  readonly path: string;
+  readonly status: (typeof upload_statuses)[number];
+  /** The last job that was to add it to the catalog. */
+  readonly job: number | null;
+  readonly expires: number;
+}
+
+const lifetime_s = 24 * 3600;
+const sweep_ms = 60_000;
+
+export const ownName = ({ state, node_uuid }: World): string =>
+  state.get('nodes', node_uuid)?.name ?? node_uuid;
+
+function lastJob({ state }: World, path: string): Job | undefined {
+  const jobs = state.list('jobs').filter(({ ops }) => ops[0]?.input['source'] === path);
+  return jobs.sort((a, b) => a.id - b.id).at(-1);
+}
+
+function statusAfter(job: Job | undefined): UploadStatus['status'] {
+  if (job === undefined) return 'complete';
+  if (job.status === 'success') return 'added';
+  return job.status === 'error' || job.status === 'canceled' ? 'failed' : 'adding';
+}
+
+export function describeUpload(world: World, { mtime, ...upload }: Upload): UploadStatus {
+  const path = imageDriver(world.drivers).uploads.pathOf(upload.id);
+  const described = { ...upload, node: ownName(world), path, expires: mtime + lifetime_s };
+  if (upload.offset < upload.size_bytes) return { ...described, status: 'incomplete', job: null };
+  const job = lastJob(world, path);
+  return { ...described, status: statusAfter(job), job: job?.id ?? null };
+}
+
+/** Removes the uploads that are in the catalog or were abandoned. */
+export async function sweepUploads(world: World): Promise<void> {
+  await world.drivers.images?.uploads.keepOnly((upload) => {
+    const { status, expires } = describeUpload(world, upload);
+    return status === 'adding' || (status !== 'added' && world.env.wall_s() < expires);
+  });
+}
+
+/** Sweeps regularly, until the returned function is called. */
+export function keepSweepingUploads(world: World): () => void {
+  let stopped = false;
+  let cancel = world.env.after(sweep_ms, sweep);
+  async function sweep(): Promise<void> {
+    await sweepUploads(world).catch((error: Error) =>
+      world.env.log('warn', 'cannot remove old uploads', { error: error.message }),
+    );
+    if (!stopped) cancel = world.env.after(sweep_ms, sweep);
+  }
+  return () => {
+    stopped = true;
+    cancel();
+  };
+}
