@@ -92,7 +92,7 @@ function optionsOf(verb: Verb): readonly ParameterOption[] {
     const taken = verb === 'init' ? row.init !== undefined : row.init !== 'only';
     if (row.flag === undefined || !taken) return [];
     const read = readerOf(name, row);
-    const help = row.help.charAt(0).toLowerCase() + row.help.slice(1);
+    const help = row.help.replace(/^[A-Z](?![A-Z])/, (first) => first.toLowerCase());
     const option = new Option(row.flag, 'repeated' in read ? `${help}; can be repeated` : help);
     if ('repeated' in read) option.argParser(collect);
     const initial = defaultText(row);
