@@ -31,10 +31,19 @@ export function duration(seconds: Figure): string {
   return `${Math.round(seconds / 86400)} days`;
 }
 
-const date_time = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
+const twoDigits = (...numbers: readonly number[]) => numbers.map((each) => String(each).padStart(2, '0'));
 
-export const dateTime = (unix_s: Figure): string =>
-  unix_s == null ? unknown_value : date_time.format(unix_s * 1000);
+/** All times are local, on a 24-hour clock. */
+export function timeOfDay(unix_s: number): string {
+  const date = new Date(unix_s * 1000);
+  return twoDigits(date.getHours(), date.getMinutes(), date.getSeconds()).join(':');
+}
+
+export function dateTime(unix_s: Figure): string {
+  if (unix_s == null) return unknown_value;
+  const date = new Date(unix_s * 1000);
+  return `${twoDigits(date.getFullYear(), date.getMonth() + 1, date.getDate()).join('-')} ${timeOfDay(unix_s)}`;
+}
 
 export function ago(unix_s: Figure): string {
   if (unix_s == null) return unknown_value;

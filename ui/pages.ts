@@ -24,7 +24,7 @@ export const pages: readonly PageEntry[] = [
   {
     path: '/',
     title: 'Overview',
-    rights: ['cluster:read', ...read_plans],
+    rights: ['cluster:read'],
     nav: 'overview',
     load: () => import('./overview/overview-page.tsx').then((m) => m.OverviewPage),
   },
@@ -51,7 +51,7 @@ export const pages: readonly PageEntry[] = [
   {
     path: '/storage',
     title: 'Storage',
-    rights: ['cluster:read', ...read_plans],
+    rights: ['cluster:read', 'node:read:*', 'instance:read'],
     nav: 'storage',
     load: () => import('./storage/storage-page.tsx').then((m) => m.StoragePage),
   },

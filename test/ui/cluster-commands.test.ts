@@ -60,6 +60,7 @@ for (const action of actions) test(action.title, () => assertEquivalent(agent, a
 
 for (const request of [
   drainRequest('n1', true),
+  drainRequest('n1', false, 'stop'),
   balanceRequest('default', true),
   rebootRequest({ nodes: ['n1', 'n2'], group: '', parallel: '2', offline: true, reboot_by: 'manual' }),
   rebootRequest({ nodes: [], group: 'default', parallel: '', offline: false, reboot_by: 'script' }),

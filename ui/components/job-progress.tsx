@@ -1,5 +1,5 @@
 import { isFinished, type Job, jobError, jobLog, useJob } from '../api/jobs.ts';
-import { duration } from '../format.ts';
+import { duration, timeOfDay } from '../format.ts';
 import { href } from '../shell/router.ts';
 import { JobBadge } from './badge.tsx';
 import { Notice, Spinner } from './states.tsx';
@@ -11,7 +11,7 @@ export function JobLog({ job, last }: { readonly job: Job; readonly last?: numbe
     <div class="log" role="log" aria-label={`Log of job ${job.id}`}>
       {lines.map(({ time, text }, at) => (
         <div key={at}>
-          <time>{new Date(time * 1000).toLocaleTimeString()}</time>
+          <time>{timeOfDay(time)}</time>
           <span>{text}</span>
         </div>
       ))}

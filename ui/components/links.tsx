@@ -1,12 +1,21 @@
 import { Fragment } from 'preact';
+import { may } from '../api/session.ts';
 import { href } from '../shell/router.ts';
 
 type Section = 'instances' | 'nodes';
 
-export const NodeLink = ({ name }: { readonly name: string }) => <a href={href('nodes', name)}>{name}</a>;
+/** The name is plain text if the user may not open its page. */
+const ObjectLink = ({ to, name }: { readonly to: Section; readonly name: string }) =>
+  may(to === 'nodes' ? 'node' : 'instance', 'read', name) ? (
+    <a href={href(to, name)}>{name}</a>
+  ) : (
+    <span>{name}</span>
+  );
+
+export const NodeLink = ({ name }: { readonly name: string }) => <ObjectLink to="nodes" name={name} />;
 
 export const InstanceLink = ({ name }: { readonly name: string }) => (
-  <a href={href('instances', name)}>{name}</a>
+  <ObjectLink to="instances" name={name} />
 );
 
 const max_links = 12;
@@ -18,7 +27,7 @@ export function Links({ to, names }: { readonly to: Section; readonly names: rea
       {names.slice(0, max_links).map((name, at) => (
         <Fragment key={name}>
           {at > 0 && ', '}
-          <a href={href(to, name)}>{name}</a>
+          <ObjectLink to={to} name={name} />
         </Fragment>
       ))}
       {names.length > max_links && ` and ${names.length - max_links} more`}

@@ -7,7 +7,7 @@ import { Command } from '../components/command.tsx';
 import { Links } from '../components/links.tsx';
 import { Card, Page } from '../components/page.tsx';
 import { Empty, Loaded, Notice } from '../components/states.tsx';
-import { dateTime, duration, plural } from '../format.ts';
+import { dateTime, duration, plural, timeOfDay } from '../format.ts';
 import { href } from '../shell/router.ts';
 import './failovers.css';
 
@@ -22,7 +22,7 @@ function Timeline({ entries }: { readonly entries: readonly TimelineEntry[] }) {
       {entries.map(({ time, kind, title, detail, job }, at) => (
         <li key={`${time} ${title}`} class={tones[kind]}>
           <div class="timeline-time">
-            {new Date(time * 1000).toLocaleTimeString()}
+            {timeOfDay(time)}
             {at > 0 && <span class="hint">+{duration(time - entries[0]!.time)}</span>}
           </div>
           <div class="timeline-text">

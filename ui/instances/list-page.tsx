@@ -5,6 +5,7 @@ import { useResource } from '../api/resource.ts';
 import { may } from '../api/session.ts';
 import { InstanceBadge, instanceStatusLabel, Tags } from '../components/badge.tsx';
 import { CopyButton, LinkButton } from '../components/button.tsx';
+import { NodeLink } from '../components/links.tsx';
 import { Meter } from '../components/meter.tsx';
 import { Card, Page } from '../components/page.tsx';
 import { Empty, Loaded } from '../components/states.tsx';
@@ -54,7 +55,7 @@ const columnsWith = (cpu: ReadonlyMap<string, number | null> | undefined): reado
     title: 'Node',
     width: '10%',
     wide: true,
-    cell: ({ pnode }) => pnode && <a href={href('nodes', pnode)}>{pnode}</a>,
+    cell: ({ pnode }) => pnode && <NodeLink name={pnode} />,
     sort: ({ pnode }) => pnode,
   },
   {

@@ -60,7 +60,7 @@ function Buttons({
       >
         Roll back
       </Button>
-      {may('instance', 'create') && (
+      {may('instance', 'create') && may('instance', 'export', instance.name) && (
         <Button
           small
           disabled={!ready}
@@ -93,7 +93,11 @@ export function SnapshotsTab({ instance }: { readonly instance: Instance }) {
   const editable = may('instance', 'modify', name);
   const columns: readonly Column<Snapshot>[] = [
     { title: 'Name', cell: (snapshot) => <Name snapshot={snapshot} />, sort: (snapshot) => snapshot.name },
-    { title: 'Taken', cell: ({ ctime }) => dateTime(ctime), sort: ({ ctime }) => ctime },
+    {
+      title: 'Taken',
+      cell: ({ ctime }) => <span class="nowrap">{dateTime(ctime)}</span>,
+      sort: ({ ctime }) => ctime,
+    },
     { title: 'Consistency', wide: true, cell: ({ consistency }) => consistencies[consistency ?? ''] },
     { title: 'Size', wide: true, numeric: true, cell: ({ size }) => mib(size) },
     { title: '', cell: (snapshot) => editable && <Buttons instance={instance} snapshot={snapshot} /> },

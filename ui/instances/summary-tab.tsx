@@ -5,11 +5,12 @@ import { useResource } from '../api/resource.ts';
 import { Badge, Tags } from '../components/badge.tsx';
 import { CopyButton } from '../components/button.tsx';
 import { type HistoryGraph, HistoryGraphs } from '../components/history.tsx';
+import { NodeLink } from '../components/links.tsx';
 import { Card, Facts, Grid } from '../components/page.tsx';
 import { Loaded } from '../components/states.tsx';
 import { ago, bytes, dateTime, duration, mib, percent, plural, rate } from '../format.ts';
-import { href } from '../shell/router.ts';
 import { diskTotalMib, type Instance } from './instance.ts';
+import { whyParagraphs } from './why-text.ts';
 
 interface Why {
   readonly lines: readonly string[];
@@ -44,7 +45,7 @@ const graphs: readonly HistoryGraph[] = [
   },
 ];
 
-const nodeLink = (name: string | null | undefined) => name && <a href={href('nodes', name)}>{name}</a>;
+const nodeLink = (name: string | null | undefined) => name && <NodeLink name={name} />;
 
 function Details({ instance }: { readonly instance: Instance }) {
   const { mirror, snodes, tags, disk_template } = instance;
@@ -108,8 +109,8 @@ function Placement({ instance: { name, pnode, status } }: { readonly instance: I
                   </li>
                 ))}
             </ul>
-            {reasons.map((line) => (
-              <p key={line}>{line.charAt(0).toUpperCase() + line.slice(1)}</p>
+            {whyParagraphs(reasons).map((line) => (
+              <p key={line}>{line}</p>
             ))}
           </>
         )}

@@ -1,8 +1,9 @@
 /** The buttons that cancel, pause and resume a job. These are requests rather than jobs, so they have a dialog of their own. */
 import { useSignal } from '@preact/signals';
+import { user_source } from '../../src/config/jobs/reason-trail.ts';
 import { path, send } from '../api/client.ts';
 import { isFinished, type Job } from '../api/jobs.ts';
-import { may } from '../api/session.ts';
+import { may, session } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { Command } from '../components/command.tsx';
 import { closeDialog, Dialog, openDialog } from '../components/dialog.tsx';
@@ -73,13 +74,17 @@ const pauseRequest = ({ id }: Job, pause: boolean): Request => ({
 export function JobControls({ job }: { readonly job: Job }) {
   if (isFinished(job.status)) return null;
   const ask = (request: Request) => openDialog(<RequestDialog request={request} />);
+  const is_own = job.reason.some(
+    ([source, text]) => source === user_source && text.startsWith(`${session.value?.name} `),
+  );
+  const can_cancel = is_own || may('job', 'cancel');
   const can_pause = job.ops[0]?.input.OP_ID === 'OP_MAINTENANCE_RUN' && may('cluster', 'modify');
   return (
     <>
       {can_pause && (
         <Button onClick={() => ask(pauseRequest(job, !job.hold))}>{job.hold ? 'Resume' : 'Pause'}</Button>
       )}
-      {may('job', 'cancel') && (
+      {can_cancel && (
         <Button disabled={job.status === 'canceling'} onClick={() => ask(cancelRequest(job))}>
           Cancel the job
         </Button>

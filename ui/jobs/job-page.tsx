@@ -1,4 +1,4 @@
-import { get, path, query } from '../api/client.ts';
+import { get, path } from '../api/client.ts';
 import { isFinished, type Job, jobError, jobLog, useJob } from '../api/jobs.ts';
 import { useResource } from '../api/resource.ts';
 import { JobBadge } from '../components/badge.tsx';
@@ -10,8 +10,8 @@ import { Empty, Notice, Spinner } from '../components/states.tsx';
 import { dateTime, duration } from '../format.ts';
 import { href, type PageProps } from '../shell/router.ts';
 import { JobControls } from './job-controls.tsx';
-import type { JobRow } from './job-table.tsx';
-import { jobTitle, plan_opcodes, submitterText } from './job-text.ts';
+import { plan_opcodes, submitterText } from './job-text.ts';
+import { type JobRow, loadJobs } from './load-jobs.ts';
 
 type Progress = ReturnType<typeof useJob>['progress'];
 
@@ -33,7 +33,8 @@ function Activity({ job, progress }: { readonly job: Job; readonly progress: Pro
   );
 }
 
-function Details({ job, submitter }: { readonly job: Job; readonly submitter: string | null }) {
+function Details({ job, row }: { readonly job: Job; readonly row: JobRow | undefined }) {
+  const submitter = row?.submitter ?? null;
   const { instance_name, node_name } = job.ops[0]!.input;
   const { received_timestamp, start_timestamp, end_timestamp } = job;
   const reason = job.reason.filter(
@@ -45,7 +46,12 @@ function Details({ job, submitter }: { readonly job: Job; readonly submitter: st
         ['Job', job.id],
         ['Submitted by', submitter !== null && submitterText(submitter)],
         ['Reason', reason.length > 0 && reason.map(([, text]) => text).join('; ')],
-        ['Instance', typeof instance_name === 'string' && <InstanceLink name={instance_name} />],
+        [
+          'Instance',
+          typeof instance_name === 'string' && (
+            <InstanceLink name={row?.names.get(instance_name) ?? instance_name} />
+          ),
+        ],
         ['Node', typeof node_name === 'string' && <NodeLink name={node_name} />],
         ['Submitted', dateTime(received_timestamp)],
         ['Finished', end_timestamp && dateTime(end_timestamp)],
@@ -63,8 +69,7 @@ const parameterLines = ({ OP_ID, ...parameters }: Job['ops'][number]['input']): 
 export function JobPage({ params }: PageProps) {
   const id = Number(params['id']);
   const { job, progress, error } = useJob(id);
-  const row = useResource(`job ${id}`, () => query<JobRow>('job', ['summary', 'submitter'], ['=', 'id', id]))
-    .data?.[0];
+  const row = useResource(`job ${id}`, () => loadJobs(['=', 'id', id])).data?.[0];
   const parent = { label: 'Jobs', href: href('jobs') };
   if (!job)
     return (
@@ -83,7 +88,7 @@ export function JobPage({ params }: PageProps) {
   );
   return (
     <Page
-      title={row ? jobTitle(row.summary) : `Job ${id}`}
+      title={row?.title ?? `Job ${id}`}
       parent={parent}
       badge={<JobBadge status={job.status} />}
       actions={actions}
@@ -100,7 +105,7 @@ export function JobPage({ params }: PageProps) {
       </Card>
       <Grid>
         <Card title="Details">
-          <Details job={job} submitter={row?.submitter ?? null} />
+          <Details job={job} row={row} />
         </Card>
         <Card title="Parameters">
           <pre>{job.ops.map(({ input }) => parameterLines(input)).join('\n')}</pre>

@@ -1,31 +1,17 @@
-import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { JobBadge } from '../components/badge.tsx';
 import { Empty } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { ago, dateTime, duration } from '../format.ts';
 import { href } from '../shell/router.ts';
-import { jobTitle, submitterText } from './job-text.ts';
+import { submitterText } from './job-text.ts';
+import { type JobRow, loadJobs, type Timestamp } from './load-jobs.ts';
 
-/** Seconds and microseconds. */
-type Timestamp = readonly [number, number] | null;
-
-export interface JobRow {
-  readonly id: number;
-  readonly status: string;
-  readonly summary: readonly string[];
-  readonly submitter: string | null;
-  readonly received_ts: Timestamp;
-  readonly start_ts: Timestamp;
-  readonly end_ts: Timestamp;
-}
-
-const fields = ['id', 'status', 'summary', 'submitter', 'received_ts', 'start_ts', 'end_ts'] as const;
+export type { JobRow };
 
 /** All jobs in the queue, newest first. */
 export function useJobRows() {
-  const load = async () => (await query<JobRow>('job', fields)).sort((a, b) => b.id - a.id);
-  return useResource('jobs', load, { on: ['job'], every_ms: 30_000 });
+  return useResource('jobs', loadJobs, { on: ['job'], every_ms: 30_000 });
 }
 
 const seconds = (time: Timestamp) => time && time[0] + time[1] / 1e6;
@@ -39,7 +25,7 @@ const columns: readonly Column<JobRow>[] = [
     width: '72px',
     wide: true,
   },
-  { title: 'Job', cell: ({ id, summary }) => <a href={href('jobs', id)}>{jobTitle(summary)}</a> },
+  { title: 'Job', cell: ({ id, title }) => <a href={href('jobs', id)}>{title}</a> },
   {
     title: 'Status',
     cell: ({ status }) => <JobBadge status={status} />,

@@ -1,27 +1,20 @@
 /** Jobs in plain words. Pure. */
+import { op_titles } from './op-titles.ts';
 
-const titles: Readonly<Record<string, string>> = {
-  BALANCE_RUN: 'Rebalance',
-  MAINTENANCE_RUN: 'Rolling reboot',
-  INSTANCE_STARTUP: 'Start instance',
-  INSTANCE_SHUTDOWN: 'Shut down instance',
-  INSTANCE_FAILOVER: 'Fail over instance',
-  TAGS_SET: 'Add tags',
-  TAGS_DEL: 'Remove tags',
-};
-const verbs =
-  /^(.+)_(ADD|CONNECT|CREATE|DELETE|DISCONNECT|EVACUATE|MIGRATE|MODIFY|MOVE|REBOOT|REINSTALL|REMOVE|RENAME|RESTORE|UNDRAIN|VERIFY)$/;
-
-/** Turns `INSTANCE_CREATE(web1)` into "Create instance: web1". */
-function opTitle(summary: string): string {
-  const [, id = summary, subject] = /^(\w+)\((.*)\)$/.exec(summary) ?? [];
-  const words = id.replace('_SET_PARAMS', '_MODIFY').replace(verbs, '$2_$1').replaceAll('_', ' ');
-  const title = titles[id] ?? words.charAt(0) + words.slice(1).toLowerCase();
-  return subject ? `${title}: ${subject}` : title;
+interface TitleFacts {
+  /** The names of instances by UUID. The jobs of a user with limited rights name an instance by its UUID. */
+  readonly names?: ReadonlyMap<string, string>;
+  /** A drain has the same opcode as an evacuation. */
+  readonly is_drain?: boolean;
 }
 
-export function jobTitle([first = '', ...others]: readonly string[]): string {
-  return others.length === 0 ? opTitle(first) : `${opTitle(first)} (and ${others.length} more)`;
+/** Turns `INSTANCE_CREATE(web1)` into "Create instance: web1". A shutdown that only prepares another step is not the title. */
+export function jobTitle(summary: readonly string[], { names, is_drain }: TitleFacts = {}): string {
+  const main = summary.find((op) => !op.startsWith('INSTANCE_SHUTDOWN')) ?? summary[0] ?? '';
+  const [, id = main, subject] = /^(\w+)\((.*)\)$/.exec(main) ?? [];
+  const action = is_drain ? 'Drain node' : (op_titles[id] ?? id);
+  const title = subject ? `${action}: ${names?.get(subject) ?? subject}` : action;
+  return summary.length > 1 ? `${title} (and ${summary.length - 1} more)` : title;
 }
 
 /** The API names a submitter as `KIND NAME`, and the cluster's own jobs with an empty text. */

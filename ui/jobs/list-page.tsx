@@ -3,7 +3,7 @@ import { Card, Page } from '../components/page.tsx';
 import { matchesSearch, SearchBox } from '../components/search-box.tsx';
 import { Loaded } from '../components/states.tsx';
 import { type JobRow, JobTable, useJobRows } from './job-table.tsx';
-import { jobTitle, submitterText } from './job-text.ts';
+import { submitterText } from './job-text.ts';
 
 const views = {
   All: () => true,
@@ -15,8 +15,7 @@ export function JobListPage() {
   const search = useSignal('');
   const view = useSignal<keyof typeof views>('All');
   const matches = (job: JobRow) =>
-    views[view.value](job) &&
-    matchesSearch(search.value, [job.id, jobTitle(job.summary), submitterText(job.submitter)]);
+    views[view.value](job) && matchesSearch(search.value, [job.id, job.title, submitterText(job.submitter)]);
   const controls = (
     <>
       <SearchBox label="Search jobs" value={search} />

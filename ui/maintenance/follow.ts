@@ -53,6 +53,8 @@ const subjectOf = ({ kind, instance, node }: PlanStep): string =>
   `${moves.includes(kind) ? 'move' : kind} ${instance ?? node}`;
 
 function changeOf(planned: PlanStep, actual: PlanStep): string | null {
+  // The job of a drain chooses where and how a guest with local disks moves.
+  if (planned.kind === 'copy' && planned.to === null) return null;
   if (planned.to !== actual.to) return `It goes to ${actual.to ?? 'another node'} instead.`;
   if (planned.kind === 'migrate' && actual.kind !== 'migrate') return 'It fails over instead of migrating.';
   return planned.kind !== 'migrate' && actual.kind === 'migrate' ? 'It migrates instead.' : null;

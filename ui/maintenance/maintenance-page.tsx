@@ -2,7 +2,7 @@ import { Page } from '../components/page.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
 import { Tabs } from '../components/tabs.tsx';
 import { useJobRows } from '../jobs/job-table.tsx';
-import { jobTitle, plan_opcodes } from '../jobs/job-text.ts';
+import { plan_opcodes } from '../jobs/job-text.ts';
 import { useNodes } from '../nodes/node-rows.tsx';
 import { href, type PageProps } from '../shell/router.ts';
 import { BalancePlanner, DrainPlanner, RebootPlanner } from './planners.tsx';
@@ -22,7 +22,7 @@ export function MaintenancePage({ params }: PageProps) {
     <Page title="Maintenance">
       {active?.map((job) => (
         <Notice key={job.id}>
-          In progress: <a href={href('maintenance', 'jobs', job.id)}>{jobTitle(job.summary)}</a>
+          In progress: <a href={href('maintenance', 'jobs', job.id)}>{job.title}</a>
         </Notice>
       ))}
       <Tabs label="Kind of maintenance" current={id} tabs={tabs} />

@@ -23,12 +23,18 @@ function planUrl(kind: string, parameters: Readonly<Record<string, string | bool
 const option = (name: string, value: string | boolean): string[] =>
   value === true ? [name] : value ? [name, value] : [];
 
-export const drainRequest = (node: string, allow_restart: boolean): PlanRequest => ({
-  url: planUrl('drain', { node, allow_restart }),
+export const drainRequest = (node: string, allow_restart: boolean, local_disks = ''): PlanRequest => ({
+  url: planUrl('drain', { node, allow_restart, local_disks }),
   verb: `Drain ${node}`,
   no_steps: 'There is nothing to move',
   parameters: {},
-  command: () => ['node', 'drain', ...option('--allow-restart', allow_restart), node],
+  command: () => [
+    'node',
+    'drain',
+    ...option('--allow-restart', allow_restart),
+    ...option('--local-disks', local_disks),
+    node,
+  ],
 });
 
 export const balanceRequest = (group: string, allow_restart: boolean): PlanRequest => ({

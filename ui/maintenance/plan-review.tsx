@@ -23,6 +23,11 @@ const typing_pause_ms = 250;
 
 const interrupts = ({ kind }: PlanStep): boolean => ['failover', 'copy', 'stop'].includes(kind);
 
+const stuckText = (reason: string): string =>
+  /^Instances of type \w+ cannot be relocated/.test(reason)
+    ? 'its disks are local. Choose what to do under “Guests with local disks”.'
+    : reason;
+
 function Findings({ plan: { stuck, refused, warnings, steps } }: { readonly plan: Plan }) {
   const interrupted = [...new Set(steps.filter(interrupts).map(({ instance }) => instance))];
   return (
@@ -34,7 +39,7 @@ function Findings({ plan: { stuck, refused, warnings, steps } }: { readonly plan
             <ul>
               {stuck.map(({ instance, reason }) => (
                 <li key={instance}>
-                  <InstanceLink name={instance} /> cannot be moved: {reason}
+                  <InstanceLink name={instance} /> cannot be moved: {stuckText(reason)}
                 </li>
               ))}
             </ul>

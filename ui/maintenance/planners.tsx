@@ -43,16 +43,25 @@ function GroupField({ nodes, value }: Props & { readonly value: Signal<string> }
   );
 }
 
+const local_choices = [
+  ['', 'Do not drain if there are any'],
+  ['move', 'Move them with their disks'],
+  ['stop', 'Shut them down'],
+  ['skip', 'Leave them on the host'],
+] as const;
+
 export function DrainPlanner({ nodes }: Props) {
   const node = useSignal(search_params.value.get('node') ?? '');
   const allow_restart = useSignal(false);
+  const local_disks = useSignal('');
   const names = nodes.map(({ name }) => name).sort(compare);
   return (
     <Planner
       about="A drain moves all instances off a node and keeps new ones away. Undraining the node moves them back."
-      request={node.value === '' ? null : drainRequest(node.value, allow_restart.value)}
+      request={node.value === '' ? null : drainRequest(node.value, allow_restart.value, local_disks.value)}
     >
       <SelectField label="Node" value={node} options={[['', 'Choose a node'], ...names]} />
+      <SelectField label="Guests with local disks" value={local_disks} options={local_choices} />
       <CheckField label="Restart guests that cannot be migrated" value={allow_restart} />
     </Planner>
   );

@@ -3,7 +3,7 @@ import type { Health } from '../../src/node/health/health-types.ts';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { Badge } from '../components/badge.tsx';
-import { Links, NodeLink } from '../components/links.tsx';
+import { NodeLink } from '../components/links.tsx';
 import { Meter } from '../components/meter.tsx';
 import { Card, Facts, Grid, Page, Stat } from '../components/page.tsx';
 import { Empty, Loaded, Notice } from '../components/states.tsx';
@@ -11,6 +11,7 @@ import { duration, mib, plural } from '../format.ts';
 import { JobTable, useJobRows } from '../jobs/job-table.tsx';
 import { href } from '../shell/router.ts';
 import { Problems, Verdict } from './problems.tsx';
+import { Survival } from './survival.tsx';
 import './overview.css';
 
 type Props = { readonly health: Health };
@@ -21,12 +22,11 @@ const counts = (all: Readonly<Record<string, number>>): string =>
     .flatMap(([word, count]) => (count > 0 ? `${count} ${word}` : []))
     .join(', ');
 
-function Figures({ health: { nodes, instances, quorum, redundancy, stale_s } }: Props) {
+function Figures({ health }: Props) {
+  const { nodes, instances, quorum } = health;
   const { total: node_count, online, ...other_nodes } = nodes;
   const { total: instance_count, running, ...other_instances } = instances;
   const reachable = quorum.voters.filter((voter) => voter.reachable).length;
-  // The last result says nothing while no guest can fail over.
-  const survives = stale_s === null ? redundancy.survives : null;
   return (
     <Grid narrow>
       <Stat
@@ -48,21 +48,7 @@ function Figures({ health: { nodes, instances, quorum, redundancy, stale_s } }: 
         value={quorum.ok ? 'Yes' : 'Lost'}
         hint={`${reachable} of ${plural(quorum.voters.length, 'voter')} reachable`}
       />
-      <Stat
-        label="Survives a host failure"
-        value={node_count === 1 || survives === false ? 'No' : survives ? 'Yes' : 'Unknown'}
-        hint={
-          survives === false ? (
-            <>
-              Not a failure of <Links to="nodes" names={redundancy.failing} />
-            </>
-          ) : node_count === 1 ? (
-            'There is only one host'
-          ) : (
-            survives && 'There is capacity for N+1'
-          )
-        }
-      />
+      <Survival health={health} />
     </Grid>
   );
 }

@@ -1,7 +1,7 @@
 /** API methods on the Raft group and on the events that its log produces. */
 import * as z from 'zod';
 import type { Node } from '../../../config/model.ts';
-import { needs } from '../../access/bearer.ts';
+import { guardEvents, reader_schema, visibleEvents } from '../../access/visible-events.ts';
 import type { Member } from '../../member-types.ts';
 import type { RaftStatus } from '../api-data.ts';
 import { ApiFailure } from '../api-server.ts';
@@ -34,11 +34,14 @@ export const raft_methods = {
   }),
   /** Streams {@link ClusterEvent}s from `since` (log index; 0: from now) until the client goes. */
   events: clusterMethod({
-    params: z.object({ since: z.number().int().nonnegative().optional() }),
-    access: needs('*', 'read', 'events'),
-    run(member, { since }, ctx) {
+    params: z.object({ since: z.number().int().nonnegative().optional(), reader: reader_schema.optional() }),
+    access: guardEvents,
+    run(member, { since, reader }, ctx) {
       return new Promise<null>((resolve) => {
-        const stop = member.events.follow(since ?? 0, (event) => ctx.event(event));
+        const stop = member.events.follow(since ?? 0, (event) => {
+          const shown = reader ? visibleEvents({ ...reader, state: member.state }, event) : [event];
+          for (const each of shown) ctx.event(each);
+        });
         ctx.signal.addEventListener('abort', () => {
           stop();
           resolve(null);

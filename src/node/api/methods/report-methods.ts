@@ -43,6 +43,8 @@ interface Planned<Plan> {
   readonly lines: readonly string[];
   /** What is wrong in the cluster, and would keep the job from proceeding. */
   readonly trouble?: string | null;
+  /** The UUIDs of the instances whose secondary replica is out of sync. */
+  readonly out_of_sync?: readonly string[];
 }
 
 /** @param failed the uuid of a node that is shown as down */
@@ -135,7 +137,8 @@ export const report_methods = {
       const uuid = group === undefined ? null : named(() => needGroup(member.state, group).uuid);
       const load = measured_load && { cpu_load: await measuredLoad(member).catch(rethrown) };
       const plan = await report(member, { type: 'balance', group: uuid, ...rest, ...load });
-      return { plan, lines: balanceLines(plan), trouble: trouble(member) };
+      const out_of_sync = member.state.find('disks', 'behind').map(({ instance }) => instance);
+      return { plan, out_of_sync, lines: balanceLines(plan), trouble: trouble(member) };
     },
   }),
   /** The cluster as the engine that places instances sees it now. Linearizable. The node that leads is the `master`. */

@@ -6,23 +6,40 @@ import type { Plan, PlanStep } from '../../api/plan-types.ts';
 
 const no_findings = { stuck: [], warnings: [], refused: null, duration_s: null };
 const move_kinds = { migrates: 'migrate', restarts: 'failover', 'stays-down': 'reassign' } as const;
+const local_kinds = {
+  move: {
+    kind: 'copy',
+    note: 'its disks are copied to a node that the job chooses, while the guest runs if that is possible',
+  },
+  stop: { kind: 'stop', note: 'it starts again when the node is undrained, if it is running now' },
+} as const;
+const resync_note = 'its replica is out of sync, so it moves only after the resync has finished';
 
-export function drainSteps({ node, moves, stuck }: NodeEvacuation, refused: string | null): Omit<Plan, 'op'> {
+export function drainSteps(
+  { node, moves, stuck, local = [] }: NodeEvacuation,
+  refused: string | null,
+): Omit<Plan, 'op'> {
   const steps = moves.map(({ instance, to, how, warning }) => ({
     ...{ kind: move_kinds[how], instance: instance.name, node: node.name, to: to.name },
     ...{ batch: 1, note: warning },
   }));
   const unmovable = stuck.map(({ instance, reason }) => ({ instance: instance.name, reason }));
   const drain = { kind: 'drain', instance: null, node: node.name, to: null, batch: 1, note: null } as const;
-  return { ...no_findings, steps: [drain, ...steps], stuck: unmovable, refused };
+  const local_steps = local.flatMap(({ instance, action }) =>
+    action === 'skip' ? [] : { ...drain, ...local_kinds[action], instance: instance.name },
+  );
+  const skipped = local.flatMap(({ instance, action }) => (action === 'skip' ? instance.name : []));
+  const warnings = skipped.length > 0 ? [`These instances stay on ${node.name}: ${skipped.join(', ')}.`] : [];
+  return { ...no_findings, warnings, steps: [drain, ...steps, ...local_steps], stuck: unmovable, refused };
 }
 
-export function balanceSteps({ groups }: BalancePlan): Omit<Plan, 'op'> {
+export function balanceSteps({ groups }: BalancePlan, out_of_sync: readonly string[] = []): Omit<Plan, 'op'> {
   const steps = groups.flatMap(({ moves }) =>
     moves.map(
       ({ instance, from, to, mib, down_s }): PlanStep => ({
         kind: mib > 0 ? 'migrate' : down_s > 0 ? 'failover' : 'reassign',
-        ...{ instance: instance.name, node: from.name, to: to.name, batch: 1, note: null },
+        ...{ instance: instance.name, node: from.name, to: to.name, batch: 1 },
+        note: out_of_sync.includes(instance.uuid) ? resync_note : null,
       }),
     ),
   );

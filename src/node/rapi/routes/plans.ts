@@ -1,4 +1,5 @@
 /** Routes that show what a drain, a rebalance or a rolling reboot would do, and that pause a rolling reboot. */
+import { type LocalAction, local_actions } from '../../../ops/planning/evacuation.ts';
 import { max_given_moves } from '../../../ops/planning/given-moves.ts';
 import { HttpError, shortened } from '../../api/http-error.ts';
 import type { Plan } from '../../api/plan-types.ts';
@@ -33,6 +34,16 @@ function count(query: QueryArgs, name: string): number | null {
   );
 }
 
+function localDisks(query: QueryArgs): LocalAction | undefined {
+  const given = query.text('local_disks');
+  const action = local_actions.find((each) => each === given);
+  if (!given || action) return action;
+  throw new HttpError(
+    400,
+    `Invalid value for the 'local_disks' parameter: ${shortened(given)}, expected one of ${local_actions.join(', ')}`,
+  );
+}
+
 /** Targets that are equally good change with each report of free memory, so the job is told which ones were shown. */
 const movesOf = ({ steps }: Pick<Plan, 'steps'>) =>
   steps
@@ -49,9 +60,21 @@ function withTrouble(plan: Omit<Plan, 'op'>, trouble: string | null | undefined)
 const drain: Resource['answer'] = async ({ query, signal }, cluster): Promise<Plan> => {
   const to = query.text('to');
   const options = { mode: 'primary-only', allow_restart: query.flag('allow_restart') } as const;
-  const params = { node: query.needText('node'), ...(to && { to }), ...options };
+  const local_disks = localDisks(query);
+  const params = {
+    node: query.needText('node'),
+    ...(local_disks && { local_disks }),
+    ...(to && { to }),
+    ...options,
+  };
   const { plan, refused } = await cluster.call('evacuation.plan', params, signal);
-  const op = { OP_ID: 'OP_NODE_EVACUATE', node_name: plan.node.name, ...options, skein_drain: true };
+  const op = {
+    OP_ID: 'OP_NODE_EVACUATE',
+    node_name: plan.node.name,
+    ...options,
+    skein_drain: true,
+    ...(local_disks && { skein_local_disks: local_disks }),
+  };
   const found = drainSteps(plan, refused);
   return { ...found, op: { ...op, ...(to && { remote_node: to }), skein_moves: movesOf(found) } };
 };
@@ -61,8 +84,8 @@ const balance: Resource['answer'] = async ({ query, signal }, cluster): Promise<
   const allow_restart = query.flag('allow_restart');
   const limits = { max_moves: count(query, 'max_moves') ?? 50, min_gain: 0.01 };
   const params = { ...limits, gain_per_gib: 0, gain_per_down_s: 0, allow_restart, ...(group && { group }) };
-  const { plan, trouble } = await cluster.call('balance.plan', params, signal);
-  const found = withTrouble(balanceSteps(plan), trouble);
+  const { plan, trouble, out_of_sync } = await cluster.call('balance.plan', params, signal);
+  const found = withTrouble(balanceSteps(plan, out_of_sync), trouble);
   const skein_moves = movesOf(found);
   const op = { OP_ID: 'OP_BALANCE_RUN', max_moves: Math.max(1, skein_moves.length), allow_restart };
   return { ...found, op: { ...op, ...(group && { group_name: group }), skein_moves } };
@@ -100,7 +123,7 @@ const hold = (method: 'PUT' | 'DELETE', about: string): Resource => ({
 
 export const plan_resources: readonly Resource[] = [
   get('/skein/v1/plans/drain', 'Plans the drain of a node, without running it', drain, {
-    ...{ access: 'read', query: ['node', 'to', 'allow_restart'], result },
+    ...{ access: 'read', query: ['node', 'to', 'allow_restart', 'local_disks'], result },
   }),
   get('/skein/v1/plans/balance', 'Plans the moves that balance the cluster, without running them', balance, {
     ...{ access: 'read', query: ['group', 'max_moves', 'allow_restart'], result },

@@ -1,0 +1,63 @@
+/** Loads jobs together with what their titles need. */
+import type { Op } from '../actions/action.ts';
+import { query } from '../api/client.ts';
+import { may } from '../api/session.ts';
+import { jobTitle } from './job-text.ts';
+
+/** Seconds and microseconds. */
+export type Timestamp = readonly [number, number] | null;
+
+export interface JobRow {
+  readonly id: number;
+  readonly title: string;
+  /** The names of the instances that jobs give by UUID. */
+  readonly names: ReadonlyMap<string, string>;
+  readonly status: string;
+  readonly summary: readonly string[];
+  readonly submitter: string | null;
+  readonly received_ts: Timestamp;
+  readonly start_ts: Timestamp;
+  readonly end_ts: Timestamp;
+}
+
+type Untitled = Omit<JobRow, 'title' | 'names'>;
+
+const fields = ['id', 'status', 'summary', 'submitter', 'received_ts', 'start_ts', 'end_ts'] as const;
+const max_filter_values = 50;
+
+/** Selects the rows with one of these values, or all rows if there are too many values for a filter. */
+const anyOf = (field: string, values: readonly unknown[]): readonly unknown[] | null =>
+  values.length > max_filter_values ? null : ['|', ...values.map((value) => ['=', field, value])];
+
+async function instanceNames(jobs: readonly Untitled[]): Promise<ReadonlyMap<string, string>> {
+  const uuids = new Set(
+    jobs.flatMap(({ summary }) => summary.join().match(/(?<=\()[\da-f-]{36}(?=\))/g) ?? []),
+  );
+  if (uuids.size === 0 || !may('instance', 'read')) return new Map();
+  const rows = await query<{ uuid: string; name: string }>(
+    'instance',
+    ['uuid', 'name'],
+    anyOf('uuid', [...uuids]),
+  );
+  return new Map(rows.map(({ uuid, name }) => [uuid, name]));
+}
+
+async function drainIds(jobs: readonly Untitled[]): Promise<readonly number[]> {
+  const ids = jobs.flatMap(({ id, summary }) => (summary[0]?.startsWith('NODE_EVACUATE') ? id : []));
+  if (ids.length === 0) return [];
+  const rows = await query<{ id: number; ops: Op[] }>('job', ['id', 'ops'], anyOf('id', ids));
+  return rows.flatMap(({ id, ops }) => (ops[0]?.['skein_drain'] ? id : []));
+}
+
+/** Returns the newest job first. */
+export async function loadJobs(filter: readonly unknown[] | null = null): Promise<JobRow[]> {
+  const jobs = await query<Untitled>('job', fields, filter);
+  const [names, drains] = await Promise.all([instanceNames(jobs), drainIds(jobs)]);
+  return jobs
+    .map((job) => ({
+      ...job,
+      names,
+      title: jobTitle(job.summary, { names, is_drain: drains.includes(job.id) }),
+    }))
+    .sort((a, b) => b.id - a.id);
+}
