@@ -81,7 +81,7 @@ export function followPlan(shown: readonly PlanStep[] | null, run: Run): Followe
     change: null,
   }));
   for (const { id, status, ops } of run.children) {
-    const actual = stepOf(ops[0]!);
+    const actual = stepOf(ops.find(({ OP_ID }) => OP_ID in kinds) ?? ops[0]!);
     // A step that has failed is tried again by a new job.
     const at = rows.findIndex(
       (row) => subjectOf(row.step) === subjectOf(actual) && ['planned', 'error'].includes(row.status),

@@ -21,7 +21,9 @@ import { StepList } from './step-list.tsx';
 /** Each change of the form asks for a new plan, which is expensive in a large cluster. */
 const typing_pause_ms = 250;
 
-const interrupts = ({ kind }: PlanStep): boolean => ['failover', 'copy', 'stop'].includes(kind);
+/** A copy without a target is that of a drain, which migrates the guest if it can. */
+const interrupts = ({ kind, to }: PlanStep): boolean =>
+  ['failover', 'stop'].includes(kind) || (kind === 'copy' && to !== null);
 
 const stuckText = (reason: string): string =>
   /^Instances of type \w+ cannot be relocated/.test(reason)
