@@ -57,6 +57,8 @@ export interface Member {
   seal(text: string): Promise<string>;
   /** @throws Error while this host lacks the key of the cluster's secrets */
   unseal(sealed: string): string;
+  /** Computes a secret from the cluster's key. Rejects while this host lacks that key. */
+  deriveSecret(purpose: string): Promise<Uint8Array>;
   stateHash(): { readonly index: number; readonly hash: string };
   /** Whether the cluster may be recovered from this host, and what would be lost (docs/internals/consensus.md). */
   surveyRecovery(): Promise<RecoverLook>;

@@ -279,6 +279,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     onApplied,
     seal: node.secrets.seal,
     unseal: node.secrets.unseal,
+    deriveSecret: node.secrets.deriveSecret,
     surveyRecovery,
     stateHash: node.world.hash,
     async retire(reason) {

@@ -2,7 +2,7 @@
 
 import { refuse, shown } from '../store/refused.ts';
 
-const verbs_of = {
+export const verbs_of = {
   instance: ['read', 'create', 'modify', 'remove', 'tag', 'power', 'move', 'export', 'console'],
   node: ['read', 'modify', 'tag', 'power', 'move'],
   group: ['read', 'create', 'modify', 'remove', 'tag'],

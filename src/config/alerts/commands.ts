@@ -40,6 +40,20 @@ export const commands = {
       draft.put('alert_targets', target.name, { ...target, delivered: 0, sent_at: null });
     },
   }),
+  /**
+   * Replaces the target that has the UUID `replaces`, and keeps what it is owed. The new UUID makes a concurrent change
+   * fail, and ends the wait after failed deliveries.
+   */
+  'alert-target-set': command({
+    level: 4,
+    fields: { target: schemas.newAlertTarget, replaces: is.id },
+    apply(draft, { target, replaces }): void {
+      const old = draft.get('alert_targets', target.name);
+      if (old?.uuid !== replaces)
+        refuse('stale', `alert target ${target.name} was changed or removed; try again`);
+      draft.put('alert_targets', target.name, { ...target, delivered: old.delivered, sent_at: old.sent_at });
+    },
+  }),
   'alert-target-remove': command({
     level: 3,
     fields: { name: is.name },

@@ -8,11 +8,15 @@ import { public_opcodes } from '../rapi/public-opcodes.ts';
 import { tokenGuard } from './token-guard.ts';
 import { permitOp } from './token-ops.ts';
 
+const reader = { name: 'ann', uuid: 'ann', rights: ['*:read'] };
 const state = stateWith(
   init,
   instanceAdd('web.shop'),
   instanceAdd('tagged.shop', 'diskless', { tags: ['a'] }),
   submit('request-1'),
+  { type: 'cluster-set', time: 1, changes: { feature_level: 3 } },
+  { type: 'user-add', time: 1, user: { ...reader, password_hash: 'hash', totp: null } },
+  { type: 'api-token-add', time: 1, token: { ...reader, secret_hash: '0'.repeat(64), expires: null } },
 );
 const tokens = {
   admin: ['*:*'],
@@ -39,6 +43,7 @@ const tokens = {
 type Verdicts = Readonly<Record<string, string>>;
 
 const variants: Readonly<Record<string, object>> = {
+  reader,
   urgent: { jobs: [{ ops: [], priority: -1 }] },
   dependent: { jobs: [{ ops: [], depends: [{ job: 1, states: [] }] }] },
   all: { instance: undefined },
@@ -58,18 +63,20 @@ const variants: Readonly<Record<string, object>> = {
 };
 
 const methods: Verdicts = {
-  nobody: `agent.stop alert.list alert.target-add alert.target-remove alert.test api-token.add
-    api-token.list api-token.remove cluster.capacity cluster.follow cluster.info cluster.init cluster.join
+  nobody: `agent.stop alert.list cluster.capacity cluster.follow cluster.info cluster.init cluster.join
     cluster.leave cluster.recover config.get filter.list ha.arm ha.disarm ha.lift-brake ha.status host.check
     instance.console instance.console-log instance.dry-start job.archive job.autoarchive job.priority
-    node.command node.copy-file node.log node.report node.vouch node.vouch-look placement.cluster queue.drain queue.info
+    node.command node.copy-file node.report node.vouch node.vouch-look placement.cluster queue.drain queue.info
     raft.status raft.transfer recover.look recover.word status test.crash test.flush test.propose
-    token.create token.revoke user.add user.list user.remove user.set user.totp-offer unknown constructor`,
+    token.create user.totp-offer unknown constructor`,
+  'admin*': 'api-token.add+reader',
+  admin: 'api-token.remove+reader user.add+reader user.remove+reader user.set+reader',
   'admin* reader* planner* shop*': 'backup.list instance.consoles instance.why',
   'admin reader planner': 'balance.plan evacuation.plan ha.history ha.what-if maintenance.plan',
   'admin reader': 'events query storage.pools',
-  'admin cluster':
-    'filter.delete filter.set job.hold upload.append upload.create upload.get upload.list upload.remove',
+  'admin cluster': `filter.delete filter.set job.hold upload.append upload.create upload.get upload.list upload.remove
+    alert.target-add alert.target-list alert.target-remove alert.target-set alert.test api-token.list node.log
+    token.list token.revoke user.list`,
   'admin* reader* info*': 'health',
   'admin jobs': 'job.cancel',
   'admin reader jobs': 'job.watch job.why',

@@ -1,8 +1,8 @@
 /** The methods of the local API behind `skein alert`. */
 import * as z from 'zod';
 import { type AlertTarget, severity } from '../../config/alerts/alert-schemas.ts';
-import { most_secret_bytes } from '../../config/limits.ts';
 import type { Message, NotifySettings } from '../../drivers/notify/types.ts';
+import { administers } from '../access/administration.ts';
 import { ApiFailure } from '../api/api-server.ts';
 import { propose } from '../api/member-calls.ts';
 import { clusterMethod, no_params } from '../api/method.ts';
@@ -10,9 +10,10 @@ import { readState } from '../api/read-state.ts';
 import { type HealthDeps, readHealth } from '../health/health-methods.ts';
 import type { Health } from '../health/health-types.ts';
 import type { Member } from '../member-types.ts';
-import type { DeliveryFailure, TargetStatus, TestResult } from './alert-types.ts';
+import type { DeliveryFailure, TargetRow, TargetStatus, TestResult } from './alert-types.ts';
 import { owedTo, type Sender, testMessage } from './message.ts';
-import { destinationOf, formatOf, parseSettings } from './target-settings.ts';
+import { mailOf, needTarget, sealTarget, settingsOf } from './stored-target.ts';
+import { changedSettings, parseSettings, target_changes } from './target-settings.ts';
 
 /** Resolves with the recipients that were refused. */
 type Post = (target: AlertTarget, write: (sender: Sender) => Message) => Promise<readonly string[]>;
@@ -62,29 +63,50 @@ type AlertDeps = HealthDeps & { readonly post: Post };
 export const alert_methods = {
   'alert.target-add': clusterMethod({
     params: z.object({ name: z.string(), min_severity: severity, settings: z.custom<NotifySettings>() }),
-    access: 'root',
-    async run({ member }: AlertDeps, { name, min_severity, settings: given }) {
+    access: administers,
+    async run({ member }: AlertDeps, { settings: given, ...fields }) {
       const settings = parseSettings(given);
-      const json = JSON.stringify(settings);
-      if (Buffer.byteLength(json) > most_secret_bytes)
-        throw new ApiFailure(
-          'invalid',
-          `the settings and the CA certificate together exceed ${most_secret_bytes} bytes`,
-        );
       await readState(member, false);
-      const target = {
-        ...{ name, uuid: member.env.uuid(), min_severity, kind: settings.kind },
-        ...formatOf(settings),
-        destination: destinationOf(settings),
-        settings: await member.seal(json),
-      };
+      const target = await sealTarget(member, fields, settings);
       await propose(member, { type: 'alert-target-add', time: member.env.wall_s(), target });
       return null;
     },
   }),
+  'alert.target-set': clusterMethod({
+    params: z.object({ name: z.string(), changes: target_changes }),
+    access: administers,
+    async run({ member }: AlertDeps, { name, changes }) {
+      await readState(member, false);
+      const old = needTarget(member, name);
+      const { min_severity = old.min_severity } = changes;
+      const target = await sealTarget(
+        member,
+        { name, min_severity },
+        changedSettings(settingsOf(member, old), changes),
+      );
+      await propose(member, {
+        type: 'alert-target-set',
+        time: member.env.wall_s(),
+        target,
+        replaces: old.uuid,
+      });
+      return null;
+    },
+  }),
+  'alert.target-list': clusterMethod({
+    params: no_params,
+    access: administers,
+    async run({ member }: AlertDeps): Promise<readonly TargetRow[]> {
+      await readState(member, false);
+      return (await targetStatus(member, true)).map((status) => ({
+        ...status,
+        mail: mailOf(member, status.name),
+      }));
+    },
+  }),
   'alert.target-remove': clusterMethod({
     params: z.object({ name: z.string() }),
-    access: 'root',
+    access: administers,
     async run({ member }: AlertDeps, { name }) {
       await propose(member, { type: 'alert-target-remove', time: member.env.wall_s(), name });
       return null;
@@ -111,17 +133,11 @@ export const alert_methods = {
   /** Sends a test message from this node to the named targets, or to all. */
   'alert.test': clusterMethod({
     params: z.object({ names: z.array(z.string()).max(100) }),
-    access: 'root',
+    access: administers,
     async run({ member, collector, post }: AlertDeps, { names }) {
       // This waits for a target that was just added, but needs no leader.
       const { self } = await collector.read();
-      const unknown = names.find((name) => member.state.get('alert_targets', name) === undefined);
-      if (unknown !== undefined)
-        throw new ApiFailure(
-          'not-found',
-          `there is no alert target ${JSON.stringify(unknown)}`,
-          'skein alert target list',
-        );
+      for (const name of names) needTarget(member, name);
       const targets = member.state
         .list('alert_targets')
         .filter(({ name }) => names.length === 0 || names.includes(name));

@@ -1,5 +1,6 @@
 /** What the local API reports about alert targets. */
 import type { AlertTarget, WebhookFormat } from '../../config/alerts/alert-schemas.ts';
+import type { MailSettings } from '../../drivers/notify/types.ts';
 
 export interface DeliveryFailure {
   readonly error: string;
@@ -16,6 +17,13 @@ export interface TargetStatus
   readonly pending: number;
   /** Null if the leader's last attempt succeeded, or it has made none, or there is no leader. */
   readonly failure: DeliveryFailure | null;
+}
+
+export interface TargetRow extends TargetStatus {
+  /** The settings of a mail target that are no secret. Null for a webhook. */
+  readonly mail:
+    | (Pick<MailSettings, 'host' | 'port' | 'tls' | 'from' | 'to'> & { readonly user: string | null })
+    | null;
 }
 
 export interface TestResult {

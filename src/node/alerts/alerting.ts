@@ -4,7 +4,7 @@
  */
 import type { AlertTarget } from '../../config/alerts/alert-schemas.ts';
 import { cluster_key } from '../../config/keys.ts';
-import type { Message, Notify, NotifySettings } from '../../drivers/notify/types.ts';
+import type { Message, Notify } from '../../drivers/notify/types.ts';
 import type { ApiHandler } from '../api/api-server.ts';
 import { bindMethods } from '../api/method.ts';
 import { createFactCollector } from '../health/collect-facts.ts';
@@ -16,6 +16,7 @@ import type { CourierPorts } from './courier.ts';
 import { createLeaderAlerts, type LeaderAlerts } from './leader-alerts.ts';
 import { alertMessage, type Sender } from './message.ts';
 import { createOutageWatch } from './outage-watch.ts';
+import { settingsOf } from './stored-target.ts';
 
 export interface Alerting {
   readonly methods: ReadonlyMap<string, ApiHandler>;
@@ -59,7 +60,7 @@ export function startAlerting(member: Member, notify: Notify): Alerting {
   let leading: LeaderAlerts | null = null;
 
   async function post(target: AlertTarget, write: (sender: Sender) => Message): Promise<readonly string[]> {
-    const settings = JSON.parse(member.unseal(target.settings)) as NotifySettings;
+    const settings = settingsOf(member, target);
     const node = state.get('nodes', member.node_uuid)?.name ?? member.options.name;
     return notify(settings, write({ cluster: member.file.cluster_name, node, time: env.wall_s() }));
   }

@@ -1,6 +1,6 @@
-/** Checks the settings of a new alert target. No message repeats a value, because any of them may be a secret. Pure. */
+/** Checks the settings of an alert target. No message repeats a value, because any of them may be a secret. Pure. */
 import * as z from 'zod';
-import { type AlertTarget, webhookFormat } from '../../config/alerts/alert-schemas.ts';
+import { type AlertTarget, severity, webhookFormat } from '../../config/alerts/alert-schemas.ts';
 import type { NotifySettings } from '../../drivers/notify/types.ts';
 import { ApiFailure } from '../api/api-server.ts';
 
@@ -25,7 +25,8 @@ const webhook = z.object({
     .refine(
       (headers) => Object.entries(headers).every(isHeader),
       'expected headers of the form NAME: VALUE, in ASCII',
-    ),
+    )
+    .default({}),
   ca,
 });
 
@@ -49,7 +50,37 @@ const mail = z
     'a login needs TLS, or the password would be sent unencrypted',
   );
 
-const target_settings: z.ZodType<NotifySettings> = z.discriminatedUnion('kind', [webhook, mail]);
+export const target_settings = z.discriminatedUnion('kind', [webhook, mail]);
+
+/**
+ * Whatever decides which server gets a message can only be changed through `settings`, which replaces the secrets too.
+ * A stored secret therefore never reaches a new address.
+ */
+export const target_changes = z
+  .strictObject({
+    min_severity: severity,
+    format: webhookFormat,
+    from: mail.shape.from,
+    to: mail.shape.to,
+    settings: target_settings.describe(
+      'Replaces all settings. No stored URL, header, password or CA is kept.',
+    ),
+  })
+  .partial();
+
+/** @throws ApiFailure `invalid` for a change that belongs to the other kind of target */
+export function changedSettings(
+  stored: NotifySettings,
+  changes: z.output<typeof target_changes>,
+): NotifySettings {
+  const { settings = stored, format, from, to } = changes;
+  if (settings.kind === 'webhook') {
+    if (from || to) throw new ApiFailure('invalid', 'a webhook has no sender and no recipients');
+    return { ...settings, format: format ?? settings.format };
+  }
+  if (format) throw new ApiFailure('invalid', 'a mail target has no format');
+  return { ...settings, from: from ?? settings.from, to: to ?? settings.to };
+}
 
 /** @throws ApiFailure `invalid`, which names the first wrong setting */
 export function parseSettings(given: unknown): NotifySettings {

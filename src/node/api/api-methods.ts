@@ -15,6 +15,7 @@ import { query_methods } from '../query/methods.ts';
 import { recover_methods, superseded_next, supersededText } from '../recovery/recover-api.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import { bindMethods } from './method.ts';
+import { api_token_methods } from './methods/api-token-methods.ts';
 import { console_methods } from './methods/console-methods.ts';
 import { test_methods } from './methods/debug-methods.ts';
 import { ha_methods } from './methods/ha-methods.ts';
@@ -43,6 +44,7 @@ const member_methods = {
   ...remote_methods,
   ...job_methods,
   ...token_methods,
+  ...api_token_methods,
   ...user_methods,
   ...console_methods,
   ...ha_methods,

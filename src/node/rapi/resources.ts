@@ -3,6 +3,7 @@
 import { HttpError } from '../api/http-error.ts';
 import { describeApi } from './openapi.ts';
 import { get, type Resource } from './resource.ts';
+import { admin_resources } from './routes/admin/index.ts';
 import { backup_resources } from './routes/backups.ts';
 import { cluster_resources } from './routes/cluster.ts';
 import { console_resources } from './routes/console-routes.ts';
@@ -36,6 +37,7 @@ export const resources: readonly Resource[] = [
   ...metrics_resources,
   ...usage_resources,
   ...session_resources,
+  ...admin_resources,
   ...console_resources,
   ...own_resources,
   health_resource,
@@ -54,11 +56,12 @@ export const resources: readonly Resource[] = [
   ),
 ];
 
-/** Ganeti's names in addresses; numbers of jobs and disks. */
+/** Ganeti's names in addresses; numbers of jobs and disks. The name of a user may be a mail address. */
 function pattern(path: string): RegExp {
   const source = path
     .replaceAll('.', '\\.')
     .replace(/\{#(\w+)\}/g, '(?<$1>\\d{1,12})')
+    .replace('{user}', '(?<user>(?:[\\w.@-]|%40)+)')
     .replace(/\{(\w+)\}/g, '(?<$1>[\\w._-]+)');
   return new RegExp(`^${source}$`);
 }

@@ -7,7 +7,7 @@
  * The key is made with the first secret, or when a domain secret is first needed, in one entry with all that may read it, and never replaced: what was sealed to
  * it would be lost. A node that joins later is given it by the first that has it.
  */
-import { createHash } from 'node:crypto';
+import { createHash, createHmac } from 'node:crypto';
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import {
@@ -37,6 +37,8 @@ export interface ClusterKey {
   /** Makes the cluster's key if there is none yet. */
   seal(text: string): Promise<string>;
   unseal(sealed: string): string;
+  /** Returns 32 bytes that are the same on every node, and that nobody else can compute. */
+  deriveSecret(purpose: string): Promise<Uint8Array>;
   /** Nodes were changed, or a lease was granted. */
   wake(): void;
   stop(): void;
@@ -170,6 +172,10 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
     },
     seal: async (text) => needSealer().seal({ public_key: await needPublicKey() }, text),
     unseal: (text) => needSealer().unseal(privateKey(), text),
+    async deriveSecret(purpose) {
+      await needPublicKey();
+      return createHmac('sha256', privateKey()).update(purpose).digest();
+    },
     wake,
     stop() {
       giving = true;

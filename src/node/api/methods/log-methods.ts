@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import type { LogPage } from '../../../drivers/host/log-file.ts';
 import { findNamed } from '../../../ops/engine/full-names.ts';
+import { administers } from '../../access/administration.ts';
 import type { Host } from '../../host/host.ts';
 import type { Member } from '../../member-types.ts';
 import { ApiFailure } from '../api-server.ts';
@@ -40,7 +41,7 @@ export const log_methods = {
   'node.log': hostMethod({
     params: request_schema,
     help: 'skein logs --help',
-    access: 'root',
+    access: administers,
     async run({ host, options, member }: LogDeps, { node: name, ...request }, { signal }): Promise<LogPage> {
       const here = member();
       if (name === undefined || (here === null && name === options.name)) return readOwnLog(host, request);

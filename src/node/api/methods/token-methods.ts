@@ -1,6 +1,6 @@
-/** API methods for join tokens and for tokens of the remote API. */
+/** API methods for join tokens. */
 import * as z from 'zod';
-import { makeToken } from '../../access/tokens.ts';
+import { addsJoinToken, administers } from '../../access/administration.ts';
 import { joinSettings } from '../../membership/first-settings.ts';
 import { createJoinToken, join_secret_bytes, peersToJoin } from '../../membership/join-token.ts';
 import { ApiFailure } from '../api-server.ts';
@@ -22,7 +22,7 @@ export const token_methods = {
       /** `secondary_ip`, `ndparams`, `hv_state` and `disk_state`, as OP_NODE_SET_PARAMS takes them. */
       settings: z.record(z.string(), z.unknown()).optional(),
     }),
-    access: 'root',
+    access: addsJoinToken,
     async run(member, wanted) {
       const { env } = member;
       await readState(member, false);
@@ -61,51 +61,27 @@ export const token_methods = {
   }),
   'token.revoke': clusterMethod({
     params: z.object({ id: z.string().min(1).max(64) }),
-    access: 'root',
+    access: administers,
     async run(member, { id }) {
       await propose(member, { type: 'token-revoke', time: member.env.wall_s(), id });
       return null;
     },
   }),
-  /** The token is told this once. `expires_s` null: never. */
-  'api-token.add': clusterMethod({
-    params: z.object({
-      name: z.string(),
-      rights: z.array(z.string()),
-      expires_s: z
-        .int()
-        .min(1)
-        .max(3650 * 86_400)
-        .nullable(),
-    }),
-    access: 'root',
-    async run(member, { name, rights, expires_s }) {
-      const { env } = member;
-      const { text, secret_hash } = makeToken(name, env);
-      const time = env.wall_s();
-      const expires = expires_s === null ? null : time + expires_s;
-      await propose(member, {
-        type: 'api-token-add',
-        time,
-        token: { name, uuid: env.uuid(), secret_hash, rights, expires },
-      });
-      return { token: text };
-    },
-  }),
-  'api-token.list': clusterMethod({
+  /** The tokens that a new host can still use. */
+  'token.list': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: administers,
     async run(member) {
       await readState(member, false);
-      return { tokens: member.state.list('api_tokens').map(({ secret_hash: _, ...rest }) => rest) };
-    },
-  }),
-  'api-token.remove': clusterMethod({
-    params: z.object({ name: z.string() }),
-    access: 'root',
-    async run(member, { name }) {
-      await propose(member, { type: 'api-token-remove', time: member.env.wall_s(), name });
-      return null;
+      const { state, env } = member;
+      const open = state
+        .list('tokens')
+        .filter(({ used_by, expires }) => used_by === '' && expires > env.wall_s());
+      const tokens = open.map(({ id, expires, group, master_capable, vm_capable }) => ({
+        ...{ id, expires, master_capable, vm_capable },
+        group: state.get('groups', group)?.name ?? group,
+      }));
+      return { tokens };
     },
   }),
 };

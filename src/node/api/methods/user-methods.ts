@@ -1,8 +1,9 @@
-/** API methods for the users of the web interface. Only root on a node can call them. */
+/** API methods for the users of the web interface. */
 import * as z from 'zod';
 import { expandPresets } from '../../../config/access/api-token.ts';
 import { user as user_schema } from '../../../config/access/user-schemas.ts';
 import type { Command } from '../../../config/commands.ts';
+import { addsUser, administers, changesUser, removesUser } from '../../access/administration.ts';
 import { hashPassword } from '../../access/passwords.ts';
 import { confirmTotp, offerTotp } from '../../access/totp.ts';
 import type { Member } from '../../member-types.ts';
@@ -41,7 +42,7 @@ export const user_methods = {
   /** `rights` may contain the names of presets. */
   'user.add': clusterMethod({
     params: named.extend({ password: z.string(), rights: z.array(z.string()) }),
-    access: 'root',
+    access: addsUser,
     async run(member, { name, password, rights }) {
       const wrong = user_schema.shape.name.safeParse(name).error?.issues[0]?.message;
       if (wrong) throw new ApiFailure('invalid', `invalid user name ${JSON.stringify(name)}: ${wrong}`);
@@ -57,7 +58,7 @@ export const user_methods = {
       rights: z.array(z.string()).optional(),
       totp: z.object({ secret: z.string(), code: z.string() }).nullable().optional(),
     }),
-    access: 'root',
+    access: changesUser,
     async run(member, { name, password, rights, totp }) {
       const changes = {
         ...(rights && { rights: readRights(rights) }),
@@ -69,12 +70,12 @@ export const user_methods = {
   }),
   'user.remove': clusterMethod({
     params: named,
-    access: 'root',
+    access: removesUser,
     run: (member, { name }) => commit(member, { type: 'user-remove', time: member.env.wall_s(), name }),
   }),
   'user.list': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: administers,
     async run(member): Promise<{ users: readonly UserRow[] }> {
       await readState(member, false);
       const open = member.state.list('sessions').filter(({ expires }) => expires > member.env.wall_s());

@@ -1,5 +1,6 @@
 /** Which consoles an instance has, and the file for a SPICE client. The WebSockets are in console-socket.ts. */
-import { isAmong, namesAllowed, namesConsole } from '../../../config/access/api-token.ts';
+import { isAmong } from '../../../config/access/api-token.ts';
+import { consolesAllowed } from '../../../config/access/grants.ts';
 import type { Caller } from '../../access/caller.ts';
 import type { InstanceConsoles } from '../../api/api-data.ts';
 import { HttpError } from '../../api/http-error.ts';
@@ -10,11 +11,9 @@ import { get, type Resource } from '../resource.ts';
 
 const base = '/skein/v1/instances/{name}';
 
-/** A token needs the verb by name, so that one which was made with `*` before there were consoles gains nothing. */
 export function mayUseConsole(caller: Pick<Caller, 'kind' | 'rights'> | null, instance: string): boolean {
   if (caller === null) return false;
-  const rights = caller.rights.filter((right) => caller.kind !== 'token' || namesConsole([right]));
-  return isAmong(instance, namesAllowed(rights, 'instance', 'console'));
+  return isAmong(instance, consolesAllowed({ rights: caller.rights, is_token: caller.kind === 'token' }));
 }
 
 /** @throws HttpError 403 */

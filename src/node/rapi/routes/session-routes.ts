@@ -10,13 +10,13 @@ import { confirmTotp, offerTotp } from '../../access/totp.ts';
 import { HttpError } from '../../api/http-error.ts';
 import { sessionCookie } from '../browser-guards.ts';
 import type { RapiRequest } from '../request.ts';
-import type { Method, Resource } from '../resource.ts';
+import type { Resource } from '../resource.ts';
+import { typedRoute } from '../typed-route.ts';
 
 const session_path = '/skein/v1/session';
 
 const password = z.string().max(max_password_chars);
 const code = z.string().max(16).nullish();
-const no_body = z.undefined();
 const session_answer = z.object({
   name: z.string(),
   kind: z.enum(['user', 'file', 'token']),
@@ -87,30 +87,7 @@ async function changeAccount(
   }
 }
 
-function route<Body>(
-  line: `${Method} ${string}`,
-  about: string,
-  { body, result = z.null() }: { readonly body: z.ZodType<Body>; readonly result?: z.ZodType },
-  answer: (request: RapiRequest, body: Body) => Promise<unknown>,
-): Resource {
-  const [method, path] = line.split(' ') as [Method, string];
-  const has_body = (body as z.ZodType) !== no_body;
-  return {
-    ...{ method, path, about, query: [], opcodes: [], own_account: true },
-    access: method === 'GET' ? 'read' : 'write',
-    ...(has_body && { schema: () => z.toJSONSchema(body, { io: 'input' }) }),
-    result: () => z.toJSONSchema(result),
-    async answer(request) {
-      const parsed = body.safeParse(has_body ? request.body : undefined);
-      if (parsed.success) return answer(request, parsed.data);
-      const [issue] = parsed.error.issues;
-      throw new HttpError(
-        400,
-        `Invalid body parameters: ${issue?.path.join('.') || 'body'}: ${issue?.message}`,
-      );
-    },
-  };
-}
+const route: typeof typedRoute = (...args) => ({ ...typedRoute(...args), own_account: true });
 
 export const session_resources: readonly Resource[] = [
   {
@@ -135,13 +112,13 @@ export const session_resources: readonly Resource[] = [
     ...route(
       `GET ${session_path}`,
       'Returns the name and the rights of the caller, and the CSRF token of the session',
-      { body: no_body, result: session_answer },
+      { result: session_answer },
       async ({ access, stale_ms }) => describe(sessionsOf(access), access.caller!, stale_ms),
     ),
     stale_ok: true,
   },
   {
-    ...route(`DELETE ${session_path}`, 'Logs out', { body: no_body }, async ({ access }) => {
+    ...route(`DELETE ${session_path}`, 'Logs out', {}, async ({ access }) => {
       const login = access.caller?.login;
       if (!login) throw new HttpError(403, 'Forbidden: the request has no session');
       // The browser forgets the session even if there is no leader to end it.
@@ -163,7 +140,7 @@ export const session_resources: readonly Resource[] = [
   route(
     `POST ${session_path}/totp`,
     'Returns a new TOTP secret with its QR code, and stores nothing',
-    { body: no_body, result: offer_answer },
+    { result: offer_answer },
     async (request) => {
       const { deps } = sessionsOf(request.access);
       return offerTotp(ownUser(request).name, deps.state, deps.env);

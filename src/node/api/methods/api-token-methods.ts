@@ -1,0 +1,111 @@
+/** API methods for the tokens of the remote API. */
+import * as z from 'zod';
+import { expandPresets } from '../../../config/access/api-token.ts';
+import type { ApiToken } from '../../../config/model.ts';
+import { addsToken, administers, removesToken } from '../../access/administration.ts';
+import { makeToken } from '../../access/tokens.ts';
+import type { Member } from '../../member-types.ts';
+import { ApiFailure, toApiError } from '../api-server.ts';
+import { HttpError } from '../http-error.ts';
+import { propose } from '../member-calls.ts';
+import { clusterMethod, no_params } from '../method.ts';
+import { readState } from '../read-state.ts';
+
+export type TokenRow = Omit<ApiToken, 'secret_hash'>;
+export type NewToken = TokenRow & { readonly token: string };
+
+const default_lifetime_s = 90 * 86_400;
+
+const new_token = z.object({
+  name: z.string(),
+  rights: z.array(z.string()),
+  /** Null means never. */
+  expires_s: z
+    .int()
+    .min(1)
+    .max(3650 * 86_400)
+    .nullish(),
+  /** When the caller's own token expires. */
+  not_after: z.number().nullable().default(null),
+  /** A call that is repeated with the same ID returns the same token. */
+  request_id: z.string().optional(),
+});
+type Wanted = z.output<typeof new_token>;
+
+const rowOf = ({ name, uuid, rights, expires }: ApiToken): TokenRow => ({ name, uuid, rights, expires });
+
+function expiryOf({ expires_s, not_after }: Wanted, now_s: number): number | null {
+  if (expires_s === undefined) return Math.min(now_s + default_lifetime_s, not_after ?? Infinity);
+  const expires = expires_s === null ? null : now_s + expires_s;
+  if (not_after === null || (expires !== null && expires <= not_after)) return expires;
+  const end = new Date(not_after * 1000).toISOString();
+  throw new HttpError(
+    403,
+    `Forbidden: the new token must expire by ${end}, when the token that creates it expires`,
+  );
+}
+
+/**
+ * The secret is never stored, but any node can compute it again from the same request. It also depends on the UUID, so
+ * that a repetition cannot bring a revoked secret back.
+ */
+async function secretFor(
+  member: Member,
+  { name, request_id }: Wanted,
+  uuid: string,
+): Promise<ReturnType<typeof makeToken>> {
+  if (request_id === undefined) return makeToken(name, member.env);
+  const bytes = await member.deriveSecret(`API token ${uuid} ${request_id}`).catch((error: Error) => {
+    throw new ApiFailure('unavailable', error.message);
+  });
+  return makeToken(name, { secret: () => bytes });
+}
+
+/** Returns null unless an earlier attempt of the same request has created the token. */
+async function findRepeated(member: Member, wanted: Wanted): Promise<NewToken | null> {
+  await readState(member, false);
+  const stored = member.state.get('api_tokens', wanted.name);
+  if (!stored) return null;
+  const { text, secret_hash } = await secretFor(member, wanted, stored.uuid);
+  return secret_hash === stored.secret_hash ? { ...rowOf(stored), token: text } : null;
+}
+
+async function addToken(member: Member, wanted: Wanted): Promise<NewToken> {
+  const [time, uuid] = [member.env.wall_s(), member.env.uuid()];
+  const row = {
+    name: wanted.name,
+    uuid,
+    rights: expandPresets(wanted.rights),
+    expires: expiryOf(wanted, time),
+  };
+  const { text, secret_hash } = await secretFor(member, wanted, uuid);
+  try {
+    await propose(member, { type: 'api-token-add', time, token: { ...row, secret_hash } });
+    return { ...row, token: text };
+  } catch (error) {
+    const repeated = toApiError(error).code === 'exists' && (await findRepeated(member, wanted));
+    if (repeated) return repeated;
+    throw error;
+  }
+}
+
+export const api_token_methods = {
+  /** `rights` may contain the names of presets. */
+  'api-token.add': clusterMethod({ params: new_token, access: addsToken, run: addToken }),
+  'api-token.list': clusterMethod({
+    params: no_params,
+    access: administers,
+    async run(member): Promise<{ tokens: readonly TokenRow[] }> {
+      await readState(member, false);
+      return { tokens: member.state.list('api_tokens').map(rowOf) };
+    },
+  }),
+  'api-token.remove': clusterMethod({
+    params: z.object({ name: z.string() }),
+    access: removesToken,
+    async run(member, { name }) {
+      await propose(member, { type: 'api-token-remove', time: member.env.wall_s(), name });
+      return null;
+    },
+  }),
+};
