@@ -244,6 +244,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/ansible.test.ts': { seconds: 25, covers: ['remote'], needs: ['ansible'] },
   'test/hosts/backup-ownership.test.ts': { seconds: 90, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/backup-schedules.test.ts': { seconds: 150, covers: ['backups'] },
+  'test/hosts/backup-upload-api.test.ts': { seconds: 60, covers: ['backups', 'images', 'api'] },
   'test/hosts/backups.test.ts': { seconds: 130, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/ballooning.test.ts': { seconds: 110, covers: ['memory'], needs: ['uml'], alone: true },
   'test/hosts/cloud-init.test.ts': { seconds: 400, covers: ['images'], needs: ['containers'], alone: true },
@@ -292,6 +293,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/vcpu-removal.test.ts': { seconds: 70, covers: ['kvm'], needs: ['kernel'], alone: true },
   'test/hosts/web-ui.test.ts': { seconds: 120, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-cluster.test.ts': { seconds: 150, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
+  'test/hosts/web-ui-first-week.test.ts': { seconds: 120, covers: ['ui', 'api', 'backups', 'images'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-instances.test.ts': { seconds: 120, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/xen.test.ts': { seconds: 900, covers: ['xen'], needs: ['kernel'], alone: true, release_only: too_long },
 };

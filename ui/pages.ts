@@ -70,6 +70,19 @@ export const pages: readonly PageEntry[] = [
     load: () => import('./images/images-page.tsx').then((m) => m.ImagesPage),
   },
   {
+    path: '/backups',
+    title: 'Backups',
+    rights: ['instance:read:*'],
+    nav: 'backup',
+    load: () => import('./backups/backups-page.tsx').then((m) => m.BackupsPage),
+  },
+  {
+    path: '/backups/:tab',
+    title: 'Backups',
+    rights: ['instance:read:*'],
+    load: () => import('./backups/backups-page.tsx').then((m) => m.BackupsPage),
+  },
+  {
     path: '/jobs',
     title: 'Jobs',
     rights: [],

@@ -23,8 +23,9 @@ export async function assertEquivalent(
     return { jobs: jobs.map((_, at) => at + 1) };
   });
   for (const command of action.commands) {
-    const [noun = '', verb = '', ...rest] = argumentsInShell(command);
-    const { status, err } = await runCli(agent.socket, [noun, verb, '--submit', ...rest], {
+    const words = argumentsInShell(command);
+    const options_end = words.includes('--') ? words.indexOf('--') : words.length;
+    const { status, err } = await runCli(agent.socket, words.toSpliced(options_end, 0, '--submit'), {
       tty: true,
       input: 'y\n',
     });

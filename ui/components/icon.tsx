@@ -8,6 +8,7 @@ const paths = {
   storage: 'M5 6a7 3 0 1 0 14 0A7 3 0 1 0 5 6v12a7 3 0 0 0 14 0V6M5 12a7 3 0 0 0 14 0',
   network: 'M9 3h6v5H9zM3 16h6v5H3zM15 16h6v5h-6zM12 8v4M6 16v-4h12v4',
   image: `${circle}M10 12a2 2 0 1 0 4 0 2 2 0 1 0-4 0`,
+  backup: 'M3 4h18v5H3zM5 9v11h14V9M10 13h4',
   job: 'M4 6l1.5 1.5L8 5M4 13l1.5 1.5L8 12M12 6h8M12 13h8M12 19h8M5 19h2',
   plan: 'M4 7h13l-3-3M20 17H7l3 3M17 7l-3 3M7 17l3-3',
   clock: `${circle}M12 7v5l3 2`,

@@ -15,6 +15,8 @@ import { useJobRows } from '../jobs/job-table.tsx';
 import { jobTitle } from '../jobs/job-text.ts';
 import { href } from '../shell/router.ts';
 import { addImage, removeImage } from './actions.ts';
+import { UploadCards } from './upload-cards.tsx';
+import { UploadDialog } from './upload-dialogs.tsx';
 
 interface Image {
   readonly name: string;
@@ -32,10 +34,11 @@ function AddImageDialog() {
       action={addImage(name.value.trim(), url.value.trim(), checksum.value.trim())}
       incomplete={!name.value.trim() || !is_url}
     >
-      <TextField label="Name" value={name} placeholder="debian13" required />
+      <TextField label="Name" value={name} param="image_name" placeholder="debian13" required />
       <TextField
         label="URL"
         value={url}
+        param="source"
         placeholder="https://images.example.org/debian-13.qcow2"
         hint="It must begin with http:// or https://."
         required
@@ -43,6 +46,7 @@ function AddImageDialog() {
       <TextField
         label="Checksum"
         value={checksum}
+        param="checksum"
         placeholder="Optional"
         hint="The published checksum, or its line in a checksum file. Without it, the download is not verified."
       />
@@ -67,11 +71,17 @@ function RowActions({ name }: { readonly name: string }) {
   );
 }
 
+const uploaded = /^\/.*\/images\/uploads\/[\w-]+\.data$/;
+
 const columns: readonly Column<Image>[] = [
   { title: 'Name', cell: ({ name }) => <strong>{name}</strong>, sort: ({ name }) => name },
   { title: 'Format', cell: ({ format }) => format, wide: true },
   { title: 'Size', cell: ({ size }) => mib(size), sort: ({ size }) => size, numeric: true },
-  { title: 'Source', cell: ({ source }) => <span class="muted breakable">{source}</span>, wide: true },
+  {
+    title: 'Source',
+    cell: ({ source }) => <span class="muted breakable">{uploaded.test(source) ? 'Uploaded' : source}</span>,
+    wide: true,
+  },
   { title: 'Added', cell: ({ ctime }) => ago(ctime), sort: ({ ctime }) => ctime, wide: true },
   { title: '', cell: ({ name }) => <RowActions name={name} /> },
 ];
@@ -86,17 +96,23 @@ export function ImagesPage() {
     ({ end_ts, summary }) => end_ts === null && summary[0]?.startsWith('IMAGE_ADD'),
   );
   const add = may('cluster', 'modify') && (
-    <Button kind="primary" icon="plus" onClick={() => openDialog(<AddImageDialog />)}>
-      Add an image
-    </Button>
+    <>
+      <Button icon="up" onClick={() => openDialog(<UploadDialog />)}>
+        Upload a file
+      </Button>
+      <Button kind="primary" icon="plus" onClick={() => openDialog(<AddImageDialog />)}>
+        Add an image
+      </Button>
+    </>
   );
   const empty = (
     <Empty title="There are no images">
-      Add a cloud image or an installer ISO by its URL, then create instances from it.
+      Upload a cloud image or an installer ISO, or add one by its URL, then create instances from it.
     </Empty>
   );
   return (
     <Page title="Images" actions={add}>
+      {may('cluster', 'modify') && <UploadCards />}
       {/* Each one holds a connection open, and a browser allows only six. */}
       {downloads?.slice(0, 2).map(({ id, summary }) => (
         <Card key={id} title={jobTitle(summary)}>

@@ -1,5 +1,6 @@
 /** The actions on backups. Pure. */
 import { type Action, positional } from '../actions/action.ts';
+import { optionsOf } from '../backups/command-options.ts';
 import { dateTime } from '../format.ts';
 
 export interface BackupRef {
@@ -54,10 +55,19 @@ export const verifyBackupAction = ({
   ],
 });
 
+/** For a new instance. The CLI's options have the same names. */
+export interface RestoreOptions {
+  readonly disk_template?: string;
+  readonly no_nics?: true;
+  readonly default_storage?: true;
+  readonly trust_settings?: true;
+}
+
 /** @param new_name is null to overwrite the disks of the instance */
 export const restoreBackupAction = (
   { instance, target, id, time, other_instance, former_name }: BackupRef,
   new_name: string | null,
+  options: RestoreOptions = {},
 ): Action => ({
   title: `Restore the backup of ${dateTime(time)}`,
   verb: 'Restore',
@@ -78,6 +88,7 @@ export const restoreBackupAction = (
       target,
       ...(new_name === null ? [] : ['--as', new_name]),
       ...(other_instance ? ['--other-instance'] : []),
+      ...optionsOf(options),
       ...positional(instance, id),
     ],
   ],
@@ -90,6 +101,7 @@ export const restoreBackupAction = (
         id,
         ...ownerParams({ other_instance, former_name }),
         ...(new_name !== null && { new_name }),
+        ...options,
       },
     ],
   ],

@@ -5,12 +5,13 @@ import { useResource } from '../api/resource.ts';
 import { may } from '../api/session.ts';
 import { Badge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
+import { DateTime } from '../components/date-time.tsx';
 import { openDialog } from '../components/dialog.tsx';
 import { TextField } from '../components/fields.tsx';
 import { Card } from '../components/page.tsx';
 import { Empty, Loaded } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
-import { dateTime, mib } from '../format.ts';
+import { mib } from '../format.ts';
 import { CloneDialog } from './dialogs.tsx';
 import { type Instance, isStopped } from './instance.ts';
 import { createSnapshotAction, removeSnapshotAction, rollbackAction } from './snapshot-actions.ts';
@@ -95,7 +96,7 @@ export function SnapshotsTab({ instance }: { readonly instance: Instance }) {
     { title: 'Name', cell: (snapshot) => <Name snapshot={snapshot} />, sort: (snapshot) => snapshot.name },
     {
       title: 'Taken',
-      cell: ({ ctime }) => <span class="nowrap">{dateTime(ctime)}</span>,
+      cell: ({ ctime }) => <DateTime time={ctime} />,
       sort: ({ ctime }) => ctime,
     },
     { title: 'Consistency', wide: true, cell: ({ consistency }) => consistencies[consistency ?? ''] },

@@ -8,6 +8,7 @@ import { Card, Page } from '../components/page.tsx';
 import { Empty, Loaded, Notice } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { ago, mib } from '../format.ts';
+import { href } from '../shell/router.ts';
 import { Replicas } from './replicas.tsx';
 
 const pool_types: Readonly<Record<string, string>> = {
@@ -95,7 +96,7 @@ export function StoragePage() {
   });
   const no_targets = (
     <Empty title="There are no backup targets">
-      Add one with <code>skein backup target add</code>.
+      Add one under <a href={href('backups', 'targets')}>Backups</a>.
     </Empty>
   );
   return (

@@ -1,0 +1,118 @@
+/** The table of backups, of one instance or of all. */
+import { confirmAction } from '../actions/action-dialog.tsx';
+import { may } from '../api/session.ts';
+import { Badge } from '../components/badge.tsx';
+import { Button } from '../components/button.tsx';
+import { DateTime } from '../components/date-time.tsx';
+import { openDialog } from '../components/dialog.tsx';
+import { Empty, Notice } from '../components/states.tsx';
+import { type Column, Table } from '../components/table.tsx';
+import { ago, bytes } from '../format.ts';
+import { deleteBackupAction, verifyBackupAction } from '../instances/backup-actions.ts';
+import { href } from '../shell/router.ts';
+import type { Backup, Backups } from './data.ts';
+import { RestoreDialog } from './restore-dialog.tsx';
+
+const instance_column: Column<Backup> = {
+  title: 'Instance',
+  cell: ({ instance, removed }) => (
+    <>
+      <strong>{instance}</strong> {removed && <Badge>Removed</Badge>}
+    </>
+  ),
+  sort: ({ instance }) => instance,
+};
+
+function Taken({ backup: { time, other_instance, renamed_to } }: { readonly backup: Backup }) {
+  return (
+    <>
+      <DateTime time={time} />
+      {other_instance && (
+        <div class="hint">Belongs to {renamed_to ?? 'a removed instance that had this name'}</div>
+      )}
+    </>
+  );
+}
+
+function Condition({ backup: { problem, verified } }: { readonly backup: Backup }) {
+  const error = problem ?? verified?.error;
+  if (!error)
+    return verified ? <Badge tone="ok">Verified {ago(verified.time)}</Badge> : <Badge>Not verified</Badge>;
+  return (
+    <>
+      <Badge tone="bad">{problem ? 'Damaged' : 'Verification failed'}</Badge>
+      <div class="hint">{error}</div>
+    </>
+  );
+}
+
+function Buttons({ backup }: { readonly backup: Backup }) {
+  return (
+    <div class="row-actions">
+      {may('instance', 'modify', backup.instance) && (!backup.removed || may('cluster', 'modify')) && (
+        <Button small onClick={() => openDialog(<RestoreDialog backup={backup} />)}>
+          Restore
+        </Button>
+      )}
+      {may('instance', 'export', backup.instance) && (
+        <Button small onClick={() => confirmAction(verifyBackupAction(backup))}>
+          Verify
+        </Button>
+      )}
+      {may('instance', 'remove', backup.instance) && (
+        <Button small onClick={() => confirmAction(deleteBackupAction(backup))}>
+          Delete
+        </Button>
+      )}
+    </div>
+  );
+}
+
+export function BackupList({
+  backups,
+  targets,
+  with_instance = false,
+}: Backups & { readonly with_instance?: boolean }) {
+  const columns: readonly Column<Backup>[] = [
+    ...(with_instance ? [instance_column] : []),
+    { title: 'Taken', cell: (backup) => <Taken backup={backup} />, sort: ({ time }) => time },
+    { title: 'Target', wide: true, cell: ({ target }) => target, sort: ({ target }) => target },
+    { title: 'Kind', wide: true, cell: ({ kind }) => (kind === 'full' ? 'Full' : 'Incremental') },
+    { title: 'Size', wide: true, numeric: true, cell: ({ size_bytes }) => bytes(size_bytes) },
+    {
+      title: 'Condition',
+      wide: with_instance && !backups.some(({ problem, verified }) => problem ?? verified?.error),
+      cell: (backup) => <Condition backup={backup} />,
+    },
+    { title: '', width: '260px', cell: (backup) => <Buttons backup={backup} /> },
+  ];
+  const empty = (
+    <Empty title={targets.length > 0 ? 'There are no backups to show' : 'The cluster has no backup target'}>
+      {targets.length === 0 && may('cluster', 'modify') && (
+        <>
+          Add a directory or an S3 bucket under <a href={href('backups', 'targets')}>Targets</a>.
+        </>
+      )}
+    </Empty>
+  );
+  return (
+    <>
+      {targets.map(
+        ({ name, error }) =>
+          error && (
+            <Notice key={name} tone="warn">
+              The target {name} cannot be read: {error}
+            </Notice>
+          ),
+      )}
+      <Table
+        label="Backups"
+        rows={backups}
+        columns={columns}
+        rowKey={({ target, id }) => `${target}/${id}`}
+        initial_sort="-Taken"
+        empty={empty}
+      />
+    </>
+  );
+}

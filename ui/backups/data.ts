@@ -1,0 +1,52 @@
+/** Loads backups, targets and schedules. */
+import { right_kinds } from '../../src/config/access/api-token.ts';
+import type { Retention } from '../../src/config/backups/backup-schedule.ts';
+import { get, path } from '../api/client.ts';
+import type { ClusterEvent } from '../api/events.ts';
+import { type Resource, useResource } from '../api/resource.ts';
+import { hasRights } from '../api/session.ts';
+import type { BackupRef } from '../instances/backup-actions.ts';
+import type { Target } from './target-actions.ts';
+
+export interface Backup extends BackupRef {
+  readonly removed: boolean;
+  readonly renamed_to: string | null;
+  readonly kind: string;
+  readonly size_bytes: number;
+  readonly problem: string | null;
+  readonly verified: { readonly time: number; readonly error: string | null } | null;
+}
+
+export interface Backups {
+  readonly backups: readonly Backup[];
+  readonly targets: readonly { readonly name: string; readonly error: string | null }[];
+}
+
+export interface Schedule extends Readonly<Record<`keep_${keyof Retention}`, number>> {
+  readonly name: string;
+  readonly target: string;
+  /** Five cron fields. */
+  readonly at: string;
+  readonly when: string;
+  readonly timezone: string;
+  readonly tags: readonly string[];
+  readonly groups: readonly string[];
+  readonly instances: readonly string[];
+  readonly keep: string;
+  readonly parallel: number;
+  readonly paused: boolean;
+  readonly next_run: number | null;
+  readonly last_job: number | null;
+  readonly last_status: string;
+}
+
+const on = ({ kind, text }: ClusterEvent): boolean =>
+  kind === 'job' && /^(success|error) .*(BACKUP_|INSTANCE_REMOVE)/.test(text);
+const useUrl = <T>(url: string): Resource<T> => useResource(url, () => get<T>(url), { on });
+
+export const useBackups = (instance = ''): Resource<Backups> =>
+  useUrl(path`/skein/v1/backups?instance=${instance}`);
+export const useTargets = (): Resource<readonly Target[]> => useUrl('/skein/v1/backup-targets');
+export const useSchedules = (): Resource<readonly Schedule[]> => useUrl('/skein/v1/backup-schedules');
+
+export const maySeeSchedules = (): boolean => hasRights(right_kinds.map((kind) => `${kind}:read:*` as const));

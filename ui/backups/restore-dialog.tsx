@@ -1,0 +1,100 @@
+import { useSignal } from '@preact/signals';
+import { ActionDialog } from '../actions/action-dialog.tsx';
+import { query } from '../api/client.ts';
+import { useResource } from '../api/resource.ts';
+import { may } from '../api/session.ts';
+import { CheckField, SelectField, TextField } from '../components/fields.tsx';
+import { type RestoreOptions, restoreBackupAction } from '../instances/backup-actions.ts';
+import { type Instance, isStopped } from '../instances/instance.ts';
+import type { Backup } from './data.ts';
+
+function useOptions() {
+  const [template, no_nics, default_storage, trust] = [
+    useSignal(''),
+    useSignal(false),
+    useSignal(false),
+    useSignal(false),
+  ];
+  const load = () => query<{ enabled_disk_templates: string[] }>('cluster', ['enabled_disk_templates']);
+  const enabled =
+    useResource('restore templates', async () => (may('cluster', 'read') ? load() : [])).data?.[0]
+      ?.enabled_disk_templates ?? [];
+  const options: RestoreOptions = {
+    ...(template.value && { disk_template: template.value }),
+    ...(no_nics.value && { no_nics: true }),
+    ...(default_storage.value && { default_storage: true }),
+    ...(trust.value && { trust_settings: true }),
+  };
+  const fields = (
+    <details open={Object.keys(options).length > 0 || undefined}>
+      <summary>More options</summary>
+      <div class="stack">
+        <SelectField
+          label="Storage"
+          value={template}
+          options={[['', 'As in the backup'], ...enabled.filter((each) => each !== 'diskless')]}
+        />
+        <CheckField
+          label="Leave out the network interfaces"
+          value={no_nics}
+          hint="For a copy of a guest with a static address, or if its network is gone."
+        />
+        <CheckField label="Use this cluster's default pools (--default-storage)" value={default_storage} />
+        <CheckField
+          label="Trust settings that reach the host (--trust-settings)"
+          value={trust}
+          hint="Anyone who can write to the target could take over a host this way. Try without it first: the error lists the settings to check."
+        />
+      </div>
+    </details>
+  );
+  return { options, fields };
+}
+
+export function RestoreDialog({ backup }: { readonly backup: Backup }) {
+  const { instance, removed, other_instance } = backup;
+  const load = () => query<Instance>('instance', ['name', 'status'], ['==', 'name', instance]);
+  const present = useResource(`restore ${instance}`, load, { on: ['instance'] }).data?.find(
+    ({ name }) => name === instance,
+  );
+  const may_copy = may('cluster', 'modify');
+  const place = useSignal(may_copy ? 'new' : 'same');
+  const name = useSignal(removed && !other_instance ? instance : '');
+  const { options, fields } = useOptions();
+  const new_name = place.value === 'new' ? name.value.trim().toLowerCase() : null;
+  const places = [
+    ...(may_copy ? [['new', 'A new, stopped instance'] as const] : []),
+    ...(present ? [['same', `The disks of ${instance}`] as const] : []),
+  ];
+  const blocked = new_name === null && !(present && isStopped(present));
+  const taken = new_name === present?.name;
+  return (
+    <ActionDialog
+      action={restoreBackupAction(backup, new_name, new_name === null ? {} : options)}
+      incomplete={new_name === '' || blocked || taken}
+    >
+      <SelectField
+        label="Restore to"
+        value={place}
+        options={places}
+        error={blocked && present && `Shut ${instance} down first.`}
+      />
+      {new_name !== null && (
+        <>
+          <TextField
+            label="Name of the new instance"
+            value={name}
+            param={['new_name', 'instance_name']}
+            error={taken && 'An instance with this name exists.'}
+            hint={
+              removed &&
+              !other_instance &&
+              'Under its old name, the instance gets its MAC and IP addresses back.'
+            }
+          />
+          {fields}
+        </>
+      )}
+    </ActionDialog>
+  );
+}

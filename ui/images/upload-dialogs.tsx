@@ -1,0 +1,118 @@
+import { useSignal } from '@preact/signals';
+import { useId, useRef } from 'preact/hooks';
+import { ActionDialog } from '../actions/action-dialog.tsx';
+import { refusalText } from '../actions/refusal.ts';
+import { Button } from '../components/button.tsx';
+import { closeDialog, Dialog } from '../components/dialog.tsx';
+import { TextField } from '../components/fields.tsx';
+import { createFormErrors, FormErrorsContext } from '../components/form-errors.ts';
+import { Notice } from '../components/states.tsx';
+import { bytes } from '../format.ts';
+import { beginUpload, fingerprintOf, transfer, type Upload, uploadUrl } from './upload.ts';
+
+const checksum_hint = 'Optional. The image is refused unless the file has this checksum.';
+
+const suggestedName = (file: File | undefined): string =>
+  (file?.name ?? '').replace(/(\.[a-z]\w{1,4}){1,2}$/i, '').replace(/[^\w.+-]+/g, '-');
+
+function FileField({ onChoose }: { readonly onChoose: (file: File | undefined) => void }) {
+  const id = useId();
+  return (
+    <div class="field">
+      <label for={id}>File</label>
+      <input id={id} type="file" onChange={(event) => onChoose(event.currentTarget.files?.[0])} />
+    </div>
+  );
+}
+
+const footer = (verb: string, disabled: boolean) => (
+  <>
+    <Button onClick={closeDialog}>Cancel</Button>
+    <Button submit kind="primary" disabled={disabled}>
+      {verb}
+    </Button>
+  </>
+);
+
+export function UploadDialog() {
+  const file = useSignal<File | undefined>(undefined);
+  const [name, checksum, busy] = [useSignal(''), useSignal(''), useSignal(false)];
+  const error = useSignal<string | null>(null);
+  const errors = useRef(createFormErrors(error)).current;
+  function choose(chosen: File | undefined): void {
+    if (name.value === suggestedName(file.value)) name.value = suggestedName(chosen);
+    file.value = chosen;
+    error.value = chosen?.size === 0 ? 'This file is empty.' : null;
+  }
+  async function begin(): Promise<void> {
+    [busy.value, error.value] = [true, null];
+    await beginUpload(file.value!, name.value.trim(), checksum.value.trim() || null).then(
+      closeDialog,
+      (reason: Error) => (error.value = reason.message),
+    );
+    busy.value = false;
+  }
+  return (
+    <Dialog
+      title="Upload an image or ISO"
+      footer={footer('Upload', !file.value?.size || busy.value)}
+      onSubmit={begin}
+    >
+      <p>Keep this tab open until the file is sent. It is then checked and copied to a second node.</p>
+      <FormErrorsContext.Provider value={errors}>
+        <FileField onChoose={choose} />
+        <TextField label="Name" value={name} param={['image_name', /already exists/]} required />
+        <TextField label="Checksum" value={checksum} param="checksum" hint={checksum_hint} />
+      </FormErrorsContext.Provider>
+      {error.value && errors.fields.value === 0 && <Notice tone="bad">{refusalText(error.value)}</Notice>}
+    </Dialog>
+  );
+}
+
+/** A browser cannot open the file again by itself after a reload. */
+export function ResumeDialog({ upload }: { readonly upload: Upload }) {
+  const file = useSignal<File | undefined>(undefined);
+  const is_same = file.value !== undefined && fingerprintOf(file.value) === upload.fingerprint;
+  function resume(): void {
+    void transfer(upload, file.value!);
+    closeDialog();
+  }
+  return (
+    <Dialog
+      title={`Resume the upload of ${upload.name}`}
+      footer={footer('Resume', !is_same)}
+      onSubmit={resume}
+    >
+      <p>
+        Choose the same file again. Only the remaining {bytes(upload.size_bytes - upload.offset)} are sent.
+      </p>
+      <FileField onChoose={(chosen) => (file.value = chosen)} />
+      {file.value && !is_same && (
+        <Notice tone="bad">This is another file, or it has changed since the upload began.</Notice>
+      )}
+    </Dialog>
+  );
+}
+
+/** A mistyped checksum or a failed node must not cost the whole upload. */
+export function FinishDialog({ upload }: { readonly upload: Upload }) {
+  const checksum = useSignal(upload.checksum ?? '');
+  const request = {
+    method: 'POST',
+    url: `${uploadUrl(upload)}/finish`,
+    body: { checksum: checksum.value.trim() || null },
+  } as const;
+  return (
+    <ActionDialog
+      action={{
+        title: `Start adding ${upload.name}`,
+        verb: 'Add',
+        commands: [],
+        jobs: [],
+        requests: [request],
+      }}
+    >
+      <TextField label="Checksum" value={checksum} param="checksum" hint={checksum_hint} />
+    </ActionDialog>
+  );
+}
