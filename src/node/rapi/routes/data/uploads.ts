@@ -29,7 +29,7 @@ const result = (): object => having(fields);
 const idOf = ({ path }: RapiRequest): { id: string } => ({ id: path['id']! });
 
 function append(request: RapiRequest, cluster: ClusterApi): Promise<UploadStatus> {
-  const offset = Number(request.query.needText('offset'));
+  const offset = Number(request.query.text('offset') || Number.NaN);
   const chunks = request.body as AsyncIterable<Uint8Array>;
   return cluster.call('upload.append', { ...idOf(request), offset, chunks }, request.signal);
 }
