@@ -1,24 +1,8 @@
 /** `--guest`: the hypervisor parameters that an operating system needs. Only the parameters are stored. Pure. */
 
+import { windows_hvparams } from '../../src/config/hypervisors/windows-guest.ts';
 import type { Params } from '../../src/config/model.ts';
 import { usageError } from '../runtime/exit-status.ts';
-
-/** Windows' installer has drivers for AHCI and e1000e, but none for virtio. */
-const windows: Params = {
-  machine_version: 'q35',
-  uefi: true,
-  secure_boot: true,
-  tpm: true,
-  hyperv: true,
-  use_localtime: true,
-  usb_mouse: 'tablet',
-  disk_type: 'sata',
-  cdrom_disk_type: 'sata',
-  nic_type: 'e1000e',
-  // A cluster that came from Ganeti often boots a Linux kernel by default.
-  kernel_path: '',
-  vnc_bind_address: '127.0.0.1',
-};
 
 /** The values of `-H` win, also over the suggested values that they cannot be combined with. */
 export function withOverrides(suggested: Params, given: Params = {}): Params {
@@ -34,5 +18,5 @@ export function withOverrides(suggested: Params, given: Params = {}): Params {
 export function windowsGuest(hypervisor: unknown, given?: Params): { hypervisor: string; hvparams: Params } {
   if (hypervisor !== undefined && hypervisor !== 'kvm')
     throw usageError(`--guest windows needs the hypervisor kvm, not ${hypervisor}`, 'leave out --guest');
-  return { hypervisor: 'kvm', hvparams: withOverrides(windows, given) };
+  return { hypervisor: 'kvm', hvparams: withOverrides(windows_hvparams, given) };
 }

@@ -171,6 +171,7 @@ describe('the cluster pages', { skip: no_browser }, () => {
     await page.getByLabel('IPv4 subnet').fill('192.0.2.0/24');
     await page.getByLabel('Reserved addresses').fill('192.0.2.10-192.0.2.19');
     await checkPage('network-add');
+    await page.getByLabel('Connect it to a node group').uncheck();
     await confirm(page, 'Add');
     await sees('244 free of 256');
     await button('Actions').click();

@@ -84,13 +84,13 @@ describe('the instance pages', { skip: no_browser }, () => {
     await open('instances/web1/hardware');
     await button('Edit').click();
     await field('vCPUs').fill('2');
-    await field('Memory (GiB)').fill('0.25');
+    await field('Memory').fill('256');
     await confirm(page, 'Save');
     await button('Grow').click();
-    await field('New size (GiB)').fill('0.03125');
+    await field('New size').fill('32');
     await confirm(page, 'Grow');
     await button('Add disk').click();
-    await field('Size (GiB)').fill('0.0625');
+    await field('Size').fill('0.0625');
     await confirm(page, 'Add disk');
     await button('Remove disk 1').click();
     await field('Type web1 to confirm').fill('web1');

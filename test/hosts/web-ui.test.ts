@@ -67,8 +67,8 @@ describe('a session in the web interface', { skip: no_browser }, () => {
     await page.getByRole('link', { name: 'Create instance' }).click();
     await page.getByLabel('Name', { exact: true }).fill('web1');
     await page.getByLabel('SSH public keys').fill('ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 alice@example.org');
-    await page.getByLabel('Memory (GiB)').fill('0.125');
-    await page.getByLabel('Disk (GiB)').fill('0.125');
+    await page.getByLabel('Memory', { exact: true }).fill('0.125');
+    await page.getByLabel('Disk', { exact: true }).fill('0.125');
     await page.getByLabel('Storage').selectOption('sharedfile');
     await page.getByLabel('Network').selectOption({ label: 'No network' });
     await page.getByLabel('Node', { exact: true }).selectOption(other);

@@ -1,8 +1,9 @@
 /** The pure readers of what users type into the instance pages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { parseSize, sizeText } from '../../ui/actions/sizes.ts';
 import { keystrokesOf, untypable } from '../../ui/consoles/keystrokes.ts';
-import { gibText, parseGib, sshKeysProblem } from '../../ui/instances/form-values.ts';
+import { sshKeysProblem } from '../../ui/instances/form-values.ts';
 import type { InstanceRow } from '../../ui/instances/instance.ts';
 import { searchInstances } from '../../ui/instances/search.ts';
 
@@ -33,11 +34,13 @@ test('the search matches parts of words, and whole values after a key', () => {
     );
 });
 
-test('a size in GiB is read exactly or refused', () => {
+test('a size is read exactly or refused', () => {
+  const parseGib = (amount: string) => parseSize(`${amount} GiB`);
+  assert.deepEqual(['128 MiB', '2 TiB'].map(parseSize), [128, 2 * 1024 ** 2]);
   assert.deepEqual(['0.5', '1,5', ' 20 '].map(parseGib), [512, 1536, 20_480]);
   for (const text of ['', '0', '-1', '1e3', '2g', '1.2.3', '0.0001'])
     assert.equal(parseGib(text), null, text);
-  for (let size_mib = 1; size_mib < 3000; size_mib++) assert.equal(parseGib(gibText(size_mib)), size_mib);
+  for (let size_mib = 1; size_mib < 3000; size_mib++) assert.equal(parseSize(sizeText(size_mib)), size_mib);
 });
 
 test('only public SSH keys are accepted', () => {

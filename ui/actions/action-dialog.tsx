@@ -2,11 +2,17 @@
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
+import { jobRefusal } from '../api/jobs.ts';
 import { Button } from '../components/button.tsx';
 import { Command } from '../components/command.tsx';
 import { closeDialog, Dialog, openDialog } from '../components/dialog.tsx';
 import { TextField } from '../components/fields.tsx';
-import { createFormErrors, FormErrorsContext } from '../components/form-errors.ts';
+import {
+  createFormErrors,
+  type FormErrors,
+  FormErrorsContext,
+  hasFieldFor,
+} from '../components/form-errors.ts';
 import { JobProgress } from '../components/job-progress.tsx';
 import { Notice } from '../components/states.tsx';
 import { toast } from '../components/toast.tsx';
@@ -23,6 +29,8 @@ interface Props<Answer> {
   readonly onSuccess?: (() => void) | undefined;
   /** Shows the answer to the last request, such as a new secret, until the user closes the dialog. */
   readonly result?: (answer: Answer) => ComponentChildren;
+  /** For a form on the page behind the dialog. The dialog closes if one of its fields is refused. */
+  readonly page_errors?: FormErrors;
   /** The fields of a form. */
   readonly children?: ComponentChildren;
 }
@@ -77,6 +85,7 @@ export function ActionDialog<Answer>({
   incomplete = false,
   onSuccess,
   result,
+  page_errors,
   children,
 }: Props<Answer>) {
   const run = useRef(createRun()).current;
@@ -90,11 +99,22 @@ export function ActionDialog<Answer>({
     [],
   );
 
+  async function returnToField(): Promise<void> {
+    const [job] = run.ids.value;
+    const is_alone = action.jobs.length === 1 && !action.requests;
+    const message = job === undefined ? run.error.value : is_alone && (await jobRefusal(job));
+    const form = page_errors ?? errors;
+    if (!message || !open.current || !hasFieldFor(form, message)) return;
+    run.reset();
+    form.message.value = message;
+    if (page_errors) closeDialog();
+  }
+
   async function start(): Promise<void> {
     const outcome = await run.start(action);
     if (outcome === 'success') toast(`${action.title}: done`, 'ok');
     else if (!open.current) toast(`${action.title}: ${run.error.value ?? 'failed. See the jobs.'}`, 'bad');
-    if (outcome !== 'success') return;
+    if (outcome !== 'success') return returnToField();
     // A secret is sent only once, so it is shown even if the user has closed the dialog.
     if (result) showResult(action.title, result(run.answer.value as Answer));
     else if (open.current) closeDialog();

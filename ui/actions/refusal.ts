@@ -26,7 +26,10 @@ export const refusalText = (message: string): string =>
 export function fieldError(message: string, param: ParamMatch): string | null {
   const named = patterns.map((pattern) => pattern.exec(message)?.groups).find(Boolean);
   const path = named?.['param']?.replaceAll(' ', '_').split('.') ?? [];
-  if (typeof param !== 'string') return param.test(message) ? asSentence(refusalText(message)) : null;
+  if (typeof param !== 'string')
+    return param.test(message)
+      ? asSentence(refusalText(message).replace(/^(nic|disk) \d+: |, or (use )?--[\w-]+$/g, ''))
+      : null;
   if (!path.includes(param) && path.join('.') !== param) return null;
   return asSentence(named!['text']!.replace(/^expected /, 'Enter '));
 }

@@ -16,3 +16,5 @@ export function sizeText(size_mib: number): string {
   ];
   return `${size_mib / factor} ${unit}`;
 }
+
+export const isBlankSize = (text: string): boolean => /^\s*([MGT]iB)?$/.test(text);

@@ -141,3 +141,10 @@ export function useJob(id: number): LiveJob {
   }, [id]);
   return state;
 }
+
+/** The error of a job that failed its first checks and so changed nothing. Otherwise null. */
+export async function jobRefusal(id: number): Promise<string | null> {
+  const job = await get<{ opresult: unknown[] }>(`/2/jobs/${id}`).catch(() => null);
+  const first = job?.opresult[0];
+  return Array.isArray(first) && first[0] === 'OpPrereqError' ? failureText(String(first[1]?.[0])) : null;
+}

@@ -1,8 +1,11 @@
 /** Turns the form for a new instance into its job and its command. Pure. */
 import { hasDisks } from '../../src/config/disk-templates.ts';
+import { windows_hvparams } from '../../src/config/hypervisors/windows-guest.ts';
 import { cloud_init_params, os_image_param, os_iso_param } from '../../src/config/instances/os-parameters.ts';
 import { type Action, keyValues, positional, sizeArgument } from '../actions/action.ts';
-import { nicParams } from '../instances/hardware-actions.ts';
+import { user_data_option } from '../instances/settings/cloud-init.ts';
+import type { MachineParams } from '../instances/settings/machine.ts';
+import { nicParams } from '../instances/settings/nic-settings.ts';
 
 export type SourceKind = 'image' | 'iso' | 'os';
 
@@ -18,9 +21,17 @@ export interface NewInstance {
   readonly template: string;
   /** Empty if the cluster should choose. */
   readonly node: string;
+  /** Replicated disks need it together with `node`. */
+  readonly secondary?: string;
   /** Empty for the default link, and null for no network interface. */
   readonly network: string | null;
+  readonly ip?: string;
   readonly ssh_keys: readonly string[];
+  readonly dns?: string;
+  readonly user_data?: string;
+  readonly description?: string;
+  readonly windows?: boolean;
+  readonly machine?: MachineParams;
   readonly tags: readonly string[];
   /** Whether an installer gets a USB tablet, with which the guest's pointer follows the user's. */
   readonly tablet: boolean;
@@ -30,30 +41,61 @@ export interface NewInstance {
 /** The options of the command, and the parameters of the opcode that they stand for. */
 type Part = readonly [options: readonly string[], params: object];
 
-function sourcePart({ kind, source, ssh_keys }: NewInstance): Part {
+function sourcePart({ kind, source, ssh_keys, dns, user_data }: NewInstance): Part {
   if (kind === 'os') return [['-o', source], { os_type: source }];
   if (kind === 'iso') return [['--iso', source], { no_install: true, osparams: { [os_iso_param]: source } }];
   const keys = ssh_keys.length > 0 ? { [cloud_init_params.ssh_keys]: ssh_keys.join('\n') } : null;
   return [
-    ['--image', source, ...(keys ? ['-O', keyValues(keys)] : [])],
-    { osparams: { [os_image_param]: source, [cloud_init_params.enabled]: 'yes', ...keys } },
+    [
+      '--image',
+      source,
+      ...(keys ? ['-O', keyValues(keys)] : []),
+      ...(dns ? ['--dns', dns] : []),
+      ...(user_data ? user_data_option : []),
+    ],
+    {
+      osparams: {
+        [os_image_param]: source,
+        [cloud_init_params.enabled]: 'yes',
+        ...keys,
+        ...(dns && { [cloud_init_params.dns]: dns }),
+      },
+      ...(user_data && { osparams_private: { [cloud_init_params.user_data]: user_data } }),
+    },
   ];
 }
 
-/** `--iso` opens a VNC port unless its address is given as empty. The web interface needs no port. */
-function installerPart({ kind, tablet }: NewInstance): Part {
-  if (kind !== 'iso') return [[], {}];
-  const hvparams = { ...(tablet && { usb_mouse: 'tablet' }), vnc_bind_address: '' };
-  return [['-H', keyValues(hvparams)], tablet ? { hvparams } : {}];
+const hypervisorOption = (hvparams: MachineParams): readonly string[] =>
+  Object.keys(hvparams).length > 0 ? ['-H', keyValues(hvparams)] : [];
+
+function machinePart({ kind, tablet, windows, machine = {} }: NewInstance): Part {
+  if (windows)
+    return [
+      ['--guest', 'windows', ...hypervisorOption(machine)],
+      { hypervisor: 'kvm', hvparams: { ...windows_hvparams, ...machine } },
+    ];
+  // `--iso` opens a VNC port unless its address is given as empty. The web interface needs no port.
+  const installer = kind === 'iso' && { ...(tablet && { usb_mouse: 'tablet' }), vnc_bind_address: '' };
+  const hvparams = { ...(tablet && installer), ...machine };
+  return [
+    hypervisorOption({ ...installer, ...machine }),
+    Object.keys(hvparams).length > 0 ? { hvparams } : {},
+  ];
 }
 
-function networkPart(network: string | null): Part {
+function networkPart({ network, ip = '' }: NewInstance): Part {
   if (network === null) return [['--no-nics'], { nics: [] }];
-  return [network ? ['--net', `0:${keyValues(nicParams(network))}`] : [], { nics: [nicParams(network)] }];
+  const nic = nicParams(network, { ip });
+  return [network || ip ? ['--net', `0:${keyValues(nic)}`] : [], { nics: [nic] }];
+}
+
+function nodePart({ node, secondary }: NewInstance): Part {
+  if (secondary) return [['-n', `${node}:${secondary}`], { pnode: node, snode: secondary }];
+  return node ? [['-n', node], { pnode: node }] : [[], {}];
 }
 
 export function createAction(form: NewInstance): Action {
-  const { name, vcpus, memory_mib, disk_mib, template, node, tags, start } = form;
+  const { name, vcpus, memory_mib, disk_mib, template, description, tags, start } = form;
   const nothing: Part = [[], {}];
   const parts: readonly Part[] = [
     sourcePart(form),
@@ -65,9 +107,10 @@ export function createAction(form: NewInstance): Action {
       ['-B', keyValues({ memory: sizeArgument(memory_mib), vcpus })],
       { beparams: { memory: memory_mib, vcpus } },
     ],
-    installerPart(form),
-    networkPart(form.network),
-    node ? [['-n', node], { pnode: node }] : nothing,
+    machinePart(form),
+    networkPart(form),
+    nodePart(form),
+    description ? [['--description', description], { skein_description: description }] : nothing,
     tags.length > 0 ? [['--tags', tags.join(',')], { tags }] : nothing,
     [start ? [] : ['--no-start'], { start }],
   ];

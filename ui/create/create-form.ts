@@ -1,7 +1,17 @@
 /** The state of the form for a new instance. */
 import { signal } from '@preact/signals';
-import { hasDisks } from '../../src/config/disk-templates.ts';
-import { parseCount, parseGib, parseWords, sshKeysOf, sshKeysProblem } from '../instances/form-values.ts';
+import { hasDisks, isReplicated } from '../../src/config/disk-templates.ts';
+import { windows_hvparams } from '../../src/config/hypervisors/windows-guest.ts';
+import type { InstanceChoices } from '../../src/node/api/choice-types.ts';
+import { parseSize } from '../actions/sizes.ts';
+import { may } from '../api/session.ts';
+import { mib } from '../format.ts';
+import { parseCount, parseWords, sshKeysOf } from '../instances/form-values.ts';
+import { userDataOf } from '../instances/settings/cloud-init.ts';
+import { keysProblem, newCloudInitForm, secretsProblem } from '../instances/settings/cloud-init-fields.tsx';
+import { type Machine, machineChanges, machineOf } from '../instances/settings/machine.ts';
+import { newMachineForm, readMachine } from '../instances/settings/machine-fields.tsx';
+import { nameProblem, readName } from '../instances/settings/name-field.tsx';
 import type { NewInstance, SourceKind } from './create-action.ts';
 
 /** No network can have this name. */
@@ -9,44 +19,71 @@ export const no_network = ' none';
 
 export type Form = ReturnType<typeof newForm>;
 
-export const newForm = (kind: SourceKind, source: string, template: string, tablet: boolean) => ({
+export interface SectionProps {
+  readonly form: Form;
+  readonly choices: InstanceChoices;
+}
+
+export const newForm = (kind: SourceKind, source: string, choices: InstanceChoices) => ({
   name: signal(''),
+  description: signal(''),
   kind: signal(kind),
   source: signal(source),
   vcpus: signal('1'),
-  memory: signal('1'),
-  disk: signal('10'),
-  template: signal(template),
+  memory: signal('1 GiB'),
+  disk: signal('10 GiB'),
+  template: signal(''),
   node: signal(''),
+  secondary: signal(''),
   network: signal(''),
-  ssh_keys: signal(''),
+  ip: signal(''),
+  cloud_init: newCloudInitForm(),
+  machine: newMachineForm(machineOf(choices.boot)),
   tags: signal(''),
-  tablet,
   start: signal(true),
 });
 
-export function nameProblem(name: string): string | null {
-  if (/^([a-z0-9][a-z0-9._-]*)?$/i.test(name.trim())) return null;
-  return 'Use letters, digits, hyphens and dots, as in a host name.';
+/** These are parameters of KVM, and hypervisor parameters need `cluster:modify`. */
+export const maySetMachine = ({ hypervisor }: InstanceChoices): boolean =>
+  hypervisor === 'kvm' && may('cluster', 'modify');
+
+/** What the chosen guest type gets without further parameters. */
+export const defaultMachine = ({ form, choices }: SectionProps): Machine =>
+  machineOf({ ...choices.boot, ...(form.machine.guest.value === 'windows' && windows_hvparams) });
+
+export function diskProblem({ form, choices }: SectionProps): string | null {
+  const needed =
+    form.kind.value === 'image' && choices.images.find(({ name }) => name === form.source.value)?.disk_size;
+  return needed && needed > (parseSize(form.disk.value) ?? needed)
+    ? `The image needs at least ${mib(needed)}.`
+    : null;
 }
 
 /** Returns null while a value is missing or invalid. */
-export function readForm(form: Form): NewInstance | null {
-  const [name, kind, source] = [form.name.value.trim().toLowerCase(), form.kind.value, form.source.value];
-  const template = form.template.value;
+export function readForm(props: SectionProps): NewInstance | null {
+  const { form, choices } = props;
+  const { cloud_init } = form;
+  const [name, kind, source] = [readName(form.name), form.kind.value, form.source.value];
+  const [template, node] = [form.template.value, form.node.value];
+  if (!name || !source || !template || nameProblem(name) || diskProblem(props)) return null;
+  if (kind === 'image' && (keysProblem(cloud_init) || secretsProblem(cloud_init))) return null;
   const vcpus = parseCount(form.vcpus.value);
-  const memory_mib = parseGib(form.memory.value);
-  const disk_mib = template && !hasDisks(template) ? 0 : parseGib(form.disk.value);
-  const keys = kind === 'image' ? form.ssh_keys.value : '';
-  if (!name || !source || nameProblem(name) || sshKeysProblem(keys)) return null;
+  const memory_mib = parseSize(form.memory.value);
+  const disk_mib = hasDisks(template) ? parseSize(form.disk.value) : 0;
   if (vcpus === null || memory_mib === null || disk_mib === null) return null;
   return {
-    ...{ name, kind, source, vcpus, memory_mib, disk_mib, template },
-    node: form.node.value,
+    ...{ name, kind, source, vcpus, memory_mib, disk_mib, template, node },
+    description: form.description.value.trim(),
+    secondary: node && isReplicated(template) ? form.secondary.value : '',
     network: form.network.value === no_network ? null : form.network.value,
-    ssh_keys: sshKeysOf(keys),
+    ip: parseWords(form.ip.value).join('+'),
+    ssh_keys: sshKeysOf(cloud_init.ssh_keys.value),
+    dns: parseWords(cloud_init.dns.value).join(),
+    user_data: userDataOf(cloud_init.user_data.value, cloud_init.password.value),
+    windows: form.machine.guest.value === 'windows',
+    machine: machineChanges(defaultMachine(props), readMachine(form.machine)),
     tags: parseWords(form.tags.value),
-    tablet: form.tablet,
+    tablet: maySetMachine(choices),
     start: form.start.value,
   };
 }

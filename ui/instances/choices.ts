@@ -1,11 +1,14 @@
 /** Loads the choices that forms offer. A list is empty until it has loaded, or if the user may not read it. */
-import { query } from '../api/client.ts';
-import { useResource } from '../api/resource.ts';
-import type { Option } from '../components/fields.tsx';
+
+import type { InstanceChoices } from '../../src/node/api/choice-types.ts';
+import { get, query } from '../api/client.ts';
+import { type Resource, useResource } from '../api/resource.ts';
+import { may } from '../api/session.ts';
 import { mib } from '../format.ts';
 
 interface NodeRow {
   readonly name: string;
+  readonly group: string;
   readonly health: string;
   readonly drained: boolean;
   readonly offline: boolean;
@@ -13,30 +16,40 @@ interface NodeRow {
   readonly mfree: number | null;
 }
 
-export interface ImageRow {
-  readonly name: string;
-  readonly format: string;
-  readonly disk_size: number | null;
-}
+export type Choice = readonly [name: string, label: string];
+
+const node_fields = ['name', 'group', 'health', 'drained', 'offline', 'vm_capable', 'mfree'] as const;
 
 /** The nodes that can take an instance. */
-export function useNodeOptions(): readonly (readonly [name: string, label: string])[] {
-  const load = () => query<NodeRow>('node', ['name', 'health', 'drained', 'offline', 'vm_capable', 'mfree']);
-  return (useResource('node choices', load, { on: ['node'] }).data ?? [])
-    .filter((node) => node.health === 'member' && node.vm_capable && !node.drained && !node.offline)
-    .map(({ name, mfree }) => [name, `${name} (${mib(mfree)} of memory free)`]);
+export function useUsableNodes(): readonly NodeRow[] {
+  const load = async () => (may('node', 'read') ? query<NodeRow>('node', node_fields) : []);
+  return (useResource('node choices', load, { on: ['node'] }).data ?? []).filter(
+    (node) => node.health === 'member' && node.vm_capable && !node.drained && !node.offline,
+  );
 }
 
-export function useNetworkOptions(): readonly Option[] {
-  const load = () => query<{ name: string; network: string | null }>('network', ['name', 'network']);
-  const networks = useResource('network choices', load).data ?? [];
-  return [
-    ['', 'Default link of the cluster'],
-    ...networks.map(({ name, network }): Option => [name, network ? `${name} (${network})` : name]),
-  ];
-}
+export const nodeOption = ({ name, mfree }: NodeRow): Choice => [
+  name,
+  `${name} (${mib(mfree)} of memory free)`,
+];
 
-export const useImages = () =>
-  useResource('image choices', () => query<ImageRow>('image', ['name', 'format', 'disk_size']), {
-    on: ['job'],
+export const useNodeOptions = (): readonly Choice[] => useUsableNodes().map(nodeOption);
+
+/** @param with_os also asks all nodes for their OS definitions, which takes longer */
+export function useChoices(with_os = false): Resource<InstanceChoices> {
+  const url = `/skein/v1/instance-choices?os=${Number(with_os)}`;
+  return useResource(url, () => get<InstanceChoices>(url), {
+    on: ({ kind, text }) => kind === 'node' || /^success (IMAGE|NETWORK)_/.test(text),
   });
+}
+
+/** @param group the node group of the instance, if it is known */
+export const networkOptions = (
+  networks: InstanceChoices['networks'],
+  group: string | null,
+): readonly Choice[] => [
+  ['', 'Default link of the cluster'],
+  ...networks
+    .filter(({ groups }) => group === null || groups.includes(group))
+    .map(({ name, subnet }): Choice => [name, `${name} (${subnet})`]),
+];

@@ -7,6 +7,7 @@ import { cloneAction, type MoveKind, moveAction, tagAction } from './actions.ts'
 import { useNodeOptions } from './choices.ts';
 import { parseWords } from './form-values.ts';
 import type { InstanceRow } from './instance.ts';
+import { NameField, nameProblem, readName } from './settings/name-field.tsx';
 
 interface MoveProps {
   readonly kind: MoveKind;
@@ -54,14 +55,14 @@ export function TagDialog({ instances }: { readonly instances: readonly Instance
 export function CloneDialog({ name, snapshot = '' }: { readonly name: string; readonly snapshot?: string }) {
   const text = useSignal('');
   const start = useSignal(true);
-  const new_name = text.value.trim().toLowerCase();
+  const new_name = readName(text);
   return (
     <ActionDialog
       action={cloneAction(name, new_name, snapshot, start.value)}
-      incomplete={new_name === ''}
+      incomplete={new_name === '' || nameProblem(new_name) !== null}
       onSuccess={() => navigate(href('instances', new_name))}
     >
-      <TextField label="Name of the clone" value={text} />
+      <NameField label="Name of the clone" value={text} />
       <CheckField label="Start the clone" value={start} />
     </ActionDialog>
   );

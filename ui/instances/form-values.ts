@@ -1,14 +1,5 @@
 /** Reads the text of form fields. An invalid number is null. Pure. */
 
-/** Converts a size in GiB, with a decimal point or comma, to MiB. */
-export function parseGib(text: string): number | null {
-  if (!/^\d{1,7}([.,]\d+)?$/.test(text.trim())) return null;
-  return Math.round(Number(text.replace(',', '.')) * 1024) || null;
-}
-
-/** Four decimals are enough for `parseGib` to return the same number of MiB. */
-export const gibText = (size_mib: number): string => String(Number((size_mib / 1024).toFixed(4)));
-
 export const parseCount = (text: string): number | null =>
   /^[1-9]\d{0,3}$/.test(text.trim()) ? Number(text) : null;
 

@@ -2,8 +2,9 @@
 import { os_iso_param } from '../../src/config/instances/os-parameters.ts';
 import { type Action, keyValues, sizeArgument } from '../actions/action.ts';
 import { mib } from '../format.ts';
+import { type NicSettings, nicParams } from './settings/nic-settings.ts';
 
-const modify = (instance_name: string, options: readonly string[], params: object) => ({
+export const modify = (instance_name: string, options: readonly string[], params: object) => ({
   commands: [['instance', 'modify', ...options, instance_name]],
   jobs: [[{ OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name, ...params }]],
 });
@@ -16,7 +17,7 @@ const changeDevice = (name: string, options: readonly string[], params: object) 
 export const resizeAction = (name: string, beparams: Readonly<Record<string, number>>): Action => ({
   title: `Change the CPUs and memory of ${name}`,
   verb: 'Save',
-  text: 'A running guest changes at once if it was started with max_vcpus and max_memory. Otherwise it changes at its next start.',
+  text: 'A running guest changes at once if it was started with hot-plug limits that allow the new size. Otherwise it changes at its next start.',
   ...modify(name, ['-B', keyValues(beparams)], { beparams }),
 });
 
@@ -53,15 +54,26 @@ export const removeDiskAction = (
   ...modify(name, ['--disk', `${disk.uuid}:remove`], { disks: [['remove', disk.uuid, {}]] }),
 });
 
-/** A NIC in a network gets an address from its pool. Without a network, it uses the cluster's default link. */
-export const nicParams = (network: string): Record<string, string> =>
-  network ? { network, ip: 'pool' } : {};
+export function addNicAction(name: string, network: string, more?: NicSettings): Action {
+  const params = nicParams(network, more);
+  const fields = keyValues(params);
+  return {
+    title: `Add a network interface to ${name}`,
+    verb: 'Add interface',
+    ...changeDevice(name, ['--net', fields ? `add:${fields}` : 'add'], { nics: [['add', -1, params]] }),
+  };
+}
 
-export const addNicAction = (name: string, network: string): Action => ({
-  title: `Add a network interface to ${name}`,
-  verb: 'Add interface',
-  ...changeDevice(name, ['--net', network ? `add:${keyValues(nicParams(network))}` : 'add'], {
-    nics: [['add', -1, nicParams(network)]],
+export const editNicAction = (
+  name: string,
+  nic: { index: number; uuid: string },
+  changes: Readonly<Record<string, string>>,
+): Action => ({
+  title: `Edit network interface ${nic.index} of ${name}`,
+  verb: 'Save',
+  text: 'A running guest may lose its connections. cloud-init sets a new address at the next start. Without cloud-init, set it in the guest too.',
+  ...changeDevice(name, ['--net', `${nic.uuid}:modify,${keyValues(changes)}`], {
+    nics: [['modify', nic.uuid, changes]],
   }),
 });
 

@@ -1,20 +1,20 @@
 /** The forms that change the hardware of an instance. */
 import { useSignal } from '@preact/signals';
 import { ActionDialog } from '../actions/action-dialog.tsx';
-import { SelectField, TextField } from '../components/fields.tsx';
+import { isBlankSize, parseSize, sizeText } from '../actions/sizes.ts';
+import { SelectField, SizeField, TextField } from '../components/fields.tsx';
 import { mib } from '../format.ts';
-import { useImages, useNetworkOptions } from './choices.ts';
-import { gibText, parseCount, parseGib } from './form-values.ts';
+import { useChoices } from './choices.ts';
+import { parseCount } from './form-values.ts';
 import {
   addDiskAction,
-  addNicAction,
   growDiskAction,
   hypervisorParameterAction,
   insertIsoAction,
   resizeAction,
 } from './hardware-actions.ts';
 import type { Instance } from './instance.ts';
-import { CountField, SizeField } from './number-fields.tsx';
+import { CountField } from './number-fields.tsx';
 
 interface Props {
   readonly instance: Instance;
@@ -22,28 +22,30 @@ interface Props {
 
 export function ResizeDialog({ instance }: Props) {
   const vcpus = useSignal(String(instance['be/vcpus']));
-  const maximum = useSignal(gibText(instance['be/maxmem']));
+  const maximum = useSignal(sizeText(instance['be/maxmem']));
   const minimum = useSignal(
-    instance['be/minmem'] < instance['be/maxmem'] ? gibText(instance['be/minmem']) : '',
+    instance['be/minmem'] < instance['be/maxmem'] ? sizeText(instance['be/minmem']) : '',
   );
   const wanted = {
     vcpus: parseCount(vcpus.value),
-    maxmem: parseGib(maximum.value),
-    minmem: parseGib(minimum.value || maximum.value),
+    maxmem: parseSize(maximum.value),
+    minmem: parseSize(isBlankSize(minimum.value) ? maximum.value : minimum.value),
   };
+  const too_high = (wanted.minmem ?? 0) > (wanted.maxmem ?? Infinity);
   const changes = Object.entries(wanted).filter(
     ([key, value]) => value !== instance[`be/${key}` as 'be/vcpus'],
   );
   return (
     <ActionDialog
       action={resizeAction(instance.name, Object.fromEntries(changes) as Record<string, number>)}
-      incomplete={changes.length === 0 || Object.values(wanted).includes(null)}
+      incomplete={too_high || changes.length === 0 || Object.values(wanted).includes(null)}
     >
-      <CountField label="vCPUs" value={vcpus} />
-      <SizeField label="Memory (GiB)" value={maximum} />
+      <CountField label="vCPUs" value={vcpus} param={/cpu-count|vcpus/} />
+      <SizeField label="Memory" value={maximum} param={/memory-size/} />
       <SizeField
-        label="Minimum memory (GiB)"
+        label="Minimum memory"
         value={minimum}
+        error={too_high && 'The minimum cannot be more than the memory.'}
         hint="Optional. Ballooning may shrink the guest to this size."
       />
     </ActionDialog>
@@ -51,38 +53,36 @@ export function ResizeDialog({ instance }: Props) {
 }
 
 export function AddDiskDialog({ instance }: Props) {
-  const text = useSignal('10');
-  const size = parseGib(text.value);
+  const text = useSignal('10 GiB');
+  const size = parseSize(text.value);
   return (
     <ActionDialog action={addDiskAction(instance.name, size ?? 0)} incomplete={size === null}>
-      <SizeField label="Size (GiB)" value={text} />
+      <SizeField label="Size" param={/disk-size/} value={text} />
     </ActionDialog>
   );
 }
 
 export function GrowDiskDialog({ instance, index }: Props & { readonly index: number }) {
   const current = instance['disk.sizes'][index]!;
-  const text = useSignal(gibText(current));
-  const size = parseGib(text.value) ?? 0;
+  const text = useSignal(sizeText(current));
+  const size = parseSize(text.value) ?? 0;
   return (
     <ActionDialog action={growDiskAction(instance.name, index, size)} incomplete={size <= current}>
-      <SizeField label="New size (GiB)" value={text} hint={`It must be more than ${mib(current)}.`} />
-    </ActionDialog>
-  );
-}
-
-export function AddNicDialog({ instance }: Props) {
-  const network = useSignal('');
-  return (
-    <ActionDialog action={addNicAction(instance.name, network.value)}>
-      <SelectField label="Network" value={network} options={useNetworkOptions()} />
+      <SizeField
+        label="New size"
+        param={/disk-size/}
+        value={text}
+        hint={`It must be more than ${mib(current)}.`}
+      />
     </ActionDialog>
   );
 }
 
 export function InsertIsoDialog({ instance }: Props) {
   const iso = useSignal('');
-  const names = (useImages().data ?? []).filter(({ format }) => format === 'iso').map(({ name }) => name);
+  const names = (useChoices().data?.images ?? [])
+    .filter(({ format }) => format === 'iso')
+    .map(({ name }) => name);
   return (
     <ActionDialog action={insertIsoAction(instance.name, iso.value)} incomplete={iso.value === ''}>
       <SelectField

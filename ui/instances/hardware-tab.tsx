@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { os_iso_params } from '../../src/config/instances/os-parameters.ts';
+import { os_iso_params, usesCloudInit } from '../../src/config/instances/os-parameters.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { may } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
@@ -11,21 +11,24 @@ import { mib, unknown_value } from '../format.ts';
 import { ejectAction, removeDiskAction, removeNicAction } from './hardware-actions.ts';
 import {
   AddDiskDialog,
-  AddNicDialog,
   GrowDiskDialog,
   HypervisorParameterDialog,
   InsertIsoDialog,
   ResizeDialog,
 } from './hardware-dialogs.tsx';
 import type { Instance } from './instance.ts';
+import { CloudInitCard } from './settings/cloud-init-card.tsx';
+import { bootOrderText, firmwares, guest_types, machineOf } from './settings/machine.ts';
+import { MachineDialog } from './settings/machine-fields.tsx';
+import { NicDialog } from './settings/nic-dialog.tsx';
 
 interface Props {
   readonly instance: Instance;
   readonly editable: boolean;
 }
 
-const opener = (text: string, dialog: ComponentChildren) => (
-  <Button small onClick={() => openDialog(dialog)}>
+const opener = (text: string, dialog: ComponentChildren, label?: string) => (
+  <Button small {...(label && { label })} onClick={() => openDialog(dialog)}>
     {text}
   </Button>
 );
@@ -51,11 +54,20 @@ function Compute({ instance, editable }: Props) {
   );
 }
 
+function machineFacts({ hypervisor, hvparams, custom_hvparams }: Instance): readonly Fact[] {
+  const custom = Object.entries(custom_hvparams).map(([key, value]): Fact => [key, String(value)]);
+  if (hypervisor !== 'kvm') return custom;
+  const { guest, firmware, boot_order, tpm } = machineOf(hvparams);
+  return [
+    ['Guest type', guest_types[guest]],
+    ['Firmware', `${firmwares[firmware]}${tpm ? ', TPM 2.0' : ''}`],
+    ['Boot order', bootOrderText(boot_order)],
+    ...custom.filter(([key]) => !['hyperv', 'uefi', 'secure_boot', 'tpm', 'boot_order'].includes(key)),
+  ];
+}
+
 function Machine({ instance, editable }: Props) {
   const iso = os_iso_params.flatMap((name) => instance.osparams[name] || []).join(', ');
-  const parameters = Object.entries(instance.custom_hvparams).map(
-    ([key, value]): Fact => [key, String(value)],
-  );
   const actions = editable && (
     <>
       {iso ? (
@@ -65,12 +77,21 @@ function Machine({ instance, editable }: Props) {
       ) : (
         opener('Insert ISO', <InsertIsoDialog instance={instance} />)
       )}
+      {may('cluster', 'modify') &&
+        instance.hypervisor === 'kvm' &&
+        opener('Edit', <MachineDialog instance={instance} />, 'Edit the machine')}
       {may('cluster', 'modify') && opener('Set parameter', <HypervisorParameterDialog instance={instance} />)}
     </>
   );
   return (
     <Card title="Machine" actions={actions}>
-      <Facts items={[['Hypervisor', instance.hypervisor], ['CD-ROM drive', iso || 'Empty'], ...parameters]} />
+      <Facts
+        items={[
+          ['Hypervisor', instance.hypervisor],
+          ['CD-ROM drive', iso || 'Empty'],
+          ...machineFacts(instance),
+        ]}
+      />
     </Card>
   );
 }
@@ -123,8 +144,9 @@ function Nics({ instance, editable }: Props) {
     mac: instance['nic.macs'][index]!,
   }));
   const link = (index: number) => `${instance['nic.links'][index] ?? ''} (${instance['nic.modes'][index]})`;
-  const remove = (nic: (typeof nics)[number]) => (
+  const buttons = (nic: (typeof nics)[number]) => (
     <div class="row-actions">
+      {opener('Edit', <NicDialog instance={instance} index={nic.index} />, `Edit interface ${nic.index}`)}
       <Button
         small
         label={`Remove interface ${nic.index}`}
@@ -138,7 +160,7 @@ function Nics({ instance, editable }: Props) {
     <Card
       title="Network interfaces"
       flush
-      actions={editable && opener('Add interface', <AddNicDialog instance={instance} />)}
+      actions={editable && opener('Add interface', <NicDialog instance={instance} />)}
     >
       <Table
         label="Network interfaces"
@@ -148,9 +170,12 @@ function Nics({ instance, editable }: Props) {
         columns={[
           { title: 'NIC', cell: ({ index }) => index },
           { title: 'Network', cell: ({ index }) => instance['nic.networks.names'][index] ?? link(index) },
-          { title: 'IP address', cell: ({ index }) => instance['nic.ips'][index] ?? unknown_value },
+          {
+            title: 'IP address',
+            cell: ({ index }) => instance['nic.addresses'][index]?.join(', ') || unknown_value,
+          },
           { title: 'MAC address', wide: true, cell: ({ mac }) => <span class="mono">{mac}</span> },
-          { title: '', cell: (nic) => editable && remove(nic) },
+          { title: '', cell: (nic) => editable && buttons(nic) },
         ]}
       />
     </Card>
@@ -167,6 +192,7 @@ export function HardwareTab({ instance }: { readonly instance: Instance }) {
       </Grid>
       <Disks {...props} />
       <Nics {...props} />
+      {(instance.hypervisor === 'kvm' || usesCloudInit(instance.osparams)) && <CloudInitCard {...props} />}
     </>
   );
 }

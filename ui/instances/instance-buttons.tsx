@@ -9,6 +9,7 @@ import { href, navigate } from '../shell/router.ts';
 import { type MoveKind, powerAction, removeAction } from './actions.ts';
 import { CloneDialog, MoveDialog, TagDialog } from './dialogs.tsx';
 import { type Instance, isRunning, isStopped } from './instance.ts';
+import { DescriptionDialog, ReinstallDialog, startRename } from './settings/dialogs.tsx';
 
 export function InstanceButtons({ instance }: { readonly instance: Instance }) {
   const { name, snodes } = instance;
@@ -16,6 +17,8 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
   const local = isLocal(instance.disk_template);
   const may_power = may('instance', 'power', name);
   const may_move = may('instance', 'move', name) && !local;
+  const may_modify = may('instance', 'modify', name);
+  const may_rename = may_modify && may('instance', 'remove', name) && may('instance', 'create');
   const power = (kind: Parameters<typeof powerAction>[0]) => () => confirmAction(powerAction(kind, [name]));
   const move = (kind: MoveKind) => () =>
     openDialog(<MoveDialog kind={kind} instances={[instance]} snodes={snodes} />);
@@ -47,12 +50,26 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
             label: 'Edit tags',
             onClick: () => openDialog(<TagDialog instances={[instance]} />),
           },
-          may('instance', 'modify', name) &&
+          may_modify && {
+            label: 'Edit description',
+            onClick: () => openDialog(<DescriptionDialog instance={instance} />),
+          },
+          may_rename &&
+            (may_power || isStopped(instance)) && { label: 'Rename', onClick: () => startRename(instance) },
+          may_modify &&
+            may('instance', 'export', name) &&
             may('instance', 'create') && {
               label: 'Clone',
               onClick: () => openDialog(<CloneDialog name={name} />),
             },
           may_power && running && { label: 'Power off', danger: true, onClick: power('off') },
+          may_modify &&
+            may_power &&
+            instance['disk.sizes'].length > 0 && {
+              label: 'Reinstall',
+              danger: true,
+              onClick: () => openDialog(<ReinstallDialog instance={instance} />),
+            },
           may('instance', 'remove', name) && { label: 'Remove', danger: true, onClick: remove },
         ]}
       />

@@ -33,6 +33,11 @@ export interface Instance extends InstanceRow {
   readonly oper_vcpus: number | null;
   readonly 'be/minmem': number;
   readonly custom_hvparams: Readonly<Record<string, unknown>>;
+  readonly hvparams: Readonly<Record<string, unknown>>;
+  readonly custom_nicparams: readonly Readonly<Record<string, string>>[];
+  readonly 'nic.addresses': readonly (readonly string[])[];
+  /** Only the names are real. */
+  readonly osparams_private: Readonly<Record<string, unknown>>;
   readonly osparams: Readonly<Record<string, string>>;
   readonly 'disk.uuids': readonly string[];
   readonly 'disk.names': PerDevice;
@@ -58,6 +63,7 @@ export const instance_fields = [
     'oper_vcpus',
   ] as const),
   ...(['be/minmem', 'custom_hvparams', 'osparams', 'disk.uuids', 'disk.names', 'disk.modes'] as const),
+  ...(['hvparams', 'custom_nicparams', 'nic.addresses', 'osparams_private'] as const),
   ...(['nic.uuids', 'nic.macs', 'nic.ips', 'nic.links', 'nic.modes', 'nic.networks.names'] as const),
 ];
 

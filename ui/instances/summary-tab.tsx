@@ -74,7 +74,10 @@ function Details({ instance }: { readonly instance: Instance }) {
     <Card title="Details">
       <Facts
         items={[
-          ['Description', instance.description || null],
+          [
+            'Description',
+            instance.description !== '' && <span class="description">{instance.description}</span>,
+          ],
           ['Node', nodeLink(instance.pnode)],
           ['Secondary replica', Boolean(mirror) && replica],
           ['Addresses', addresses.length > 0 && address_list],

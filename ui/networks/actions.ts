@@ -11,7 +11,8 @@ export interface NewNetwork {
   readonly reserved: string;
 }
 
-export function addNetwork({ name, reserved, ...addresses }: NewNetwork): Action {
+export function addNetwork({ name, reserved, ...addresses }: NewNetwork, connection?: Connection): Action {
+  const connect = connection && connectNetwork(name, connection);
   const given = Object.entries(addresses).filter(([, value]) => value !== '');
   const ranges = reserved.split(/[\s,]+/).filter(Boolean);
   const options = given.flatMap(([key, value]) => [`--${key}`, value]);
@@ -19,7 +20,7 @@ export function addNetwork({ name, reserved, ...addresses }: NewNetwork): Action
   return {
     title: 'Add a network',
     verb: 'Add',
-    text: 'Skein assigns addresses from a network to the NICs in it. Connect it to a node group afterwards.',
+    text: 'Skein assigns addresses from a network to the NICs in it. Instances can use it in the node groups that it is connected to.',
     commands: [
       [
         'network',
@@ -28,8 +29,9 @@ export function addNetwork({ name, reserved, ...addresses }: NewNetwork): Action
         ...(ranges.length > 0 ? ['--add-reserved-ips', ranges.join()] : []),
         name,
       ],
+      ...(connect?.commands ?? []),
     ],
-    jobs: [[ranges.length > 0 ? { ...op, add_reserved_ips: ranges } : op]],
+    jobs: [[ranges.length > 0 ? { ...op, add_reserved_ips: ranges } : op, ...(connect?.jobs.flat() ?? [])]],
   };
 }
 

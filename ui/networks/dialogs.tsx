@@ -1,9 +1,15 @@
 import { useSignal } from '@preact/signals';
 import { ActionDialog } from '../actions/action-dialog.tsx';
-import { SelectField, TextField } from '../components/fields.tsx';
+import { may } from '../api/session.ts';
+import { CheckField, SelectField, TextField } from '../components/fields.tsx';
 import { addNetwork, connectNetwork } from './actions.ts';
 
-export function AddNetworkDialog() {
+type Groups = { readonly groups: readonly string[] };
+
+export function AddNetworkDialog({ groups }: Groups) {
+  const can_connect = may('cluster', 'modify') && groups.length > 0;
+  const connect = useSignal(can_connect);
+  const { connection, fields } = useConnection(groups);
   const [name, reserved] = [useSignal(''), useSignal('')];
   const [network, gateway] = [useSignal(''), useSignal('')];
   const [network6, gateway6] = [useSignal(''), useSignal('')];
@@ -12,22 +18,28 @@ export function AddNetworkDialog() {
     ...{ network6: network6.value.trim(), gateway6: gateway6.value.trim(), reserved: reserved.value },
   };
   return (
-    <ActionDialog action={addNetwork(given)} incomplete={!given.name || !(given.network || given.network6)}>
-      <TextField label="Name" value={name} required />
+    <ActionDialog
+      action={addNetwork(given, connect.value ? connection : undefined)}
+      incomplete={(connect.value && !connection.link) || !given.name || !(given.network || given.network6)}
+    >
+      <TextField label="Name" value={name} param={['network_name', /already exists/]} required />
       <div class="grid narrow">
-        <TextField label="IPv4 subnet" value={network} placeholder="192.0.2.0/24" />
-        <TextField label="IPv4 gateway" value={gateway} placeholder="Optional" />
+        <TextField label="IPv4 subnet" value={network} param="network" placeholder="192.0.2.0/24" />
+        <TextField label="IPv4 gateway" value={gateway} param={/\bgateway\b/} placeholder="Optional" />
       </div>
       <div class="grid narrow">
-        <TextField label="IPv6 subnet" value={network6} placeholder="2001:db8::/64" />
-        <TextField label="IPv6 gateway" value={gateway6} placeholder="Optional" />
+        <TextField label="IPv6 subnet" value={network6} param="network6" placeholder="2001:db8::/64" />
+        <TextField label="IPv6 gateway" value={gateway6} param={/gateway6/} placeholder="Optional" />
       </div>
       <TextField
         label="Reserved addresses"
         value={reserved}
+        param={/reserved/}
         placeholder="Optional"
         hint="These are never assigned. Give addresses or ranges (FIRST-LAST), separated by commas."
       />
+      {can_connect && <CheckField label="Connect it to a node group" value={connect} />}
+      {connect.value && fields}
     </ActionDialog>
   );
 }
@@ -38,13 +50,8 @@ const modes = [
   ['openvswitch', 'Open vSwitch'],
 ] as const;
 
-export function ConnectDialog({
-  name,
-  groups,
-}: {
-  readonly name: string;
-  readonly groups: readonly string[];
-}) {
+/** Returns the fields of a connection, and their values. */
+function useConnection(groups: readonly string[]) {
   const group = useSignal(groups[0] ?? '');
   const mode = useSignal('bridged');
   const link = useSignal('br0');
@@ -56,12 +63,22 @@ export function ConnectDialog({
     link: link.value.trim(),
     vlan: routed ? '' : vlan.value.trim(),
   };
-  return (
-    <ActionDialog action={connectNetwork(name, connection)} incomplete={!connection.link}>
+  const fields = (
+    <div class="field-row">
       <SelectField label="Node group" value={group} options={groups} />
       <SelectField label="Mode" value={mode} options={modes} />
-      <TextField label={routed ? 'Routing table' : 'Bridge'} value={link} required />
-      {!routed && <TextField label="VLAN" value={vlan} placeholder="Optional" />}
+      <TextField label={routed ? 'Routing table' : 'Bridge'} value={link} param="network_link" required />
+      {!routed && <TextField label="VLAN" value={vlan} param={/vlan/i} placeholder="Optional" />}
+    </div>
+  );
+  return { connection, fields };
+}
+
+export function ConnectDialog({ name, groups }: Groups & { readonly name: string }) {
+  const { connection, fields } = useConnection(groups);
+  return (
+    <ActionDialog action={connectNetwork(name, connection)} incomplete={!connection.link}>
+      {fields}
     </ActionDialog>
   );
 }

@@ -71,6 +71,7 @@ function NetworkCard({ network, groups }: { readonly network: Network; readonly 
     ),
     // With instances, the job would disconnect some groups and then fail.
     may('network', 'remove', name) &&
+      (can_connect || connected.length === 0) &&
       inst_list.length === 0 && {
         label: 'Remove…',
         danger: true,
@@ -103,8 +104,14 @@ function NetworkCard({ network, groups }: { readonly network: Network; readonly 
 export function NetworksPage() {
   const networks = useResource('network rows', () => query<Network>('network', fields), { on: ['job'] });
   const groups = useResource('group rows', () => query<{ name: string }>('group', ['name']), { on: ['job'] });
+  const group_names = groups.data?.map(({ name }) => name) ?? [];
   const add = may('network', 'create') && (
-    <Button kind="primary" icon="plus" onClick={() => openDialog(<AddNetworkDialog />)}>
+    <Button
+      kind="primary"
+      icon="plus"
+      disabled={!groups.data && !groups.error}
+      onClick={() => openDialog(<AddNetworkDialog groups={group_names} />)}
+    >
       Add a network
     </Button>
   );
@@ -115,11 +122,7 @@ export function NetworksPage() {
           rows.length > 0 ? (
             <Grid>
               {rows.map((network) => (
-                <NetworkCard
-                  key={network.name}
-                  network={network}
-                  groups={groups.data?.map(({ name }) => name) ?? []}
-                />
+                <NetworkCard key={network.name} network={network} groups={group_names} />
               ))}
             </Grid>
           ) : (

@@ -1,4 +1,5 @@
 /** All that nodes know of their OS definitions. Asked for when a query wants it: it is too much for every renewal of a lease. */
+import type { Cluster } from '../../config/model.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { Member } from '../member-types.ts';
 import { createContext } from './context.ts';
@@ -28,4 +29,20 @@ export async function surveyOs(
     }),
   );
   return new Map(answers.flat());
+}
+
+/** Each variant of an OS definition has a name of its own, such as `debootstrap+default`. */
+export function installableOs(
+  { hidden_os, blacklisted_os }: Cluster,
+  rows: readonly Record<string, unknown>[],
+): string[] {
+  const left_out = new Set([...(hidden_os ?? []), ...(blacklisted_os ?? [])]);
+  return rows
+    .filter(({ name, valid }) => valid === true && !left_out.has(String(name)))
+    .flatMap(({ name, variants }) => {
+      const known = (variants ?? []) as readonly string[];
+      return known.length === 0 ? [String(name)] : known.map((variant) => `${name}+${variant}`);
+    })
+    .filter((name) => !left_out.has(name))
+    .sort();
 }

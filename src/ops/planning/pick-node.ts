@@ -300,13 +300,7 @@ export function warningOf({ state }: RunContext, { nodes, unsafe }: PlacementAns
 
 /** A node that may own an instance; throws naming what is against it. `drained` nodes take nothing new. */
 export function needUsableNode(node: Node): Node {
-  const against = [
-    node.offline && 'is marked offline',
-    node.drained && 'is drained',
-    node.returns !== undefined && 'is shutting down',
-    !node.vm_capable && 'is not vm_capable',
-    node.health !== 'member' && `is ${node.health}`,
-  ].filter((text) => text !== false);
+  const against = whyUnusable(node);
   if (against.length === 0) return node;
   throw new OpError('OpPrereqError', `node ${node.name} ${against.join(' and ')}`, 'wrong_state');
 }
@@ -496,4 +490,15 @@ export async function pickTarget(
   const { node, warning } = picked(ctx, answer);
   const forced = answer.forced ? `node ${node.name} will exceed its soft limits` : '';
   return { node, warning: [forced, warning].filter((text) => text !== '').join('; ') };
+}
+
+/** The list is empty if the node can take an instance. */
+export function whyUnusable(node: Node): readonly string[] {
+  return [
+    node.offline && 'is marked offline',
+    node.drained && 'is drained',
+    node.returns !== undefined && 'is shutting down',
+    !node.vm_capable && 'is not vm_capable',
+    node.health !== 'member' && `is ${node.health}`,
+  ].filter((text) => text !== false);
 }

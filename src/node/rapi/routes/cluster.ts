@@ -2,6 +2,7 @@
 
 import type { Cluster } from '../../../config/model.ts';
 import { HttpError } from '../../api/http-error.ts';
+import { installableOs } from '../../query/os-survey.ts';
 import { infoSchema, listOf, rowOf, text } from '../answer-schema.ts';
 import type { ClusterApi } from '../cluster-api.ts';
 import { dictBody, type RapiRequest } from '../request.ts';
@@ -35,20 +36,11 @@ async function clusterOf({ signal }: RapiRequest, cluster: ClusterApi) {
   return rows[0] as unknown as Cluster & { readonly master: string | null };
 }
 
-/** Of an OS with variants, each is one: `debootstrap+default`. */
 async function operatingSystems(request: RapiRequest, cluster: ClusterApi): Promise<unknown> {
-  const { hidden_os, blacklisted_os } = await clusterOf(request, cluster);
+  const settings = await clusterOf(request, cluster);
   const rows = await cluster.rows(request, 'os', os_fields);
   if (request.query.flag('bulk')) return rows;
-  const left_out = new Set([...(hidden_os ?? []), ...(blacklisted_os ?? [])]);
-  return rows
-    .filter(({ name, valid }) => valid === true && !left_out.has(String(name)))
-    .flatMap(({ name, variants }) => {
-      const known = (variants ?? []) as readonly string[];
-      return known.length === 0 ? [String(name)] : known.map((variant) => `${name}+${variant}`);
-    })
-    .filter((name) => !left_out.has(name))
-    .sort();
+  return installableOs(settings, rows);
 }
 
 const modify = submits('PUT', '/2/modify', {

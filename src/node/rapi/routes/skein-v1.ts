@@ -1,5 +1,8 @@
 /** `/skein/v1`: what Ganeti's interface has no place for. */
+
+import * as z from 'zod';
 import type { ClusterEvent, JobEvent } from '../../api/api-data.ts';
+import { instance_choices } from '../../api/choice-types.ts';
 import { HttpError } from '../../api/http-error.ts';
 import { having, listOf, streamOf, text } from '../answer-schema.ts';
 import type { RapiRequest } from '../request.ts';
@@ -38,6 +41,12 @@ function resumeAt({ last_event_id, query }: RapiRequest): number | null {
 }
 
 export const own_resources: readonly Resource[] = [
+  get(
+    `${base}/instance-choices`,
+    'Lists the images, OS definitions, disk templates and networks that the caller can give an instance',
+    ({ query, signal }, cluster) => cluster.call('instance.choices', { os: query.flag('os') }, signal),
+    { access: 'read', query: ['os'], result: () => z.toJSONSchema(instance_choices) },
+  ),
   {
     ...get(
       `${base}/events`,

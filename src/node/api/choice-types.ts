@@ -1,0 +1,20 @@
+/** The answer of `GET /skein/v1/instance-choices`. The web interface uses its type. */
+import * as z from 'zod';
+
+const name = z.string();
+const groups = z.array(name).describe('The node groups in which it can be used');
+
+export const instance_choices = z.object({
+  hypervisor: name.describe('The default hypervisor'),
+  boot: z
+    .object({ uefi: z.boolean(), secure_boot: z.boolean(), tpm: z.boolean(), boot_order: z.string() })
+    .describe('The defaults for KVM guests'),
+  images: z.array(
+    z.object({ name, format: z.string(), disk_size: z.number().nullable().describe('In MiB') }),
+  ),
+  os: z.array(name).describe('The OS definitions, if the request has os=1'),
+  disk_templates: z.array(z.object({ name, groups })),
+  networks: z.array(z.object({ name, subnet: z.string().nullable(), groups })),
+});
+
+export type InstanceChoices = z.infer<typeof instance_choices>;

@@ -1,0 +1,94 @@
+/** The size and the place of a new instance. The storage limits the nodes, and the node limits the networks. */
+import type { Signal } from '@preact/signals';
+import { useLayoutEffect } from 'preact/hooks';
+import { hasDisks, isReplicated, templateOf } from '../../src/config/disk-templates.ts';
+import { SelectField, SizeField } from '../components/fields.tsx';
+import { Card } from '../components/page.tsx';
+import { type Choice, networkOptions, nodeOption, useUsableNodes } from '../instances/choices.ts';
+import { CountField } from '../instances/number-fields.tsx';
+import { AddressField } from '../instances/settings/nic-dialog.tsx';
+import { diskProblem, no_network, type SectionProps } from './create-form.ts';
+
+const localities = {
+  none: 'no disks',
+  local: 'on one node',
+  replicated: 'replicated to a second node',
+  shared: 'on shared storage',
+};
+
+/** Falls back to the first option when the chosen one is no longer offered. */
+export function ChoiceField(props: {
+  readonly label: string;
+  readonly value: Signal<string>;
+  readonly options: readonly Choice[];
+}) {
+  const { value, options } = props;
+  useLayoutEffect(() => {
+    if (!options.some(([key]) => key === value.value)) value.value = options[0]?.[0] ?? '';
+  });
+  return <SelectField {...props} error={options.length === 0 && 'No node can offer this at the moment.'} />;
+}
+
+function Placement({ form, choices }: SectionProps) {
+  const templates = choices.disk_templates.filter(
+    ({ name }) => form.kind.value !== 'image' || hasDisks(name),
+  );
+  const template = templates.find(({ name }) => name === form.template.value);
+  const nodes = useUsableNodes().filter(({ group }) => template?.groups.includes(group));
+  const primary = nodes.find(({ name }) => name === form.node.value);
+  const secondaries = nodes
+    .filter((node) => node !== primary && node.group === primary?.group)
+    .sort((a, b) => (b.mfree ?? 0) - (a.mfree ?? 0));
+  const networks = choices.networks.filter(({ groups }) =>
+    groups.some((group) => template?.groups.includes(group)),
+  );
+  return (
+    <>
+      <ChoiceField
+        label="Storage"
+        value={form.template}
+        options={templates.map(({ name }) => [name, `${name} (${localities[templateOf(name).locality]})`])}
+      />
+      {(nodes.length > 0 || form.node.value) && (
+        <div class="field-row">
+          <ChoiceField
+            label="Node"
+            value={form.node}
+            options={[['', 'Chosen automatically'], ...nodes.map(nodeOption)]}
+          />
+          {primary && isReplicated(form.template.value) && (
+            <ChoiceField
+              label="Secondary node"
+              value={form.secondary}
+              options={secondaries.map(nodeOption)}
+            />
+          )}
+        </div>
+      )}
+      <div class="field-row">
+        <ChoiceField
+          label="Network"
+          value={form.network}
+          options={[...networkOptions(networks, primary?.group ?? null), [no_network, 'No network']]}
+        />
+        {form.network.value !== no_network && <AddressField value={form.ip} network={form.network.value} />}
+      </div>
+    </>
+  );
+}
+
+export function Resources(props: SectionProps) {
+  const { form } = props;
+  return (
+    <Card title="Resources">
+      <div class="field-row">
+        <CountField label="vCPUs" value={form.vcpus} param={/cpu-count|vcpus/} />
+        <SizeField label="Memory" value={form.memory} param={/memory-size|maxmem/} />
+        {(!form.template.value || hasDisks(form.template.value)) && (
+          <SizeField label="Disk" value={form.disk} param={/disk-size|^disk 0/} error={diskProblem(props)} />
+        )}
+      </div>
+      <Placement {...props} />
+    </Card>
+  );
+}

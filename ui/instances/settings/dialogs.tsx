@@ -1,0 +1,78 @@
+/** The forms that rename, describe and reinstall an instance. */
+import { useSignal } from '@preact/signals';
+import { os_image_param } from '../../../src/config/instances/os-parameters.ts';
+import { ActionDialog, confirmAction } from '../../actions/action-dialog.tsx';
+import { openDialog } from '../../components/dialog.tsx';
+import { CheckField, SelectField, TextArea } from '../../components/fields.tsx';
+import { href, navigate } from '../../shell/router.ts';
+import { powerAction } from '../actions.ts';
+import { useChoices } from '../choices.ts';
+import { type Instance, isStopped } from '../instance.ts';
+import { describeAction, reinstallAction, renameAction } from './actions.ts';
+import { hiddenValueProblem } from './cloud-init.ts';
+import { NameField, nameProblem, readName } from './name-field.tsx';
+
+type Props = { readonly instance: Instance };
+
+function RenameDialog({ instance: { name } }: Props) {
+  const text = useSignal(name);
+  const new_name = readName(text);
+  return (
+    <ActionDialog
+      action={renameAction(name, new_name)}
+      incomplete={['', name].includes(new_name) || nameProblem(new_name) !== null}
+      onSuccess={() => navigate(href('instances', new_name), { replace: true })}
+    >
+      <NameField label="New name" value={text} />
+    </ActionDialog>
+  );
+}
+
+export function startRename(instance: Instance): void {
+  const rename = () => openDialog(<RenameDialog instance={instance} />);
+  const shutdown = powerAction('shutdown', [instance.name]);
+  if (isStopped(instance)) rename();
+  else
+    confirmAction({ ...shutdown, text: `Only a stopped instance can be renamed. ${shutdown.text}` }, rename);
+}
+
+export function DescriptionDialog({ instance: { name, description } }: Props) {
+  const text = useSignal(description);
+  const problem = hiddenValueProblem(text.value);
+  return (
+    <ActionDialog
+      action={describeAction(name, text.value.trim())}
+      incomplete={text.value === description || problem !== null}
+    >
+      <TextArea label="Description" value={text} rows={5} param="skein_description" error={problem} />
+    </ActionDialog>
+  );
+}
+
+export function ReinstallDialog({ instance }: Props) {
+  const { name, os, osparams, 'disk.sizes': sizes } = instance;
+  const [source, start] = [useSignal(''), useSignal(true)];
+  const choices = useChoices(Boolean(os)).data;
+  const images = choices?.images.filter(
+    ({ format, disk_size }) => format !== 'iso' && (disk_size ?? 0) <= sizes[0]!,
+  );
+  const current = os || osparams[os_image_param];
+  const others =
+    (os ? choices?.os : images?.map((image) => image.name))?.filter((each) => each !== current) ?? [];
+  const action = reinstallAction(name, {
+    [os ? 'os' : 'image']: source.value,
+    stop: !isStopped(instance),
+    start: start.value,
+  });
+  return (
+    <ActionDialog action={action} incomplete={!current && !source.value}>
+      <SelectField
+        label={os ? 'OS definition' : 'Cloud image'}
+        value={source}
+        options={[['', current ? `${current} (as before)` : 'Choose an image'], ...others]}
+        hint={!os && 'Only images that fit on the first disk are listed.'}
+      />
+      <CheckField label="Start the instance afterwards" value={start} />
+    </ActionDialog>
+  );
+}

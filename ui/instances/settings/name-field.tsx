@@ -1,0 +1,30 @@
+/** The field for the name of a new, cloned or renamed instance. */
+import type { Signal } from '@preact/signals';
+import { namesAllowed } from '../../../src/config/access/api-token.ts';
+import { may, session } from '../../api/session.ts';
+import { TextField } from '../../components/fields.tsx';
+
+export const readName = (text: Signal<string>): string => text.value.trim().toLowerCase();
+
+function allowedNamesText(): string | null {
+  const patterns = namesAllowed(session.value?.rights ?? [], 'instance', 'create');
+  return patterns.includes('*') ? null : `Your rights allow only names that match ${patterns.join(' or ')}.`;
+}
+
+export function nameProblem(name: string): string | null {
+  if (name === '') return null;
+  if (!/^[a-z0-9][a-z0-9._-]*$/.test(name))
+    return 'Use letters, digits, hyphens and dots, as in a host name.';
+  return may('instance', 'create', name) ? null : allowedNamesText();
+}
+
+export const NameField = ({ label, value }: { readonly label: string; readonly value: Signal<string> }) => (
+  <TextField
+    label={label}
+    value={value}
+    required
+    hint={allowedNamesText()}
+    error={nameProblem(readName(value))}
+    param={['instance_name', 'new_name', /^instance \S+ already exists|host name/i]}
+  />
+);

@@ -1,0 +1,88 @@
+/** The form that adds or edits a network interface. */
+import { type Signal, useSignal } from '@preact/signals';
+import { useLayoutEffect } from 'preact/hooks';
+import { ActionDialog } from '../../actions/action-dialog.tsx';
+import { may } from '../../api/session.ts';
+import { SelectField, TextField } from '../../components/fields.tsx';
+import { networkOptions, useChoices } from '../choices.ts';
+import { parseWords } from '../form-values.ts';
+import { addNicAction, editNicAction } from '../hardware-actions.ts';
+import type { Instance } from '../instance.ts';
+import { blank_nic, type NicSettings, nicChanges } from './nic-settings.ts';
+
+export function AddressField({
+  value,
+  network,
+}: {
+  readonly value: Signal<string>;
+  readonly network: string;
+}) {
+  return (
+    <TextField
+      label="IP address"
+      value={value}
+      param={/\baddress [\da-f]*[.:]|\bip\b/i}
+      placeholder={network ? 'The next free address' : 'Optional'}
+      hint={
+        network
+          ? 'Separate several addresses with spaces.'
+          : 'cloud-init can set a static address on a bridge only if you choose a network.'
+      }
+    />
+  );
+}
+
+function settingsOf(instance: Instance, index: number): NicSettings {
+  const { link = '', vlan = '' } = instance.custom_nicparams[index] ?? {};
+  return {
+    network: instance['nic.networks.names'][index] ?? '',
+    ip: instance['nic.addresses'][index]?.join('+') ?? '',
+    mac: instance['nic.macs'][index]!,
+    link,
+    vlan: String(vlan),
+  };
+}
+
+/** Without `index`, it adds an interface. */
+export function NicDialog({ instance, index }: { readonly instance: Instance; readonly index?: number }) {
+  const before = index === undefined ? blank_nic : settingsOf(instance, index);
+  const [network, ip] = [useSignal(before.network), useSignal('')];
+  const [mac, link, vlan] = [useSignal(before.mac), useSignal(before.link), useSignal(before.vlan)];
+  useLayoutEffect(() => {
+    ip.value = network.value === before.network ? before.ip.replaceAll('+', ' ') : '';
+  }, [network.value]);
+  const after: NicSettings = {
+    network: network.value,
+    ip: parseWords(ip.value).join('+'),
+    mac: mac.value.trim(),
+    link: link.value.trim(),
+    vlan: vlan.value.trim(),
+  };
+  const changes = nicChanges(before, after);
+  const action =
+    index === undefined
+      ? addNicAction(instance.name, after.network, after)
+      : editNicAction(instance.name, { index, uuid: instance['nic.uuids'][index]! }, changes);
+  const options = networkOptions(useChoices().data?.networks ?? [], instance['pnode.group']);
+  const is_admin = may('cluster', 'modify');
+  return (
+    <ActionDialog action={action} incomplete={index !== undefined && Object.keys(changes).length === 0}>
+      <SelectField
+        label="Network"
+        value={network}
+        param={/network:use|not connected/}
+        options={options.some(([name]) => name === before.network) ? options : [...options, before.network]}
+      />
+      <AddressField value={ip} network={after.network} />
+      {is_admin && !after.network && (
+        <div class="field-row">
+          <TextField label="Bridge" value={link} placeholder="Default" param={/\b(link|bridge)\b/} />
+          <TextField label="VLAN" value={vlan} placeholder="Default" param={/\bvlan\b/i} />
+        </div>
+      )}
+      {is_admin && (
+        <TextField label="MAC address" value={mac} placeholder="A new address" param={/\bmac\b/i} />
+      )}
+    </ActionDialog>
+  );
+}
