@@ -50,6 +50,10 @@ const actions: readonly Action[] = [
   nodes.removeNode('n1'),
   networks.addNetwork({ name: 'lan', ...subnets, reserved: '192.0.2.5, 192.0.2.8-192.0.2.9' }),
   networks.connectNetwork('lan', { group: 'default', mode: 'bridged', link: 'br1', vlan: '7' }),
+  networks.addNetwork(
+    { name: 'lan', ...subnets, reserved: '' },
+    { group: 'default', mode: 'bridged', link: 'br1', vlan: '' },
+  ),
   networks.removeNetwork('lan', ['default']),
   addImage('debian', 'https://images.example.org/a.qcow2?x=1&y=2', 'ab'.repeat(32)),
   removeImage('debian'),

@@ -1,5 +1,8 @@
 /** Each action of the instance pages submits the same opcodes as the command that it shows. */
 import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { rowsHandler, startFakeAgent } from '../../cli/testing/fake-agent.ts';
 import type { Action } from '../../ui/actions/action.ts';
@@ -8,6 +11,9 @@ import { cloneAction, moveAction, powerAction, removeAction, tagAction } from '.
 import * as backups from '../../ui/instances/backup-actions.ts';
 import * as hardware from '../../ui/instances/hardware-actions.ts';
 import type { InstanceRow } from '../../ui/instances/instance.ts';
+import { describeAction, reinstallAction, renameAction } from '../../ui/instances/settings/actions.ts';
+import { cloudInitAction, user_data_option } from '../../ui/instances/settings/cloud-init.ts';
+import { machineAction } from '../../ui/instances/settings/machine.ts';
 import * as snapshots from '../../ui/instances/snapshot-actions.ts';
 import { argumentsInShell, assertEquivalent } from './equivalence.ts';
 
@@ -25,6 +31,13 @@ const form: NewInstance = {
   ...{ name: 'web3', kind: 'image', source: 'debian13', vcpus: 2, memory_mib: 1536, disk_mib: 10_240 },
   ...{ template: '', node: '', network: '', ssh_keys: [], tags: [], tablet: false, start: true },
 };
+
+// The commands read user data from a file in the current directory.
+const user_data = '#cloud-config\npackages: [git]\n';
+const scratch = mkdtempSync(join(tmpdir(), 'skein-ui-'));
+process.chdir(scratch);
+writeFileSync(user_data_option[1], user_data);
+after(() => rmSync(scratch, { recursive: true }));
 
 const actions: readonly Action[] = [
   ...(['start', 'shutdown', 'reboot', 'off'] as const).map((kind) => powerAction(kind, ['web1', 'web2'])),
@@ -58,6 +71,23 @@ const actions: readonly Action[] = [
     network: null,
     start: false,
   }),
+  createAction({ ...form, template: 'mirror', node: 'n2', secondary: 'n1', description: awkward }),
+  createAction({ ...form, user_data, dns: '192.0.2.53,::1', network: 'lan', ip: '192.0.2.7' }),
+  createAction({ ...form, machine: { uefi: 'true', boot_order: 'network,disk' } }),
+  createAction({ ...form, kind: 'iso', windows: true, machine: { uefi: 'false', secure_boot: 'false' } }),
+  renameAction('web1', 'web3'),
+  describeAction('web1', awkward),
+  reinstallAction('web1', { image: 'debian13', stop: true, start: true }),
+  reinstallAction('web1', { os: 'noop', stop: false, start: false }),
+  machineAction('web1', { hyperv: 'true', boot_order: 'cdrom,disk' }),
+  ...[null, '', user_data].map((user_data) =>
+    cloudInitAction(
+      'web1',
+      { 'cloud-init-dns': '::1' },
+      { ssh_keys: 'ssh-rsa AAAA a,b', dns: '', user_data },
+    ),
+  ),
+  hardware.editNicAction('web1', { index: 0, uuid }, { network: 'none', link: 'br1', vlan: '7' }),
   hardware.resizeAction('web1', { vcpus: 4, maxmem: 2048, minmem: 1024 }),
   hardware.hypervisorParameterAction('web1', 'kernel_args', awkward),
   hardware.addDiskAction('web1', 1500),

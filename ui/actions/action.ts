@@ -39,7 +39,7 @@ export const positional = (...words: readonly string[]): readonly string[] =>
   words.some((word) => word.startsWith('-')) ? ['--', ...words] : words;
 
 /** The value of an option such as `-B`, `-H` or `-O`. */
-export const keyValues = (values: Readonly<Record<string, string | number | boolean>>): string =>
+export const keyValues = (values: Readonly<Record<string, string | number>>): string =>
   Object.entries(values)
     .map(([key, value]) => `${key}=${String(value).replace(/[\\,]/g, '\\$&')}`)
     .join(',');

@@ -4,7 +4,7 @@
 const patterns = [
   /^invalid (?<param>[\w ]+?)(?: ["'([{\d-].*?)?: (?<text>expected .*)$/s,
   /^invalid (?<param>[\w ]+?)(?: ".*?")?: (?<text>.*)$/s,
-  /^(?<param>\w+) is required: (?<text>.*)$/s,
+  /^(?<param>\w+) is (?:required|".*?"): (?<text>.*)$/s,
   /✖ (?<text>.*?) +→ at (?<param>[\w.]+)/s,
   /^(?:Invalid body parameters: )?(?<param>[\w.]+): (?<text>.*)$/s,
 ];
@@ -28,7 +28,7 @@ export function fieldError(message: string, param: ParamMatch): string | null {
   const path = named?.['param']?.replaceAll(' ', '_').split('.') ?? [];
   if (typeof param !== 'string')
     return param.test(message)
-      ? asSentence(refusalText(message).replace(/^(nic|disk) \d+: |, or (use )?--[\w-]+$/g, ''))
+      ? asSentence(refusalText(message).replace(/^((nic|disk) \d+|\w+_name): |, or (use )?--[\w-]+$/g, ''))
       : null;
   if (!path.includes(param) && path.join('.') !== param) return null;
   return asSentence(named!['text']!.replace(/^expected /, 'Enter '));

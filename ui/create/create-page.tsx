@@ -169,6 +169,9 @@ function CreateForm({ choices }: { readonly choices: InstanceChoices }) {
         ) : (
           <p class="muted">Enter a name, choose an operating system, and correct any marked fields.</p>
         )}
+        {errors.message.value && errors.fields.value === 0 && (
+          <Notice tone="bad">{errors.message.value}</Notice>
+        )}
         <CheckField label="Start the instance" value={form.start} />
         <Button submit kind="primary" disabled={!instance}>
           Create instance

@@ -16,17 +16,31 @@ const localities = {
   shared: 'on shared storage',
 };
 
-/** Falls back to the first option when the chosen one is no longer offered. */
-export function ChoiceField(props: {
+interface ChoiceProps {
   readonly label: string;
   readonly value: Signal<string>;
   readonly options: readonly Choice[];
-}) {
-  const { value, options } = props;
+  /** Takes the first option if the chosen one is no longer offered. Otherwise the user has to choose again. */
+  readonly falls_back?: boolean;
+}
+
+export function ChoiceField({ label, value, options, falls_back }: ChoiceProps) {
+  const offered = options.some(([key]) => key === value.value);
   useLayoutEffect(() => {
-    if (!options.some(([key]) => key === value.value)) value.value = options[0]?.[0] ?? '';
+    if (!offered && (falls_back || value.value === '')) value.value = options[0]?.[0] ?? '';
   });
-  return <SelectField {...props} error={options.length === 0 && 'No node can offer this at the moment.'} />;
+  const problem =
+    options.length > 0
+      ? 'This is not available with the other choices. Choose another.'
+      : 'None is available at the moment.';
+  return (
+    <SelectField
+      label={label}
+      value={value}
+      options={offered ? options : [...options, value.value]}
+      error={!offered && problem}
+    />
+  );
 }
 
 function Placement({ form, choices }: SectionProps) {
@@ -59,6 +73,7 @@ function Placement({ form, choices }: SectionProps) {
           {primary && isReplicated(form.template.value) && (
             <ChoiceField
               label="Secondary node"
+              falls_back
               value={form.secondary}
               options={secondaries.map(nodeOption)}
             />

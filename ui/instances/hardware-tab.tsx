@@ -172,7 +172,7 @@ function Nics({ instance, editable }: Props) {
           { title: 'Network', cell: ({ index }) => instance['nic.networks.names'][index] ?? link(index) },
           {
             title: 'IP address',
-            cell: ({ index }) => instance['nic.addresses'][index]?.join(', ') || unknown_value,
+            cell: ({ index }) => instance['nic.addresses'][index]?.replaceAll('+', ', ') ?? unknown_value,
           },
           { title: 'MAC address', wide: true, cell: ({ mac }) => <span class="mono">{mac}</span> },
           { title: '', cell: (nic) => editable && buttons(nic) },

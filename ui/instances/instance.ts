@@ -35,7 +35,8 @@ export interface Instance extends InstanceRow {
   readonly custom_hvparams: Readonly<Record<string, unknown>>;
   readonly hvparams: Readonly<Record<string, unknown>>;
   readonly custom_nicparams: readonly Readonly<Record<string, string>>[];
-  readonly 'nic.addresses': readonly (readonly string[])[];
+  /** Joined by `+`. */
+  readonly 'nic.addresses': PerDevice;
   /** Only the names are real. */
   readonly osparams_private: Readonly<Record<string, unknown>>;
   readonly osparams: Readonly<Record<string, string>>;

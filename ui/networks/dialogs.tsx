@@ -22,19 +22,19 @@ export function AddNetworkDialog({ groups }: Groups) {
       action={addNetwork(given, connect.value ? connection : undefined)}
       incomplete={(connect.value && !connection.link) || !given.name || !(given.network || given.network6)}
     >
-      <TextField label="Name" value={name} param={['network_name', /already exists/]} required />
+      <TextField label="Name" value={name} param={['network_name', /already exists|network name/]} required />
       <div class="grid narrow">
         <TextField label="IPv4 subnet" value={network} param="network" placeholder="192.0.2.0/24" />
-        <TextField label="IPv4 gateway" value={gateway} param={/\bgateway\b/} placeholder="Optional" />
+        <TextField label="IPv4 gateway" value={gateway} param="gateway" placeholder="Optional" />
       </div>
       <div class="grid narrow">
         <TextField label="IPv6 subnet" value={network6} param="network6" placeholder="2001:db8::/64" />
-        <TextField label="IPv6 gateway" value={gateway6} param={/gateway6/} placeholder="Optional" />
+        <TextField label="IPv6 gateway" value={gateway6} param="gateway6" placeholder="Optional" />
       </div>
       <TextField
         label="Reserved addresses"
         value={reserved}
-        param={/reserved/}
+        param={/reserved|is not in the network|range/}
         placeholder="Optional"
         hint="These are never assigned. Give addresses or ranges (FIRST-LAST), separated by commas."
       />

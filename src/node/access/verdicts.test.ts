@@ -73,11 +73,13 @@ const methods: Verdicts = {
   admin: 'api-token.remove+reader user.add+reader user.remove+reader user.set+reader',
   'admin* reader* planner* shop*': 'backup.list instance.consoles instance.why',
   'admin reader planner': 'balance.plan evacuation.plan ha.history ha.what-if maintenance.plan',
-  'admin reader': 'events query storage.pools',
+  'admin reader planner* nodes* jobs* shop* bank*': 'events',
+  'admin reader': 'query storage.pools',
   'admin cluster': `filter.delete filter.set job.hold upload.append upload.create upload.get upload.list upload.remove
     alert.target-add alert.target-list alert.target-remove alert.target-set alert.test api-token.list node.log
     token.list token.revoke user.list`,
   'admin* reader* info*': 'health',
+  'admin* shop* bank* editor* cloner* renamer*': 'instance.choices',
   'admin jobs': 'job.cancel',
   'admin reader jobs': 'job.watch job.why',
   'admin reader planner nodes shop bank': 'metrics.node usage',

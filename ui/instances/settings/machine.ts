@@ -9,7 +9,7 @@ export interface Machine {
   readonly tpm: boolean;
 }
 
-export type MachineParams = Readonly<Record<string, string | boolean>>;
+export type MachineParams = Readonly<Record<string, string>>;
 type Labels = Readonly<Record<string, string>>;
 
 export const guest_types: Labels = { linux: 'Linux or other', windows: 'Windows' };
@@ -34,10 +34,16 @@ export const machineChanges = (
   before: Machine,
   { guest, firmware, boot_order, tpm }: Machine,
 ): MachineParams => ({
-  ...(guest !== before.guest && { hyperv: guest === 'windows', use_localtime: guest === 'windows' }),
-  ...(firmware !== before.firmware && { uefi: firmware !== 'bios', secure_boot: firmware === 'secure' }),
+  ...(guest !== before.guest && {
+    hyperv: String(guest === 'windows'),
+    use_localtime: String(guest === 'windows'),
+  }),
+  ...(firmware !== before.firmware && {
+    uefi: String(firmware !== 'bios'),
+    secure_boot: String(firmware === 'secure'),
+  }),
   ...(boot_order !== before.boot_order && { boot_order }),
-  ...(tpm !== before.tpm && { tpm }),
+  ...(tpm !== before.tpm && { tpm: String(tpm) }),
 });
 
 export const machineAction = (name: string, hvparams: MachineParams): Action => ({

@@ -36,7 +36,7 @@ function settingsOf(instance: Instance, index: number): NicSettings {
   const { link = '', vlan = '' } = instance.custom_nicparams[index] ?? {};
   return {
     network: instance['nic.networks.names'][index] ?? '',
-    ip: instance['nic.addresses'][index]?.join('+') ?? '',
+    ip: instance['nic.addresses'][index] ?? '',
     mac: instance['nic.macs'][index]!,
     link,
     vlan: String(vlan),

@@ -18,6 +18,7 @@ import { whyLines } from '../instance-why.ts';
 import { read_timeout_ms } from '../member-calls.ts';
 import { clusterMethod } from '../method.ts';
 import { readState } from '../read-state.ts';
+import { choice_methods } from './choice-methods.ts';
 
 /** Long enough for the node to probe its accelerator and start QEMU once. */
 const owner_timeout_ms = 45_000;
@@ -25,6 +26,7 @@ const owner_timeout_ms = 45_000;
 const one_instance = z.object({ instance: z.string().min(1) });
 
 export const instance_methods = {
+  ...choice_methods,
   /** The end of what the guest has written to its serial console on its present node. */
   'instance.console-log': clusterMethod({
     params: one_instance,
