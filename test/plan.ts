@@ -240,6 +240,7 @@ export const plan: Readonly<Record<string, Row>> = {
 
   // Features that need more than a plain lab.
   'test/hosts/alert-formats.test.ts': { seconds: 50, covers: ['alerts'], needs: ['receivers'] },
+  'test/hosts/administration.test.ts': { seconds: 30, covers: ['api'] },
   'test/hosts/alerts.test.ts': { seconds: 100, covers: ['alerts'], needs: ['smtp'] },
   'test/hosts/ansible.test.ts': { seconds: 25, covers: ['remote'], needs: ['ansible'] },
   'test/hosts/backup-ownership.test.ts': { seconds: 90, covers: ['backups', 'capture'], needs: ['s3'] },
@@ -292,6 +293,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/snapshots.test.ts': { seconds: 100, covers: ['snapshots', 'capture'] },
   'test/hosts/vcpu-removal.test.ts': { seconds: 70, covers: ['kvm'], needs: ['kernel'], alone: true },
   'test/hosts/web-ui.test.ts': { seconds: 120, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
+  'test/hosts/web-ui-administration.test.ts': { seconds: 80, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-cluster.test.ts': { seconds: 150, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-first-week.test.ts': { seconds: 120, covers: ['ui', 'api', 'backups', 'images'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-forms.test.ts': { seconds: 90, covers: ['ui', 'api'], needs: ['chromium'], alone: true },

@@ -122,6 +122,25 @@ export const pages: readonly PageEntry[] = [
     load: () => import('./failovers/failovers-page.tsx').then((m) => m.FailoversPage),
   },
   {
+    path: '/settings',
+    title: 'Settings',
+    rights: ['cluster:read'],
+    nav: 'settings',
+    load: () => import('./settings/settings-page.tsx').then((m) => m.SettingsPage),
+  },
+  {
+    path: '/settings/:tab',
+    title: 'Settings',
+    rights: ['cluster:read'],
+    load: () => import('./settings/settings-page.tsx').then((m) => m.SettingsPage),
+  },
+  {
+    path: '/groups',
+    title: 'Node groups',
+    rights: ['group:read'],
+    load: () => import('./groups/groups-page.tsx').then((m) => m.GroupsPage),
+  },
+  {
     path: '/instances/:name/:tab?',
     title: 'Instance',
     rights: ['instance:read'],

@@ -1,10 +1,13 @@
 /** `skein logs`: an agent's log as readable lines. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ApiMethods } from '../../src/node/api/api-types.ts';
+import { formatLogLine } from '../../src/text/log-line.ts';
 import { parseWhole } from '../options/key-values.ts';
 import { addExamples } from '../runtime/examples.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
+
+export { formatLogLine };
 
 interface LogsOptions {
   readonly follow?: boolean;
@@ -12,31 +15,6 @@ interface LogsOptions {
 }
 
 const poll_interval_ms = 500;
-
-function parseRecord(line: string): Record<string, unknown> | null {
-  try {
-    const record: unknown = JSON.parse(line);
-    return typeof record === 'object' && record !== null && 'message' in record ? record : null;
-  } catch {
-    // A full disk can leave half a line.
-    return null;
-  }
-}
-
-/** `2026-01-31 12:00:00.123 WARN  message key=value`, in UTC like all times, and always on one line. */
-export function formatLogLine(line: string): string {
-  const record = parseRecord(line);
-  if (record === null) return line;
-  const { time, level, agent: _agent, message, ...fields } = record;
-  const when = String(time).replace('T', ' ').replace('Z', '');
-  const pairs = Object.entries(fields).map(
-    ([key, value]) =>
-      `${key}=${typeof value === 'string' && /^[^\s"]+$/.test(value) ? value : JSON.stringify(value)}`,
-  );
-  return [when, String(level).toUpperCase().padEnd(5), String(message).replaceAll('\n', ' '), ...pairs].join(
-    ' ',
-  );
-}
 
 async function showLog(session: Session, node: string | undefined, options: LogsOptions): Promise<void> {
   const lines = parseWhole(options.lines, '--lines', 0);

@@ -1,6 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
+import { hasRights, may } from '../api/session.ts';
 import { LinkButton } from '../components/button.tsx';
 import { NodeLink } from '../components/links.tsx';
 import { Meter } from '../components/meter.tsx';
@@ -9,6 +10,7 @@ import { matchesSearch, SearchBox } from '../components/search-box.tsx';
 import { Empty, Loaded } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { href } from '../shell/router.ts';
+import { AddNodeButton, JoinTokens } from './add-node.tsx';
 import { NodeBadge, type NodeRow, nodeRole, nodeStatus, useNodes } from './node-rows.tsx';
 
 interface Row extends NodeRow {
@@ -65,10 +67,13 @@ export function NodeListPage() {
         ]),
       )
       .map((node) => ({ ...node, cpu_ratio: cpu.get(node.name) ?? null }));
+  const may_plan = hasRights(['node:read:*', 'instance:read:*']);
   const actions = (
     <>
-      <LinkButton href={href('maintenance', 'balance')}>Rebalance</LinkButton>
-      <LinkButton href={href('maintenance', 'reboot')}>Rolling reboot</LinkButton>
+      {may('group', 'read') && <LinkButton href={href('groups')}>Groups</LinkButton>}
+      {may_plan && <LinkButton href={href('maintenance', 'balance')}>Rebalance</LinkButton>}
+      {may_plan && <LinkButton href={href('maintenance', 'reboot')}>Rolling reboot</LinkButton>}
+      <AddNodeButton />
     </>
   );
   return (
@@ -87,6 +92,7 @@ export function NodeListPage() {
           )}
         </Loaded>
       </Card>
+      {may('cluster', 'modify') && <JoinTokens />}
     </Page>
   );
 }

@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
-import { may } from '../api/session.ts';
+import { hasRights, may } from '../api/session.ts';
 import { Button, LinkButton } from '../components/button.tsx';
 import { openDialog } from '../components/dialog.tsx';
 import { CheckField } from '../components/fields.tsx';
@@ -59,7 +59,7 @@ export function NodeActions({
   ];
   return (
     <>
-      {(!drained || pinst_list.length > 0) && (
+      {hasRights(['node:read:*', 'instance:read:*']) && (!drained || pinst_list.length > 0) && (
         <LinkButton href={`${href('maintenance', 'drain')}?node=${search}`}>Plan a drain</LinkButton>
       )}
       {drained && <UndrainButton name={name} />}

@@ -1,5 +1,6 @@
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
+import { hasRights, may } from '../api/session.ts';
 import { Tags } from '../components/badge.tsx';
 import { type HistoryGraph, HistoryGraphs } from '../components/history.tsx';
 import { Links } from '../components/links.tsx';
@@ -11,6 +12,7 @@ import { bytes, dateTime, percent, rate, sentence } from '../format.ts';
 import { href, type PageProps } from '../shell/router.ts';
 import { NodeActions } from './node-actions.tsx';
 import { NodeInstances } from './node-instances.tsx';
+import { NodeLog } from './node-log.tsx';
 import { NodeBadge, type NodeRow, node_fields, node_refresh, nodeRole } from './node-rows.tsx';
 import { NodeWhatIf } from './what-if.tsx';
 
@@ -94,6 +96,11 @@ function Trouble({ node: { health, health_reason, health_since } }: { readonly n
   );
 }
 
+function TabContent({ tab, node }: { readonly tab: string; readonly node: Node }) {
+  if (tab === 'what-if') return <NodeWhatIf name={node.name} />;
+  return tab === 'log' ? <NodeLog name={node.name} /> : <Summary node={node} />;
+}
+
 export function NodePage({ params: { name = '', tab = '' } }: PageProps) {
   const resource = useResource(
     `node ${name}`,
@@ -103,8 +110,13 @@ export function NodePage({ params: { name = '', tab = '' } }: PageProps) {
   const node = resource.data?.[0];
   const tabs = [
     { id: '', label: 'Summary', href: href('nodes', name) },
-    { id: 'what-if', label: 'What if it fails?', href: href('nodes', name, 'what-if') },
-  ];
+    hasRights(['node:read:*', 'instance:read:*']) && {
+      id: 'what-if',
+      label: 'What if it fails?',
+      href: href('nodes', name, 'what-if'),
+    },
+    may('cluster', 'modify') && { id: 'log', label: 'Log', href: href('nodes', name, 'log') },
+  ].filter((each) => each !== false);
   return (
     <Page
       title={name}
@@ -118,7 +130,7 @@ export function NodePage({ params: { name = '', tab = '' } }: PageProps) {
             <>
               <Trouble node={node} />
               <Tabs label="Node" current={tab} tabs={tabs} />
-              {tab === 'what-if' ? <NodeWhatIf name={node.name} /> : <Summary node={node} />}
+              <TabContent tab={tab} node={node} />
             </>
           ) : (
             <Empty title="There is no such node">

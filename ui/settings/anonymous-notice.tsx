@@ -1,0 +1,17 @@
+import { query } from '../api/client.ts';
+import { useResource } from '../api/resource.ts';
+import { Notice } from '../components/states.tsx';
+import { href } from '../shell/router.ts';
+
+/** Limited rights hide nothing while the API answers clients without credentials. */
+export function AnonymousNotice() {
+  const load = () => query<{ require_authentication: boolean | null }>('cluster', ['require_authentication']);
+  const cluster = useResource('require authentication', load, { on: ['job'] }).data?.[0];
+  if (!cluster || cluster.require_authentication) return null;
+  return (
+    <Notice>
+      The cluster lets API clients list nodes, instances and jobs without credentials. To prevent that, turn
+      on “Require authentication” in the <a href={href('settings', 'cluster')}>cluster settings</a>.
+    </Notice>
+  );
+}

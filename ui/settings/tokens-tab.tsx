@@ -1,0 +1,95 @@
+import { useSignal } from '@preact/signals';
+import { expandPresets, namesAllowed, namesConsole } from '../../src/config/access/api-token.ts';
+import type { ApiToken } from '../../src/config/model.ts';
+import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
+import { Badge } from '../components/badge.tsx';
+import { Button } from '../components/button.tsx';
+import { CheckField, type Option, SelectField, TextField } from '../components/fields.tsx';
+import { Secret } from '../components/secret.tsx';
+import { Empty } from '../components/states.tsx';
+import type { Column } from '../components/table.tsx';
+import { dateTime } from '../format.ts';
+import { addToken, revokeToken, tokens_url } from './access-actions.ts';
+import { AnonymousNotice } from './anonymous-notice.tsx';
+import { ListCard } from './list-card.tsx';
+import { mayGrant, useRights } from './rights-field.tsx';
+import { rightsText } from './rights-text.ts';
+
+type Token = Omit<ApiToken, 'secret_hash'>;
+
+const lifetimes: readonly Option[] = [
+  ['1', 'In 1 day'],
+  ['30', 'In 30 days'],
+  ['90', 'In 90 days'],
+  ['365', 'In 1 year'],
+  ['', 'Never'],
+];
+
+/** For a token, `*` does not include consoles. These are the rights that add them. */
+function consoleRights(rights: readonly string[]): readonly string[] {
+  const unnamed = expandPresets(rights).filter((right) => !namesConsole([right]));
+  return namesAllowed(unnamed, 'instance', 'console').map(
+    (name) => `instance:console${name === '*' ? '' : `:${name}`}`,
+  );
+}
+
+function AddTokenDialog() {
+  const name = useSignal('');
+  const days = useSignal('90');
+  const consoles = useSignal(false);
+  const { rights, field } = useRights();
+  const extra = consoleRights(rights);
+  return (
+    <ActionDialog
+      action={addToken(
+        name.value.trim(),
+        consoles.value ? [...rights, ...extra] : rights,
+        Number(days.value) || null,
+      )}
+      incomplete={!name.value.trim() || rights.length === 0}
+      result={({ token }: { token: string }) => <Secret label="Token" text={token} />}
+    >
+      <TextField label="Name" value={name} param={['name', /already exists/]} required />
+      <SelectField label="Expires" value={days} options={lifetimes} />
+      {field}
+      {extra.length > 0 && <CheckField label="Also allow opening consoles" value={consoles} />}
+    </ActionDialog>
+  );
+}
+
+function expiry({ expires }: Token) {
+  if (expires === null) return 'Never';
+  return expires * 1000 < Date.now() ? <Badge tone="warn">Expired</Badge> : dateTime(expires);
+}
+
+const columns: readonly Column<Token>[] = [
+  { title: 'Rights', cell: ({ rights }) => rightsText(rights), wide: true },
+  { title: 'Expires', cell: expiry, sort: ({ expires }) => expires ?? Number.MAX_VALUE },
+];
+
+const rowActions = ({ name, rights }: Token) =>
+  mayGrant(rights) && (
+    <Button small label={`Revoke ${name}`} onClick={() => confirmAction(revokeToken(name))}>
+      Revoke
+    </Button>
+  );
+
+export function TokensTab() {
+  return (
+    <>
+      <AnonymousNotice />
+      <ListCard
+        title="API tokens"
+        url={tokens_url}
+        columns={columns}
+        rowActions={rowActions}
+        add={{ label: 'Create a token', dialog: <AddTokenDialog /> }}
+        empty={
+          <Empty title="There are no API tokens">
+            A token gives a program such as Terraform, Ansible or Prometheus access to the cluster.
+          </Empty>
+        }
+      />
+    </>
+  );
+}
