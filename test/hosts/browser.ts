@@ -81,7 +81,10 @@ export async function confirm(page: Page, verb: string): Promise<void> {
   const dialog = page.getByRole('dialog');
   await dialog.getByRole('button', { name: verb, exact: true }).click();
   // The list of what an action loses is an alert too.
-  await page.locator('body:not(:has(dialog)), dialog [role=alert]:not(:has(ul))').first().waitFor();
+  await page
+    .locator('body:not(:has(dialog)), dialog [role=alert]:not(:has(ul)), dialog .field .invalid')
+    .first()
+    .waitFor();
   if ((await dialog.count()) > 0) assert.fail(await dialog.innerText());
 }
 

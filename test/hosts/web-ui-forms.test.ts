@@ -52,6 +52,7 @@ describe('forms and limited users', { skip: no_browser }, () => {
     assert.deepEqual(await axeFindings(page), []);
     for (const width of [390, 1360]) {
       await page.setViewportSize({ width, height: 860 });
+      await page.evaluate('scrollTo(0, 0)');
       if (screenshots)
         await page.screenshot({ path: join(screenshots, `forms-${name}-${width}.png`), fullPage: true });
     }
@@ -139,6 +140,9 @@ describe('forms and limited users', { skip: no_browser }, () => {
     await open('');
     await page.locator('.stat', { hasText: /Survives a host failureNodb1 would stay down/ }).waitFor();
     await checkPage('overview');
+    await open('instances/db1');
+    await sees(/^Disk 0 is out of sync on n1, because/);
+    assert.equal(await page.locator('p', { hasText: /out.of.sync/ }).count(), 1);
   });
 
   test('edits a NIC', async () => {

@@ -92,8 +92,8 @@ function Details({ instance }: { readonly instance: Instance }) {
   );
 }
 
-function Placement({ instance: { name, pnode, status } }: { readonly instance: Instance }) {
-  const url = path`/skein/v1/instances/${name}/why`;
+function Placement({ instance: { uuid, pnode, status } }: { readonly instance: Instance }) {
+  const url = path`/skein/v1/instances/${uuid}/why`;
   const why = useResource(url, () => get<Why>(url), { on: ['instance', 'node'], every_ms: 10_000 });
   return (
     <Card title={status === 'running' ? `Why it runs on ${pnode}` : `Why it is on ${pnode}`}>
@@ -129,7 +129,7 @@ export function SummaryTab({ instance }: { readonly instance: Instance }) {
         <Details instance={instance} />
         <Placement instance={instance} />
       </Grid>
-      <HistoryGraphs kind="instances" name={instance.name} graphs={graphs} />
+      <HistoryGraphs kind="instances" name={instance.uuid} graphs={graphs} />
     </>
   );
 }

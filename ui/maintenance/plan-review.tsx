@@ -49,9 +49,7 @@ function Findings({ plan: { stuck, refused, warnings, steps } }: { readonly plan
         </Notice>
       )}
       {interrupted.length > 0 && (
-        <Notice tone="warn">
-          These guests will be shut down and started again: {interrupted.join(', ')}.
-        </Notice>
+        <Notice tone="warn">These guests will have downtime: {interrupted.join(', ')}.</Notice>
       )}
       {warnings.slice(0, 3).map((warning) => (
         <Notice key={warning} tone="warn">

@@ -23,10 +23,15 @@ function templateChoices(state: StateView): InstanceChoices['disk_templates'] {
     state
       .list('groups')
       .filter(({ uuid }) => (usable.get(uuid)?.length ?? 0) >= (isReplicated(template) ? 2 : 1))
+      .filter(
+        (group) =>
+          !usesProviders(template) ||
+          [cluster, group].some(({ diskparams }) => diskparams?.[template]?.['provider']),
+      )
       .filter((group) => fillIPolicy(cluster, group)['disk-templates'].includes(template))
       .map(({ name }) => name);
   return cluster.enabled_disk_templates
-    .filter((name) => templateOf(name).adoption !== 'only' && !usesProviders(name))
+    .filter((name) => templateOf(name).adoption !== 'only')
     .map((name) => ({ name, groups: groupsFor(name) }))
     .filter(({ groups }) => groups.length > 0);
 }
