@@ -46,7 +46,7 @@ export const register: Register = (program, wrap) => {
     .argument('<name>')
     .argument(
       '<rights...>',
-      "permissions of the form KIND:VERB,…[:NAME], such as '*:read' or 'instance:read,power:*.example.com'",
+      "admin, operator, read-only, or permissions of the form KIND:VERB,…[:NAME], such as '*:read' or 'instance:read,power:*.example.com'",
     )
     .option('--expires <time>', 'lifetime of the token, such as 12h, or `never`', '90d')
     .action(wrap(add));

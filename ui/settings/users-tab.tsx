@@ -65,7 +65,7 @@ function EditUserDialog({ user }: { readonly user: UserRow }) {
       {password.fields}
       {user.totp && (
         <CheckField
-          label="Turn off one-time codes"
+          label="Turn off two-factor authentication"
           value={disable_totp}
           hint="Use this if the user has lost their phone."
         />
@@ -97,7 +97,7 @@ function rowActions(user: UserRow) {
 
 const columns: readonly Column<UserRow>[] = [
   { title: 'Rights', cell: ({ rights }) => rightsText(rights) },
-  { title: 'One-time codes', cell: ({ totp }) => (totp ? 'On' : 'Off'), wide: true },
+  { title: 'Two-factor authentication', cell: ({ totp }) => (totp ? 'On' : 'Off'), wide: true },
   { title: 'Sessions', cell: ({ sessions }) => sessions, numeric: true, wide: true },
 ];
 

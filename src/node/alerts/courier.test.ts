@@ -164,3 +164,23 @@ test('a mass failure is one short message that begins with its cause', () => {
   assert.ok(body.length < 2000);
   assert.deepEqual([fields['status'], fields['alerts_omitted']], ['firing', 3902]);
 });
+
+test('a repaired target gets what it is still owed without the backoff, and a concurrent change is refused', async () => {
+  const target = { ...aTarget('a'), format: 'teams' } as const;
+  const { change, pass, faults, run, state } = world(target);
+  change([aNewAlert('n1'), aNewAlert('n2')]);
+  await pass(60);
+  faults.set('a', 'refuses');
+  change([], 'n1');
+  await pass(400);
+  faults.clear();
+  const repair: Command = {
+    type: 'alert-target-set',
+    time: now,
+    target: { ...target, uuid: 'new' },
+    replaces: target.uuid,
+  };
+  run(repair);
+  assert.deepEqual(await pass(15), ['a -n1']);
+  assert.ok(!apply(state, repair).ok);
+});
