@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { test } from 'node:test';
+import { errorBody, HttpError } from '../../src/node/api/http-error.ts';
 import { createRemoteClient } from './client.ts';
 import { endpointUrl, remoteSettings } from './settings.ts';
 
@@ -15,8 +16,8 @@ async function node(t, answer) {
   t.after(() => server.close().closeAllConnections());
   return { keys, url: `http://127.0.0.1:${server.address().port}` };
 }
-const refuses = (code, explain) => (response) =>
-  response.writeHead(code).end(JSON.stringify({ code, message: 'Error', explain }));
+const refuses = (code, message) => (response) =>
+  response.writeHead(code).end(JSON.stringify(errorBody(new HttpError(code, message))));
 
 test('a request moves on to a working node with the same key, and the next one begins there', async (t) => {
   const nodes = [
@@ -35,7 +36,8 @@ test('a request moves on to a working node with the same key, and the next one b
 test("only Skein's own refusal has a status", async (t) => {
   const ask = async (answer) =>
     createRemoteClient({ endpoints: [(await node(t, answer)).url], timeout_ms: 0 }).request('GET', '/2/x');
-  await assert.rejects(ask(refuses(404, 'there is no x')), { status: 404, message: 'there is no x' });
+  await assert.rejects(ask(refuses(404, 'there is no x')), { status: 404, message: 'Not Found' });
+  await assert.rejects(ask(refuses(403, 'it lacks "x"')), { status: 403, message: 'it lacks "x"' });
   await assert.rejects(
     ask((response) => response.writeHead(404).end('<html>')),
     { status: null, message: /not from Skein/ },

@@ -1,6 +1,7 @@
 /** A client of the remote API for workstations. It moves on to the next node when one fails or has no leader. */
 
 import { randomUUID } from 'node:crypto';
+import { Agent } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { sendRequest } from '../../src/drivers/outbound/request.ts';
 import { decodeStream } from '../../src/text/decode.ts';
@@ -34,6 +35,16 @@ const connect_timeout_ms = 5_000;
 const answer_timeout_ms = 40_000;
 const retry_pause_ms = 500;
 const transient_statuses = new Set([408, 429, 502, 503, 504]);
+/** A TLS handshake costs more than most requests. An idle connection is dropped soon, because its node may have died. */
+const pool = new Agent({ keepAlive: true, timeout: 1_000 });
+/** The API escapes its messages for HTML, as Ganeti's does. */
+const entities: Readonly<Record<string, string>> = {
+  '&amp;': '&',
+  '&lt;': '<',
+  '&gt;': '>',
+  '&quot;': '"',
+  '&#x27;': "'",
+};
 
 function parsed(text: string): unknown {
   try {
@@ -51,7 +62,7 @@ function readAnswer(status: number, text: string): Attempt {
   const may_pass = transient_statuses.has(status);
   if (code !== status || typeof explain !== 'string')
     return { failure: `the answer, with HTTP status ${status}, is not from Skein's API`, may_pass };
-  const failure = explain || String(message);
+  const failure = String(message).replace(/&[#\w]+;/g, (entity) => entities[entity] ?? entity);
   if (may_pass) return { failure, may_pass };
   // The API repeats Ganeti's text for this status, which does not mention the token.
   if (status === 401) throw new RemoteError('the token is missing, wrong, expired or revoked', status);
@@ -76,7 +87,7 @@ async function attempt(
   };
   try {
     const response = await sendRequest(url, {
-      ...{ method, headers, ca, body: json },
+      ...{ method, headers, ca, pool, body: json },
       signal: AbortSignal.any([slow.signal, ...(signal ? [signal] : [])]),
       onSent: () => clearTimeout(timers[0]),
     });

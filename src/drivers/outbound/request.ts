@@ -2,6 +2,7 @@
 
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
+import type { Agent } from 'node:https';
 import { connect, type Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
@@ -16,6 +17,8 @@ export interface OutboundRequest {
   readonly body?: string;
   /** Replaces the host's CAs for the server. */
   readonly ca?: string | undefined;
+  /** Keeps direct HTTPS connections open for later requests. */
+  readonly pool?: Agent;
   /** Ends the connection at any stage. The caller sets the time limit with it. */
   readonly signal: AbortSignal;
   /** Called when the connection is established and the request has been written. */
@@ -42,7 +45,7 @@ async function throughProxy(proxy: ProxyServer, url: URL, signal: AbortSignal): 
 /** Resolves when the headers of the answer have arrived. It follows no redirect. */
 export async function sendRequest(
   url: URL,
-  { method, headers, body, ca, signal, onSent }: OutboundRequest,
+  { method, headers, body, ca, pool, signal, onSent }: OutboundRequest,
 ): Promise<IncomingMessage> {
   const proxy = proxyFor(url);
   const trust = url.protocol === 'https:' && (ca ? { ca } : { secureContext: await hostTrust() });
@@ -65,6 +68,7 @@ export async function sendRequest(
       },
       createConnection: () =>
         trust ? connectTls({ ...server, ...trust, socket }) : (socket ?? connect(server)),
+      ...(pool && trust && !proxy && { protocol: 'https:', agent: pool, ...server, ...trust }),
       signal,
     })
       .on('finish', () => onSent?.())
