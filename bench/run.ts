@@ -35,6 +35,7 @@ import { jsonLine, table, verdict, worstVerdict } from './report.ts';
 import { resync } from './resync.ts';
 import { outages, scale } from './scale.ts';
 import { snapshot } from './snapshot.ts';
+import { terraform } from './terraform.ts';
 import { webUi } from './web-ui.ts';
 
 const figures: readonly Figure[] = [
@@ -42,6 +43,7 @@ const figures: readonly Figure[] = [
   failoverCut,
   list,
   job,
+  terraform,
   consensus,
   idle,
   collection,

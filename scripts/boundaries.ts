@@ -80,6 +80,10 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('sim/history/'),
     ],
   },
+  {
+    folder: 'terraform/',
+    may: [all('cli/remote/'), all('src/config/'), all('src/ops/opcodes/schedule/calendar')],
+  },
   { folder: 'sim/', may: everything },
   { folder: 'scripts/', may: everything },
   { folder: 'bench/', may: everything },
@@ -106,6 +110,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/node\/rapi\/web-ui\.ts$/,
   /^src\/node\/gate\/(main|control-server|export-session|primary-disk|replica-file|replica-link|replica-server|sockets|tls-identity)\.ts$/,
   /^(cli|scripts|bench|test)\//,
+  /^terraform\/(main\.ts$|protocol\/|cluster\/)/,
   // The simulator's command line; its world may not.
   /^sim\/run[^/]*\.ts$/,
 ];

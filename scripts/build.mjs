@@ -9,6 +9,7 @@ import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
+import { putProvider } from './build-provider.mjs';
 import { buildUi } from './build-ui.mjs';
 import { putWhole } from './put-whole.mjs';
 
@@ -104,6 +105,14 @@ const bundles = [
   { entry: 'src/node/skeind-check.ts', out: 'skeind-check.cjs', ...cjs },
   { entry: 'src/node/gate/main.ts', out: 'gate.cjs', ...cjs },
   { entry: 'src/drivers/hypervisor/kvm/firmware/tpm-relay.ts', out: 'tpm-relay.cjs', ...cjs },
+  {
+    entry: 'terraform/main.ts',
+    out: 'provider.cjs',
+    ...cjs,
+    // It must run without node_modules. msgpackr works without its native part, and only gRPC's diagnostics need the loader.
+    external: ['msgpackr-extract', '@grpc/proto-loader'],
+    put: (_path, contents) => putProvider(root, contents),
+  },
 ];
 
 /** Files that sources look for beside themselves: copied beside the bundles. */
@@ -145,7 +154,7 @@ function asciiOnly(source) {
 }
 
 async function build(esbuild, bundle) {
-  const { entry, out, ...options } = bundle;
+  const { entry, out, put = putWhole, ...options } = bundle;
   const result = await esbuild.build({
     ...options,
     absWorkingDir: root,
@@ -163,7 +172,7 @@ async function build(esbuild, bundle) {
     const contents = Buffer.from(asciiOnly(text));
     // By this, cli/start.ts knows whose compiled code it has.
     const id = createHash('sha256').update(contents).digest('hex').slice(0, 16);
-    putWhole(path, Buffer.concat([Buffer.from(`//${id}\n`), contents]));
+    put(path, Buffer.concat([Buffer.from(`//${id}\n`), contents]));
   }
 }
 

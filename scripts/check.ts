@@ -11,7 +11,7 @@ import { planProblems } from './ci/check-plan.ts';
 import { checkTemplateNames } from './template-names.ts';
 
 const root = join(import.meta.dirname, '..');
-const source_folders = ['src', 'cli', 'sim', 'scripts', 'bench', 'test'];
+const source_folders = ['src', 'cli', 'terraform', 'sim', 'scripts', 'bench', 'test'];
 const tool_timeout_ms = 300_000;
 
 /** Runs a program of node_modules; its output goes straight to the terminal. */

@@ -33,7 +33,7 @@ export const suites: Readonly<Record<string, Suite>> = {
     files: [
       'sim/scenarios/*.test.ts',
       'test/smoke/*.test.ts',
-      '{src,cli,scripts,bench}/**/*.test.ts',
+      '{src,cli,terraform,scripts,bench}/**/*.test.ts',
       'test/ui/*.test.ts',
       'test/walk/{content,coverage}.test.ts',
       'test/conformance/**/*.test.ts',
@@ -53,7 +53,7 @@ export const suites: Readonly<Record<string, Suite>> = {
     timeout_ms: 600_000,
   },
   package: { files: ['test/package/*.test.ts'], concurrency: 1, timeout_ms: 600_000 },
-  hosts: { files: ['test/hosts/*.test.ts'], concurrency: 1, timeout_ms: 2_400_000 },
+  hosts: { files: ['test/{hosts,terraform}/*.test.ts'], concurrency: 1, timeout_ms: 2_400_000 },
   walk: { files: ['test/walk/*.test.ts'], concurrency: 1, timeout_ms: 2_400_000 },
 };
 

@@ -39,6 +39,7 @@ export const needs = {
   },
   s3: { packages: ['rclone', 'curl'], conda: { program: 'minio', spec: 'minio-server' }, seconds: 15 },
   smtp: { packages: ['python3-aiosmtpd'], seconds: 5 },
+  tofu: { packages: [], conda: { program: 'tofu', spec: 'opentofu=1.11.5' }, seconds: 15 },
   uefi: { packages: ['ovmf', 'swtpm', 'swtpm-tools'], seconds: 10 },
   uml: { packages: ['user-mode-linux', 'lvm2', 'thin-provisioning-tools', 'socat', 'kmod'], seconds: 25 },
   xfs: { packages: ['xfsprogs'], seconds: 5 },
@@ -82,6 +83,7 @@ export const subjects = {
   snapshots: ['{cli,src/node,src/ops,src/drivers}/**/*snapshot*'],
   /** Mutants quote lines from all over the source. */
   source: ['src', 'sim/mutants'],
+  terraform: ['terraform', 'scripts/build-provider.mjs'],
   ui: ['ui'],
   upgrades: [
     'src/config/{levels.ts,commands.ts,tables.ts,store,*/apply-*,*/commands.ts,*/tables.ts}',
@@ -242,6 +244,10 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/alert-formats.test.ts': { seconds: 50, covers: ['alerts'], needs: ['receivers'] },
   'test/hosts/administration.test.ts': { seconds: 30, covers: ['api'] },
   'test/hosts/alerts.test.ts': { seconds: 100, covers: ['alerts'], needs: ['smtp'] },
+  'test/terraform/example.test.ts': { seconds: 60, covers: ['terraform'], needs: ['tofu'] },
+  'test/terraform/instances.test.ts': { seconds: 90, covers: ['terraform', 'instances'], needs: ['tofu'] },
+  'test/terraform/outages.test.ts': { seconds: 60, covers: ['terraform', 'remote'], needs: ['tofu'] },
+  'test/terraform/resources.test.ts': { seconds: 20, covers: ['terraform', 'api'], needs: ['tofu'] },
   'test/hosts/ansible.test.ts': { seconds: 25, covers: ['remote'], needs: ['ansible'] },
   'test/hosts/backup-ownership.test.ts': { seconds: 90, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/backup-schedules.test.ts': { seconds: 150, covers: ['backups'] },

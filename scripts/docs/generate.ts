@@ -6,6 +6,7 @@ import { commandsPage } from './commands.ts';
 import { code, page, prose, table } from './markdown.ts';
 import { metricsPage } from './metrics.ts';
 import { clusterParametersPage, hypervisorParametersPage } from './parameters.ts';
+import { terraformPage } from './terraform.ts';
 
 function queryFieldsPage(): string {
   return page('Query fields', [
@@ -47,6 +48,7 @@ const pages: Readonly<Record<string, string>> = {
   commands: await commandsPage(),
   metrics: metricsPage(),
   'query-fields': queryFieldsPage(),
+  'terraform-provider': terraformPage(),
 };
 
 for (const [name, text] of Object.entries(pages)) {

@@ -87,7 +87,10 @@ function stagePrograms(node_dir: string): void {
   const warning = nodeVersionWarning(output(node, '--version').trim());
   if (warning !== null) throw new Error(`${node}: ${warning}`);
   copy(node, join(lib, node_package, 'bin/node'));
-  for (const part of ['bin', 'dist', 'package.json']) copy(part, join(lib, part), /^dist\/cache$/);
+  for (const part of ['bin', 'dist', 'package.json'])
+    copy(part, join(lib, part), /^dist\/(cache|terraform)$/);
+  // Terraform and OpenTofu both search this directory without any configuration.
+  copy('dist/terraform', 'usr/share/terraform/plugins');
   for (const name of Object.keys(manifestOf('.').dependencies ?? {})) copyModule(name);
   // Debian's Ganeti packages own the other names in /usr/bin and /usr/sbin, and are installed during a move.
   for (const [name, target] of Object.entries(manifestOf('.').bin))
@@ -141,6 +144,7 @@ async function stageDocumentation(node_dir: string): Promise<void> {
   for (const [path, page] of await manPages(output(join(root, 'bin/skeind'), '--help')))
     put(`usr/share/man/${path}.gz`, gzipSync(page));
   copy('docs', 'usr/share/doc/skein');
+  copy('terraform/example/main.tf', 'usr/share/skein/terraform/example/main.tf');
   copy('monitoring', 'usr/share/skein/monitoring', /\.test\.yml$/);
   put('usr/share/doc/skein/changelog.gz', gzipSync(read('CHANGELOG.md')));
   put('usr/share/doc/skein/copyright', copyright(node_dir));

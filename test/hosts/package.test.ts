@@ -81,6 +81,8 @@ for (const suite of ['bookworm', 'trixie'])
     test('it has manual pages and completion, and none of the paths of Ganeti’s packages', async () => {
       assert.match(await host.sh('zcat /usr/share/man/man1/skein-instance.1.gz'), /\.SS skein instance add/);
       assert.match(await host.sh('zcat /usr/share/man/man8/skeind.8.gz'), /\\-\\-listen/);
+      const provider = '/usr/share/terraform/plugins/*/*/*/*/linux_amd64/terraform-provider-skein';
+      assert.match(await host.sh(`${provider} 2>&1 || true`), /this program is a plugin/);
       await host.sh('. /usr/share/bash-completion/completions/skein; complete -p skein');
       assert.doesNotMatch(await host.sh('dpkg --listfiles skein'), /bin\/(gnt-|hbal)|man.\/(gnt-|hbal)/);
       assert.match(await host.sh('/usr/lib/skein/ganeti/gnt-instance --help'), /gnt-instance/);

@@ -1,0 +1,30 @@
+/** Reads one object. A node answers a query only after it has caught up with the leader, so the answer is never stale. */
+
+import type { Session } from './session.ts';
+
+export interface Key {
+  readonly field: 'name' | 'uuid';
+  readonly value: string;
+}
+
+interface Answer {
+  readonly data: readonly (readonly [status: number, value: unknown])[][];
+}
+
+const unknown_field = 1;
+
+/** Resolves with null if the object does not exist, or if the token may not read it. */
+export async function queryRow<Row>(
+  session: Session,
+  kind: string,
+  fields: readonly (keyof Row & string)[],
+  { field, value }: Key,
+): Promise<Row | null> {
+  const body = { fields, qfilter: ['==', field, value] };
+  const { data } = await session.request<Answer>('PUT', `/2/query/${kind}?native=1`, body);
+  const unknown = fields.find((_, at) => data[0]?.[at]?.[0] === unknown_field);
+  if (unknown) throw new Error(`the node does not know the ${kind} field ${unknown}; upgrade Skein on it`);
+  const rows = data.map((cells) => Object.fromEntries(fields.map((name, at) => [name, cells[at]![1]])));
+  // The filter also matches web1.example.org for web1.
+  return (rows.find((row) => row[field] === value) as Row | undefined) ?? null;
+}

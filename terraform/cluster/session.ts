@@ -1,0 +1,61 @@
+/** The provider's connection to one cluster, for one plan or one apply. */
+
+import type { RemoteClient } from '../../cli/remote/client.ts';
+import { namesAllowed, type RightKind, type RightVerb } from '../../src/config/access/api-token.ts';
+
+export interface Caller {
+  readonly name: string;
+  readonly rights: readonly string[];
+  readonly cluster_name: string;
+}
+
+export interface Session {
+  request<T>(method: string, path: string, body?: unknown): Promise<T>;
+  readonly caller: Caller;
+  readonly opened_s: number;
+  readonly job_timeout_ms: number;
+  readonly check_capacity: boolean;
+  /** The objects that the state has, as `TYPE/NAME`. Terraform plans a replacement as if the object did not exist. */
+  readonly managed: Set<string>;
+  /** The objects that this plan creates or changes, as `TYPE/NAME`. A dry run cannot rely on them. */
+  readonly pending: Set<string>;
+  /** Terraform plans each resource again during the apply, where dry runs would only cost time. */
+  is_applying: boolean;
+  /** See {@link inTurn}. */
+  last_check: Promise<unknown>;
+}
+
+/** One call of Terraform. */
+export interface Context {
+  readonly session: Session;
+  warn(message: string): void;
+}
+
+export async function openSession(
+  client: RemoteClient,
+  signal: AbortSignal,
+  options: Pick<Session, 'job_timeout_ms' | 'check_capacity'>,
+): Promise<Session> {
+  const request: Session['request'] = (method, path, body) => client.request(method, path, { body, signal });
+  const caller = await request<Caller>('GET', '/skein/v1/session');
+  return {
+    ...options,
+    request,
+    caller,
+    managed: new Set(),
+    pending: new Set(),
+    is_applying: false,
+    last_check: Promise.resolve(),
+    opened_s: Date.now() / 1000,
+  };
+}
+
+export const mayAll = ({ caller }: Session, kind: RightKind, verb: RightVerb): boolean =>
+  namesAllowed(caller.rights, kind, verb).includes('*');
+
+/** The dry run of a new instance holds capacity while it runs. If such checks overlapped, an instance could count twice. */
+export function inTurn<T>(session: Session, check: () => Promise<T>): Promise<T> {
+  const result = session.last_check.then(check);
+  session.last_check = result.catch(() => undefined);
+  return result;
+}

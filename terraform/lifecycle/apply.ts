@@ -1,0 +1,65 @@
+/** Carries out the plan of one object. */
+
+import { RemoteError } from '../../cli/remote/client.ts';
+import { despiteLostNode, JobFailed } from '../cluster/jobs.ts';
+import type { Context } from '../cluster/session.ts';
+import { changedKeys, fillUnknown, isSame } from '../model/compare.ts';
+import type { Named, Resource } from '../resources/resource.ts';
+import { refuseIfProtected } from './plan.ts';
+import { lookUp, memoOf, refresh, type Stored } from './read.ts';
+
+function resultOf({ session }: Context, resource: Resource, planned: Named, found: Named): Stored {
+  return {
+    state: fillUnknown(resource.attributes, planned, found) as Named,
+    memo: memoOf(session, resource, found),
+  };
+}
+
+/** A failure leaves nothing in the state. Terraform would mark the object as tainted, and the next apply would destroy it. */
+async function create(context: Context, resource: Resource, planned: Named): Promise<Stored> {
+  try {
+    const outputs = await resource.create(context, planned);
+    const found = await lookUp(context.session, resource, planned.name);
+    return resultOf(context, resource, { ...planned, ...outputs }, found);
+  } catch (error) {
+    if (error instanceof JobFailed || (error instanceof RemoteError && error.status !== null)) throw error;
+    throw new Error(`${(error as Error).message}. If ${planned.name} was created all the same, import it`);
+  }
+}
+
+async function update(context: Context, resource: Resource, prior: Stored, planned: Named): Promise<Stored> {
+  const { attributes } = resource;
+  const present = (await refresh(context.session, resource, prior))?.state;
+  if (!present) throw new Error(`${prior.state.name} was deleted after the plan was made; plan again`);
+  // Undoing somebody else's change is not what the user has approved.
+  const wanted = fillUnknown(attributes, planned, present);
+  const outdated = changedKeys(attributes, prior.state, present).find(
+    (key) => !isSame(attributes[key]!, present[key], wanted[key]),
+  );
+  if (outdated)
+    throw new Error(`${outdated} of ${present.name} was changed after the plan was made; plan again`);
+  await resource.update(context, present, planned);
+  return resultOf(context, resource, planned, await lookUp(context.session, resource, planned.name));
+}
+
+async function remove(context: Context, resource: Resource, prior: Stored): Promise<null> {
+  // The plan cannot check this for -replace or for a tainted resource.
+  refuseIfProtected(prior.state);
+  const present = await refresh(context.session, resource, prior);
+  if (present) await resource.remove(context, present.state);
+  return null;
+}
+
+export async function applyChange(
+  context: Context,
+  resource: Resource,
+  prior: Stored | null,
+  planned: Named | null,
+): Promise<Stored | null> {
+  context.session.is_applying = true;
+  await context.session.last_check;
+  return despiteLostNode(async () => {
+    if (planned === null) return prior && remove(context, resource, prior);
+    return prior ? update(context, resource, prior, planned) : create(context, resource, planned);
+  });
+}

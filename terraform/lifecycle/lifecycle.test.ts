@@ -1,0 +1,75 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { complete, validate } from '../model/attributes.ts';
+import { refreshValues } from '../model/compare.ts';
+import { instance } from '../resources/instance/instance.ts';
+import { changes } from '../resources/instance/opcodes.ts';
+import { planChange } from './plan.ts';
+import { refresh } from './read.ts';
+
+const { attributes } = instance;
+const disk = (name, size_mib = 10, previous_name = null) => ({ name, previous_name, size_mib });
+const vm = (values = {}) =>
+  complete(attributes, { id: 'u', name: 'vm', image: 'one', disk: [disk('a'), disk('b')], ...values });
+
+function opsFor(wanted, is_named = true) {
+  const slots = { nic: [], disk: ['a', 'b'].map((name) => ({ name, uuid: `uuid-${name}`, is_named })) };
+  return changes({ ...vm(), slots }, vm(wanted));
+}
+
+test('the image is the only attribute that replaces an instance', () => {
+  assert.deepEqual(
+    Object.keys(attributes).filter((key) => attributes[key].replaces),
+    ['image'],
+  );
+});
+
+test('an image that is left out, unknown or different after an import replaces nothing', () => {
+  const replaced = (image, memo = {}) =>
+    planChange(instance, { state: vm(), memo }, { ...vm(), image }, () => undefined).replace;
+  assert.deepEqual(replaced('two'), ['image']);
+  assert.deepEqual(replaced(null), []);
+  assert.deepEqual(replaced('two', { imported: true }), []);
+  assert.throws(() => replaced(undefined), /image is unknown until the apply/);
+});
+
+test('a refresh keeps a rounded size, the order of disks and the image, but shows real changes', () => {
+  const before = vm({ disk: [disk('b', 12), disk('a', 12)] });
+  const now = vm({ image: 'reinstalled', disk: [disk('c'), disk('b', 20), disk('a', 12)] });
+  assert.deepEqual(
+    refreshValues(attributes, vm(), before, now),
+    vm({ disk: [disk('a'), disk('b', 20), disk('c')] }),
+  );
+});
+
+test('the order of disks changes nothing, and a disk grows before its position shifts', () => {
+  assert.deepEqual(opsFor({ disk: [disk('b'), disk('a')] }), []);
+  const [grow, modify] = opsFor({ disk: [disk('b', 20)], delete_disks: ['a'] }, false);
+  assert.deepEqual([grow.disk, grow.amount], [1, 20]);
+  assert.deepEqual(modify.disks, [
+    ['remove', 'uuid-a', {}],
+    ['modify', 'uuid-b', { name: 'b' }],
+  ]);
+});
+
+test('a disk is deleted only if it has no block and is listed', () => {
+  assert.deepEqual(opsFor({ delete_disks: ['a'] }), []);
+  assert.throws(() => opsFor({ disk: [disk('a'), disk('c')] }), /disk b of vm has no disk block/);
+  assert.throws(() => opsFor({ disk: [disk('b', 10, 'a')] }), /disk a of vm has no disk block/);
+});
+
+test('ambiguous names and fractions are refused', () => {
+  assert.throws(() => validate(attributes, vm({ disk: [disk('a'), disk('b', 10, 'a')] })), /name a twice/);
+  assert.throws(() => validate(attributes, vm({ disk: [disk('a', 0.5)] })), /whole number/);
+});
+
+test('only its own cluster can say that an instance is deleted, and only to a token that sees all', async () => {
+  const read = (cluster_name, right) =>
+    refresh({ caller: { cluster_name, rights: [right] }, request: async () => ({ data: [] }) }, instance, {
+      state: vm(),
+      memo: { cluster_name: 'home' },
+    });
+  assert.equal(await read('home', 'instance:read'), null);
+  await assert.rejects(read('other', 'instance:read'), /the endpoints belong to other/);
+  await assert.rejects(read('home', 'instance:read:v*'), /may be hidden/);
+});

@@ -1,0 +1,86 @@
+/** Plans the change of one object, and asks the cluster whether it would accept it. */
+
+import { isAmong, namesAllowed } from '../../src/config/access/api-token.ts';
+import type { Context } from '../cluster/session.ts';
+import { complete, hasUnknown, type Values } from '../model/attributes.ts';
+import { changedKeys, missingFrom, planValues } from '../model/compare.ts';
+import type { Named, Resource } from '../resources/resource.ts';
+import { refresh, type Stored } from './read.ts';
+
+export interface Plan {
+  readonly planned: Values;
+  /** The attributes whose change replaces the object. */
+  readonly replace: readonly string[];
+}
+
+export function refuseIfProtected({ name, deletion_protection }: Named): void {
+  if (deletion_protection)
+    throw new Error(
+      `${name} is protected; to destroy or replace it, first apply deletion_protection = false`,
+    );
+}
+
+/** Decides between a change in place and a replacement, without asking the cluster. */
+export function planChange(
+  { attributes }: Resource,
+  prior: Stored | null,
+  config: Values,
+  warn: Context['warn'],
+): Plan {
+  const planned = planValues(attributes, prior?.state ?? null, config);
+  if (prior === null) return { planned, replace: [] };
+  const { state, memo } = prior;
+  const replace: string[] = [];
+  for (const key of changedKeys(attributes, state, planned)) {
+    const { origin, replaces } = attributes[key]!;
+    if (replaces && !(origin && memo.imported)) replace.push(key);
+    else if (origin)
+      warn(
+        `the new value of ${key} is only recorded; it takes effect when ${state.name} is replaced (-replace)`,
+      );
+  }
+  // Terraform would carry out the replacement even if the value turned out to be the same.
+  const unknown = replace.find((key) => hasUnknown(planned[key]));
+  if (unknown && 'deletion_protection' in attributes)
+    throw new Error(
+      `${unknown} is unknown until the apply, which could replace ${state.name} needlessly; first apply what it depends on, with -target`,
+    );
+  if (replace.length > 0) refuseIfProtected(state);
+  return { planned, replace };
+}
+
+async function checkName({ session }: Context, resource: Resource, name: string): Promise<void> {
+  const { type, filtered_by } = resource;
+  if (filtered_by && !isAmong(name, namesAllowed(session.caller.rights, filtered_by, 'read')))
+    throw new Error(`the token ${session.caller.name} lacks ${filtered_by}:read for ${name}`);
+  if (session.managed.has(`${type}/${name}`)) return;
+  if (await resource.read(session, { field: 'name', value: name }))
+    throw new Error(`${name} already exists; import it, or choose another name`);
+}
+
+/** Rejects if the apply would fail. Attributes that are still unknown are checked as if they did not change. */
+export async function checkPlan(
+  context: Context,
+  resource: Resource,
+  prior: Stored | null,
+  config: Values,
+  { planned, replace }: Plan,
+): Promise<void> {
+  const { session } = context;
+  const { type, attributes, checks_without = [] } = resource;
+  if (prior) session.managed.add(`${type}/${prior.state.name}`);
+  if (prior && changedKeys(attributes, prior.state, planned).length === 0) return;
+  session.pending.add(`${type}/${planned['name']}`);
+  const unknown = Object.keys(attributes).filter((key) => hasUnknown(config[key]));
+  const fallback = prior?.state ?? complete(attributes, {});
+  const wanted = { ...planned, ...Object.fromEntries(unknown.map((key) => [key, fallback[key]])) } as Named;
+  if (prior === null) {
+    if (missingFrom(checks_without, unknown).length > 0) return;
+    await checkName(context, resource, wanted.name);
+    return resource.checkCreate(context, wanted);
+  }
+  // Terraform plans the successor with a call of its own.
+  if (replace.length > 0) return resource.checkRemove(context, prior.state);
+  const present = await refresh(session, resource, prior);
+  if (present) await resource.checkUpdate(context, present.state, wanted);
+}

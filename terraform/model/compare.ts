@@ -1,0 +1,90 @@
+/** Compares the configuration, the state and what the cluster reports. Pure. */
+
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type Attribute,
+  type Attributes,
+  blockNamed,
+  blocksIn,
+  complete,
+  hasUnknown,
+  mapValues,
+  type Values,
+} from './attributes.ts';
+
+export function isSame({ type, normalize }: Attribute, one: unknown, other: unknown): boolean {
+  if (isDeepStrictEqual(one, other)) return true;
+  const are_texts = [one, other].flat().every((each) => typeof each === 'string');
+  if (!are_texts || type === 'list') return false;
+  const items = (value: unknown) =>
+    new Set([value as string].flat().flatMap((item) => normalize?.(item) ?? item));
+  return isDeepStrictEqual(items(one), items(other));
+}
+
+export function changedKeys(attributes: Attributes, before: Values, after: Values): string[] {
+  return Object.keys(attributes).filter((key) => !isSame(attributes[key]!, before[key], after[key]));
+}
+
+function planBlock(fields: Attributes, prior: unknown, block: Values): Values {
+  const before = blockNamed(prior, block['name']) ?? blockNamed(prior, block['previous_name']);
+  return planValues(fields, before ?? null, block);
+}
+
+/** The values that the object will have after the apply. */
+export function planValues(attributes: Attributes, prior: Values | null, config: Values): Values {
+  function plan(attribute: Attribute, key: string): unknown {
+    const { fields, follows, chosen, output } = attribute;
+    const [before, given] = [prior?.[key], config[key]];
+    if (given === undefined) return undefined;
+    if (fields) return blocksIn(given).map((block) => block && planBlock(fields, before, block));
+    if (given !== null) return isSame(attribute, before, given) ? before : given;
+    if (!chosen && !output) return attribute.default ?? null;
+    const stays = !follows || isDeepStrictEqual(prior?.[follows], plan(attributes[follows]!, follows));
+    return stays ? before : undefined;
+  }
+  return mapValues(attributes, plan);
+}
+
+/** The state after an apply. Terraform requires that it differs from the plan only in what was unknown. */
+export function fillUnknown(attributes: Attributes, planned: Values, reported: Values): Values {
+  return mapValues(attributes, ({ fields }, key) => {
+    if (!fields) return hasUnknown(planned[key]) ? (reported[key] ?? null) : planned[key];
+    return blocksIn(planned[key]).map((block) =>
+      fillUnknown(fields, block, blockNamed(reported[key], block['name']) ?? {}),
+    );
+  });
+}
+
+function refreshBlocks(fields: Attributes, state: unknown, before: unknown, now: unknown): readonly Values[] {
+  const kept = blocksIn(state).flatMap((block) => {
+    const found = blockNamed(now, block['name']);
+    return found ? [refreshValues(fields, block, blockNamed(before, block['name']) ?? {}, found)] : [];
+  });
+  const added = blocksIn(now).filter(({ name }) => !blockNamed(state, name));
+  return [...kept, ...added.map((block) => complete(fields, block))];
+}
+
+/**
+ * The state after a refresh. The cluster rounds sizes, rewrites addresses and hides secrets. A value therefore keeps the
+ * user's spelling for as long as the cluster reports what it reported `before`, when that value was stored.
+ */
+export function refreshValues(attributes: Attributes, state: Values, before: Values, now: Values): Values {
+  return mapValues(attributes, (attribute, key) => {
+    const { fields, unreadable, origin, output } = attribute;
+    if (fields) return refreshBlocks(fields, state[key], before[key], now[key]);
+    const stays = unreadable || origin || (!output && isSame(attribute, before[key], now[key]));
+    return stays ? state[key] : now[key];
+  });
+}
+
+export const missingFrom = (others: readonly string[], items: readonly string[]): string[] =>
+  items.filter((item) => !others.includes(item));
+
+/** The entries that differ. An unknown entry is left alone, and one that is no longer wanted gets the value `unset`. */
+export function changedEntries(present: Values, wanted: Values, unset: unknown): Values {
+  const all = Object.entries({ ...mapValues(present, () => null), ...wanted });
+  const changed = all.filter(([key, value]) => value !== undefined && value !== (present[key] ?? null));
+  return Object.fromEntries(changed.map(([key, value]) => [key, value ?? unset]));
+}
+
+export const isEmpty = (value: object): boolean => Object.keys(value).length === 0;

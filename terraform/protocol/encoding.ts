@@ -1,0 +1,42 @@
+/** Values and schemas in the protocol's form. */
+
+import { addExtension, Packr } from 'msgpackr';
+import { type Attribute, type Attributes, isComputed, mapValues, type Values } from '../model/attributes.ts';
+import { list_nesting, type WireValue } from './messages.ts';
+
+// Extension 0 is an unknown value, and msgpackr maps it to undefined. Extension 12 is one with hints, such as a prefix.
+addExtension({ type: 12, unpack: () => undefined });
+const packr = new Packr({ useRecords: false, variableMapSize: true, int64AsType: 'number' });
+
+export const decode = ({ msgpack }: WireValue): Values | null => packr.unpack(msgpack);
+export const encode = (values: Values | null): WireValue => ({ msgpack: packr.pack(values) });
+
+function typeOf({ type, fields }: Attribute): unknown {
+  if (fields) return ['list', ['object', mapValues(fields, typeOf)]];
+  return ['list', 'set', 'map'].includes(type) ? [type, 'string'] : type;
+}
+
+/** A block cannot be computed, so a data source has a list of objects in its place. */
+const isBlock = ([, { fields, output }]: [string, Attribute]): boolean => fields !== undefined && !output;
+
+function attributeOf([name, attribute]: [string, Attribute]): object {
+  const { about, required, output, sensitive } = attribute;
+  return {
+    name,
+    type: JSON.stringify(typeOf(attribute)),
+    description: about,
+    required,
+    optional: !required && !output,
+    computed: isComputed(attribute),
+    sensitive,
+  };
+}
+
+export function schemaOf(attributes: Attributes, description: string): { readonly block: object } {
+  const entries = Object.entries(attributes);
+  const blocks = entries
+    .filter(isBlock)
+    .map(([name, { fields, about }]) => ({ name, nesting: list_nesting, ...schemaOf(fields!, about) }));
+  const plain = entries.filter((entry) => !isBlock(entry));
+  return { block: { description, blocks, attributes: plain.map(attributeOf) } };
+}

@@ -1,0 +1,128 @@
+/** The attributes of `skein_instance`. Its node is not among them, so a move can never show in a plan. */
+
+import {
+  type Attributes,
+  blocks,
+  flag,
+  integer,
+  list,
+  map,
+  set,
+  text,
+  type Values,
+} from '../../model/attributes.ts';
+
+export type Device = Readonly<{ name: string; previous_name: string | null }>;
+export type Disk = Device & Readonly<{ size_mib: number }>;
+export type Nic = Device &
+  Readonly<Record<'network' | 'ip' | 'mac' | 'mode' | 'link' | 'vlan', string | null | undefined>>;
+
+/** A device in the cluster. One without a name goes by its position, as in `disk0`. */
+export type Slot = Readonly<{ name: string; uuid: string; is_named: boolean }>;
+
+/** An optional value is undefined if the cluster is to choose it. */
+export type Instance = Readonly<{
+  id: string;
+  name: string;
+  description: string;
+  image?: string | null;
+  os?: string | null;
+  iso: string | null;
+  second_iso: string | null;
+  memory_mib?: number;
+  min_memory_mib: number | null;
+  vcpus?: number;
+  running: boolean;
+  disk_template?: string;
+  disk: readonly Disk[];
+  delete_disks: readonly string[];
+  nic: readonly Nic[];
+  cloud_init?: boolean;
+  ssh_keys: readonly string[];
+  user_data: string | null;
+  dns_servers: readonly string[];
+  tags: readonly string[];
+  placement_rules: readonly string[];
+  node_group: string | null;
+  hypervisor?: string;
+  hypervisor_parameters?: Values;
+  os_parameters?: Values;
+  /** The remaining values are not attributes. Only an instance that was read from the cluster has them. */
+  slots: Readonly<Record<'disk' | 'nic', readonly Slot[]>>;
+  node: string;
+  is_stopped_by_drain: boolean;
+}>;
+
+/** A drain puts this tag on the guests that it stops, and starts them again afterwards. */
+export const drain_tag = 'skein:stopped-by-drain';
+export const rule_prefix = 'skein:';
+export const isRuleTag = (tag: string): boolean =>
+  /^skein:(affinity|anti-affinity|label|node|within|spread):/.test(tag);
+
+const device: Attributes = {
+  name: text('Identifies the device.', { required: true }),
+  previous_name: text('Renames the device that has this name.', { unreadable: true }),
+};
+
+export const attributes: Attributes = {
+  id: text('The UUID.', { output: true }),
+  name: text('The full name, in lower case. Only a stopped instance can be renamed.', { required: true }),
+  description: text('Free text.', { default: '' }),
+  image: text('The image that is copied to the first disk.', { chosen: true, origin: true, replaces: true }),
+  os: text('The OS definition that installs it. A change does not reinstall it.', { chosen: true }),
+  iso: text('An ISO of the catalog for the first CD-ROM drive.'),
+  second_iso: text('An ISO for the second drive, which cloud-init cannot use then.'),
+  memory_mib: integer('Its memory.', { chosen: true }),
+  min_memory_mib: integer('The least memory that ballooning leaves it. The default is `memory_mib`.'),
+  vcpus: integer('The number of virtual CPUs.', { chosen: true }),
+  running: flag('Whether it should run.', { default: true }),
+  deletion_protection: flag('Makes the provider refuse to destroy or replace it.', {
+    default: false,
+    unreadable: true,
+  }),
+  disk_template: text('The kind of storage. A change converts the disks and keeps their data.', {
+    chosen: true,
+  }),
+  disk: blocks('A disk. A new instance boots from the first one, and later disks are added at the end.', {
+    ...device,
+    size_mib: integer('Its size, which can only grow.', { required: true }),
+  }),
+  delete_disks: set('The disks that may be deleted with their data when they have no block.', {
+    default: [],
+    unreadable: true,
+  }),
+  nic: blocks('A network interface.', {
+    ...device,
+    network: text('The name of its network.'),
+    ip: text(
+      'An address, `none`, or several as in `pool+pool6`. In a network, the default is one from the pool.',
+      { chosen: true, follows: 'network' },
+    ),
+    mac: text('Its MAC address.', { chosen: true }),
+    mode: text('The mode of a NIC without a network.'),
+    link: text('The bridge, switch or routing table of a NIC without a network.'),
+    vlan: text('The VLAN of a NIC without a network.'),
+  }),
+  addresses: list('The IP addresses of all NICs.', { output: true, follows: 'nic' }),
+  cloud_init: flag(
+    'Whether it has a cloud-init volume. A new instance gets one with `image` or any of the next three.',
+    { chosen: true },
+  ),
+  ssh_keys: list('Public SSH keys for cloud-init.', { default: [] }),
+  user_data: text('User data for cloud-init.', { sensitive: true, unreadable: true }),
+  dns_servers: list('Name servers for cloud-init.', { default: [] }),
+  tags: set('Its tags, apart from placement rules.', { default: [] }),
+  placement_rules: set('Placement rules without `skein:`, such as `anti-affinity:must:web`.', {
+    default: [],
+  }),
+  node_group: text('The node group in which it is created.', { chosen: true, origin: true }),
+  hypervisor: text('The hypervisor, which cannot change.', { chosen: true }),
+  hypervisor_parameters: map('Its own hypervisor parameters, such as `uefi`.', { chosen: true }),
+  os_parameters: map('Its own OS parameters.', { chosen: true }),
+};
+
+export const status: Attributes = {
+  node: text('The node that it is on now.'),
+  status: text('Its status, as in `skein instance list`.'),
+  guest_addresses: list('The addresses that its guest agent reports.'),
+};

@@ -1,0 +1,92 @@
+/** The dry runs with which a plan finds missing rights, missing capacity and invalid settings of an instance. */
+
+import { namesAllowed } from '../../../src/config/access/api-token.ts';
+import type { OpInput } from '../../../src/config/model.ts';
+import { dryRun, type JobFailed, submitDryRun } from '../../cluster/jobs.ts';
+import { type Context, inTurn, type Session } from '../../cluster/session.ts';
+import type { Instance } from './attributes.ts';
+import { dryCreation } from './dry-creation.ts';
+import { changes, creation, hasCloudInitData } from './opcodes.ts';
+
+const lacksCapacity = (failure: JobFailed | null): boolean => failure?.code === 'insufficient_resources';
+
+/** An instance policy may require the NICs that a check had to leave out. */
+const lacksNics = ({ nic }: Instance, failure: JobFailed | null): boolean =>
+  nic.length === 0 && /nic.count/i.test(failure?.message ?? '');
+
+function reportCapacity({ session, warn }: Context, reason: string): void {
+  const message = `the cluster lacks capacity: ${reason}`;
+  if (session.check_capacity)
+    throw new Error(
+      `${message}. If this apply frees enough, set check_capacity = false in the provider block`,
+    );
+  warn(message);
+}
+
+function report(context: Context, failure: JobFailed | null): void {
+  if (failure === null) return;
+  if (!lacksCapacity(failure)) throw failure;
+  reportCapacity(context, failure.message);
+}
+
+/** Leaves out the images and networks that the same apply has yet to create or change. */
+function withoutPending({ pending }: Session, wanted: Instance, present?: Instance): Instance {
+  const existing = (name: string | null = null) => (pending.has(`skein_image/${name}`) ? null : name);
+  const awaits_network = wanted.nic.some(({ network }) => pending.has(`skein_network/${network}`));
+  return {
+    ...wanted,
+    image: existing(wanted.image),
+    iso: existing(wanted.iso),
+    second_iso: existing(wanted.second_iso),
+    nic: awaits_network ? (present?.nic ?? []) : wanted.nic,
+  };
+}
+
+/** The present instance is destroyed first, so a mistake must show now. It still has its name, addresses and capacity. */
+async function checkSuccessor(context: Context, wanted: Instance): Promise<void> {
+  const { session } = context;
+  await submitDryRun(session, [creation(wanted)]);
+  const pattern = namesAllowed(session.caller.rights, 'instance', 'create').find((each) =>
+    each.includes('*'),
+  );
+  if (!pattern) return context.warn(`the replacement of ${wanted.name} cannot be checked with this token`);
+  const name = pattern.replace('*', 'replacement-check');
+  const nic = wanted.nic.map((each) => ({ ...each, ip: each.network ? 'pool' : each.ip, mac: null }));
+  const { failure } = await dryRun(context, [
+    creation({ ...wanted, name, nic, tags: [], placement_rules: [] }),
+  ]);
+  if (failure === null || lacksNics(wanted, failure)) return;
+  const message = failure.message.replaceAll(name, wanted.name);
+  if (!lacksCapacity(failure)) throw new Error(message);
+  context.warn(`the new ${wanted.name} fits only if destroying the old one frees enough: ${message}`);
+}
+
+export async function checkCreate(context: Context, wanted: Instance): Promise<void> {
+  const { session } = context;
+  const checked = withoutPending(session, wanted);
+  if (session.managed.has(`skein_instance/${wanted.name}`))
+    return inTurn(session, () => checkSuccessor(context, checked));
+  const failure = await dryCreation(context, creation(checked));
+  if (lacksNics(checked, failure))
+    return context.warn(`${wanted.name} could not be checked without NICs: ${failure?.message}`);
+  report(context, failure);
+}
+
+/** Whether an earlier opcode of the job may remove the cause, which a dry run cannot see. */
+function mayBeResolved(ops: readonly OpInput[], { op, code }: JobFailed): boolean {
+  const follows = (id: string): boolean => ops.slice(0, op).some(({ OP_ID }) => OP_ID === id);
+  if (ops[op]?.OP_ID === 'OP_TAGS_SET') return follows('OP_TAGS_DEL');
+  if (ops[op]?.OP_ID === 'OP_INSTANCE_STARTUP') return follows('OP_INSTANCE_SET_PARAMS');
+  return code === 'wrong_state' && follows('OP_INSTANCE_SHUTDOWN');
+}
+
+export async function checkUpdate(context: Context, present: Instance, wanted: Instance): Promise<void> {
+  if (!wanted.cloud_init && hasCloudInitData(wanted))
+    context.warn(`${wanted.name} needs cloud_init = true to get its SSH keys, user data and name servers`);
+  const ops = changes(present, withoutPending(context.session, wanted, present));
+  const { failure, warnings } = await dryRun(context, ops);
+  if (failure && !mayBeResolved(ops, failure)) report(context, failure);
+  // The cluster only warns of more memory than the node has, but the guest would not start again.
+  const refusal = warnings.find((warning) => warning.startsWith(`${present.node}: `));
+  if (refusal && wanted.running) reportCapacity(context, refusal);
+}

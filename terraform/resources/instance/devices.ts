@@ -1,0 +1,94 @@
+/** Compares the wanted disks and NICs with the present ones, by name. Pure. */
+
+import type { Values } from '../../model/attributes.ts';
+import { changedEntries, isEmpty } from '../../model/compare.ts';
+import type { Device, Disk, Instance, Nic, Slot } from './attributes.ts';
+
+export type DeviceChange = readonly [verb: 'add' | 'modify' | 'remove', which: string | -1, fields: Values];
+
+interface Pair<T> {
+  readonly slot: Slot;
+  readonly before: T;
+  readonly after: T | undefined;
+}
+
+/** Returns the present devices in the cluster's order, each with the block that now describes it. */
+function pairsOf<T extends Device>(
+  slots: readonly Slot[],
+  present: readonly T[],
+  wanted: readonly T[],
+): Pair<T>[] {
+  const presentName = ({ name, previous_name }: T) =>
+    slots.some((slot) => slot.name === name) ? name : previous_name;
+  return slots.map((slot) => ({
+    slot,
+    before: present.find(({ name }) => name === slot.name)!,
+    after: wanted.find((each) => presentName(each) === slot.name),
+  }));
+}
+
+function changesOf<T extends Device>(
+  pairs: readonly Pair<T>[],
+  wanted: readonly T[],
+  added: (device: T) => Values,
+  changed: (before: T, after: T) => Values,
+): DeviceChange[] {
+  // A removal shifts the positions, so devices that go by their position get that name for good.
+  const shifts = pairs.some(({ after }) => after === undefined);
+  const changes = pairs.flatMap(({ slot, before, after }): DeviceChange[] => {
+    if (after === undefined) return [['remove', slot.uuid, {}]];
+    const needs_name = after.name !== slot.name || (shifts && !slot.is_named);
+    const fields = { ...changed(before, after), ...(needs_name && { name: after.name }) };
+    return isEmpty(fields) ? [] : [['modify', slot.uuid, fields]];
+  });
+  const fresh = wanted.filter((each) => !pairs.some(({ after }) => after === each));
+  return [...changes, ...fresh.map((each): DeviceChange => ['add', -1, added(each)])];
+}
+
+export const newDisk = ({ name, size_mib }: Disk): Values => ({ name, size: size_mib });
+
+/** @throws Error if data would be lost that the user has not given up */
+export function diskChanges(
+  present: Instance,
+  wanted: Instance,
+): { changes: DeviceChange[]; growth: Values[] } {
+  const pairs = pairsOf(present.slots.disk, present.disk, wanted.disk);
+  for (const { before, after } of pairs) {
+    const disk = `disk ${before.name} of ${present.name}`;
+    if (after === undefined && !wanted.delete_disks.includes(before.name))
+      throw new Error(
+        `${disk} has no disk block. To keep it, add a block with this name or previous_name. To delete it with its data, list it in delete_disks`,
+      );
+    if (after !== undefined && after.size_mib < before.size_mib)
+      throw new Error(`${disk} cannot shrink from ${before.size_mib} MiB to ${after.size_mib} MiB`);
+  }
+  const growth = pairs.flatMap(({ before, after = before }, disk) =>
+    after.size_mib > before.size_mib ? [{ disk, amount: after.size_mib, absolute: true }] : [],
+  );
+  return { changes: changesOf(pairs, wanted.disk, newDisk, () => ({})), growth };
+}
+
+const linkOf = ({ mode, link, vlan }: Nic): Values => ({ mode, link, vlan });
+const addressOf = ({ network, ip }: Nic): string | null => ip ?? (network ? 'pool' : null);
+
+export function newNic(nic: Nic): Values {
+  const { name, network, mac } = nic;
+  return changedEntries({}, { name, network, mac, ip: addressOf(nic), ...linkOf(nic) }, null);
+}
+
+function changedNic(before: Nic, after: Nic): Values {
+  const identity = changedEntries(
+    { ip: before.ip, mac: before.mac },
+    { ip: after.ip, mac: after.mac },
+    'none',
+  );
+  if (before.network === after.network)
+    return { ...identity, ...changedEntries(linkOf(before), linkOf(after), 'default') };
+  // In another network, a NIC keeps neither its address nor its link.
+  const link = changedEntries({}, linkOf(after), null);
+  return { ...identity, ...link, network: after.network ?? 'none', ip: addressOf(after) ?? 'none' };
+}
+
+export function nicChanges(present: Instance, wanted: Instance): DeviceChange[] {
+  return changesOf(pairsOf(present.slots.nic, present.nic, wanted.nic), wanted.nic, newNic, changedNic);
+}

@@ -1,0 +1,67 @@
+/** Terraform plans each instance by itself. This checks the new instances of a plan in rounds, and also that all fit together. */
+
+import type { OpInput } from '../../../src/config/model.ts';
+import { awaitDryRun, dryRun, JobFailed, type Outcome } from '../../cluster/jobs.ts';
+import { type Context, inTurn, type Session } from '../../cluster/session.ts';
+
+/** The failure of each instance of a round. */
+type Verdicts = ReadonlyMap<OpInput, JobFailed | null>;
+
+interface Planned {
+  readonly accepted: OpInput[];
+  /** The first dry run of each set of settings. */
+  readonly samples: Map<string, Promise<Outcome>>;
+  /** The round that has not begun yet. */
+  next: { readonly ops: OpInput[]; readonly verdicts: Promise<Verdicts> } | null;
+}
+
+/** The limit of one request. */
+const max_instances = 200;
+const planned_in = new WeakMap<Session, Planned>();
+
+/** Instances that differ only in their name share a dry run, unless it fails. */
+async function checkAlone(context: Context, { samples }: Planned, op: OpInput): Promise<JobFailed | null> {
+  const settings = JSON.stringify({ ...op, instance_name: null });
+  const sample = samples.get(settings);
+  if (sample && (await sample).failure === null) return null;
+  const own = dryRun(context, [op]);
+  samples.set(settings, own);
+  return (await own).failure;
+}
+
+async function checkTogether(context: Context, ops: readonly OpInput[]): Promise<JobFailed | null> {
+  if (ops.length < 2) return null;
+  // Keys and user data take no capacity, and could exceed the size of a request.
+  const instances = ops.map(({ OP_ID: _id, osparams: _public, osparams_private: _private, ...rest }) => ({
+    ...rest,
+    no_install: true,
+  }));
+  const path = '/2/instances-multi-alloc?dry-run=1&reason=terraform+plan';
+  const { failure, warnings } = await awaitDryRun(
+    context,
+    await context.session.request('POST', path, { instances }),
+  );
+  // An instance that does not fit into the node group that it names is only a warning there.
+  const left_out = warnings.find((warning) => /^instance \S+: /.test(warning));
+  return left_out ? new JobFailed(left_out, 'insufficient_resources', 0) : failure;
+}
+
+async function runRound(context: Context, planned: Planned, ops: readonly OpInput[]): Promise<Verdicts> {
+  planned.next = null;
+  if (context.session.is_applying) return new Map();
+  const alone = await Promise.all(ops.map((op) => checkAlone(context, planned, op)));
+  planned.accepted.push(...ops.filter((_, at) => alone[at] === null));
+  const together = await checkTogether(context, planned.accepted.slice(-max_instances));
+  return new Map(ops.map((op, at) => [op, alone[at] ?? together]));
+}
+
+/** Resolves with the reason why the instance cannot be created beside those that were planned before, or null. */
+export async function dryCreation(context: Context, op: OpInput): Promise<JobFailed | null> {
+  const { session } = context;
+  const planned: Planned = planned_in.get(session) ?? { accepted: [], samples: new Map(), next: null };
+  planned_in.set(session, planned);
+  const ops = planned.next?.ops ?? [];
+  ops.push(op);
+  planned.next ??= { ops, verdicts: inTurn(session, () => runRound(context, planned, ops)) };
+  return (await planned.next.verdicts).get(op) ?? null;
+}

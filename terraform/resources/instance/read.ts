@@ -1,0 +1,92 @@
+/** Reads an instance as attributes. Parameters that it only inherits are left out. */
+
+import {
+  cloud_init_params,
+  os_image_param,
+  os_iso_param,
+  os_iso2_param,
+  own_os_params,
+  usesCloudInit,
+  wordsIn,
+} from '../../../src/config/instances/os-parameters.ts';
+import type { Params } from '../../../src/config/model.ts';
+import { type Key, queryRow } from '../../cluster/query.ts';
+import type { Session } from '../../cluster/session.ts';
+import { mapValues, type Values } from '../../model/attributes.ts';
+import type { Named } from '../resource.ts';
+import { drain_tag, isRuleTag, rule_prefix, type Slot } from './attributes.ts';
+
+const texts = ['uuid', 'name', 'description', 'os', 'admin_state', 'disk_template', 'hypervisor'] as const;
+const status = ['pnode', 'pnode.group', 'status', 'addresses', 'guest_addresses'] as const;
+const numbers = ['be/maxmem', 'be/minmem', 'be/vcpus'] as const;
+const names = ['tags', 'disk.names', 'disk.uuids', 'nic.names', 'nic.uuids'] as const;
+const lists = ['disk.sizes', 'nic.macs', 'nic.networks.names', 'nic.addresses', 'custom_nicparams'] as const;
+const params = ['custom_hvparams', 'custom_osparams'] as const;
+const fields = [...texts, ...status, ...numbers, ...names, ...lists, ...params];
+
+type Having<Fields extends readonly string[], T> = Readonly<Record<Fields[number], T>>;
+type Row = Having<typeof fields, unknown> &
+  Having<typeof texts, string> &
+  Having<typeof names, string[]> &
+  Having<typeof lists, unknown[]> &
+  Having<typeof params, Params>;
+
+function slotsOf(row: Row, kind: 'disk' | 'nic'): readonly Slot[] {
+  const own = row[`${kind}.names`];
+  return row[`${kind}.uuids`].map((uuid, at) => {
+    const by_position = own.includes(`${kind}${at}`) ? `${kind}-${uuid}` : `${kind}${at}`;
+    return { uuid, name: own[at] || by_position, is_named: Boolean(own[at]) };
+  });
+}
+
+function devicesOf(row: Row): Values {
+  const slots = { disk: slotsOf(row, 'disk'), nic: slotsOf(row, 'nic') };
+  return {
+    slots,
+    disk: slots.disk.map(({ name }, at) => ({ name, size_mib: row['disk.sizes'][at] })),
+    nic: slots.nic.map(({ name }, at) => ({
+      ...mapValues(row.custom_nicparams[at] as Params, (value) => String(value) || null),
+      name,
+      network: row['nic.networks.names'][at],
+      ip: row['nic.addresses'][at],
+      mac: row['nic.macs'][at],
+    })),
+  };
+}
+
+function systemOf({ os, custom_osparams: own }: Row): Values {
+  const others = Object.entries(own).filter(([key]) => !own_os_params.includes(key));
+  const named = (key: string): string | null => String(own[key] ?? '') || null;
+  return {
+    os: os || null,
+    image: named(os_image_param),
+    iso: named(os_iso_param),
+    second_iso: named(os_iso2_param),
+    cloud_init: usesCloudInit(own),
+    ssh_keys: named(cloud_init_params.ssh_keys)?.split('\n').filter(Boolean),
+    dns_servers: wordsIn(own[cloud_init_params.dns]),
+    os_parameters: mapValues(Object.fromEntries(others), String),
+  };
+}
+
+export async function readInstance(session: Session, key: Key): Promise<Named | null> {
+  const row = await queryRow<Row>(session, 'instance', fields, key);
+  if (row === null) return null;
+  const is_stopped_by_drain = row.tags.includes(drain_tag);
+  return {
+    ...row,
+    ...devicesOf(row),
+    ...systemOf(row),
+    id: row.uuid,
+    memory_mib: row['be/maxmem'],
+    min_memory_mib: row['be/minmem'] === row['be/maxmem'] ? null : row['be/minmem'],
+    vcpus: row['be/vcpus'],
+    running: row.admin_state === 'up' || is_stopped_by_drain,
+    is_stopped_by_drain,
+    tags: row.tags.filter((tag) => tag !== drain_tag && !isRuleTag(tag)),
+    placement_rules: row.tags.filter(isRuleTag).map((tag) => tag.slice(rule_prefix.length)),
+    hypervisor_parameters: mapValues(row.custom_hvparams, String),
+    node: row.pnode,
+    node_group: row['pnode.group'],
+  };
+}

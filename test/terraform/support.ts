@@ -1,0 +1,50 @@
+/** What the tests of the provider share. */
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Workspace } from '../../terraform/testing/workspace.ts';
+import { cliOk, type Lab } from '../cluster/support.ts';
+
+export const skein = (lab: Lab, line: string, node = 'n1'): Promise<string> =>
+  cliOk(lab, node, line.split(' '));
+
+/** Declares one resource of each given type, as `skein_TYPE.it`. */
+export function declare({ dir }: Workspace, resources: Readonly<Record<string, object>>): void {
+  const resource = Object.fromEntries(
+    Object.entries(resources).map(([type, it]) => [`skein_${type}`, { it }]),
+  );
+  writeFileSync(join(dir, 'resources.tf.json'), JSON.stringify({ resource }));
+}
+
+export async function assertNoChanges({ tofu }: Workspace, ...options: string[]): Promise<void> {
+  assert.match(await tofu('plan', '-detailed-exitcode', ...options), /No changes/);
+}
+
+/** Applies the configuration, and checks that a second plan is empty. */
+export async function converge(workspace: Workspace): Promise<string> {
+  const output = await workspace.tofu('apply', '-auto-approve');
+  await assertNoChanges(workspace);
+  return output;
+}
+
+/** Asks the cluster itself for the fields that `expected` has. */
+export async function assertFields(
+  lab: Lab,
+  what: 'instance' | 'network' | 'schedule',
+  name: string,
+  expected: object,
+): Promise<void> {
+  const fields = Object.keys(expected);
+  const { data } = await lab.node('n1').call('query2', { what, fields, filter: null, names: [name] });
+  assert.deepEqual(Object.fromEntries(fields.map((field, at) => [field, data[0]?.[at]?.[1]])), expected);
+}
+
+export function imageFile({ dir }: Workspace): string {
+  const path = join(dir, 'image.raw');
+  const boot_sector = Buffer.alloc(1024 * 1024);
+  // The guest halts at once: cli, hlt.
+  boot_sector.set([0xfa, 0xf4]);
+  boot_sector.set([0x55, 0xaa], 510);
+  writeFileSync(path, boot_sector);
+  return path;
+}
