@@ -158,8 +158,12 @@ describe('forms and limited users', { skip: no_browser }, () => {
     await press('Edit interface 0');
     await field('Network').selectOption('');
     await field('Bridge').fill('br7');
+    await press('Save');
+    assert.match(await errorAt('Bridge'), /does not exist/);
+    assert.equal(await page.locator('.invalid').count(), 1);
+    await field('Bridge').fill('br0');
     await confirm(page, 'Save');
-    await sees('br7 (bridged)');
+    await sees('br0 (bridged)');
   });
 
   test('a limited user lands on the instances, and creates, reinstalls and renames one', async () => {

@@ -21,7 +21,7 @@ export function AddressField({
     <TextField
       label="IP address"
       value={value}
-      param={/\baddress [\da-f]*[.:]|\bip\b/i}
+      param={/(?<!MAC )\baddress [\da-f]*[.:]|\bip(=| is | address|v[46] )/i}
       placeholder={network ? 'The next free address' : 'Optional'}
       hint={
         network
