@@ -109,7 +109,7 @@ describe('administration in the web interface', { skip: no_browser }, () => {
     await audit('add-user');
     await press('Cancel');
     await press(`Edit ${name}`);
-    await fillDialog(page, { Role: 'Custom', Objects: 'Instances', 'Only those named': '*.shop' });
+    await fillDialog(page, { Role: 'Custom', Objects: 'Instances', 'Name pattern': '*.shop' });
     await page.getByLabel('Power on and off').check();
     await fillDialog(page, { 'New password': 'another password', 'Repeat the password': 'another password' });
     await audit('edit-user');
@@ -148,6 +148,7 @@ describe('administration in the web interface', { skip: no_browser }, () => {
     await addWebhook(page, 'chat', `${hook.url}/secret-path`);
     await press('Edit chat');
     await fillDialog(page, { Type: 'Microsoft Teams' });
+    await audit('edit-target');
     await confirm(page, 'Save');
     for (const outcome of ['accepted a test message', 'The test failed']) {
       await press('Test chat');

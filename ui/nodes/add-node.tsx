@@ -74,8 +74,8 @@ export function AddNodeButton() {
 }
 
 const columns: readonly Column<JoinToken>[] = [
-  { title: 'ID', cell: ({ id }) => <code>{id}</code>, wide: true },
   { title: 'Group', cell: ({ group }) => group },
+  { title: 'ID', cell: ({ id }) => <code>{id}</code>, wide: true },
   { title: 'Expires', cell: ({ expires }) => dateTime(expires) },
   {
     title: 'Actions',

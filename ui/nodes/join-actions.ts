@@ -18,7 +18,7 @@ export function addNode(name: string, hours: number, { group, ...roles }: JoinOp
     ...(roles.vm_capable ? [] : ['--vm-capable', 'no']),
   ];
   return {
-    title: 'Add a node',
+    title: 'Create a join token for a new node',
     verb: 'Create join token',
     jobs: [],
     text: 'You get a command to run on the new host. Whoever has that command can add one host, which then has full control of the cluster.',

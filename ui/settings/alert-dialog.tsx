@@ -15,7 +15,7 @@ export const type_labels: Readonly<Record<WebhookFormat | 'mail', string>> = {
   alertmanager: 'Alertmanager',
   mail: 'Mail',
 };
-export const severity_labels = { warning: 'Warnings and critical alerts', critical: 'Only critical alerts' };
+export const severity_labels = { warning: 'All alerts', critical: 'Only critical alerts' };
 const tls_labels = { starttls: 'STARTTLS', implicit: 'TLS', none: 'None' };
 const url_examples: Readonly<Record<string, string>> = {
   ntfy: 'https://ntfy.example.org/TOPIC',

@@ -6,6 +6,7 @@ import { openDialog } from '../components/dialog.tsx';
 import { Card } from '../components/page.tsx';
 import { Loaded } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
+import './settings.css';
 
 interface Props<Row> {
   readonly title: string;
@@ -33,7 +34,7 @@ export function ListCard<Row extends { readonly name: string }>({
     {
       title: 'Actions',
       numeric: true,
-      cell: (row) => <span class="row row-actions">{rowActions(row)}</span>,
+      cell: (row) => <span class="list-actions">{rowActions(row)}</span>,
     },
   ];
   const button = (

@@ -71,9 +71,9 @@ function RuleFields({
         <SelectField label="Objects" value={rule.kind} options={Object.entries(kind_labels)} />
         {hasNames(rule) && (
           <TextField
-            label="Only those named"
+            label="Name pattern"
             value={rule.name}
-            placeholder="All, or such as *.shop"
+            placeholder="All (example: *.shop)"
             error={!hasValidName(rule) && 'Enter one name. It may contain one *.'}
           />
         )}

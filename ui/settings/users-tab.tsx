@@ -96,7 +96,7 @@ function rowActions(user: UserRow) {
 }
 
 const columns: readonly Column<UserRow>[] = [
-  { title: 'Rights', cell: ({ rights }) => rightsText(rights) },
+  { title: 'Rights', cell: ({ rights }) => rightsText(rights), wide: true },
   { title: 'Two-factor authentication', cell: ({ totp }) => (totp ? 'On' : 'Off'), wide: true },
   { title: 'Sessions', cell: ({ sessions }) => sessions, numeric: true, wide: true },
 ];
