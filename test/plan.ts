@@ -303,6 +303,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/web-ui-cluster.test.ts': { seconds: 150, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-first-week.test.ts': { seconds: 120, covers: ['ui', 'api', 'backups', 'images'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-forms.test.ts': { seconds: 90, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
+  'test/hosts/web-ui-settings.test.ts': { seconds: 30, covers: ['ui'], needs: ['chromium'] },
   'test/hosts/web-ui-instances.test.ts': { seconds: 120, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/xen.test.ts': { seconds: 900, covers: ['xen'], needs: ['kernel'], alone: true, release_only: too_long },
 };

@@ -4,6 +4,7 @@ import {
   type ClusterParameterName,
   cluster_parameters,
 } from '../../src/config/cluster/cluster-parameters.ts';
+import { default_beparams, default_nicparams } from '../../src/config/defaults.ts';
 import { type HaParameter, ha_parameters } from '../../src/config/ha/ha-parameters.ts';
 import { choice, integer, number, text } from '../../src/config/value-types.ts';
 import type { Setting, Value } from './setting.ts';
@@ -19,8 +20,11 @@ function parameter(name: ClusterParameterName, label: string, more: Partial<Sett
   return { name, label, flag, help: `${row.help}.`, type: row.type, fallback: row.default as Value, ...more };
 }
 
+/** The cluster stores only the values that were set. */
+const defaults: Readonly<Record<string, Value>> = { ...default_beparams, ...default_nicparams };
+
 const inSet = (name: ClusterParameterName, key: string, label: string, more: Partial<Setting>): Setting =>
-  parameter(name, label, { key, fallback: '', ...more });
+  parameter(name, label, { key, fallback: defaults[key] ?? '', ...more });
 
 function ha(key: keyof typeof ha_parameters, label: string, more: Partial<Setting> = {}): Setting {
   const { type, help, unit, default: fallback }: HaParameter = ha_parameters[key];
@@ -46,7 +50,7 @@ export const cluster_sections: readonly Section[] = [
   {
     title: 'Instance defaults',
     settings: [
-      inSet('beparams', 'vcpus', 'CPUs', { type: integer(1, 1024), help: inherited }),
+      inSet('beparams', 'vcpus', 'vCPUs', { type: integer(1, 1024), help: inherited }),
       inSet('beparams', 'maxmem', 'Memory', { ...memory, help: inherited }),
       inSet('beparams', 'minmem', 'Minimum memory', {
         ...memory,
