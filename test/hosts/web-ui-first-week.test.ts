@@ -19,6 +19,7 @@ import {
   type Visit,
 } from './browser.ts';
 import { keyboardGuestDisk } from './keyboard-guest.ts';
+import { addUser } from './support/settings-steps.ts';
 
 const password = 'correct horse battery';
 const parts = /\/uploads\/.*offset=/;
@@ -162,7 +163,14 @@ describe('the first week in the web interface', { skip: no_browser }, () => {
     await guestAnswers('installed');
   });
 
-  //USER
+  test('adds a user, who does the rest', async () => {
+    await addUser(page, 'bob', password, 'Administrator');
+    await inspect('users');
+    await press('Log out');
+    await field('User name').waitFor();
+    await logIn(page, `${urls['n2']}/ui/`, 'bob', password);
+    await page.getByRole('link', { name: 'bob' }).waitFor();
+  });
 
   test('adds, edits and checks a target', async () => {
     await open('backups/targets');

@@ -47,7 +47,14 @@ const columns: readonly Column<Schedule>[] = [
   {
     title: 'Next run',
     cell: ({ next_run }) =>
-      next_run === null ? <Badge tone="warn">Paused</Badge> : <DateTime time={next_run} />,
+      next_run === null ? (
+        <Badge tone="warn">Paused</Badge>
+      ) : (
+        <>
+          <DateTime time={next_run} />
+          <div class="hint">your local time</div>
+        </>
+      ),
   },
   {
     title: 'Last timed run',
