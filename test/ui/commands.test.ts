@@ -107,6 +107,12 @@ const actions: readonly Action[] = [
   backups.verifyBackupAction(backup),
   backups.restoreBackupAction(backup, null),
   backups.restoreBackupAction(backup, 'web3'),
+  backups.restoreBackupAction(backup, 'web3', {
+    disk_template: 'file',
+    no_nics: true,
+    default_storage: true,
+    trust_settings: true,
+  }),
   backups.deleteBackupAction(backup),
 ];
 
