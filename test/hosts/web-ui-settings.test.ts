@@ -56,7 +56,7 @@ test('an administrator changes settings and node groups', { skip: no_browser }, 
   await page.goto(`${base}/nodes`);
   await page.getByRole('link', { name: 'Groups' }).click();
   await press('Add a group');
-  await field('Name').fill('rack 2');
+  await field('Name').fill('rack,2');
   await press('Add');
   await page.locator('input[aria-invalid=true]').waitFor();
   await field('Name').fill('rack2');
