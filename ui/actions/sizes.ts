@@ -10,10 +10,9 @@ export function parseSize(text: string): number | null {
 
 /** Uses the largest unit that gives a whole number. */
 export function sizeText(size_mib: number): string {
-  const [unit, factor] = Object.entries(size_units).findLast(([, each]) => size_mib % each === 0) ?? [
-    'MiB',
-    1,
-  ];
+  const [unit, factor] = Object.entries(size_units).findLast(
+    ([, each]) => size_mib >= each && size_mib % each === 0,
+  ) ?? ['MiB', 1];
   return `${size_mib / factor} ${unit}`;
 }
 
