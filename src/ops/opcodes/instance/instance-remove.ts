@@ -127,7 +127,7 @@ async function removeEverything(
     await removeSnapshots(ctx, snapshots);
   }
   if (facts.disks.some(({ others = [] }) => others.length > 0))
-    await attempt('a secondary replica', () => removeSecondCopies(ctx, facts));
+    await attempt('a secondary replica', () => removeSecondCopies(ctx, facts, ignore_failures));
   for (const disk of facts.disks)
     await attempt(`disk ${disk.spec.index}`, () => removeDisk(ctx, owner.node, disk));
 }
@@ -135,7 +135,7 @@ async function removeEverything(
 const second_copies_timeout_ms = 60_000;
 
 /** Their hosts remove them by themselves: the log says that they are of no use before anything is removed. */
-async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts): Promise<void> {
+async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts, skip_lost: boolean): Promise<void> {
   const { uuid, name, owner } = facts;
   const time = ctx.wall();
   await ctx.commit('drop-second', [
@@ -144,14 +144,13 @@ async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts): Promis
   const left = () =>
     facts.disks.flatMap(({ spec }) => ctx.state.get('disks', spec.uuid)?.mirror?.stale ?? []);
   await ctx.learn('second-gone', async () => {
-    if (
-      await ctx.until(
-        () => left().length === 0,
-        second_copies_timeout_ms,
-        'the secondary replicas to be removed',
-      )
-    )
-      return null;
+    const isSkipped = (node: string): boolean => skip_lost && ctx.state.get('nodes', node)?.health === 'lost';
+    await ctx.until(
+      () => left().every(isSkipped),
+      second_copies_timeout_ms,
+      'the secondary replicas to be removed',
+    );
+    if (left().length === 0) return null;
     const names = [...new Set(left())].map((node) => ctx.state.get('nodes', node)?.name ?? node);
     throw new OpError(
       'OpExecError',
