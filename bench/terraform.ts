@@ -48,20 +48,16 @@ async function compare(context: BenchContext, lab: Lab): Promise<void> {
   write(config);
   writeFileSync(join(dir, 'batch.json'), JSON.stringify(names.map((name) => ({ name, ...settings }))));
   const batch = measureSeries(context, 'terraform/batch-create', 'ms');
-  const plan = measureSeries(context, 'terraform/plan', 'ms');
   const apply = measureSeries(context, 'terraform/apply', 'ms');
   for (let round = 0; round < context.trials; round++) {
     context.signal.throwIfAborted();
     batch.add(await timed(() => skein('instance', 'batch-create', 'batch.json')));
     for (const name of names) await skein('instance', 'remove', '--force', name);
-    plan.add(await timed(() => tofu('plan', '-out=saved')));
-    apply.add(await timed(() => tofu('apply', 'saved')));
+    apply.add(await timed(() => tofu('apply', '-auto-approve')));
     await tofu('destroy', '-auto-approve');
   }
-  const [batch_ms, plan_ms, apply_ms] = [batch.emit(), plan.emit(), apply.emit('of the saved plan')];
-  const goal = { kind: 'below', value: 1.5 } as const;
-  emitRatio(context, 'terraform/apply to batch-create', apply_ms / batch_ms, goal);
-  emitRatio(context, 'terraform/plan and apply to batch-create', (plan_ms + apply_ms) / batch_ms, goal);
+  const ratio = apply.emit('including its plan') / batch.emit();
+  emitRatio(context, 'terraform/apply to batch-create', ratio, { kind: 'below', value: 1.5 });
 }
 
 export const terraform: Figure = {

@@ -65,7 +65,7 @@ const handlers: Readonly<Record<string, Handler>> = {
   async ReadDataSource(request, call) {
     const resource = resourceOf(request);
     const { name } = decode(request.config) as Named;
-    const found = await lookUp(connected(call).session, resource, name);
+    const found = await lookUp(connected(call).session, resource, name, true);
     return { state: encode(complete(dataAttributes(resource), found)) };
   },
   async ImportResourceState(request, call) {

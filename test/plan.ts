@@ -245,7 +245,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/alert-formats.test.ts': { seconds: 50, covers: ['alerts'], needs: ['receivers'] },
   'test/hosts/administration.test.ts': { seconds: 30, covers: ['api'] },
   'test/hosts/alerts.test.ts': { seconds: 100, covers: ['alerts'], needs: ['smtp'] },
-  'test/terraform/example.test.ts': { seconds: 60, covers: ['terraform'], needs: ['tofu'] },
+  'test/terraform/example.test.ts': { seconds: 110, covers: ['terraform'], needs: ['tofu'] },
   'test/terraform/instances.test.ts': { seconds: 90, covers: ['terraform', 'instances'], needs: ['tofu'] },
   'test/terraform/outages.test.ts': { seconds: 60, covers: ['terraform', 'remote'], needs: ['tofu'] },
   'test/terraform/resources.test.ts': { seconds: 20, covers: ['terraform', 'api'], needs: ['tofu'] },

@@ -73,7 +73,7 @@ export async function runJob({ session, warn }: Context, ops: readonly OpInput[]
 }
 
 /** The cluster checks the rights and the syntax of all opcodes before it accepts the job. @throws RemoteError */
-export function submitDryRun(session: Session, ops: readonly OpInput[]): Promise<number> {
+function submitDryRun(session: Session, ops: readonly OpInput[]): Promise<number> {
   const body = { ops: ops.map((op) => ({ ...op, dry_run: true })) };
   return session.request('POST', '/skein/v1/jobs?reason=terraform+plan', body);
 }
@@ -89,16 +89,23 @@ export async function awaitDryRun({ session, warn }: Context, id: number): Promi
 /** Each opcode is checked against the present cluster, without the effects of those before it. */
 export async function dryRun(context: Context, ops: readonly OpInput[]): Promise<Outcome> {
   if (ops.length === 0) return { warnings: [], failure: null };
-  return awaitDryRun(context, await submitDryRun(context.session, ops));
+  return despiteLostNode(async () => {
+    const outcome = await awaitDryRun(context, await submitDryRun(context.session, ops));
+    if (hasLostNode(outcome.failure)) throw outcome.failure;
+    return outcome;
+  });
 }
+
+/** These failures have no error class of their own. */
+const hasLostNode = (error: unknown): boolean =>
+  error instanceof JobFailed && /its node was lost|is down, so nothing was removed/.test(error.message);
 
 /** A job survives the leader, but fails if the host on which it works dies. Another host can then do the work. */
 export async function despiteLostNode<T>(act: () => Promise<T>, retries = 2): Promise<T> {
   try {
     return await act();
   } catch (error) {
-    const is_lost = error instanceof JobFailed && error.message.includes('because its node was lost');
-    if (!is_lost || retries === 0) throw error;
+    if (!hasLostNode(error) || retries === 0) throw error;
     await sleep(failover_pause_ms);
     return despiteLostNode(act, retries - 1);
   }

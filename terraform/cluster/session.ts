@@ -1,7 +1,7 @@
 /** The provider's connection to one cluster, for one plan or one apply. */
 
 import type { RemoteClient } from '../../cli/remote/client.ts';
-import { namesAllowed, type RightKind, type RightVerb } from '../../src/config/access/api-token.ts';
+import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../src/config/access/api-token.ts';
 
 export interface Caller {
   readonly name: string;
@@ -52,6 +52,12 @@ export async function openSession(
 
 export const mayAll = ({ caller }: Session, kind: RightKind, verb: RightVerb): boolean =>
   namesAllowed(caller.rights, kind, verb).includes('*');
+
+/** @throws Error */
+export function needRight({ caller }: Session, kind: RightKind, verb: RightVerb, name: string): void {
+  if (!isAmong(name, namesAllowed(caller.rights, kind, verb)))
+    throw new Error(`the token ${caller.name} lacks ${kind}:${verb} for ${name}`);
+}
 
 /** The dry run of a new instance holds capacity while it runs. If such checks overlapped, an instance could count twice. */
 export function inTurn<T>(session: Session, check: () => Promise<T>): Promise<T> {

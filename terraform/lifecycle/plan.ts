@@ -1,7 +1,6 @@
 /** Plans the change of one object, and asks the cluster whether it would accept it. */
 
-import { isAmong, namesAllowed } from '../../src/config/access/api-token.ts';
-import type { Context } from '../cluster/session.ts';
+import { type Context, needRight } from '../cluster/session.ts';
 import { complete, hasUnknown, type Values } from '../model/attributes.ts';
 import { changedKeys, missingFrom, planValues } from '../model/compare.ts';
 import type { Named, Resource } from '../resources/resource.ts';
@@ -51,8 +50,7 @@ export function planChange(
 
 async function checkName({ session }: Context, resource: Resource, name: string): Promise<void> {
   const { type, filtered_by } = resource;
-  if (filtered_by && !isAmong(name, namesAllowed(session.caller.rights, filtered_by, 'read')))
-    throw new Error(`the token ${session.caller.name} lacks ${filtered_by}:read for ${name}`);
+  if (filtered_by) needRight(session, filtered_by, 'read', name);
   if (session.managed.has(`${type}/${name}`)) return;
   if (await resource.read(session, { field: 'name', value: name }))
     throw new Error(`${name} already exists; import it, or choose another name`);

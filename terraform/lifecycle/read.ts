@@ -48,9 +48,14 @@ export async function refresh(session: Session, resource: Resource, stored: Stor
 }
 
 /** @param value a full name or a UUID */
-export async function lookUp(session: Session, resource: Resource, value: string): Promise<Named> {
+export async function lookUp(
+  session: Session,
+  resource: Resource,
+  value: string,
+  with_status = false,
+): Promise<Named> {
   for (const field of new Set(['name', resource.id_field] as const)) {
-    const found = await resource.read(session, { field, value });
+    const found = await resource.read(session, { field, value }, with_status);
     if (found) return found;
   }
   throw new Error(`there is no ${resource.type} named ${value}, or the token may not read it`);

@@ -6,6 +6,7 @@ import { parseRange, type Range, rangeText, united, without } from '../../src/co
 import { reservedRanges } from '../../src/config/networks/pool.ts';
 import { JobFailed } from '../cluster/jobs.ts';
 import { queryRow } from '../cluster/query.ts';
+import { needRight } from '../cluster/session.ts';
 import { blocks, integer, set, text, type Values } from '../model/attributes.ts';
 import { changedEntries, isEmpty } from '../model/compare.ts';
 import { byJobs, type Named, type Resource, tagChanges } from './resource.ts';
@@ -138,6 +139,15 @@ export const network: Resource<Network> = {
     };
   },
   ...actions,
+  async checkCreate(context, wanted) {
+    // A dry run cannot connect a network that does not exist yet.
+    if (wanted.group.length > 0) needRight(context.session, 'cluster', 'modify', wanted.name);
+    await actions.checkCreate(context, { ...wanted, group: [] });
+  },
+  async checkRemove({ session }, { name, group }) {
+    if (group.length > 0) needRight(session, 'cluster', 'modify', name);
+    needRight(session, 'network', 'remove', name);
+  },
   create: (context, wanted) =>
     actions.create(context, wanted).catch(async (error: unknown) => {
       // If only a connection has failed, the new network would be in the way of the next apply.

@@ -2,9 +2,9 @@
 
 import type { RightKind } from '../../src/config/access/api-token.ts';
 import type { OpInput } from '../../src/config/model.ts';
-import { dryRun, runJob, submitDryRun } from '../cluster/jobs.ts';
+import { dryRun, runJob } from '../cluster/jobs.ts';
 import type { Key } from '../cluster/query.ts';
-import type { Context, Session } from '../cluster/session.ts';
+import { type Context, needRight, type Session } from '../cluster/session.ts';
 import type { Attributes, Values } from '../model/attributes.ts';
 import { missingFrom } from '../model/compare.ts';
 
@@ -34,7 +34,7 @@ export interface Resource<T extends Named = Named> extends Actions<T> {
   /** `checkCreate` is useful even while these attributes are unknown. */
   readonly checks_without?: readonly string[];
   /** Resolves with the readable attributes, and with anything else that `update` needs. */
-  read(session: Session, key: Key): Promise<Named | null>;
+  read(session: Session, key: Key, with_status?: boolean): Promise<Named | null>;
 }
 
 /** Pure functions that return the opcodes of one job. */
@@ -50,12 +50,12 @@ async function check(context: Context, ops: readonly OpInput[]): Promise<void> {
   if (failure?.op === 0 && failure.code !== 'already_exists') throw failure;
 }
 
-export function byJobs<T>(opcodes: Opcodes<T>): Actions<T> {
+export function byJobs<T extends Named>(opcodes: Opcodes<T>): Actions<T> {
   return {
     checkCreate: (context, wanted) => check(context, opcodes.create(wanted)),
     checkUpdate: (context, present, wanted) => check(context, opcodes.update(present, wanted)),
     // Only the rights count, because the same apply may first remove what still uses the object.
-    checkRemove: async ({ session }, present) => void (await submitDryRun(session, opcodes.remove(present))),
+    checkRemove: async ({ session }, { name }) => needRight(session, 'cluster', 'modify', name),
     create: (context, wanted) => runJob(context, opcodes.create(wanted)).then(() => ({})),
     update: (context, present, wanted) => runJob(context, opcodes.update(present, wanted)),
     remove: (context, present) => runJob(context, opcodes.remove(present)),

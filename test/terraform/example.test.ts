@@ -9,7 +9,9 @@ import { createWorkspace } from '../../terraform/testing/workspace.ts';
 import { rows, waitUntil, withLab } from '../cluster/support.ts';
 import { assertFields, assertNoChanges, converge, imageFile, skein } from './support.ts';
 
-test('the example creates three guests, plans no change after a host is lost, and destroys them', async (t) => {
+test('the example creates three guests, plans no change after a host is lost, and destroys them', {
+  timeout: 300_000,
+}, async (t) => {
   const lab = await withLab(t, { hypervisor: 'kvm' });
   const workspace = await createWorkspace(lab);
   const { dir, tofu } = workspace;
@@ -27,6 +29,8 @@ test('the example creates three guests, plans no change after a host is lost, an
   assert.deepEqual(addresses.sort(), ['192.0.2.10', '192.0.2.11', '192.0.2.12']);
 
   const web = {
+    // These guests ignore the power button.
+    shutdown_timeout_s: 0,
     user_data: '#cloud-config\npassword: hidden\n',
     dns_servers: ['192.0.2.2'],
     hypervisor_parameters: { acpi: false },

@@ -33,6 +33,7 @@ export type Instance = Readonly<{
   min_memory_mib: number | null;
   vcpus?: number;
   running: boolean;
+  shutdown_timeout_s: number;
   disk_template?: string;
   disk: readonly Disk[];
   delete_disks: readonly string[];
@@ -76,6 +77,10 @@ export const attributes: Attributes = {
   min_memory_mib: integer('The least memory that ballooning leaves it. The default is `memory_mib`.'),
   vcpus: integer('The number of virtual CPUs.', { chosen: true }),
   running: flag('Whether it should run.', { default: true }),
+  shutdown_timeout_s: integer('How long the guest gets to shut down when it is stopped or destroyed.', {
+    default: 120,
+    unreadable: true,
+  }),
   deletion_protection: flag('Makes the provider refuse to destroy or replace it.', {
     default: false,
     unreadable: true,

@@ -2,7 +2,7 @@
 
 import { namesAllowed } from '../../../src/config/access/api-token.ts';
 import type { OpInput } from '../../../src/config/model.ts';
-import { dryRun, type JobFailed, submitDryRun } from '../../cluster/jobs.ts';
+import { dryRun, type JobFailed } from '../../cluster/jobs.ts';
 import { type Context, inTurn, type Session } from '../../cluster/session.ts';
 import type { Instance } from './attributes.ts';
 import { dryCreation } from './dry-creation.ts';
@@ -45,7 +45,8 @@ function withoutPending({ pending }: Session, wanted: Instance, present?: Instan
 /** The present instance is destroyed first, so a mistake must show now. It still has its name, addresses and capacity. */
 async function checkSuccessor(context: Context, wanted: Instance): Promise<void> {
   const { session } = context;
-  await submitDryRun(session, [creation(wanted)]);
+  // This job fails because the name is taken, but the cluster accepts it only with the necessary rights.
+  await dryRun(context, [creation(wanted)]);
   const pattern = namesAllowed(session.caller.rights, 'instance', 'create').find((each) =>
     each.includes('*'),
   );

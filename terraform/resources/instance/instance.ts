@@ -1,10 +1,12 @@
 /** `skein_instance`. */
 
+import { needRight } from '../../cluster/session.ts';
 import { byJobs, type Resource } from '../resource.ts';
 import { attributes, type Instance, status } from './attributes.ts';
 import { checkCreate, checkUpdate } from './checks.ts';
-import { changes, creation } from './opcodes.ts';
+import { changes, creation, removal } from './opcodes.ts';
 import { readInstance } from './read.ts';
+import { remove } from './remove.ts';
 
 export const instance: Resource<Instance> = {
   type: 'skein_instance',
@@ -18,8 +20,10 @@ export const instance: Resource<Instance> = {
   ...byJobs<Instance>({
     create: (wanted) => [creation(wanted)],
     update: changes,
-    remove: ({ id }) => [{ OP_ID: 'OP_INSTANCE_REMOVE', instance_name: id }],
+    remove: (present) => [removal(present)],
   }),
+  remove,
   checkCreate,
   checkUpdate,
+  checkRemove: async ({ session }, { name }) => needRight(session, 'instance', 'remove', name),
 };

@@ -106,7 +106,7 @@ export function changes(present: Instance, wanted: Instance): OpInput[] {
   const stops = present.running && !wanted.running;
   const present_tags = [...tagsOf(present), ...(stops && present.is_stopped_by_drain ? [drain_tag] : [])];
   return [
-    stops && op('SHUTDOWN'),
+    stops && op('SHUTDOWN', { timeout: wanted.shutdown_timeout_s }),
     // Growth addresses a disk by its position, so it comes before any removal.
     ...growth.map((params) => op('GROW_DISK', params)),
     !isEmpty(settings) && op('SET_PARAMS', settings),
@@ -115,4 +115,8 @@ export function changes(present: Instance, wanted: Instance): OpInput[] {
     differs('name') && op('RENAME', { new_name: wanted.name }),
     !present.running && wanted.running && op('STARTUP'),
   ].filter((each) => each !== false);
+}
+
+export function removal({ id, shutdown_timeout_s }: Instance): OpInput {
+  return { OP_ID: 'OP_INSTANCE_REMOVE', instance_name: id, shutdown_timeout: shutdown_timeout_s };
 }

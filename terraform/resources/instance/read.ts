@@ -17,15 +17,17 @@ import type { Named } from '../resource.ts';
 import { drain_tag, isRuleTag, rule_prefix, type Slot } from './attributes.ts';
 
 const texts = ['uuid', 'name', 'description', 'os', 'admin_state', 'disk_template', 'hypervisor'] as const;
-const status = ['pnode', 'pnode.group', 'status', 'addresses', 'guest_addresses'] as const;
+const place = ['pnode', 'pnode.group', 'addresses'] as const;
+/** The node has to fetch these from the leader. */
+const live = ['status', 'guest_addresses'] as const;
 const numbers = ['be/maxmem', 'be/minmem', 'be/vcpus'] as const;
 const names = ['tags', 'disk.names', 'disk.uuids', 'nic.names', 'nic.uuids'] as const;
 const lists = ['disk.sizes', 'nic.macs', 'nic.networks.names', 'nic.addresses', 'custom_nicparams'] as const;
 const params = ['custom_hvparams', 'custom_osparams'] as const;
-const fields = [...texts, ...status, ...numbers, ...names, ...lists, ...params];
+const fields = [...texts, ...place, ...numbers, ...names, ...lists, ...params];
 
 type Having<Fields extends readonly string[], T> = Readonly<Record<Fields[number], T>>;
-type Row = Having<typeof fields, unknown> &
+type Row = Having<typeof fields | typeof live, unknown> &
   Having<typeof texts, string> &
   Having<typeof names, string[]> &
   Having<typeof lists, unknown[]> &
@@ -69,8 +71,8 @@ function systemOf({ os, custom_osparams: own }: Row): Values {
   };
 }
 
-export async function readInstance(session: Session, key: Key): Promise<Named | null> {
-  const row = await queryRow<Row>(session, 'instance', fields, key);
+export async function readInstance(session: Session, key: Key, with_status = false): Promise<Named | null> {
+  const row = await queryRow<Row>(session, 'instance', with_status ? [...fields, ...live] : fields, key);
   if (row === null) return null;
   const is_stopped_by_drain = row.tags.includes(drain_tag);
   return {
