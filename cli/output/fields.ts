@@ -18,7 +18,7 @@ const default_fields = {
   export: ['node', 'export'],
   os: ['name'],
   snapshot: ['instance', 'name', 'ctime', 'status', 'size', 'consistency', 'nodes'],
-  schedule: ['name', 'target', 'when', 'selection', 'keep', 'next_run', 'last_status'],
+  schedule: ['name', 'target', 'at', 'selection', 'keep', 'next_run', 'last_status', 'when'],
   image: ['name', 'format', 'size', 'disk_size', 'nodes'],
   extstorage: ['name', 'valid', 'dtotal', 'dfree'],
   lock: ['name', 'mode', 'owner', 'pending'],

@@ -44,7 +44,7 @@ test('a schedule runs once each time, across a change of leader, and deletes old
   const left = await ids('web');
   assert.deepEqual([left.length, left.includes(oldest!), (await ids('db')).length], [2, false, 1]);
   await skein('backup verify web --target nas');
-  const listed = await skein('backup schedule list -o +at');
+  const listed = await skein('backup schedule list');
   t.diagnostic(`${added}${listed}`);
-  assert.match(listed, /often +nas +every minute \(\S+\) +tag=nightly +last=2 .* success +\* \* \* \* \*/);
+  assert.match(listed, /often +nas +\* \* \* \* \* +tag=nightly +last=2 .* success +every minute \(\S+\)/);
 });
