@@ -49,21 +49,27 @@ async function compare(context: BenchContext, lab: Lab): Promise<void> {
   writeFileSync(join(dir, 'batch.json'), JSON.stringify(names.map((name) => ({ name, ...settings }))));
   const batch = measureSeries(context, 'terraform/batch-create', 'ms');
   const apply = measureSeries(context, 'terraform/apply', 'ms');
+  const saved = measureSeries(context, 'terraform/apply of a saved plan', 'ms');
   for (let round = 0; round < context.trials; round++) {
     context.signal.throwIfAborted();
     batch.add(await timed(() => skein('instance', 'batch-create', 'batch.json')));
     for (const name of names) await skein('instance', 'remove', '--force', name);
+    await tofu('plan', '-out=saved');
+    saved.add(await timed(() => tofu('apply', 'saved')));
+    await tofu('destroy', '-auto-approve');
     apply.add(await timed(() => tofu('apply', '-auto-approve')));
     await tofu('destroy', '-auto-approve');
   }
-  const ratio = apply.emit('including its plan') / batch.emit();
-  emitRatio(context, 'terraform/apply to batch-create', ratio, { kind: 'below', value: 1.5 });
+  const batch_ms = batch.emit();
+  const goal = { kind: 'below', value: 1.5 } as const;
+  emitRatio(context, 'terraform/saved plan to batch-create', saved.emit() / batch_ms, goal);
+  emitRatio(context, 'terraform/apply to batch-create', apply.emit('including its plan') / batch_ms, goal);
 }
 
 export const terraform: Figure = {
   name: 'terraform',
   summary: 'creating 20 fake instances with OpenTofu, and with instance batch-create',
   root: false,
-  needs: [['tofu', 'opentofu']],
+  needs: [['tofu', 'opentofu # or install it from conda-forge']],
   run: (context) => withLab((lab) => compare(context, lab), 'fake', false),
 };

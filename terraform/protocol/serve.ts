@@ -39,9 +39,9 @@ function register(server: Server, prefix: string, service: protobuf.Service, met
 }
 
 function followParent(): void {
-  // Ctrl-C reaches the whole process group. Terraform then calls StopProvider, and still needs the answers.
+  // These signals reach the whole process group. Terraform then calls StopProvider, and still needs the answers.
   process.on('SIGINT', () => undefined);
-  process.on('SIGTERM', () => process.exit(1));
+  process.on('SIGTERM', () => undefined);
   const parent = process.ppid;
   setInterval(() => process.ppid === parent || process.exit(1), 1_000).unref();
 }
