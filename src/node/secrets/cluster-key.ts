@@ -7,7 +7,7 @@
  * The key is made with the first secret, or when a domain secret is first needed, in one entry with all that may read it, and never replaced: what was sealed to
  * it would be lost. A node that joins later is given it by the first that has it.
  */
-import { createHash, createHmac } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import {
@@ -174,7 +174,8 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
     unseal: (text) => needSealer().unseal(privateKey(), text),
     async deriveSecret(purpose) {
       await needPublicKey();
-      return createHmac('sha256', privateKey()).update(purpose).digest();
+      // SHA-3 has no length extension, so it needs no HMAC around a key of fixed length.
+      return createHash('sha3-256').update(privateKey()).update(purpose).digest();
     },
     wake,
     stop() {
