@@ -325,7 +325,7 @@ export function giveTo(
 }
 
 /** The epoch of the next owner: no copy was ever started under it. */
-function nextEpoch({ owner, last_epoch }: Pick<Instance, 'owner' | 'last_epoch'>): number {
+export function nextEpoch({ owner, last_epoch }: Pick<Instance, 'owner' | 'last_epoch'>): number {
   return Math.max(owner.epoch, last_epoch ?? 0) + 1;
 }
 

@@ -28,6 +28,7 @@ import {
   needInstance,
   refOf,
 } from '../common/lookup.ts';
+import { needLastReplica } from './last-replica.ts';
 import { waitForSync } from './secondary-replica.ts';
 import { fitGrownDisk, hasWholeExtents } from './whole-volumes.ts';
 
@@ -80,6 +81,7 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
         disk: { template, spec: { ...spec, size } },
       });
     }
+    if (plan.asks_primary) await needLastReplica(ctx, facts, owner.node);
     if (size > spec.size)
       await ctx.commit('grow', [
         { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk, size },
@@ -147,6 +149,8 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     disk: found.spec.uuid,
     size,
     nodes,
+    // Identical replicas grow alike, and stay in sync. The plan of an older version lacks this field.
+    asks_primary: mirror !== undefined && mirror.even === undefined && !facts.forthcoming,
     shared:
       templateOf(disk_template).pool === 'shared-dir' && !facts.forthcoming
         ? { directory: dirname(String(found.spec.logical_id[1])), more_mib: size - before }

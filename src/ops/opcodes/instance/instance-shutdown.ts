@@ -3,13 +3,23 @@
  * if the guest cannot be stopped now.
  */
 
+import type { Command } from '../../../config/commands.ts';
+import { usesDiskGate } from '../../../config/disk-templates.ts';
+import { nextEpoch } from '../../../config/instances/apply-instance.ts';
 import type { Evidence } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, nullable, oneOf, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
-import { type InstanceFacts, instance_ref, instanceFacts, instanceLocks, refOf } from '../common/lookup.ts';
+import {
+  type InstanceFacts,
+  instance_ref,
+  instanceFacts,
+  instanceLocks,
+  needInstance,
+  refOf,
+} from '../common/lookup.ts';
 import { commitAdminState, stopGuest } from './instance-steps.ts';
 
 const parse = parser({
@@ -91,13 +101,34 @@ async function runs(ctx: RunContext, { owner, uuid, hypervisor }: InstanceFacts)
 }
 
 /**
+ * A new epoch leaves only the owner's replicas in sync, so the instance could not leave its dead node. No guest runs in that
+ * epoch, so these commands, in the same log entry, put the other replicas back.
+ */
+function keepInSync(ctx: RunContext, uuid: string): readonly Command[] {
+  const instance = needInstance(ctx.state, uuid);
+  if (!usesDiskGate(instance.disk_template)) return [];
+  return instance.disks.flatMap((disk): Command[] => {
+    const mirror = ctx.state.get('disks', disk)?.mirror;
+    if (mirror === undefined || mirror.even || mirror.in_sync.length < 2) return [];
+    const epochs = { if_epoch: nextEpoch(instance), if_disk_epoch: mirror.epoch + 1 };
+    return [{ type: 'mirror-in-sync', time: ctx.wall(), uuid, disk, ...epochs }];
+  });
+}
+
+/**
  * The node is lost: its guests count as stopped, but one that its keeper froze would be resumed when the node comes back
  * and finds it still its own. Under a new epoch the node ends it instead. Of an earlier boot nothing is left to be ended.
  */
 async function endWithNode(ctx: RunContext, facts: InstanceFacts): Promise<void> {
-  const { uuid, owner, node_boot, proof } = await ctx.learn('after-loss', () => {
+  const {
+    uuid,
+    owner,
+    node_boot,
+    proof,
+    in_sync = [],
+  } = await ctx.learn('after-loss', () => {
     const now = instanceFacts(ctx.state, facts.uuid);
-    return { ...now, proof: ctx.ports.evidence(now.owner.node) };
+    return { ...now, proof: ctx.ports.evidence(now.owner.node), in_sync: keepInSync(ctx, now.uuid) };
   });
   if (owner.boot === node_boot) {
     const text = `node ${facts.node_name} was lost when job ${ctx.job} stopped it`;
@@ -114,6 +145,7 @@ async function endWithNode(ctx: RunContext, facts: InstanceFacts): Promise<void>
         boot: node_boot,
         evidence,
       },
+      ...in_sync,
     ]);
   }
   await ctx.log(

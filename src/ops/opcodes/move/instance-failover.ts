@@ -10,6 +10,7 @@
 
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
 import type { Command } from '../../../config/commands.ts';
+import { isReplicated } from '../../../config/disk-templates.ts';
 import { doubtedCopy } from '../../../config/disks/apply-mirror.ts';
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
 import { loggedLease } from '../../../config/ha/fencing.ts';
@@ -44,6 +45,7 @@ import {
   needNode,
   refOf,
 } from '../common/lookup.ts';
+import { needLastReplica } from '../disk/last-replica.ts';
 import { stopGuest } from '../instance/instance-steps.ts';
 import { repairMayMove, startSomewhere } from './failover-start.ts';
 import { keptSource, prepareKeptDisks } from './from-kept-replica.ts';
@@ -98,6 +100,8 @@ interface Plan {
   readonly needs?: Needs;
   /** Another node will do if the target lacks something. */
   readonly may_choose?: boolean;
+  /** The target must answer, although no guest is to run there. */
+  readonly asks_target?: true;
 }
 
 export const instanceFailover: Opcode<FailoverParams> = {
@@ -143,6 +147,7 @@ export const instanceFailover: Opcode<FailoverParams> = {
     ctx.foretell({ target: target.uuid });
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
+    if (plan.asks_target) await needLastReplica(ctx, facts, target.uuid);
     const owner = await changeOwner(ctx, plan, given);
     // The log says who owns it now; going back would be another failover.
     ctx.pointOfNoReturn();
@@ -207,6 +212,7 @@ async function makePlan(ctx: RunContext, given: FailoverParams, passed: PassedOv
     ...(chosen && { doubted: true }),
     ...(kept && { added_since_kept: kept.added }),
     ...(facts.admin_state === 'up' && { needs: needsOn(state, facts.uuid, target.uuid, held_mib) }),
+    ...(facts.admin_state !== 'up' && isReplicated(facts.disk_template) && { asks_target: true }),
     may_choose: !chosen && (given.skein_repair ? repairMayMove(ctx, facts.uuid) : named === null),
   };
 }

@@ -1,0 +1,29 @@
+/** Guards the changes after which only one node has an instance's disks in sync. */
+
+import type { RunContext } from '../../engine/op-context.ts';
+import { OpError } from '../../types.ts';
+import { type InstanceFacts, needNode } from '../common/lookup.ts';
+
+/**
+ * Asks that node just before the change, because a dead host looks healthy until the failover timeout has passed.
+ * @throws OpError if it is down
+ */
+export async function needLastReplica(
+  ctx: RunContext,
+  { uuid, name, hypervisor }: InstanceFacts,
+  node: string,
+): Promise<void> {
+  const answer = await ctx.step(
+    'answers',
+    node,
+    'instance.state',
+    { instance: uuid, hypervisor },
+    { tolerate_lost: true },
+  );
+  if (answer !== null) return;
+  throw new OpError(
+    'OpPrereqError',
+    `instance ${name} was not changed: the change would leave only one replica in sync, and its node was lost (${needNode(ctx.state, node).name}); try again after a failover, or when the node is back`,
+    'wrong_state',
+  );
+}
