@@ -12,9 +12,9 @@ const disk = (name, size_mib = 10, previous_name = null) => ({ name, previous_na
 const vm = (values = {}) =>
   complete(attributes, { id: 'u', name: 'vm', image: 'one', disk: [disk('a'), disk('b')], ...values });
 
-function opsFor(wanted, is_named = true) {
+function opsFor(wanted, is_named = true, present = {}) {
   const slots = { nic: [], disk: ['a', 'b'].map((name) => ({ name, uuid: `uuid-${name}`, is_named })) };
-  return changes({ ...vm(), slots }, vm(wanted));
+  return changes({ ...vm(present), slots }, vm(wanted));
 }
 
 test('the image is the only attribute that replaces an instance', () => {
@@ -56,6 +56,11 @@ test('a disk is deleted only if it has no block and is listed', () => {
   assert.deepEqual(opsFor({ delete_disks: ['a'] }), []);
   assert.throws(() => opsFor({ disk: [disk('a'), disk('c')] }), /disk b of vm has no disk block/);
   assert.throws(() => opsFor({ disk: [disk('b', 10, 'a')] }), /disk a of vm has no disk block/);
+});
+
+test('an old entry of delete_disks does not delete a later disk with the same name', () => {
+  const listed = { delete_disks: ['b'] };
+  assert.throws(() => opsFor({ disk: [disk('a')], ...listed }, false, listed), /from an earlier apply/);
 });
 
 test('ambiguous names and fractions are refused', () => {

@@ -29,15 +29,15 @@ export function planChange(
   const planned = planValues(attributes, prior?.state ?? null, config);
   if (prior === null) return { planned, replace: [] };
   const { state, memo } = prior;
-  const replace: string[] = [];
-  for (const key of changedKeys(attributes, state, planned)) {
-    const { origin, replaces } = attributes[key]!;
-    if (replaces && !(origin && memo.imported)) replace.push(key);
-    else if (origin)
+  const changed = changedKeys(attributes, state, planned);
+  const replace = changed.filter(
+    (key) => attributes[key]!.replaces && !(attributes[key]!.origin && memo.imported),
+  );
+  for (const key of changed)
+    if (attributes[key]!.origin && replace.length === 0)
       warn(
         `the new value of ${key} is only recorded; it takes effect when ${state.name} is replaced (-replace)`,
       );
-  }
   // Terraform would carry out the replacement even if the value turned out to be the same.
   const unknown = replace.find((key) => hasUnknown(planned[key]));
   if (unknown && 'deletion_protection' in attributes)

@@ -92,10 +92,13 @@ export const attributes: Attributes = {
     ...device,
     size_mib: integer('Its size, which can only grow.', { required: true }),
   }),
-  delete_disks: set('The disks that may be deleted with their data when they have no block.', {
-    default: [],
-    unreadable: true,
-  }),
+  delete_disks: set(
+    'The disks that may be deleted with their data when they have no block. An entry counts only in the apply that adds it.',
+    {
+      default: [],
+      unreadable: true,
+    },
+  ),
   nic: blocks('A network interface.', {
     ...device,
     network: text('The name of its network.'),

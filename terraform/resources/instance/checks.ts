@@ -5,6 +5,7 @@ import type { OpInput } from '../../../src/config/model.ts';
 import { dryRun, type JobFailed } from '../../cluster/jobs.ts';
 import { type Context, inTurn, type Session } from '../../cluster/session.ts';
 import type { Instance } from './attributes.ts';
+import { diskChanges } from './devices.ts';
 import { dryCreation } from './dry-creation.ts';
 import { changes, creation, hasCloudInitData } from './opcodes.ts';
 
@@ -84,6 +85,9 @@ function mayBeResolved(ops: readonly OpInput[], { op, code }: JobFailed): boolea
 export async function checkUpdate(context: Context, present: Instance, wanted: Instance): Promise<void> {
   if (!wanted.cloud_init && hasCloudInitData(wanted))
     context.warn(`${wanted.name} needs cloud_init = true to get its SSH keys, user data and name servers`);
+  // Terraform shows the blocks by position, so its own plan may seem to delete another disk.
+  for (const { name, size_mib } of diskChanges(present, wanted).deleted)
+    context.warn(`disk ${name} of ${present.name} (${size_mib} MiB) will be deleted with its data`);
   const ops = changes(present, withoutPending(context.session, wanted, present));
   const { failure, warnings } = await dryRun(context, ops);
   if (failure && !mayBeResolved(ops, failure)) report(context, failure);

@@ -51,7 +51,7 @@ export const newDisk = ({ name, size_mib }: Disk): Values => ({ name, size: size
 export function diskChanges(
   present: Instance,
   wanted: Instance,
-): { changes: DeviceChange[]; growth: Values[] } {
+): { changes: DeviceChange[]; growth: Values[]; deleted: Disk[] } {
   const pairs = pairsOf(present.slots.disk, present.disk, wanted.disk);
   for (const { before, after } of pairs) {
     const disk = `disk ${before.name} of ${present.name}`;
@@ -59,13 +59,18 @@ export function diskChanges(
       throw new Error(
         `${disk} has no disk block. To keep it, add a block with this name or previous_name. To delete it with its data, list it in delete_disks`,
       );
+    if (after === undefined && present.delete_disks.includes(before.name))
+      throw new Error(
+        `${disk} has no disk block, and its entry in delete_disks is from an earlier apply, which may have meant another disk. Apply a block for it without that entry first`,
+      );
     if (after !== undefined && after.size_mib < before.size_mib)
       throw new Error(`${disk} cannot shrink from ${before.size_mib} MiB to ${after.size_mib} MiB`);
   }
   const growth = pairs.flatMap(({ before, after = before }, disk) =>
     after.size_mib > before.size_mib ? [{ disk, amount: after.size_mib, absolute: true }] : [],
   );
-  return { changes: changesOf(pairs, wanted.disk, newDisk, () => ({})), growth };
+  const deleted = pairs.flatMap(({ before, after }) => (after ? [] : before));
+  return { changes: changesOf(pairs, wanted.disk, newDisk, () => ({})), growth, deleted };
 }
 
 const linkOf = ({ mode, link, vlan }: Nic): Values => ({ mode, link, vlan });
