@@ -36,6 +36,10 @@ test('an administrator changes settings and node groups', { skip: no_browser }, 
   await page.getByText('Enter a whole number from 1 to 1000.').waitFor();
   await field('Concurrent jobs').fill('33');
   await field('Require authentication').selectOption('Yes');
+  await field('MAC prefix').fill('01:00:00');
+  await press('Save');
+  await page.locator('.hint.invalid', { hasText: 'multicast' }).waitFor();
+  await field('MAC prefix').fill('aa:00:01');
   await check('cluster-settings-dialog');
   await confirm(page, 'Save');
   await card('General').getByText('33').waitFor();
@@ -48,6 +52,9 @@ test('an administrator changes settings and node groups', { skip: no_browser }, 
   await press('Use the fast profile');
   assert.equal(await field('Lease (seconds)').inputValue(), '3.5');
   await press('Use the default profile');
+  await field('Lease (seconds)').fill('1');
+  await press('Save');
+  await page.getByText('Enter at least three times the heartbeat interval.').waitFor();
   await field('Lease (seconds)').fill('12');
   await check('ha-settings-dialog');
   await confirm(page, 'Save');

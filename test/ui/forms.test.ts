@@ -88,6 +88,7 @@ test('a job is titled by its main step and the name of its instance', () => {
     'Reinstall instance: web1 (and 1 more)',
   );
   assert.equal(jobTitle(['NODE_EVACUATE(n1)'], { is_drain: true }), 'Drain node: n1');
+  assert.equal(jobTitle(['INSTANCE_CREATE(a)'], { is_dry_run: true }), 'Create instance (dry run): a');
 });
 
 test('a problem of several disks is stated once', () => {

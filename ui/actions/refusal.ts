@@ -9,8 +9,8 @@ const patterns = [
   /^(?:Invalid body parameters: )?(?<param>[\w.]+): (?<text>.*)$/s,
 ];
 
-/** A parameter's name in the API, or a pattern for errors that do not begin with that name. */
-export type ParamMatch = string | RegExp;
+/** A parameter's name in the API, or a pattern for errors that do not begin with that name. A pattern may have its own text. */
+export type ParamMatch = string | RegExp | { readonly pattern: RegExp; readonly text: string };
 
 const asSentence = (text: string): string =>
   text.replace(/^[a-z]+ /, (word) => word.charAt(0).toUpperCase() + word.slice(1)).replace(/(?<![.?])$/, '.');
@@ -24,6 +24,7 @@ export const refusalText = (message: string): string =>
 
 /** Returns what the field for this parameter shows, or null if the error is about something else. */
 export function fieldError(message: string, param: ParamMatch): string | null {
+  if (typeof param === 'object' && 'pattern' in param) return param.pattern.test(message) ? param.text : null;
   const named = patterns.map((pattern) => pattern.exec(message)?.groups).find(Boolean);
   const path = named?.['param']?.replaceAll(' ', '_').split('.') ?? [];
   if (typeof param !== 'string')

@@ -144,7 +144,11 @@ export function useJob(id: number): LiveJob {
 
 /** The error of a job that failed its first checks and so changed nothing. Otherwise null. */
 export async function jobRefusal(id: number): Promise<string | null> {
-  const job = await get<{ opresult: unknown[] }>(`/2/jobs/${id}`).catch(() => null);
+  const job = await get<{ opresult: unknown[]; summary: string[] }>(`/2/jobs/${id}`).catch(() => null);
   const first = job?.opresult[0];
-  return Array.isArray(first) && first[0] === 'OpPrereqError' ? failureText(String(first[1]?.[0])) : null;
+  // The nodes try a backup target's settings before they are stored.
+  const only_tried = /^BACKUP_TARGET_(ADD|SET_PARAMS)/.test(job?.summary[0] ?? '');
+  return Array.isArray(first) && (first[0] === 'OpPrereqError' || only_tried)
+    ? failureText(String(first[1]?.[0]))
+    : null;
 }

@@ -18,7 +18,7 @@ export const target_kinds: Readonly<Record<string, string>> = {
 };
 
 const location_hints: Readonly<Record<string, string>> = {
-  shared: 'Every node must have the share mounted at this path.',
+  shared: 'Every node must have the share mounted. The directory is created if it is missing.',
   local: 'Give it a disk of its own. The backups are lost if that disk is.',
   s3: 'For example https://s3.example.org/bucket/prefix. The bucket must exist.',
 };
@@ -36,11 +36,19 @@ function useS3Fields(old?: Target) {
   const fields = (
     <>
       <TextField label="Region" value={region} param="region" required />
-      <TextField label="Access key" value={key} param="access_key" required />
+      <TextField
+        label="Access key"
+        value={key}
+        param={['access_key', { pattern: /InvalidAccessKeyId/, text: 'The server does not know this key.' }]}
+        required
+      />
       <PasswordField
         label="Secret key"
         value={secret}
-        param="s3_key_secret"
+        param={[
+          's3_key_secret',
+          { pattern: /SignatureDoesNotMatch/, text: 'The server refused this secret key.' },
+        ]}
         hint={unchanged && 'Leave it empty to keep the stored key.'}
       />
       {!unchanged && (

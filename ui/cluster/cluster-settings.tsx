@@ -45,7 +45,7 @@ function SettingField({ setting, initial, typed }: Entry) {
     value: typed,
     hint: help,
     error,
-    param: key ?? name,
+    param: [key ?? name, setting.refusal ?? []].flat(),
   };
   const choices = choicesOf(setting);
   if (choices)

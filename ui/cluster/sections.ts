@@ -43,8 +43,8 @@ export const cluster_sections: readonly Section[] = [
       parameter('require_authentication', 'Require authentication'),
       parameter('candidate_pool_size', 'Voting nodes'),
       parameter('max_running_jobs', 'Concurrent jobs'),
-      parameter('enabled_hypervisors', 'Hypervisors'),
-      parameter('mac_prefix', 'MAC prefix'),
+      parameter('enabled_hypervisors', 'Hypervisors', { refusal: /hypervisor/ }),
+      parameter('mac_prefix', 'MAC prefix', { refusal: /MAC prefix/ }),
     ],
   },
   {
@@ -67,7 +67,7 @@ export const cluster_sections: readonly Section[] = [
   {
     title: 'Storage',
     settings: [
-      parameter('enabled_disk_templates', 'Disk templates'),
+      parameter('enabled_disk_templates', 'Disk templates', { refusal: /template/ }),
       parameter('file_storage_dir', 'Local directory'),
       parameter('shared_file_storage_dir', 'Shared directory'),
       parameter('volume_group_name', 'Volume group'),
@@ -91,6 +91,10 @@ export const timing_section: Section = {
   settings: [
     ha('renew_ms', 'Heartbeat interval', { help: 'How often each node renews its lease.' }),
     ha('lease_ms', 'Lease', {
+      refusal: {
+        pattern: /three times renew_ms/,
+        text: 'Enter at least three times the heartbeat interval.',
+      },
       help: 'A node that is cut off pauses its guests within this time. It is at least three heartbeats.',
     }),
     ha('guard_slack_ms', 'Time to freeze guests'),

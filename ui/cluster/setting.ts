@@ -1,6 +1,7 @@
 /** One setting of the cluster: how its value is shown and typed, and the action that changes it. Pure. */
 import type { ValueType } from '../../src/config/value-types.ts';
 import { type Action, keyValues } from '../actions/action.ts';
+import type { ParamMatch } from '../actions/refusal.ts';
 import { parseSize, sizeText } from '../actions/sizes.ts';
 
 export type Value = string | number | boolean | readonly string[];
@@ -17,6 +18,8 @@ export interface Setting {
   readonly type: ValueType;
   readonly unit?: 'ms' | 'mib' | undefined;
   readonly fallback: Value;
+  /** Recognizes an error about it that does not begin with its name. */
+  readonly refusal?: ParamMatch;
   /** What a user reads in place of each choice. */
   readonly words?: Readonly<Record<string, string>>;
 }

@@ -13,7 +13,10 @@ import { beginUpload, fingerprintOf, transfer, type Upload, uploadUrl } from './
 const checksum_hint = 'Optional. The image is refused unless the file has this checksum.';
 
 const suggestedName = (file: File | undefined): string =>
-  (file?.name ?? '').replace(/(\.[a-z]\w{1,4}){1,2}$/i, '').replace(/[^\w.+-]+/g, '-');
+  (file?.name ?? '')
+    .replace(/(\.[a-z]\w{1,4}){1,2}$/i, '')
+    .replace(/[^\w.+-]+/g, '-')
+    .replace(/^-+|-+$/g, '');
 
 function FileField({ onChoose }: { readonly onChoose: (file: File | undefined) => void }) {
   const id = useId();
@@ -105,7 +108,7 @@ export function FinishDialog({ upload }: { readonly upload: Upload }) {
   return (
     <ActionDialog
       action={{
-        title: `Start adding ${upload.name}`,
+        title: `Submit ${upload.name} to the catalog`,
         verb: 'Add',
         commands: [],
         jobs: [],

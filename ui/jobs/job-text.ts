@@ -6,13 +6,17 @@ interface TitleFacts {
   readonly names?: ReadonlyMap<string, string>;
   /** A drain has the same opcode as an evacuation. */
   readonly is_drain?: boolean;
+  readonly is_dry_run?: boolean;
 }
 
 /** Turns `INSTANCE_CREATE(web1)` into "Create instance: web1". A shutdown that only prepares another step is not the title. */
-export function jobTitle(summary: readonly string[], { names, is_drain }: TitleFacts = {}): string {
+export function jobTitle(
+  summary: readonly string[],
+  { names, is_drain, is_dry_run }: TitleFacts = {},
+): string {
   const main = summary.find((op) => !op.startsWith('INSTANCE_SHUTDOWN')) ?? summary[0] ?? '';
   const [, id = main, subject] = /^(\w+)\((.*)\)$/.exec(main) ?? [];
-  const action = is_drain ? 'Drain node' : (op_titles[id] ?? id);
+  const action = `${is_drain ? 'Drain node' : (op_titles[id] ?? id)}${is_dry_run ? ' (dry run)' : ''}`;
   const title = subject ? `${action}: ${names?.get(subject) ?? subject}` : action;
   return summary.length > 1 ? `${title} (and ${summary.length - 1} more)` : title;
 }

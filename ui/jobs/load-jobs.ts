@@ -14,6 +14,7 @@ export interface JobRow {
   readonly names: ReadonlyMap<string, string>;
   readonly status: string;
   readonly summary: readonly string[];
+  readonly dry_run: boolean;
   readonly submitter: string | null;
   readonly received_ts: Timestamp;
   readonly start_ts: Timestamp;
@@ -22,7 +23,16 @@ export interface JobRow {
 
 type Untitled = Omit<JobRow, 'title' | 'names'>;
 
-const fields = ['id', 'status', 'summary', 'submitter', 'received_ts', 'start_ts', 'end_ts'] as const;
+const fields = [
+  'id',
+  'status',
+  'summary',
+  'dry_run',
+  'submitter',
+  'received_ts',
+  'start_ts',
+  'end_ts',
+] as const;
 const max_filter_values = 50;
 
 /** Selects the rows with one of these values, or all rows if there are too many values for a filter. */
@@ -57,7 +67,7 @@ export async function loadJobs(filter: readonly unknown[] | null = null): Promis
     .map((job) => ({
       ...job,
       names,
-      title: jobTitle(job.summary, { names, is_drain: drains.includes(job.id) }),
+      title: jobTitle(job.summary, { names, is_dry_run: job.dry_run, is_drain: drains.includes(job.id) }),
     }))
     .sort((a, b) => b.id - a.id);
 }

@@ -132,8 +132,7 @@ export function OverviewPage() {
             {!health.require_authentication && (
               <p class="muted">
                 The cluster does not require authentication for reading, so limited rights hide no nodes,
-                instances or jobs. To require it, run{' '}
-                <code>skein cluster modify --require-authentication yes</code>.
+                instances or jobs. You can require it in the <a href={href('settings')}>cluster settings</a>.
               </p>
             )}
             <Grid>

@@ -19,7 +19,8 @@ export function userDataOf(text: string, password: string): string {
 
 export function passwordProblem(text: string, password: string): string | null {
   if (password === '' || text.trim() === '') return null;
-  if (/^["']?(password|chpasswd)["']?\s*:/m.test(text)) return 'The user data already sets a password.';
+  if (/^["']?(password|chpasswd)["']?\s*:/m.test(text))
+    return 'The user data already has password or chpasswd, so set the password there.';
   const first_setting = text.split('\n').find((line) => !/^\s*(#|---|$)/.test(line));
   const can_append =
     /^\s*#cloud-config\s*(\n|$)/.test(text) && /^\w/.test(first_setting ?? 'none') && !/^\.\.\./m.test(text);

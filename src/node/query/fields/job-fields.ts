@@ -133,6 +133,9 @@ export const job_fields: readonly Field<JobRow>[] = [
     'Whether cancellation was requested',
     (job) => job.cancel_requested,
   ),
+  field('dry_run', 'DryRun', 'bool', 'Whether the job only checks its request', ({ ops }) =>
+    ops.every(({ input }) => input['dry_run'] === true),
+  ),
   field('hold', 'Hold', 'text', 'Reason why the job is paused', ({ hold }) => hold ?? null),
   field('locks', 'Locks', 'other', 'Locks that the job holds while it runs', ({ locks }) => locks),
   field('reason', 'Reason', 'other', 'Reason trail: who submitted the job, and why', ({ reason }) => reason),

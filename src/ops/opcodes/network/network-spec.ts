@@ -22,5 +22,7 @@ export function readMacPrefix(given: string | null): string | null {
     .join(':');
   const wrong = checkMacPrefix(prefix);
   if (wrong !== null) throw wrongInput(wrong);
+  if (Number.parseInt(prefix, 16) % 2 === 1)
+    throw wrongInput(`${prefix} is not a valid MAC prefix: an odd first byte gives multicast addresses`);
   return prefix;
 }
