@@ -110,12 +110,11 @@ async function checkStorage(
   new_disks: readonly PlacedDisk[],
 ): Promise<void> {
   const what = { hypervisor, disk_template: new_disks[0]!.template, os: '', memory_mib: 0 };
-  const { problems } = await ctx.step(name, node, 'node.check', {
-    ...what,
-    hvparams: {},
-    nics: [],
-    new_disks,
-  });
+  const args = { ...what, hvparams: {}, nics: [], new_disks };
+  const answer = await ctx.step(name, node, 'node.check', args, { tolerate_lost: name === 'check-second' });
+  const problems = answer?.problems ?? [
+    'it is down; wait for it, or use another secondary node (skein instance replace-disks)',
+  ];
   if (problems.length === 0) return;
   throw new OpError(
     'OpPrereqError',

@@ -152,9 +152,12 @@ async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts, skip_lo
     );
     if (left().length === 0) return null;
     const names = [...new Set(left())].map((node) => ctx.state.get('nodes', node)?.name ?? node);
+    const outcome = skip_lost
+      ? 'remain there; skein cluster verify lists them when the node is back'
+      : `are not removed yet and will be when the node is reachable; to remove the instance anyway: skein instance remove --ignore-failures ${name}`;
     throw new OpError(
       'OpExecError',
-      `the replicas of instance ${name} on ${names.join(' and ')} are not removed yet and will be when the node is reachable; to remove the instance anyway: skein instance remove --ignore-failures ${name}`,
+      `the replicas of instance ${name} on ${names.join(' and ')} ${outcome}`,
       'environment_error',
     );
   });
