@@ -1,43 +1,15 @@
 /** Finds the mistakes for which a guest would ignore its user data. This file and its YAML parser are loaded only when needed. */
 
 import { gunzipSync } from 'node:zlib';
-import { isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml';
 import { cloud_init_params } from '../../src/config/instances/os-parameters.ts';
 import { filledLines } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
+import { yamlProblem } from '../../src/text/yaml-problem.ts';
 import { cloud_init_header, readableText } from './user-data.ts';
 
 /** The scripts of Cloudbase-Init. */
 const windows_header = /^(#ps1|rem cmd|<powershell>|<script>)/i;
 const talos_or_ignition = /^(version|apiVersion): *["']?v1alpha1|"ignition"\s*:/m;
-
-/** The parser's own messages may quote the data, which often holds passwords. */
-const yaml_reasons: Readonly<Record<string, string>> = {
-  TAB_AS_INDENT: 'it is indented with a tab',
-  BAD_INDENT: 'the indentation is wrong, or a bracket is not closed',
-  DUPLICATE_KEY: 'a key is repeated',
-  MISSING_CHAR: 'a character such as a quote or a colon is missing',
-  BLOCK_AS_IMPLICIT_KEY: 'the indentation is wrong, or a value with a colon needs quotes',
-};
-
-function yamlProblem(text: string, is_cloud_config: boolean): string | null {
-  const lineCounter = new LineCounter();
-  const lineAt = (offset: number): string => `line ${lineCounter.linePos(offset).line}`;
-  const documents = parseAllDocuments(text, { lineCounter, version: '1.1', prettyErrors: false });
-  const errors = documents.flatMap((document) => document.errors);
-  // A tab also causes errors in the line before it.
-  const error = errors.find(({ code }) => code === 'TAB_AS_INDENT') ?? errors[0];
-  if (error)
-    return `${lineAt(error.pos[0])} is not valid YAML: ${yaml_reasons[error.code] ?? 'its syntax is wrong'}`;
-  if (!is_cloud_config) return null;
-  const [first, second] = documents;
-  if (second)
-    return `${lineAt(second.range[0])} begins a second YAML document, so cloud-init will ignore the data`;
-  const root = first?.contents;
-  if (isSeq(root) || (isScalar(root) && root.value !== null))
-    return `${lineAt(root.range[0])} is not of the form "key: value", so cloud-init will ignore the data`;
-  return null;
-}
 
 function textProblem(bytes: Buffer): string | null {
   const text = readableText(bytes);

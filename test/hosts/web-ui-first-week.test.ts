@@ -241,6 +241,21 @@ describe('the first week in the web interface', { skip: no_browser }, () => {
     await guestAnswers('restored');
   });
 
+  test('finds the backup under the new name of its instance, and restores it in place', async () => {
+    await press('More');
+    await act('Power off');
+    await press('More');
+    await press('Rename');
+    await field('New name').fill('web2');
+    await confirm(page, 'Rename');
+    await open('backups');
+    await shows('It was named web1.');
+    await press('Restore');
+    await field('Restore to').selectOption('The disks of web2');
+    await field('Type web2 to confirm').fill('web2');
+    await confirm(page, 'Restore');
+  });
+
   test('removes the backup, the schedule and the target', async () => {
     await open('backups');
     await act('Delete');

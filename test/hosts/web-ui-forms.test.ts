@@ -231,6 +231,8 @@ describe('forms and limited users', { skip: no_browser }, () => {
     await visitAs('alice');
     await beginCreating('app', 'sharedfile', 'Cloud image');
     await field('Password').fill('guest-secret');
+    await field('User data').fill('#cloud-config\npackages: [git\n');
+    await page.getByText(/Line \d is not valid YAML/).waitFor();
     await field('User data').fill('#cloud-config\npackages: [git]');
     await field('Boot order').selectOption('network,disk');
     await field('Start the instance').uncheck();

@@ -15,9 +15,11 @@ import { RestoreDialog } from './restore-dialog.tsx';
 
 const instance_column: Column<Backup> = {
   title: 'Instance',
-  cell: ({ instance, removed }) => (
+  cell: ({ instance, removed, former_name }) => (
     <>
       <strong>{instance}</strong> {removed && <Badge>Removed</Badge>}
+      {former_name && <div class="hint">It was named {former_name}.</div>}
+      {removed && !may('cluster', 'modify') && <div class="hint">Only an administrator can restore it.</div>}
     </>
   ),
   sort: ({ instance }) => instance,

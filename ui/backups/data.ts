@@ -41,11 +41,22 @@ export interface Schedule extends Readonly<Record<`keep_${keyof Retention}`, num
 }
 
 const on = ({ kind, text }: ClusterEvent): boolean =>
-  kind === 'job' && /^(success|error) .*(BACKUP_|INSTANCE_REMOVE)/.test(text);
+  kind === 'job' && /^(success|error) .*(BACKUP_|INSTANCE_REMOVE|INSTANCE_RENAME)/.test(text);
 const useUrl = <T>(url: string): Resource<T> => useResource(url, () => get<T>(url), { on });
 
+/** The list of all backups has each under the name that its instance had then. */
+function underPresentName(backup: Backup): Backup {
+  const { instance, renamed_to, other_instance } = backup;
+  return renamed_to && !other_instance ? { ...backup, instance: renamed_to, former_name: instance } : backup;
+}
+
+async function loadBackups(instance: string): Promise<Backups> {
+  const { backups, targets } = await get<Backups>(path`/skein/v1/backups?instance=${instance}`);
+  return { backups: backups.map(underPresentName), targets };
+}
+
 export const useBackups = (instance = ''): Resource<Backups> =>
-  useUrl(path`/skein/v1/backups?instance=${instance}`);
+  useResource(`backups of ${instance}`, () => loadBackups(instance), { on });
 export const useTargets = (): Resource<readonly Target[]> => useUrl('/skein/v1/backup-targets');
 export const useSchedules = (): Resource<readonly Schedule[]> => useUrl('/skein/v1/backup-schedules');
 

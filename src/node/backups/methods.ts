@@ -50,7 +50,7 @@ interface ListedBackup extends Omit<BackupEntry, 'original_uuid'> {
   readonly other_instance: boolean;
   /** The instance that it belongs to no longer exists. */
   readonly removed: boolean;
-  /** The present name of that other instance, if it still exists. */
+  /** The present name of the instance that it belongs to, if that has been renamed. */
   readonly renamed_to: string | null;
   /** In the list of one instance: the name that it is filed under, if the instance has been renamed since. */
   readonly former_name: string | null;
@@ -62,6 +62,7 @@ function listed(
   target: string,
   entry: BackupEntry,
   asked: Instance | undefined,
+  lists_all: boolean,
 ): ListedBackup[] {
   const { original_uuid: _original, ...shown } = entry;
   const namesake = findInstance(state, entry.instance);
@@ -72,6 +73,8 @@ function listed(
     return ownerOf(entry) === identityOf(asked)
       ? [{ ...own, instance: asked.name, former_name: entry.instance }]
       : [];
+  if (namesake === undefined && lists_all && owner?.former_names?.includes(entry.instance))
+    return [{ ...own, renamed_to: owner.name }];
   if (!isOfAnother(entry, namesake && identityOf(namesake))) return [own];
   return [{ ...own, other_instance: true, renamed_to: owner?.name ?? null }];
 }
@@ -132,7 +135,9 @@ export const backup_methods = {
         backups: listings
           .flatMap((listing, at) =>
             listing.status === 'fulfilled'
-              ? listing.value.flatMap((entry) => listed(state, targets[at]!.name, entry, asked))
+              ? listing.value.flatMap((entry) =>
+                  listed(state, targets[at]!.name, entry, asked, name === undefined),
+                )
               : [],
           )
           .filter(({ other_instance }) => !(own_only && other_instance))

@@ -1,6 +1,7 @@
 /** The fields for cloud-init, which a new instance and an existing one have in common. */
 import { signal } from '@preact/signals';
 import { PasswordField, TextArea, TextField } from '../../components/fields.tsx';
+import { sentence } from '../../format.ts';
 import { sshKeysProblem } from '../form-values.ts';
 import { hiddenValueProblem, passwordProblem, userDataProblem } from './cloud-init.ts';
 
@@ -41,6 +42,20 @@ export const DnsField = ({ form }: Props) => (
   />
 );
 
+const yaml_check = signal<typeof import('../../../src/text/yaml-problem.ts') | null>(null);
+
+/** It only warns, as the CLI does, because cloud-init accepts some YAML that this parser refuses. */
+function yamlWarning(text: string): string | null {
+  if (!/^\s*#cloud-config\s/.test(text)) return null;
+  if (yaml_check.value === null)
+    import('../../../src/text/yaml-problem.ts').then(
+      (module) => (yaml_check.value = module),
+      () => undefined,
+    );
+  const problem = yaml_check.value?.yamlProblem(text, true);
+  return problem ? sentence(problem) : null;
+}
+
 export const SecretFields = ({ form: { password, user_data } }: Props) => (
   <>
     <PasswordField
@@ -56,7 +71,7 @@ export const SecretFields = ({ form: { password, user_data } }: Props) => (
       placeholder="#cloud-config"
       param={/user.data/}
       hint="Optional. It is stored encrypted, and is not shown again."
-      error={userDataProblem(user_data.value)}
+      error={userDataProblem(user_data.value) ?? yamlWarning(user_data.value)}
     />
   </>
 );
