@@ -31,6 +31,10 @@ test('an administrator changes settings and node groups', { skip: no_browser }, 
   await logIn(page, `${base}/settings`, 'alice', 'long password');
   await check('cluster-settings');
   assert.match(await card('Instance defaults').innerText(), /vCPUs\s+1\s+Memory\s+128 MiB/);
+  await press('Edit', card('Instance defaults'));
+  await field('Memory').fill('64');
+  await page.getByText('The minimum cannot be more than the memory.').waitFor();
+  await press('Cancel');
   await press('Edit', card('General'));
   await field('Concurrent jobs').fill('0');
   await page.getByText('Enter a whole number from 1 to 1000.').waitFor();

@@ -3,6 +3,7 @@ import { type Signal, signal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
 import { type HaTiming, ha_profiles } from '../../src/config/ha/ha-parameters.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
+import { parseSize } from '../actions/sizes.ts';
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { may } from '../api/session.ts';
@@ -36,10 +37,18 @@ interface SectionProps {
   readonly cluster: ClusterRow;
 }
 
-function SettingField({ setting, initial, typed }: Entry) {
+/** The cluster accepts such defaults, because scripts may set them one after the other. */
+function memoryProblem(entries: readonly Entry[]): string | null {
+  const [least, most] = ['minmem', 'maxmem'].map((key) =>
+    parseSize(entries.find(({ setting }) => setting.key === key)?.typed.value ?? ''),
+  );
+  return least && most && least > most ? 'The minimum cannot be more than the memory.' : null;
+}
+
+function SettingField({ setting, initial, typed, problem }: Entry & { readonly problem: string | null }) {
   const { label, help, unit, name, key } = setting;
   const read = readField(setting, typed.value);
-  const error = typed.value !== initial && 'error' in read && read.error;
+  const error = typed.value !== initial && 'error' in read ? read.error : problem;
   const props = {
     label: unit === 'ms' ? `${label} (seconds)` : label,
     value: typed,
@@ -81,6 +90,7 @@ function EditDialog({ section, cluster }: SectionProps) {
       }),
     [section],
   );
+  const problem = memoryProblem(entries);
   const edited = entries.filter(({ initial, typed }) => typed.value !== initial);
   const changes = edited.flatMap(({ setting, typed }): Change[] => {
     const read = readField(setting, typed.value);
@@ -89,11 +99,15 @@ function EditDialog({ section, cluster }: SectionProps) {
   return (
     <ActionDialog
       action={changeSettings(`Edit settings: ${section.title}`, changes)}
-      incomplete={edited.length === 0 || changes.length < edited.length}
+      incomplete={edited.length === 0 || changes.length < edited.length || problem !== null}
     >
       {section === timing_section && <Profiles entries={entries} />}
       {entries.map((entry) => (
-        <SettingField key={entry.setting.label} {...entry} />
+        <SettingField
+          key={entry.setting.label}
+          {...entry}
+          problem={entry.setting.key === 'minmem' ? problem : null}
+        />
       ))}
     </ActionDialog>
   );

@@ -68,8 +68,8 @@ export const cluster_sections: readonly Section[] = [
     title: 'Storage',
     settings: [
       parameter('enabled_disk_templates', 'Disk templates', { refusal: /template/ }),
-      parameter('file_storage_dir', 'Local directory'),
-      parameter('shared_file_storage_dir', 'Shared directory'),
+      parameter('file_storage_dir', 'Local directory', { refusal: /\bfile_storage_dir/ }),
+      parameter('shared_file_storage_dir', 'Shared directory', { refusal: /shared_file_storage_dir/ }),
       parameter('volume_group_name', 'Volume group'),
     ],
   },

@@ -14,6 +14,7 @@ import { DescriptionDialog, ReinstallDialog, startRename } from './settings/dial
 export function InstanceButtons({ instance }: { readonly instance: Instance }) {
   const { name, snodes } = instance;
   const running = isRunning(instance);
+  const node_down = instance.oper_state === null;
   const local = isLocal(instance.disk_template);
   const may_power = may('instance', 'power', name);
   const may_move = may('instance', 'move', name) && !local;
@@ -25,7 +26,12 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
   const remove = () => confirmAction(removeAction([instance]), () => navigate(href('instances')));
   return (
     <>
-      {may_power && !running && (
+      {may_move && node_down && (
+        <Button kind="primary" icon="plan" onClick={move('failover')}>
+          Fail over
+        </Button>
+      )}
+      {may_power && !running && !node_down && (
         <Button kind="primary" icon="play" onClick={power('start')}>
           Start
         </Button>
@@ -44,7 +50,7 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
         label="More"
         items={[
           may_power && running && { label: 'Reboot', onClick: power('reboot') },
-          may_move && { label: 'Fail over', onClick: move('failover') },
+          may_move && !node_down && { label: 'Fail over', onClick: move('failover') },
           local && may('cluster', 'modify') && { label: 'Move to another node', onClick: move('move') },
           may('instance', 'tag', name) && {
             label: 'Edit tags',

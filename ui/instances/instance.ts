@@ -29,6 +29,8 @@ export interface Instance extends InstanceRow {
   readonly snodes: readonly string[];
   readonly mirror: string | null;
   readonly guest_addresses: readonly string[] | null;
+  /** Null while its node does not report. */
+  readonly oper_state: boolean | null;
   readonly oper_ram: number | null;
   readonly oper_vcpus: number | null;
   readonly 'be/minmem': number;
@@ -60,6 +62,7 @@ export const instance_fields = [
     'snodes',
     'mirror',
     'guest_addresses',
+    'oper_state',
     'oper_ram',
     'oper_vcpus',
   ] as const),
