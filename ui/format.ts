@@ -56,4 +56,4 @@ export const plural = (count: number, noun: string): string =>
 
 /** Makes a sentence of a message from the API, which has no capital and no full stop. A name at its start is kept as it is. */
 export const sentence = (text: string): string =>
-  `${text.replace(/^(it|its|the|no|node|nothing) /, (word) => word.charAt(0).toUpperCase() + word.slice(1))}.`;
+  `${text.replace(/^(it|its|line|the|no|node|nothing) /, (word) => word.charAt(0).toUpperCase() + word.slice(1))}.`;
