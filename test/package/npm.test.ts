@@ -19,8 +19,9 @@ const search_path = (process.env['PATH'] ?? '').split(delimiter).filter((path) =
 const has = (program: string): boolean => search_path.some((path) => existsSync(join(path, program)));
 const skip = !has('qemu-system-x86_64') && 'needs the Debian package qemu-system-x86';
 
-// What `npm run` tells its scripts about the checkout must not reach another npm.
-const inherited = /^(npm_(package_|lifecycle_|config_local_prefix)|NODE_|SKEIN_|INIT_CWD|GIT_(DIR|INDEX))/;
+// What `npm run` tells its scripts about the checkout must not reach another npm. The CA of a registry mirror must.
+const inherited =
+  /^(npm_(package_|lifecycle_|config_local_prefix)|NODE_(?!EXTRA_CA_CERTS)|SKEIN_|INIT_CWD|GIT_(DIR|INDEX))/;
 const env = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !inherited.test(name))),
   // A machine without a Node of its own still needs one for npm.
