@@ -267,3 +267,22 @@ for (const level of [2, 3])
     cluster.propose(1, 'news');
     cluster.ticksUntil(() => cluster.commands(learner).includes('news'), 'the learner has the entry');
   });
+
+test('when a relay needs a snapshot, the leader feeds those below it at once', () => {
+  const cluster = new TestCluster([1, 2, 3], {
+    learners: [4, 5, 6, 7],
+    options: { relays: { over: 3, fan_out: 2 }, adaptive: () => true },
+  });
+  cluster.elect(1);
+  const relayed = () => cluster.progress(1).filter(({ via }) => via !== undefined);
+  cluster.ticksUntil(() => relayed().length === 2, 'two learners hang below relays');
+  const { id, via } = relayed()[0];
+  cluster.cut = (m) => m.to === via && m.type === 'append';
+  for (let at = 0; at < 5; at++) cluster.propose(1, `v${at}`);
+  cluster.settle();
+  cluster.compact(1, 0);
+  cluster.cut = () => false;
+  cluster.ticksUntil(() => cluster.commands(via).length === 5, 'the relay has installed the snapshot');
+  cluster.ticks(2);
+  assert.equal(cluster.commands(id).length, 5);
+});

@@ -97,6 +97,18 @@ export function takeBack(s: CoreState, id: MemberId): void {
   progress.set(id, own);
 }
 
+/**
+ * A relay that installs a snapshot loses the entries that the members below it lack. If the leader waited until they fell
+ * silent, they could go without entries for so long that they would lose their leases.
+ */
+export function takeBackBelow(s: CoreState, relay: MemberId): void {
+  for (const [id, parent] of [...s.lead.relays.tree]) {
+    if (parent !== relay) continue;
+    takeBackBelow(s, id);
+    takeBack(s, id);
+  }
+}
+
 /** For the status: those below a relay, as they were reported last. */
 export function relayedProgress(s: CoreState): RelayedProgress[] {
   const { relayed, tree } = s.lead.relays;

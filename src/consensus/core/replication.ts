@@ -9,6 +9,7 @@ import type { Entry, MemberId, Message } from '../types.ts';
 import { batchEnd } from './batching.ts';
 import type { CoreState } from './core-state.ts';
 import type { Progress } from './progress.ts';
+import { takeBackBelow } from './relay-plan.ts';
 
 type AppendReply = Extract<Message, { type: 'append-reply' }>;
 
@@ -36,6 +37,7 @@ export function sendAppend(s: CoreState, progress: Progress, bare = false): void
     );
     s.outbox.send({ type: 'snapshot', from: s.id, to: progress.id, term: s.term, meta: s.image });
     progress.awaitSnapshot(s.image.index);
+    takeBackBelow(s, progress.id);
     return;
   }
   const entries =
