@@ -9,6 +9,7 @@ export type * from './access/tables.ts';
 export type { GroupIPolicy, InstanceSpec, IPolicy, SpecRange } from './cluster/ipolicy.ts';
 export type * from './cluster/tables.ts';
 export type * from './disks/tables.ts';
+export type * from './firewall/tables.ts';
 export type * from './images/tables.ts';
 export type * from './instances/tables.ts';
 export type * from './jobs/tables.ts';

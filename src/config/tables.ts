@@ -5,6 +5,7 @@ import { alert_tables } from './alerts/tables.ts';
 import { backup_tables } from './backups/tables.ts';
 import { cluster_tables } from './cluster/tables.ts';
 import { disk_tables } from './disks/tables.ts';
+import { firewall_tables } from './firewall/tables.ts';
 import { ha_tables } from './ha/tables.ts';
 import { image_tables } from './images/tables.ts';
 import { instance_tables } from './instances/tables.ts';
@@ -21,6 +22,7 @@ const declared = mergeUnique([
   backup_tables,
   cluster_tables,
   disk_tables,
+  firewall_tables,
   ha_tables,
   image_tables,
   instance_tables,
@@ -55,6 +57,7 @@ export const table_names = [
   'failovers',
   'alert_targets',
   'alerts',
+  'security_groups',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

@@ -16,11 +16,43 @@ export const network_fields = {
   /** The prefix of MAC addresses generated for its NICs; null for the cluster's. */
   mac_prefix: z.nullable(is.checked(checkMacPrefix)),
 };
+
+const port = z.int().min(1).max(65_535);
+/** Connections to `port` of the master IP go to an address in a private network. */
+export const forward = z.strictObject({
+  protocol: z.enum(['tcp', 'udp']),
+  port,
+  address: is.ip,
+  target_port: port,
+});
+
+/** These need feature level 4. A field that is off or empty is absent from the state. */
+export const service_fields = {
+  /** The security groups of all its NICs. */
+  firewall: z.array(is.name).max(16),
+  source_check: z.boolean(),
+  dhcp: z.boolean(),
+  /** Where the names that are not instances' are resolved. The default is the host's own name servers. */
+  dns_servers: z.array(is.ip).max(8),
+  dns_domain: is.hostName,
+  mtu: z.int().min(1_280).max(65_000),
+  /** The VXLAN identifier. Only a private network has one, and it never changes. */
+  vni: z.int().min(1).max(0xff_ffff),
+  nat: z.boolean(),
+  forwards: z.array(forward).max(256),
+};
+export const default_dns_domain = 'internal';
+/** VXLAN over IPv4 takes 50 of Ethernet's 1500 bytes. */
+export const default_overlay_mtu = 1_450;
+/** The NIC mode of a private network's connections. Users cannot choose it. */
+export const overlay_mode = 'overlay';
+
 export const ranges = z.array(is.name).max(limits.reserved_ranges);
 export const newNetwork = z.strictObject({
   uuid: is.id,
   tags: is.tags,
   ...network_fields,
+  ...is.optional(service_fields),
   /** Addresses of either family that instances may not get: `FIRST` or `FIRST-LAST`, sorted, and never adjacent. */
   reserved: ranges,
 });

@@ -2,6 +2,7 @@
 
 import { isShared, usesDrbd } from '../disk-templates.ts';
 import { drbdClaims } from '../disks/drbd.ts';
+import { ownGroups } from '../firewall/nic-filter.ts';
 import { isFinal } from '../jobs/job-status.ts';
 import type { Disk, Instance, Tables } from '../model.ts';
 import { addressesOf, heldNics } from '../networks/pool.ts';
@@ -15,23 +16,26 @@ export type Indexed = 'instances' | 'disks' | 'jobs' | 'snapshots';
  * `network`: the uuid of one that an instance has a NIC in. `path`: the second part of any disk's `logical_id`.
  * `copy`: the uuid of a node that has a copy of a mirrored disk. `detached`: that of one that has a detached disk.
  * `home`: that of the one an instance is to return to. `unmanaged`: an instance with an address on a NIC that is in no network.
+ * `firewall`: a security group that one of an instance's NICs names. `incoming`: the uuid of its migration's target node.
  * `claim`: a port or minor number that a DRBD disk uses.
  * `instance`: the uuid of a snapshot's instance. Snapshots also have `copy` and `stale`.
  * `behind`: a mirrored disk with a copy that is not in sync. `open`: a job that has not ended.
  */
 export type Term =
-  | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home' | 'claim' | 'instance'} ${string}`
+  | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home' | 'claim' | 'instance' | 'firewall' | 'incoming'} ${string}`
   | 'unmanaged'
   | 'behind'
   | 'open';
 
 function instanceTerms(instance: Instance): readonly Term[] {
-  const { name, owner, home } = instance;
+  const { name, owner, home, migration } = instance;
   const terms: Term[] = [`name ${name}`, `owner ${owner.node}`];
   if (home !== undefined) terms.push(`home ${home}`);
+  if (migration !== undefined) terms.push(`incoming ${migration.node}`);
   for (const { index } of name.matchAll(/\./g)) terms.push(`short ${name.slice(0, index)}`);
   for (const nic of heldNics(instance)) {
     terms.push(`mac ${nic.mac}`);
+    for (const group of ownGroups(nic)) terms.push(`firewall ${group}`);
     if (nic.network === null) {
       if (addressesOf(nic).length > 0) terms.push('unmanaged');
       continue;

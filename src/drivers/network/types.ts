@@ -46,7 +46,13 @@ export interface NicSpec {
 }
 
 /** What a NIC is connected to. */
-export type NicLink = Pick<NicSpec, 'mode' | 'link'> & Partial<Pick<NicSpec, 'vlan' | 'rates'>>;
+export type NicLink = Pick<NicSpec, 'mode' | 'link'> &
+  Partial<Pick<NicSpec, 'vlan' | 'rates'>> & {
+    /** The NIC needs a filter. */
+    readonly filtered?: true;
+    /** Its network has DHCP. */
+    readonly dhcp?: true;
+  };
 
 export interface NetworkDriver {
   readonly mode: string;

@@ -1,0 +1,48 @@
+/** The NIC parameters that filter a guest's traffic. They need feature level 4, and only a NIC itself can have them. */
+
+import type { Network, Nic } from '../model.ts';
+
+export interface FilterParams {
+  /** Names of security groups, joined by `+`. They apply in addition to those of the NIC's network. */
+  readonly firewall?: string;
+  /** If absent, the NIC's network decides. */
+  readonly source_check?: boolean;
+  /** Further MAC addresses, IP addresses and prefixes that the guest may send from, joined by `+`. */
+  readonly extra_sources?: string;
+  readonly max_connections?: number;
+}
+
+export const default_max_connections = 65_536;
+
+/** What applies to a NIC, including what it inherits from its network. */
+export interface NicFilter {
+  readonly groups: readonly string[];
+  readonly source_check: boolean;
+  readonly extra_sources: readonly string[];
+  readonly max_connections: number;
+}
+
+const items = (list = ''): readonly string[] => (list === '' ? [] : list.split('+'));
+
+/** The security groups that the NIC names itself. */
+export const ownGroups = ({ nicparams }: Pick<Nic, 'nicparams'>): readonly string[] =>
+  items((nicparams as FilterParams).firewall);
+
+export function nicFilter(
+  nic: Pick<Nic, 'nicparams'>,
+  network: Pick<Network, 'firewall' | 'source_check'> | undefined,
+): NicFilter {
+  const own = nic.nicparams as FilterParams;
+  return {
+    groups: [...new Set([...(network?.firewall ?? []), ...ownGroups(nic)])].sort(),
+    source_check: own.source_check ?? network?.source_check ?? false,
+    extra_sources: items(own.extra_sources),
+    max_connections: own.max_connections ?? default_max_connections,
+  };
+}
+
+/** Whether the NIC's traffic must pass through a filter on its host. */
+export function needsFilter(nic: Pick<Nic, 'nicparams'>, network: Network | undefined): boolean {
+  const { groups, source_check } = nicFilter(nic, network);
+  return groups.length > 0 || source_check || network?.dhcp === true || network?.vni !== undefined;
+}

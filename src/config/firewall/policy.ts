@@ -1,0 +1,127 @@
+/** What a NIC's security groups mean. Hosts enforce the result, and `skein firewall check` explains it. */
+
+import type { Network, Nic } from '../model.ts';
+import { addressValue, contains, parseRange } from '../networks/addresses.ts';
+import { addressesOf, heldNics } from '../networks/pool.ts';
+import type { TableReader } from '../store/table-reader.ts';
+import { nicFilter } from './nic-filter.ts';
+import { type Direction, type PortRange, parseRule, protocolNumbers } from './rule.ts';
+
+type Reader = Pick<TableReader, 'get' | 'list' | 'find'>;
+
+export interface ResolvedRule {
+  readonly group: string;
+  readonly text: string;
+  readonly allows: boolean;
+  /** An empty list means all, as it does for `ports`. */
+  readonly protocols: readonly number[];
+  readonly ports: readonly PortRange[];
+  /** Addresses, ranges and prefixes; null for every peer. */
+  readonly peers: readonly string[] | null;
+}
+
+export interface RuleList {
+  /** The first match decides. Rules that drop come first. */
+  readonly rules: readonly ResolvedRule[];
+  readonly allows_by_default: boolean;
+}
+
+export type Policy = Readonly<Record<Direction, RuleList>>;
+
+export function networkOfNic(
+  state: Pick<Reader, 'get'>,
+  { network }: Pick<Nic, 'network'>,
+): Network | undefined {
+  return network === null ? undefined : state.get('networks', network);
+}
+
+/** Private networks may overlap, so an address identifies a guest only within one of them, or outside all of them (''). */
+export const addressScope = (network: Network | undefined): string =>
+  network?.vni === undefined ? '' : network.uuid;
+
+/** The addresses that `group:NAME` stands for in one {@link addressScope}. */
+export function memberAddresses(state: Reader, group: string, scope: string): readonly string[] {
+  const networks = state.list('networks').filter(({ firewall }) => firewall?.includes(group));
+  const instances = new Set([
+    ...state.find('instances', `firewall ${group}`),
+    ...networks.flatMap(({ uuid }) => state.find('instances', `network ${uuid}`)),
+  ]);
+  return [...instances].flatMap((instance) =>
+    heldNics(instance).flatMap((held) => {
+      // A guest keeps a changed NIC's former addresses until it restarts, but not its former groups.
+      const nic = instance.nics.find(({ uuid }) => uuid === held.uuid) ?? held;
+      const network = networkOfNic(state, held);
+      const { groups, extra_sources } = nicFilter(nic, network);
+      if (addressScope(network) !== scope || !groups.includes(group)) return [];
+      // A router's extra prefix could be 0.0.0.0/0, which would make everyone a member.
+      return [...addressesOf(held), ...extra_sources.filter((source) => addressValue(source) !== null)];
+    }),
+  );
+}
+
+/**
+ * Returns null if the NIC has no security group.
+ * @param members lets a caller with many NICs remember the members of groups
+ */
+export function policyOf(
+  state: Reader,
+  nic: Pick<Nic, 'nicparams' | 'network'>,
+  members: typeof memberAddresses = memberAddresses,
+): Policy | null {
+  const network = networkOfNic(state, nic);
+  const { groups } = nicFilter(nic, network);
+  if (groups.length === 0) return null;
+  const rules: Record<Direction, ResolvedRule[]> = { in: [], out: [] };
+  for (const action of ['drop', 'allow'] as const)
+    for (const group of groups)
+      for (const text of state.get('security_groups', group)?.[action] ?? []) {
+        const { direction, protocol, ports, addresses, groups: peers } = parseRule(text);
+        const named = [...addresses, ...peers.flatMap((peer) => members(state, peer, addressScope(network)))];
+        rules[direction].push({
+          group,
+          text,
+          allows: action === 'allow',
+          protocols: protocolNumbers(protocol),
+          ports,
+          peers: addresses.length + peers.length === 0 ? null : named,
+        });
+      }
+  return {
+    in: { rules: rules.in, allows_by_default: false },
+    out: { rules: rules.out, allows_by_default: !rules.out.some(({ allows }) => allows) },
+  };
+}
+
+/** The first packet of a connection, as one NIC sees it. */
+export interface Connection {
+  readonly direction: Direction;
+  /** The address at the other end; null if it is unknown, and then only rules without peers match. */
+  readonly peer: string | null;
+  /** The IP protocol number. */
+  readonly protocol: number;
+  /** The destination port; 0 if the protocol has none. */
+  readonly port: number;
+}
+
+export interface Decision {
+  readonly allowed: boolean;
+  /** null if no rule matched. */
+  readonly rule: Pick<ResolvedRule, 'group' | 'text'> | null;
+}
+
+/** `::/0` contains the numbers of all IPv4 addresses, so the families are compared too. */
+const covers = (range: string, address: string): boolean =>
+  range.includes(':') === address.includes(':') && contains(parseRange(range), parseRange(address)!);
+
+export function decide(policy: Policy | null, { direction, peer, protocol, port }: Connection): Decision {
+  if (policy === null) return { allowed: true, rule: null };
+  const { rules, allows_by_default } = policy[direction];
+  const match = rules.find(
+    ({ protocols, ports, peers }) =>
+      (protocols.length === 0 || protocols.includes(protocol)) &&
+      (ports.length === 0 || ports.some(([first, last]) => first <= port && port <= last)) &&
+      (peers === null || (peer !== null && peers.some((range) => covers(range, peer)))),
+  );
+  if (match === undefined) return { allowed: allows_by_default, rule: null };
+  return { allowed: match.allows, rule: { group: match.group, text: match.text } };
+}

@@ -1,0 +1,126 @@
+/** Reads and writes the rules of security groups, such as `in tcp 80,443 from 10.0.0.0/8,group:admin`. */
+
+import { canonical, parseRange, rangeText } from '../networks/addresses.ts';
+import { shown } from '../store/refused.ts';
+
+/** Seen from the guest: `in` is a connection that someone else opens. */
+export type Direction = 'in' | 'out';
+export type PortRange = readonly [first: number, last: number];
+
+export interface Rule {
+  readonly direction: Direction;
+  /** `any`, a name of {@link protocol_numbers}, or a number. */
+  readonly protocol: string;
+  /** Destination ports. An empty list means all ports. */
+  readonly ports: readonly PortRange[];
+  /** Addresses, ranges and prefixes of the peer. If this list and `groups` are empty, every peer matches. */
+  readonly addresses: readonly string[];
+  readonly groups: readonly string[];
+}
+
+export const rule_grammar = 'in PROTOCOL [PORTS] [from PEERS], or out PROTOCOL [PORTS] [to PEERS]';
+
+const protocol_numbers: ReadonlyMap<string, readonly number[]> = new Map([
+  ['tcp', [6]],
+  ['udp', [17]],
+  ['icmp', [1, 58]],
+  ['gre', [47]],
+  ['esp', [50]],
+  ['vrrp', [112]],
+  ['sctp', [132]],
+]);
+const peer_words = { in: 'from', out: 'to' } as const;
+const group_prefix = 'group:';
+
+/** Returns why this cannot name a security group, or null. `none` and `default` are values of the NIC parameter. */
+export function checkGroupName(name: string): string | null {
+  if (/^[a-z0-9][\w.-]{0,62}$/i.test(name) && !/^(none|default)$/i.test(name)) return null;
+  return `${shown(name)} cannot name a security group: expected up to 63 letters, digits, ".", "_" or "-", and neither "none" nor "default"`;
+}
+
+/** The IP protocol numbers that a protocol stands for. An empty list means all. */
+export function protocolNumbers(protocol: string): readonly number[] {
+  return protocol === 'any' ? [] : (protocol_numbers.get(protocol) ?? [Number(protocol)]);
+}
+
+export const hasPorts = (protocol: string): boolean => protocol === 'tcp' || protocol === 'udp';
+
+/** Returns the protocol's stored spelling. @throws RangeError */
+export function parseProtocol(typed: string): string {
+  const word = typed.toLowerCase();
+  if (word === 'any' || protocol_numbers.has(word)) return word;
+  if (!/^\d{1,3}$/.test(word) || Number(word) > 255)
+    throw new RangeError(
+      `${shown(typed)} is not a protocol: expected any, ${[...protocol_numbers.keys()].join(', ')} or a number up to 255`,
+    );
+  const number = String(Number(word));
+  return [...protocol_numbers].find(([, numbers]) => numbers.join() === number)?.[0] ?? number;
+}
+
+function parsePorts(list: string): readonly PortRange[] {
+  const ranges = list.split(',').map((text): PortRange => {
+    const [, first, last = first] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(text) ?? [];
+    if (Number(first) >= 1 && Number(first) <= Number(last) && Number(last) <= 65_535)
+      return [Number(first), Number(last)];
+    throw new RangeError(`${shown(text)} is not a port: expected 1 to 65535, or a range such as 8000-8080`);
+  });
+  const merged: PortRange[] = [];
+  for (const [first, last] of ranges.sort(([a], [b]) => a - b)) {
+    const before = merged.at(-1);
+    if (before === undefined || first > before[1]) merged.push([first, last]);
+    else merged[merged.length - 1] = [before[0], Math.max(before[1], last)];
+  }
+  return merged;
+}
+
+/** Returns the stored spelling of an address, a range or a prefix, or null if the text is none of them. */
+export function parseAddresses(text: string): string | null {
+  const range = parseRange(text);
+  // An IPv4 address in IPv6 notation would leave it unclear which family is meant.
+  if (range === null || text.includes(':') !== rangeText(range).includes(':')) return null;
+  return text.includes('/') ? canonical(text) : rangeText(range);
+}
+
+function parsePeers(list: string): Pick<Rule, 'addresses' | 'groups'> {
+  const [addresses, groups] = [new Set<string>(), new Set<string>()];
+  for (const peer of list.toLowerCase() === 'any' ? [] : list.split(',')) {
+    if (peer.startsWith(group_prefix)) {
+      const name = peer.slice(group_prefix.length);
+      const problem = checkGroupName(name);
+      if (problem !== null) throw new RangeError(problem);
+      groups.add(name);
+      continue;
+    }
+    const spelled = parseAddresses(peer);
+    if (spelled === null)
+      throw new RangeError(
+        `${shown(peer)} is not a peer: expected an address, a prefix without host bits such as 10.0.0.0/8, or group:NAME`,
+      );
+    addresses.add(spelled);
+  }
+  return { addresses: [...addresses].sort(), groups: [...groups].sort() };
+}
+
+/** @throws RangeError with a message for the user, which does not repeat the rule */
+export function parseRule(text: string): Rule {
+  const [first = '', second, ...rest] = text.trim().split(/\s+/).join(' ').replace(/ ?, ?/g, ',').split(' ');
+  const direction = first.toLowerCase();
+  if ((direction !== 'in' && direction !== 'out') || second === undefined)
+    throw new RangeError(`expected ${rule_grammar}`);
+  const protocol = parseProtocol(second);
+  const ports = /^(from|to|)$/i.test(rest[0] ?? '') ? [] : parsePorts(rest.shift()!);
+  if (ports.length > 0 && !hasPorts(protocol)) throw new RangeError('only tcp and udp rules can have ports');
+  if (rest.length > 0 && (rest.length !== 2 || rest[0]!.toLowerCase() !== peer_words[direction]))
+    throw new RangeError(`expected ${rule_grammar}`);
+  return { direction, protocol, ports, ...parsePeers(rest[1] ?? 'any') };
+}
+
+export const portsText = ([first, last]: PortRange): string =>
+  first === last ? `${first}` : `${first}-${last}`;
+
+/** The spelling in which a rule is stored and shown. */
+export function ruleText({ direction, protocol, ports, addresses, groups }: Rule): string {
+  const peers = [...addresses, ...groups.map((name) => group_prefix + name)].join();
+  const words = [direction, protocol, ports.map(portsText).join(), peers && peer_words[direction], peers];
+  return words.filter((word) => word !== '').join(' ');
+}

@@ -1,0 +1,87 @@
+/**
+ * A network namespace that outlives the agent, because it is mounted on a file. It has its own nftables rules and its own
+ * connection table, so neither affects the host, and `nft flush ruleset` on the host does not affect them.
+ */
+import { mkdir, rm, statfs, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { requireProgram } from '../process/program-path.ts';
+import { type RunOptions, runCommand } from '../process/run-command.ts';
+import { run } from './host-commands.ts';
+
+const timeout_ms = 10_000;
+const nsfs_magic = 0x6e736673;
+/** Takes pairs of a path and a value. A minimal Debian has no `sysctl`. */
+const write_settings =
+  'while [ $# -gt 0 ]; do if [ -e "/proc/sys/$1" ]; then echo "$2" > "/proc/sys/$1" || exit; fi; shift 2; done';
+
+/** Runs programs in the agent's own network namespace. */
+export class NetworkCommands {
+  /** The argument list that runs a program in this namespace. */
+  async argv(program: string, ...args: readonly string[]): Promise<readonly string[]> {
+    return [await requireProgram(program), ...args];
+  }
+
+  async run(argv: readonly [string, ...string[]], options: Partial<RunOptions> = {}): Promise<string> {
+    return (await runCommand(await this.argv(...argv), { timeout_ms, ...options })).stdout;
+  }
+
+  /** Runs several commands in one process, and stops at the first error. The lines must not contain users' text. */
+  async batch(program: 'ip' | 'bridge' | 'tc', lines: readonly string[]): Promise<void> {
+    if (lines.length > 0) await this.run([program, '-batch', '-'], { input: `${lines.join('\n')}\n` });
+  }
+
+  /** Loads all of the script or none of it. */
+  async nft(script: string): Promise<void> {
+    await this.run(['nft', '-f', '-'], { input: script });
+  }
+
+  /** The keys are paths below /proc/sys. Settings that this kernel lacks are skipped. */
+  async sysctl(settings: Readonly<Record<string, number | string>>): Promise<void> {
+    await this.run(['sh', '-c', write_settings, 'sh', ...Object.entries(settings).flat().map(String)]);
+  }
+
+  async interfaces(): Promise<readonly string[]> {
+    const links = JSON.parse(await this.run(['ip', '-j', '-brief', 'link', 'show'])) as { ifname: string }[];
+    return links.map(({ ifname }) => ifname);
+  }
+}
+
+export const host_network = new NetworkCommands();
+
+export class NetworkNamespace extends NetworkCommands {
+  /** `ip` accepts this path wherever it takes `netns NAME`. */
+  readonly path: string;
+
+  constructor(path: string) {
+    super();
+    this.path = path;
+  }
+
+  override async argv(program: string, ...args: readonly string[]): Promise<readonly string[]> {
+    return super.argv('nsenter', `--net=${this.path}`, '--', await requireProgram(program), ...args);
+  }
+
+  /** The file alone may be left from before a reboot. */
+  async exists(): Promise<boolean> {
+    try {
+      return (await statfs(this.path)).type === nsfs_magic;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;
+      throw error;
+    }
+  }
+
+  /** Does nothing if it exists. */
+  async create(): Promise<void> {
+    if (await this.exists()) return;
+    await mkdir(dirname(this.path), { recursive: true });
+    await writeFile(this.path, '');
+    await run('unshare', `--net=${this.path}`, 'true');
+  }
+
+  /** The kernel deletes its devices a little later. Delete those first whose names or IDs may be needed again at once. */
+  async remove(): Promise<void> {
+    if (await this.exists()) await run('umount', '--lazy', this.path);
+    await rm(this.path, { force: true });
+  }
+}

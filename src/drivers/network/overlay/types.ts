@@ -1,0 +1,6 @@
+/** What a host needs to know of a private network, besides its members. */
+
+export interface OverlayPlan {
+  readonly vni: number;
+  readonly nat: boolean;
+}
