@@ -33,6 +33,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       typesOf('src/config/'),
       disk_templates,
       all('src/config/disks/disk-limits.ts'),
+      all('src/config/networks/addresses.ts'),
       all('src/config/instances/os-parameters.ts'),
     ],
   },

@@ -23,6 +23,7 @@ import { HostMemory } from './memory/host-memory.ts';
 import type { Mesh } from './mesh/mesh-types.ts';
 import { createMirrorLoop, type MirrorLoop } from './mirror/loop.ts';
 import { createStoppedLoop } from './mirror/stopped-loop.ts';
+import { type NetworkLoop, startNetworkLoop } from './networks/network-loop.ts';
 import { type ClusterKey, createClusterKey } from './secrets/cluster-key.ts';
 import { createStaleCopyRemover } from './snapshots/stale-copies.ts';
 import type { Journal } from './steps/journal.ts';
@@ -43,6 +44,7 @@ export interface NodeServicesDeps {
   readonly file: Pick<MemberFile, 'node_uuid' | 'member'>;
   readonly version: string;
   readonly certificate?: ActionWorld['certificate'];
+  readonly machine: Pick<Machine, 'state' | 'onChanges'>;
   readonly state: Machine['state'];
   readonly replica: ReplicaApi;
   readonly mesh: Mesh;
@@ -59,6 +61,7 @@ export interface NodeServices extends Pick<NodeLease, 'lease' | 'releases' | 'up
   readonly steps: StepServer;
   readonly secrets: ClusterKey;
   storageProblems(): readonly string[];
+  readonly enforcedNics: NetworkLoop['enforced'];
   warmUp(): void;
   /** Call when entries were applied. */
   wake(): void;
@@ -124,6 +127,8 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const recordHooks = createHookRecord({ ...node, driver: drivers.hooks, isCurrent, propose });
   const recordCpus = createCpuRecord({ ...node, isCurrent, propose });
   const stale_snapshots = createStaleCopyRemover({ ...node, isCurrent, propose });
+  const networks =
+    drivers.guest_networks && startNetworkLoop({ ...deps, node_uuid, isCurrent }, drivers.guest_networks);
   const runWatcherHooks = createWatcherHooks(env, state, drivers.hooks);
   const secrets = createClusterKey({ ...node, sealer: host.sealer, propose });
 
@@ -175,6 +180,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     secrets.wake();
     recordHooks();
     recordCpus();
+    networks?.leaseChanged();
     stale_snapshots.wake();
     runWatcherHooks();
     releases.wake();
@@ -199,16 +205,18 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
       for (const part of [lease, guard, watchdog, releases, disarm, ...mirrors, drbd, steps, stale_snapshots])
         part.wake();
     },
+    enforcedNics: async () => networks?.enforced() ?? [],
     retire(reason) {
       guard.stop();
-      return steps.close(reason);
+      const closed = steps.close(reason);
+      return networks ? closed.then(networks.retire) : closed;
     },
     stopProposing() {
       for (const part of [watchdog, secrets, releases, disarm, ...mirrors, drbd, stale_snapshots])
         part.stop();
     },
     stop() {
-      for (const part of [lease, report, guard]) part.stop();
+      for (const part of [lease, report, guard, networks]) part?.stop();
     },
   };
 }

@@ -169,6 +169,8 @@ export interface LiveNode extends DiskSpace {
   readonly ailing?: string;
   /** Storage directories that hang or fail, a sentence each. Absent: none. */
   readonly storage_problems?: readonly string[];
+  /** Filters and network services that fail, or were just repaired. Absent: none. */
+  readonly network_problems?: readonly string[];
   /** Guests that shut themselves down here, and the epoch that they had. Absent: none. */
   readonly ended?: readonly { readonly uuid: string; readonly epoch: number }[];
   readonly age_ms: number;

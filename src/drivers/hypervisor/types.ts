@@ -5,6 +5,7 @@ import type { DiskRole } from '../../config/hypervisors/kvm-firmware.ts';
 import type { CpuSupport } from '../../config/model.ts';
 import type { SeedContents } from '../image/types.ts';
 import type { MirrorJob } from '../mirror/types.ts';
+import type { AttachedNic } from '../network/filter/types.ts';
 import type { NicSpec } from '../network/types.ts';
 import type { Capabilities } from '../types.ts';
 import type { DiskCapture } from './capture-types.ts';
@@ -534,6 +535,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   limitDisks?(name: string, limits: ReadonlyMap<string, DiskLimits | undefined>): Promise<void>;
   /** Replaces the rate limits of a running guest's NICs, by uuid. Other NICs keep theirs. */
   limitNics?(name: string, rates: ReadonlyMap<string, NicSpec['rates']>): Promise<void>;
+  /** The NICs of all its guests. Absent if they cannot be filtered. */
+  attachedNics?(): Promise<readonly AttachedNic[]>;
   /** Empties the first CD-ROM drive of a running guest. */
   eject?(name: string): Promise<void>;
   /** A VNC server without a password, for the agent to relay. */

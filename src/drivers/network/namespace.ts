@@ -2,6 +2,7 @@
  * A network namespace that outlives the agent, because it is mounted on a file. It has its own nftables rules and its own
  * connection table, so neither affects the host, and `nft flush ruleset` on the host does not affect them.
  */
+import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, rm, statfs, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { requireProgram } from '../process/program-path.ts';
@@ -85,3 +86,6 @@ export class NetworkNamespace extends NetworkCommands {
     await rm(this.path, { force: true });
   }
 }
+
+/** The names in a directory that has one subdirectory for each namespace. */
+export const namespacesIn = (dir: string): readonly string[] => (existsSync(dir) ? readdirSync(dir) : []);

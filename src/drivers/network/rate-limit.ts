@@ -8,6 +8,7 @@
 import { createHash } from 'node:crypto';
 import { DriverError } from '../types.ts';
 import { interfaceExists, listed, removeInterface, run } from './host-commands.ts';
+import type { NetworkCommands } from './namespace.ts';
 import type { NicRates } from './types.ts';
 
 /** Linux 6.1 lists the u32 filters of both directions together if they have the same priority. */
@@ -90,6 +91,17 @@ export async function limitInterface(ifname: string, rates: NicRates | undefined
     const bit_s = rates?.[`${direction}_bit_s`];
     await (bit_s === undefined ? unlimit(ifname, direction) : limit(ifname, direction, bit_s));
   }
+}
+
+/** Sets or removes the limit of what a device sends. Nobody else may manage the device's queue. */
+export async function limitSending(
+  where: NetworkCommands,
+  device: string,
+  bit_s: number | undefined,
+): Promise<void> {
+  if (bit_s !== undefined) await where.run(['tc', ...bucket(device, bit_s)]);
+  else if ((await where.run(['tc', 'qdisc', 'show', 'dev', device])).includes('tbf'))
+    await where.run(['tc', 'qdisc', 'del', 'dev', device, 'root']);
 }
 
 /** Removes the part of the limits that does not go away with the interface. */

@@ -39,7 +39,8 @@ export function tapName(nic_uuid: string): string {
 }
 
 /** High, since a bridge takes the lowest of its ports; the same on every host, since a routed guest remembers it. */
-const tapMac = (nic_uuid: string): string => `fe${digest(nic_uuid).slice(0, 10).replace(/../g, ':$&')}`;
+export const tapMac = (nic_uuid: string): string =>
+  `fe${digest(nic_uuid).slice(0, 10).replace(/../g, ':$&')}`;
 
 /** Whether an interface leads to a guest: a tap, or a backend of Xen. */
 export function isGuestInterface(link: {
@@ -56,7 +57,7 @@ export function vlansOf({ vlan = '' }: NicLink): Vlans {
   return vlans;
 }
 
-async function makeTap(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }> {
+export async function makeTap(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }> {
   const tap = tapName(nic.uuid);
   const queues = nic.queues === undefined ? [] : ['multi_queue'];
   // Any user may open a tap that has no owner.

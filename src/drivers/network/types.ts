@@ -78,6 +78,17 @@ export interface NetworkDriver {
   limit?(ifname: string, rates: NicRates | undefined): Promise<void>;
 }
 
+/** What a host enforces for a NIC. */
+export interface EnforcedNic {
+  readonly instance: string;
+  readonly nic: number;
+  readonly groups: readonly string[];
+  readonly rules: number;
+  readonly source_check: boolean;
+  /** Why the present configuration is not in force; null if it is. */
+  readonly problem: string | null;
+}
+
 /** The Open vSwitch bridge of this host. Both calls reject with a DriverError if the switch is unsafe or impossible. */
 export interface SwitchDriver {
   /** Changes nothing. */

@@ -15,5 +15,8 @@ export function isUndecided(facts: Facts, { kind, subject }: Pick<Alert, 'kind' 
     subject.type === 'node' ? state.list('nodes').find(({ name }) => name === subject.name) : undefined;
   if (node === undefined || node.offline) return false;
   if (kind === 'certificate-expiring') return !facts.certificates.has(node.uuid);
-  return (kind === 'pool-nearly-full' || kind === 'storage-failing') && reportOf(facts, node) === undefined;
+  return (
+    ['pool-nearly-full', 'storage-failing', 'network-failing'].includes(kind) &&
+    reportOf(facts, node) === undefined
+  );
 }

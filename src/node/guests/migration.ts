@@ -20,6 +20,7 @@ import { RpcError } from '../mesh/mesh-types.ts';
 import { checkReplicas, proveDrained } from '../mirror/drained.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { leadTogether } from '../mirror/together.ts';
+import { sendConnections } from '../networks/migrate-connections.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../steps/types.ts';
 import { activateDisk, deactivateInstance, heldDisks } from './disk-activation.ts';
 import { diskSpecs, nicSpecs } from './guest-spec.ts';
@@ -191,6 +192,7 @@ export const sendInstance: Actions['instance.send'] = async (
     sent.postcopy
       ? null
       : world.ask(migration.node, 'migration.load-problem', { instance: uuid }).catch(() => null),
+    sendConnections(world, instanceOf(world, uuid), migration.node),
   ]);
   // The result of this step changes the owner, so this is the last moment at which the guest can continue here.
   if (problem !== null)

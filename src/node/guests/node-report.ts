@@ -103,6 +103,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     async collect(thorough = true) {
       const progress = markStalled(deps.mirrorProgress());
       const storage_problems = storageProblems();
+      const network_problems = drivers.guest_networks?.problems.list() ?? [];
       if (thorough) can_reboot = await measures.isProgram(reboot_program);
       const volume_group = volumes.space();
       const shared_pools = sharedPoolSpace();
@@ -113,6 +114,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         ...(shared_pools && { shared_pools }),
         ...(!can_reboot && { no_reboot_program: reboot_program }),
         ...(storage_problems.length > 0 && { storage_problems }),
+        ...(network_problems.length > 0 && { network_problems }),
       };
       void tryFullDisks(found.guests);
       if (thorough || state.index !== followed_index) {

@@ -16,6 +16,7 @@ export type ProblemKind =
   | 'replica-out-of-sync'
   | 'pool-nearly-full'
   | 'storage-failing'
+  | 'network-failing'
   | 'redundancy-lost'
   | 'backup-failed'
   | 'backup-overdue'

@@ -3,7 +3,15 @@ import type { Node } from '../../config/model.ts';
 import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import { verifyCertificate } from '../../ops/opcodes/verify/verify-certificates.ts';
 import { counted } from '../../text/quantities.ts';
-import { type Facts, type Finding, isInMaintenance, isReachable, sentence, shouldRun } from './facts.ts';
+import {
+  type Facts,
+  type Finding,
+  isInMaintenance,
+  isReachable,
+  reportOf,
+  sentence,
+  shouldRun,
+} from './facts.ts';
 
 /** A planned reboot may take this long before anybody is told. */
 export const maintenance_s = 30 * 60;
@@ -65,6 +73,23 @@ function degradation(node: Node): Finding | null {
   };
 }
 
+function guestNetworks(facts: Facts, node: Node): Finding | null {
+  const texts = reportOf(facts, node)?.network_problems;
+  if (texts === undefined) return null;
+  return {
+    ...about(node),
+    id: `network-failing/${node.name}`,
+    kind: 'network-failing',
+    severity: 'warning',
+    text: `Node ${node.name} has a problem with its guests' filters or networks.`,
+    detail: sentence('The node reports', texts.join('; ')),
+    next: 'Remove the cause on the host. The agent keeps trying, and earlier rules stay in force.',
+    command: 'skein firewall status',
+    since: null,
+    alert_after_s: 0,
+  };
+}
+
 function certificate({ certificates, wall_s }: Facts, node: Node): Finding | null {
   const report = certificates.get(node.uuid);
   // A node replaces a certificate of a former CA by itself, so only its expiry matters here.
@@ -91,6 +116,11 @@ export function nodeProblems(facts: Facts): readonly Finding[] {
   return facts.state
     .list('nodes')
     .filter(({ offline }) => !offline)
-    .flatMap((node) => [absence(facts, node), degradation(node), certificate(facts, node)])
+    .flatMap((node) => [
+      absence(facts, node),
+      degradation(node),
+      guestNetworks(facts, node),
+      certificate(facts, node),
+    ])
     .filter((finding) => finding !== null);
 }

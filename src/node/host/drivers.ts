@@ -11,6 +11,7 @@ import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { ImageDriver } from '../../drivers/image/types.ts';
 import type { MasterIpDriver } from '../../drivers/master-ip/types.ts';
 import type { MirrorDriver } from '../../drivers/mirror/types.ts';
+import type { GuestNetworks } from '../../drivers/network/guest-networks.ts';
 import type { NetworkDriver, SwitchDriver } from '../../drivers/network/types.ts';
 import type { OsDriver } from '../../drivers/os/types.ts';
 import type { PowerDriver } from '../../drivers/power/types.ts';
@@ -29,6 +30,8 @@ export interface Drivers {
   readonly images?: ImageDriver;
   /** By NIC mode. Taps are made by the hypervisor's driver. */
   readonly network: ReadonlyMap<string, Pick<NetworkDriver, 'check' | 'mtuOf'>>;
+  /** Absent in simulations. */
+  readonly guest_networks?: GuestNetworks;
   /** Absent in simulations. */
   readonly switches?: SwitchDriver;
   readonly mirror: MirrorDriver;

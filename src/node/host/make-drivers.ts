@@ -14,10 +14,11 @@ import { createImageDriver } from '../../drivers/image/image-driver.ts';
 import { createMasterIpDriver } from '../../drivers/master-ip/master-ip-driver.ts';
 import { createMirrorDriver } from '../../drivers/mirror/mirror-driver.ts';
 import { createBridgedNetworkDriver } from '../../drivers/network/bridged.ts';
+import { GuestNetworks } from '../../drivers/network/guest-networks.ts';
 import { createOpenvswitchNetworkDriver } from '../../drivers/network/openvswitch.ts';
 import { createRoutedNetworkDriver } from '../../drivers/network/routed.ts';
+import { createNetworkServices } from '../../drivers/network/services/registry.ts';
 import { createSwitchDriver } from '../../drivers/network/switch-driver.ts';
-import type { NetworkDriver } from '../../drivers/network/types.ts';
 import { createUserNetworkDriver } from '../../drivers/network/user.ts';
 import { default_os_paths } from '../../drivers/os/os-definition.ts';
 import { createOsDriver } from '../../drivers/os/os-driver.ts';
@@ -63,14 +64,18 @@ export function createDrivers(
   const warm = new Set<string>();
   let refusal: (tag: string) => string | null = () => 'this host is not in a cluster';
   const taps = { script: options.vif_script, onWarning: (text: string) => env.log('warn', 'NICs', { text }) };
-  const network = new Map<string, NetworkDriver>(
-    [
+  const guest_networks = new GuestNetworks({
+    run_dir: options.run_dir,
+    services: createNetworkServices(keeper),
+    onWarning: taps.onWarning,
+    modes: [
       createBridgedNetworkDriver(taps),
       createRoutedNetworkDriver(taps),
       createOpenvswitchNetworkDriver(taps),
       createUserNetworkDriver(),
-    ].map((driver) => [driver.mode, driver]),
-  );
+    ],
+  });
+  const network = guest_networks.modes;
   const hypervisors = createHypervisorDrivers({
     run_dir: options.run_dir,
     data_dir: options.data_dir,
@@ -95,6 +100,7 @@ export function createDrivers(
       storage,
     ),
     network,
+    guest_networks,
     switches: createSwitchDriver(),
     backup: createBackupDriver(join(options.data_dir, 'export')),
     backup_stores: backup_store_driver,

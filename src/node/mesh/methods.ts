@@ -12,6 +12,7 @@ import type { FilePart } from '../../drivers/commands/types.ts';
 import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
 import type { GuestDetails, MigrationEndpoint, SpiceEndpoint } from '../../drivers/hypervisor/types.ts';
 import type { MirrorPeer } from '../../drivers/mirror/types.ts';
+import type { EnforcedNic } from '../../drivers/network/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
 import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
@@ -103,10 +104,13 @@ export interface PeerMethods {
   'migration.door': { params: OfInstance; result: MigrationEndpoint };
   /** Returns why the target node could not load the state that was sent, or null. Older releases lack this method. */
   'migration.load-problem': { params: OfInstance; result: string | null };
+  /** Gives the target node some of a NIC's tracked connections. */
+  'migration.connections': { params: OfInstance & { nic: string; entries: readonly string[] }; result: null };
   /** Returns the port on which an interrupted post-copy migration can resume. */
   'migration.listen': { params: OfInstance; result: number };
 
   // Requests that the local API forwards to another node.
+  'firewall.enforced': { params: { index: number }; result: readonly EnforcedNic[] };
   'instance.dry-start': { params: OfInstance; result: DryStart };
   /** An older release returns null. */
   'console.check': { params: OfInstance; result: ConsoleCheck | null };

@@ -17,6 +17,8 @@ import type { Mesh } from '../mesh/mesh-types.ts';
 import { serveHashes } from '../mirror/compare.ts';
 import { serveFollow } from '../mirror/follow.ts';
 import { serveStoppedCopies } from '../mirror/stopped-copy.ts';
+import { serveConnections } from '../networks/migrate-connections.ts';
+import type { NetworkLoop } from '../networks/network-loop.ts';
 import { serveSnapshotReads } from '../snapshots/transfer.ts';
 import { catch_up_timeout_ms, type StepServer } from './step-server.ts';
 import type { ActionWorld } from './types.ts';
@@ -28,6 +30,7 @@ export interface NodeMethodsDeps {
   readonly host: Pick<Host, 'readLog'>;
   /** Whether other members may run commands and write files here. */
   readonly remote_commands: boolean;
+  readonly enforcedNics: NetworkLoop['enforced'];
   catchUp(): Promise<void>;
   waitApplied(index: number, timeout_ms: number): Promise<void>;
 }
@@ -38,6 +41,7 @@ export function serveNodeMethods({
   mesh,
   host,
   remote_commands,
+  enforcedNics,
   catchUp,
   waitApplied,
 }: NodeMethodsDeps): void {
@@ -46,6 +50,10 @@ export function serveNodeMethods({
   mesh.handle('node.verify', async (_from, { index = 0 }) => {
     await waitApplied(index, catch_up_timeout_ms);
     return verifyNode(world);
+  });
+  mesh.handle('firewall.enforced', async (_from, { index }) => {
+    await waitApplied(index, catch_up_timeout_ms);
+    return enforcedNics();
   });
   mesh.handle(marker_method, async (_from, { name }) => hasMarker(world, String(name)));
   mesh.handle('os.list', () => drivers.os.list());
@@ -69,4 +77,5 @@ export function serveNodeMethods({
   serveImageReads(node);
   serveStoppedCopies({ ...node, volumes: world.volumes }, serveFollow(node));
   serveMigrationEndpoints(node);
+  serveConnections(world, mesh);
 }

@@ -25,7 +25,7 @@ import { type GuestFiles, needGuestRecord } from './guest-directory.ts';
 import { command_timeout_ms, withMonitor } from './guest-monitor.ts';
 import { GuestProcesses, guestName } from './guest-processes.ts';
 import { ejectCdrom } from './hardware/eject.ts';
-import type { Networks } from './hardware/guest-nics.ts';
+import { attachedNics, type Networks } from './hardware/guest-nics.ts';
 import { withHardware } from './hardware/hardware-revision.ts';
 import { KvmHotplug } from './hardware/hotplug.ts';
 import { changeNicLimits } from './hardware/nic-limits.ts';
@@ -272,6 +272,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     },
     limitDisks: (name, limits) =>
       guests.monitor(name, (client, files) => changeLimits(client, files, limits)),
+    attachedNics: () => attachedNics(guests),
     limitNics: (name, rates) =>
       guests.turns.take(name, () => changeNicLimits(networks, guests.files(name), rates)),
     console: (name) => consoleOf(guests, starter, name),

@@ -1,7 +1,9 @@
 /** Connects a guest's NICs through the network driver of each NIC's mode. */
+import type { AttachedNic } from '../../../network/filter/types.ts';
 import type { NetworkDriver, NicSpec } from '../../../network/types.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestSpec } from '../../types.ts';
+import { type GuestProcesses, guestName } from '../guest-processes.ts';
 import { dropsPrivileges, instanceId } from '../sandbox/identity.ts';
 import { withQueues } from './guest-devices.ts';
 
@@ -62,4 +64,18 @@ export async function nicsArrived(
 
 export async function nicsDown(networks: Networks, guest: GuestSpec): Promise<void> {
   for (const nic of guest.nics) await networkOf(networks, nic.mode).down(guest.name, nic);
+}
+
+export async function attachedNics(guests: GuestProcesses): Promise<readonly AttachedNic[]> {
+  const records = await Promise.all((await guests.all()).map((process) => guests.record(guestName(process))));
+  return records
+    .filter((record) => record !== null)
+    .flatMap(({ guest, incoming = false }) =>
+      guest.nics.map((nic) => ({
+        instance_name: guest.name,
+        nic: forTap(guest, nic),
+        tags: guest.tags,
+        incoming,
+      })),
+    );
 }

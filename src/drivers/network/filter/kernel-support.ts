@@ -1,0 +1,27 @@
+/** Finds out how this host's kernel can track the connections that cross a bridge. */
+import { existsSync } from 'node:fs';
+import { requireProgram } from '../../process/program-path.ts';
+import { DriverError } from '../../types.ts';
+import { run } from '../host-commands.ts';
+import type { TrackingFamily } from './ruleset.ts';
+
+let known: TrackingFamily | undefined;
+
+/** Skein never loads br_netfilter, because that would show all bridged traffic to the host's own firewall. */
+export async function trackingFamily(): Promise<TrackingFamily> {
+  const nft = await requireProgram('nft');
+  const probe = async (family: TrackingFamily): Promise<TrackingFamily> => {
+    await run('unshare', '--net', nft, `table ${family} probe { chain probe { ct count over 1 drop; }; }`);
+    return family;
+  };
+  known ??= await probe('bridge')
+    .catch((error: Error) => (existsSync('/proc/sys/net/bridge') ? probe('inet') : Promise.reject(error)))
+    .catch((error: Error) => {
+      throw new DriverError(
+        'unsupported',
+        `this host cannot filter a NIC: ${error.message}`,
+        'modprobe -a nf_conntrack_bridge nft_ct nft_connlimit',
+      );
+    });
+  return known;
+}

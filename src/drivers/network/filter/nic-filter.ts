@@ -1,0 +1,188 @@
+/**
+ * The filter of one NIC: a namespace with a bridge, which stands between the guest's tap and its link.
+ *
+ *     tap ⇄ (tc) ⇄ relay ═ [ guest ─ bridge ─ outside ] ═ port → the host's bridge, its routes, or a private network
+ *
+ * The tap is connected to nothing else, so a filter that is missing or half built passes nothing.
+ */
+import { existsSync } from 'node:fs';
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { listed, removeInterface, run } from '../host-commands.ts';
+import { host_network, NetworkNamespace } from '../namespace.ts';
+import { limitSending } from '../rate-limit.ts';
+import { lan_bridge, service_mac } from '../services/types.ts';
+import { tapMac, tapName } from '../tap.ts';
+import type { NicRates } from '../types.ts';
+import { trackingFamily } from './kernel-support.ts';
+import { filterScript } from './ruleset.ts';
+import { type FilterPlan, filter_ports } from './types.ts';
+
+const { guest, outside, service } = filter_ports;
+const bridge = 'filter';
+/** Only the link limits the size of frames. */
+const largest_mtu = '65535';
+/** If both ends of a veth pair have the same index, the kernel takes up to a second to notice its carrier. */
+const indexes = { guest: '2000000001', outside: '2000000002', service: '2000000003' };
+
+type Stage = 'built' | 'connected' | 'served';
+
+export class NicFilter {
+  readonly namespace: NetworkNamespace;
+  readonly tap: string;
+  /** It takes the tap's place on the link. */
+  readonly port: string;
+  readonly #relay: string;
+  readonly #uuid: string;
+  readonly #dir: string;
+
+  constructor(parent_dir: string, nic_uuid: string) {
+    this.#uuid = nic_uuid;
+    this.#dir = join(parent_dir, nic_uuid);
+    this.namespace = new NetworkNamespace(join(this.#dir, 'namespace'));
+    this.tap = tapName(nic_uuid);
+    this.port = tapName(`${nic_uuid} port`);
+    this.#relay = tapName(`${nic_uuid} relay`);
+  }
+
+  /** Whether any part of it may exist. */
+  isPresent(): boolean {
+    return existsSync(this.#dir);
+  }
+
+  /** Finished stages are files, so that the next agent neither interrupts a working filter nor trusts a partial one. */
+  has(stage: Stage): boolean {
+    return existsSync(join(this.#dir, stage));
+  }
+
+  async record(stage: Stage, is_finished: boolean): Promise<void> {
+    const path = join(this.#dir, stage);
+    await (is_finished ? writeFile(path, '') : rm(path, { force: true }));
+  }
+
+  /** Creates the namespace if necessary, and replaces its rules. If that fails, the former rules stay. */
+  async load(plan: FilterPlan): Promise<void> {
+    const family = await trackingFamily();
+    const script = filterScript(plan, family);
+    if (this.has('built') && (await this.namespace.exists())) return this.namespace.nft(script);
+    await this.remove();
+    await this.namespace.create();
+    await this.namespace.nft(script);
+    const calls_inet = Number(family === 'inet');
+    await this.namespace.sysctl({
+      'net/ipv6/conf/default/disable_ipv6': 1,
+      'net/bridge/bridge-nf-call-arptables': 0,
+      'net/bridge/bridge-nf-call-iptables': calls_inet,
+      'net/bridge/bridge-nf-call-ip6tables': calls_inet,
+      'net/bridge/bridge-nf-filter-vlan-tagged': calls_inet,
+      // The entries that a migration copies have no TCP windows.
+      'net/netfilter/nf_conntrack_tcp_be_liberal': 1,
+    });
+    await this.namespace.batch('ip', [`link add name ${bridge} up type bridge mcast_snooping 0`]);
+    await this.#addPort(guest, [this.#relay, 'mtu', largest_mtu]);
+    await this.record('built', true);
+  }
+
+  /** Takes the tap off whatever it was connected to, and leads its traffic through the filter. */
+  async takeTap(): Promise<void> {
+    const { tap } = this;
+    await this.releaseTap();
+    await host_network.batch('tc', [
+      `qdisc replace dev ${this.#relay} clsact`,
+      `qdisc del dev ${this.#relay} clsact`,
+      ...redirect(this.#relay, tap),
+      ...redirect(tap, this.#relay),
+    ]);
+    await host_network.batch('ip', [this.#relay, tap].flatMap(silentAndUp));
+  }
+
+  /** Leaves the tap down and connected to nothing. */
+  async releaseTap(): Promise<void> {
+    const { tap } = this;
+    await this.record('connected', false);
+    await host_network.batch('ip', [`link set dev ${tap} down nomaster`, `address flush dev ${tap}`]);
+    for (const { kind } of await listed<{ kind: string }>('tc', 'qdisc', 'show', 'dev', tap))
+      if (kind === 'clsact' || kind === 'ingress') await run('tc', 'qdisc', 'del', 'dev', tap, kind);
+    await this.#removePort(outside);
+  }
+
+  /** Each end of the veth pair between the tap and the bridge limits what it sends. */
+  async limit(rates: NicRates | undefined): Promise<void> {
+    if (!this.has('built')) return;
+    await limitSending(host_network, this.#relay, rates?.out_bit_s);
+    await limitSending(this.namespace, guest, rates?.in_bit_s);
+  }
+
+  /** Creates {@link port} in the host's namespace, where it is still down. */
+  async openToHost(alias: string): Promise<void> {
+    await this.#addPort(outside, [this.port, 'address', tapMac(this.#uuid)]);
+    await run('ip', 'link', 'set', 'dev', this.port, 'addrgenmode', 'none', 'alias', alias);
+  }
+
+  async openToPrivateNetwork(network: NetworkNamespace): Promise<void> {
+    await this.#addPort(outside, [this.port, 'mtu', largest_mtu, 'netns', network.path]);
+    await network.batch('ip', [`link set dev ${this.port} master ${lan_bridge} up`]);
+  }
+
+  /** Connects the guest to the DHCP and DNS server in a network's namespace, or with null to none. */
+  async serveFrom(network: NetworkNamespace | null): Promise<void> {
+    await this.record('served', false);
+    await this.#removePort(service);
+    if (network === null) return;
+    const far_end = tapName(`${this.#uuid} service`);
+    await this.#addPort(service, [far_end, 'netns', network.path]);
+    await this.namespace.batch('bridge', [
+      `link set dev ${service} flood off`,
+      `fdb replace ${service_mac} dev ${service} master static`,
+    ]);
+    await network.batch('ip', [
+      `link set dev ${far_end} master ${lan_bridge}`,
+      `link set dev ${far_end} type bridge_slave isolated on`,
+      `link set dev ${far_end} up`,
+    ]);
+    await this.record('served', true);
+  }
+
+  /** Frees the names of its devices before it returns. @param last runs while {@link isPresent} still holds */
+  async remove(last?: () => Promise<unknown>): Promise<void> {
+    if (!this.isPresent()) return;
+    await this.record('built', false);
+    await this.#removePort(guest, outside, service);
+    await this.namespace.remove();
+    // These remain for a moment if someone else has removed the namespace.
+    for (const name of [this.#relay, this.port]) await removeInterface(name);
+    await last?.();
+    await rm(this.#dir, { recursive: true, force: true });
+  }
+
+  async #addPort(name: keyof typeof filter_ports, peer: readonly string[]): Promise<void> {
+    const own = [name, 'index', indexes[name], 'mtu', largest_mtu, 'netns', this.namespace.path];
+    await run('ip', 'link', 'add', 'name', ...own, 'type', 'veth', 'peer', 'name', ...peer);
+    await this.namespace.batch('ip', [
+      `link set dev ${name} master ${bridge}`,
+      // Before a migration, the bridge would learn that the guest is outside.
+      `link set dev ${name} type bridge_slave learning off`,
+      `link set dev ${name} up`,
+    ]);
+  }
+
+  async #removePort(...names: readonly string[]): Promise<void> {
+    if (!(await this.namespace.exists())) return;
+    const present = (await this.namespace.interfaces()).filter((name) => names.includes(name));
+    await this.namespace.batch(
+      'ip',
+      present.map((name) => `link del dev ${name}`),
+    );
+  }
+}
+
+/** The host must have no link-local address on a device that leads to a guest. */
+const silentAndUp = (name: string): readonly string[] => [
+  `link set dev ${name} addrgenmode none`,
+  `link set dev ${name} up`,
+];
+
+const redirect = (from: string, to: string): readonly string[] => [
+  `qdisc add dev ${from} clsact`,
+  `filter add dev ${from} ingress protocol all u32 match u32 0 0 action mirred egress redirect dev ${to}`,
+];

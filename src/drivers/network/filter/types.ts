@@ -1,0 +1,48 @@
+/** What a host enforces for one NIC. */
+
+import type { Policy } from '../../../config/firewall/policy.ts';
+import type { NicSpec } from '../types.ts';
+
+/** What a guest may send from. */
+export interface Sources {
+  readonly macs: readonly string[];
+  /** Addresses, ranges and prefixes of both families. */
+  readonly addresses: readonly string[];
+  /** Whether it may send frames with VLAN tags. */
+  readonly tagged: boolean;
+  readonly gateway6: string | null;
+}
+
+export interface FilterPlan {
+  /** The names of its security groups, for reports. */
+  readonly groups: readonly string[];
+  readonly policy: Policy | null;
+  readonly max_connections: number;
+  /** null without source checks. */
+  readonly sources: Sources | null;
+  /** Whether its network is private. */
+  readonly overlay: boolean;
+  /** Present if its network has DHCP. */
+  readonly dhcp?: {
+    /** The families in which the NIC has an address to be served. */
+    readonly ipv4: boolean;
+    readonly ipv6: boolean;
+    /** The addresses at which this host answers DHCP and DNS. */
+    readonly servers: readonly string[];
+  };
+}
+
+/** A NIC as a guest on this host has it, which may differ from the configuration until the guest restarts. */
+export interface AttachedNic {
+  readonly instance_name: string;
+  readonly nic: NicSpec;
+  readonly tags: readonly string[];
+  /** The guest still runs on another host. */
+  readonly incoming: boolean;
+}
+
+/** The ports of the bridge in a NIC's namespace. */
+export const filter_ports = { guest: 'guest', outside: 'outside', service: 'service' } as const;
+
+/** On a private network, the services are behind the `outside` port instead. */
+export const hasServicePort = ({ dhcp, overlay }: FilterPlan): boolean => dhcp !== undefined && !overlay;

@@ -1,0 +1,126 @@
+/** The filters and network services of this host (docs/internals/guest-networks.md). */
+import { join } from 'node:path';
+import { DriverError } from '../types.ts';
+import { addConnections, readConnections } from './filter/connections.ts';
+import { FilteredNics } from './filter/filtered-nics.ts';
+import type { AttachedNic, FilterPlan } from './filter/types.ts';
+import { NetworkProblems } from './problems.ts';
+import { NetworkSites, type RegisteredService } from './services/sites.ts';
+import type { NetworkPlan } from './services/types.ts';
+import { createTapDriver, tapName } from './tap.ts';
+import type { EnforcedNic, NetworkDriver } from './types.ts';
+
+/** What the configuration asks of this host at the moment of the call. */
+export interface Plans {
+  /** null if the NIC needs no filter; undefined if the configuration no longer has it. */
+  filter(attached: AttachedNic): FilterPlan | null | undefined;
+  /** null if the network has no services. */
+  network(uuid: string): NetworkPlan | null;
+  /** The networks that this host serves even without a guest in them. */
+  forwarded(): readonly string[];
+}
+
+export interface GuestNetworksOptions {
+  readonly run_dir: string;
+  readonly modes: readonly NetworkDriver[];
+  readonly services: readonly RegisteredService[];
+  onWarning(text: string): void;
+}
+
+export const no_plans: Plans = { filter: () => undefined, network: () => null, forwarded: () => [] };
+
+/** Only a filter connects a NIC to a private network, so this mode itself connects nothing. */
+function createOverlayMode(): NetworkDriver {
+  const attach = () =>
+    Promise.reject(new DriverError('not-found', 'the private network of a NIC does not exist'));
+  return createTapDriver({ mode: 'overlay', check: async () => undefined, attach }, {});
+}
+
+export class GuestNetworks {
+  /** The drivers that hypervisors use, by NIC mode. */
+  readonly modes: ReadonlyMap<string, NetworkDriver>;
+  readonly problems: NetworkProblems;
+  readonly #sites: NetworkSites;
+  readonly #nics: FilteredNics;
+  #plans = no_plans;
+
+  constructor({ run_dir, modes, services, onWarning }: GuestNetworksOptions) {
+    const problems = new NetworkProblems(onWarning);
+    const unfiltered = new Map([...modes, createOverlayMode()].map((driver) => [driver.mode, driver]));
+    this.problems = problems;
+    this.#sites = new NetworkSites({
+      dir: join(run_dir, 'networks'),
+      services,
+      problems,
+      planOf: (uuid) => (this.#neededNetworks().has(uuid) ? this.#plans.network(uuid) : null),
+    });
+    this.#nics = new FilteredNics({
+      dir: join(run_dir, 'filters'),
+      modes: unfiltered,
+      sites: this.#sites,
+      problems,
+      planOf: (attached) => this.#plans.filter(attached),
+    });
+    this.modes = new Map([...unfiltered].map(([mode, driver]) => [mode, this.#nics.wrap(driver)]));
+  }
+
+  follow(plans: Plans): void {
+    this.#plans = plans;
+  }
+
+  /** Call it once before any update, with the NICs of the guests that already run. */
+  adopt(running: readonly AttachedNic[]): Promise<void> {
+    return this.#nics.adopt(running);
+  }
+
+  /** Applies the present plans of networks. Like the next two methods, it reports to {@link problems} and never rejects. */
+  async updateNetworks(): Promise<void> {
+    const uuids = new Set([...this.#neededNetworks(), ...this.#sites.uuids()]);
+    await Promise.allSettled([...uuids].map((uuid) => this.#sites.update(uuid)));
+  }
+
+  async updateFilters(): Promise<void> {
+    const waiting = this.#nics.list().values();
+    const work = async (): Promise<void> => {
+      for (const { nic } of waiting) await this.#nics.update(nic.uuid);
+    };
+    // Each `nft` mostly waits for the kernel, but starting hundreds at once would stall the agent.
+    await Promise.all(Array.from({ length: 4 }, work));
+  }
+
+  /** Restores what was removed from the host, and removes the networks whose last guest has left. */
+  async repair(): Promise<void> {
+    const needed = this.#neededNetworks();
+    if (this.#sites.uuids().some((uuid) => !needed.has(uuid))) await this.updateNetworks();
+    await this.#sites.repair();
+  }
+
+  enforced(): readonly EnforcedNic[] {
+    return this.#nics.list().flatMap(({ instance_name, nic, applied }) => {
+      const problem = this.problems.failure(tapName(nic.uuid));
+      if (!applied && problem === null) return [];
+      const { groups = [], policy, sources } = applied ?? {};
+      const rules = policy ? policy.in.rules.length + policy.out.rules.length : 0;
+      return [
+        { instance: instance_name, nic: nic.index, groups, rules, source_check: Boolean(sources), problem },
+      ];
+    });
+  }
+
+  /** The tracked connections of a NIC, in a form that only {@link addConnections} reads. */
+  async connections(nic_uuid: string): Promise<readonly string[]> {
+    const { namespace } = this.#nics.filterOf(nic_uuid);
+    return (await namespace.exists()) ? readConnections(namespace) : [];
+  }
+
+  addConnections(nic_uuid: string, entries: readonly string[]): Promise<void> {
+    return addConnections(this.#nics.filterOf(nic_uuid).namespace, entries);
+  }
+
+  #neededNetworks(): ReadonlySet<string> {
+    return new Set([
+      ...this.#nics.list().flatMap(({ nic }) => nic.network?.uuid ?? []),
+      ...this.#plans.forwarded(),
+    ]);
+  }
+}

@@ -1,0 +1,110 @@
+/** Keeps this host's namespaces of networks, and the services in them, as their plans say. */
+import { rm } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { createTurns } from '../../process/turns.ts';
+import { namespacesIn } from '../namespace.ts';
+import type { NetworkProblems } from '../problems.ts';
+import { createSite, siteOf } from './site.ts';
+import type { NetworkPlan, NetworkService, NetworkSite } from './types.ts';
+
+export interface RegisteredService {
+  /** For messages, such as "the DHCP server". */
+  readonly name: string;
+  /** A guest does not start without it. */
+  readonly essential: boolean;
+  readonly service: NetworkService;
+}
+
+export interface SitesDeps {
+  readonly dir: string;
+  readonly services: readonly RegisteredService[];
+  readonly problems: NetworkProblems;
+  /** null if this host does not need the network now. */
+  planOf(uuid: string): NetworkPlan | null;
+}
+
+export class NetworkSites {
+  readonly #deps: SitesDeps;
+  /** Each network has its own turns, so that a slow one does not delay the others. */
+  readonly #turns = createTurns();
+  /** What each service has applied, by network; null if the state of its namespace is unknown. */
+  readonly #applied = new Map<string, Map<NetworkService, NetworkPlan> | null>();
+
+  constructor(deps: SitesDeps) {
+    this.#deps = deps;
+    for (const uuid of namespacesIn(deps.dir)) this.#applied.set(uuid, null);
+  }
+
+  /** The networks of which something may exist on this host. */
+  uuids(): readonly string[] {
+    return [...this.#applied.keys()];
+  }
+
+  site(uuid: string): NetworkSite {
+    return siteOf(this.#deps.dir, uuid);
+  }
+
+  /** Creates, changes or removes a network's namespace. It rejects if guests cannot use the network. */
+  update(uuid: string): Promise<void> {
+    return this.#turns.take(uuid, () => {
+      const plan = this.#deps.planOf(uuid);
+      const what = plan === null ? `cannot remove network ${uuid}` : `cannot set up network ${plan.name}`;
+      return this.#deps.problems.watch(uuid, what, () =>
+        plan === null ? this.#remove(uuid) : this.#apply(plan),
+      );
+    });
+  }
+
+  /** It never rejects. */
+  async repair(): Promise<void> {
+    for (const uuid of this.uuids())
+      await this.#turns.take(uuid, async () => {
+        for (const [service, plan] of this.#applied.get(uuid) ?? []) {
+          const text = await service
+            .repair(this.site(uuid), plan)
+            .catch((error: Error) => `cannot repair network ${plan.name}: ${error.message}`);
+          if (text !== null) this.#deps.problems.notice(text);
+        }
+      });
+  }
+
+  async #apply(plan: NetworkPlan): Promise<void> {
+    const site = this.site(plan.uuid);
+    let applied = this.#applied.get(plan.uuid);
+    if (!applied) {
+      this.#applied.set(plan.uuid, null);
+      await createSite(site);
+      applied = new Map();
+      this.#applied.set(plan.uuid, applied);
+    }
+    for (const { name, essential, service } of this.#deps.services) {
+      const previous = applied.get(service) ?? null;
+      if (isDeepStrictEqual(previous, plan)) continue;
+      applied.delete(service);
+      const apply = async (): Promise<void> => {
+        await service.apply(site, plan, previous);
+        applied.set(service, plan);
+      };
+      if (essential) await apply();
+      else
+        await this.#deps.problems.attempt(
+          `${plan.uuid} ${name}`,
+          `cannot set up ${name} of network ${plan.name}`,
+          apply,
+        );
+    }
+  }
+
+  async #remove(uuid: string): Promise<void> {
+    if (!this.#applied.has(uuid)) return;
+    this.#applied.set(uuid, null);
+    const site = this.site(uuid);
+    for (const { name, service } of this.#deps.services.toReversed()) {
+      await service.remove(site);
+      this.#deps.problems.forget(`${uuid} ${name}`);
+    }
+    await site.namespace.remove();
+    await rm(site.dir, { recursive: true, force: true });
+    this.#applied.delete(uuid);
+  }
+}

@@ -1,0 +1,121 @@
+/** Computes from the state what this host must enforce and serve. Pure. */
+import { needsFilter, nicFilter } from '../../config/firewall/nic-filter.ts';
+import { memberAddresses, networkOfNic, policyOf } from '../../config/firewall/policy.ts';
+import type { Network } from '../../config/model.ts';
+import { parseRange } from '../../config/networks/addresses.ts';
+import { default_dns_domain, default_overlay_mtu } from '../../config/networks/network-schemas.ts';
+import { addressesOf } from '../../config/networks/pool.ts';
+import type { AttachedNic, FilterPlan } from '../../drivers/network/filter/types.ts';
+import type { Plans } from '../../drivers/network/guest-networks.ts';
+import {
+  type NetworkMember,
+  type NetworkPlan,
+  service_ipv4,
+  service_ipv6,
+  service_link_local,
+} from '../../drivers/network/services/types.ts';
+import { isRunningAs } from '../../ops/opcodes/instance/retired-devices.ts';
+import type { HostView } from './host-view.ts';
+import { overlayPlan } from './overlay-plan.ts';
+
+function serversOf({ vni, gateway, gateway6 }: Network): readonly string[] {
+  if (vni === undefined) return [service_ipv4, service_ipv6, service_link_local];
+  return [gateway, gateway6, 'fe80::1'].filter((address) => address !== null);
+}
+
+function filterPlan(
+  { state }: HostView,
+  { instance_name, nic: running }: AttachedNic,
+  members: typeof memberAddresses,
+): FilterPlan | null | undefined {
+  const [instance] = state.find('instances', `name ${instance_name}`);
+  const retired = instance?.retired?.nics.findLast((each) => isRunningAs(each, running));
+  const configured = instance?.nics.find(({ uuid }) => uuid === running.uuid) ?? retired;
+  if (configured === undefined) return undefined;
+  // New groups apply at once, but a new network or address may wait for the guest's next start.
+  const nic = { nicparams: configured.nicparams, network: running.network?.uuid ?? null };
+  const addresses = addressesOf(retired || configured.network !== nic.network ? running : configured);
+  const network = networkOfNic(state, nic);
+  if (!needsFilter(nic, network)) return null;
+  const { groups, source_check, extra_sources, max_connections } = nicFilter(nic, network);
+  const sources = {
+    macs: [running.mac, ...extra_sources.filter((source) => /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/.test(source))],
+    addresses: [...addresses, ...extra_sources.filter((source) => parseRange(source) !== null)],
+    tagged: running.vlan.includes(':'),
+    gateway6: network?.gateway6 ?? null,
+  };
+  return {
+    groups,
+    policy: policyOf(state, nic, members),
+    max_connections,
+    sources: source_check ? sources : null,
+    overlay: network?.vni !== undefined,
+    ...(network?.dhcp && {
+      dhcp: {
+        ipv4: addresses.some((address) => !address.includes(':')),
+        ipv6: addresses.some((address) => address.includes(':')),
+        servers: serversOf(network),
+      },
+    }),
+  };
+}
+
+function membersOf({ state, node_uuid }: HostView, network: string): readonly NetworkMember[] {
+  return state.find('instances', `network ${network}`).flatMap((instance) => {
+    const { name: instance_name, owner, migration } = instance;
+    const is_local = owner.node === node_uuid || migration?.node === node_uuid;
+    // Of the versions of one NIC, the running guest has the one that was retired first.
+    const nics = [...(instance.retired?.nics ?? []), ...instance.nics].filter(
+      (nic) => nic.network === network,
+    );
+    return nics
+      .filter((nic) => nics.find(({ mac }) => mac === nic.mac) === nic)
+      .map((nic) => ({
+        instance_name,
+        mac: nic.mac,
+        addresses: addressesOf(nic),
+        node: owner.node,
+        is_local,
+      }));
+  });
+}
+
+function networkPlan(host: HostView, uuid: string): NetworkPlan | null {
+  const { state, node_uuid } = host;
+  const stored = state.get('networks', uuid);
+  if (stored === undefined || (!stored.dhcp && stored.vni === undefined)) return null;
+  const { name, network, gateway, network6, gateway6, vni } = stored;
+  const { dns_servers = [], dns_domain = default_dns_domain } = stored;
+  const connection = state.get('groups', state.get('nodes', node_uuid)?.group ?? '')?.networks?.[uuid];
+  return {
+    ...{ uuid, name, network, gateway, network6, gateway6 },
+    mtu: stored.mtu ?? (vni === undefined ? null : default_overlay_mtu),
+    mode: String(connection?.mode ?? ''),
+    link: String(connection?.link ?? ''),
+    members: membersOf(host, uuid),
+    ...(stored.dhcp && { dhcp: { dns_servers, dns_domain } }),
+    ...(vni !== undefined && { overlay: overlayPlan(host, stored, vni) }),
+  };
+}
+
+export function createPlans(host: HostView): Plans {
+  const { state } = host;
+  const remembered = new Map<string, readonly string[]>();
+  let remembered_index = -1;
+  /** Many rules and NICs name the same groups. */
+  const members: typeof memberAddresses = (_state, group, scope) => {
+    if (remembered_index !== state.index) remembered.clear();
+    remembered_index = state.index;
+    const key = `${scope} ${group}`;
+    if (!remembered.has(key)) remembered.set(key, memberAddresses(state, group, scope));
+    return remembered.get(key)!;
+  };
+  return {
+    filter: (attached) => filterPlan(host, attached, members),
+    network: (uuid) => networkPlan(host, uuid),
+    forwarded: () =>
+      host.leader() === host.node_uuid
+        ? state.list('networks').flatMap(({ uuid, forwards = [] }) => (forwards.length > 0 ? [uuid] : []))
+        : [],
+  };
+}
