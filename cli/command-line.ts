@@ -92,6 +92,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/network.ts')).register,
   },
   {
+    name: 'firewall',
+    summary: 'manage the security groups of instances',
+    load: async () => (await import('./commands/firewall.ts')).register,
+  },
+  {
     name: 'snapshot',
     summary: 'take, roll back and remove snapshots of instances',
     load: async () => (await import('./commands/snapshot.ts')).register,

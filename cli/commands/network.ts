@@ -10,9 +10,10 @@ import { usageError } from '../runtime/exit-status.ts';
 import type { Register, Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
+import { addServiceOptions, type ServiceOptions, serviceParameters } from './network-services.ts';
 import { registerTags } from './tag.ts';
 
-interface NetworkOptions extends SubmitOptions {
+interface NetworkOptions extends SubmitOptions, ServiceOptions {
   readonly network?: string;
   readonly gateway?: string;
   readonly network6?: string;
@@ -36,7 +37,15 @@ const commaList = (texts: readonly string[]): readonly string[] =>
 function parametersOf(options: NetworkOptions): Record<string, unknown> {
   const { network, gateway, network6, gateway6, macPrefix: mac_prefix, addReservedIps } = options;
   const add_reserved_ips = addReservedIps && commaList(addReservedIps);
-  const given = { network, gateway, network6, gateway6, mac_prefix, add_reserved_ips };
+  const given = {
+    network,
+    gateway,
+    network6,
+    gateway6,
+    mac_prefix,
+    add_reserved_ips,
+    ...serviceParameters(options),
+  };
   return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
 }
 
@@ -110,7 +119,7 @@ async function disconnect(session: Session, network: string, groups: string[], o
 const addresses = 'ADDRESS, FIRST-LAST or ADDRESS/LENGTH, separated by commas; can be repeated';
 
 function addAddressOptions(command: Command, unset: string): Command {
-  return addSubmitOptions(command)
+  addSubmitOptions(command)
     .option('--gateway <address>', `IPv4 gateway${unset}`)
     .option('--network6 <prefix>', `IPv6 subnet, such as 2001:db8::/64${unset}`)
     .option('--gateway6 <address>', `IPv6 gateway${unset}`)
@@ -120,17 +129,22 @@ function addAddressOptions(command: Command, unset: string): Command {
       `never assign these addresses to instances: ${addresses}`,
       collect,
     );
+  return addServiceOptions(command);
 }
 
 function registerChanges(network: Command, wrap: Wrap): void {
   addAddressOptions(
-    addExamples(network.command('add'), 'skein network add --network 192.0.2.0/24 --gateway 192.0.2.1 net1'),
+    addExamples(network.command('add'), 'skein network add --network 192.0.2.0/24 --gateway 192.0.2.1 net1', {
+      note: 'Create a private network across all hosts',
+      line: 'skein network add --network 10.10.0.0/24 --overlay --dhcp --nat private',
+    }),
     '',
   )
     .alias('create')
     .description('create a network with an IPv4 subnet, an IPv6 subnet or both')
     .argument('<new-name>')
     .option('--network <prefix>', 'IPv4 subnet, such as 10.0.0.0/24; --network or --network6 is required')
+    .option('--overlay', 'create a private network, which spans all hosts over VXLAN')
     .option('--no-conflicts-check', 'do not reserve the addresses of the cluster’s hosts')
     .option('--tags <tags>', 'tags, separated by commas')
     .action(
@@ -145,7 +159,13 @@ function registerChanges(network: Command, wrap: Wrap): void {
     ),
     '; `none` removes it',
   )
-    .description('change the gateways, IPv6 subnet, MAC prefix or reserved addresses')
+    .description('change the addresses, filters or services of a network')
+    .option(
+      '--add-forward <forward>',
+      'forward a port of the master IP to an instance or its address, such as tcp:8080:web1:80; can be repeated',
+      collect,
+    )
+    .option('--remove-forward <port>', 'remove a port forward, such as tcp:8080; can be repeated', collect)
     .argument('<network>')
     .option(
       '--remove-reserved-ips <addresses>',
@@ -167,7 +187,7 @@ function registerChanges(network: Command, wrap: Wrap): void {
       ),
     );
   addSubmitOptions(addExamples(network.command('remove').alias('delete'), 'skein network remove net1'))
-    .description('remove a network that is not connected')
+    .description('remove a network that is disconnected, or private and unused')
     .argument('<network>')
     .option('-f, --force', 'has no effect: a connected network is never removed')
     .action(

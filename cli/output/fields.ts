@@ -12,6 +12,7 @@ const default_fields = {
   node: ['name', 'dtotal', 'dfree', 'mtotal', 'mnode', 'mfree', 'pinst_cnt', 'sinst_cnt'],
   group: ['name', 'node_cnt', 'pinst_cnt', 'alloc_policy', 'ndparams'],
   network: ['name', 'network', 'gateway', 'mac_prefix', 'group_list', 'tags'],
+  firewall: ['name', 'rule_cnt', 'inst_cnt', 'network_list', 'description'],
   disk: ['uuid', 'name', 'dev_type', 'size', 'instance.name', 'node'],
   job: ['id', 'status', 'summary'],
   filter: ['uuid', 'watermark', 'priority', 'predicates', 'action', 'reason_trail'],
@@ -85,6 +86,10 @@ export function formatCell({ name, kind }: FieldDefinition, cell: Cell, options:
   if (kind === 'timestamp' || moments.has(name)) return formatTime(value);
   if (lists_of_moments.has(name)) return (value as unknown[]).map(formatTime).join(',');
   if (written_as_json.has(name)) return JSON.stringify(value);
+  // Rules contain commas, and each NIC has a list of its own.
+  if (name === 'allow' || name === 'drop') return (value as string[]).join('; ');
+  if (name === 'nic.firewalls' || name === 'nic.extra_sources')
+    return (value as string[][]).map((items) => items.join('+') || '-').join(',');
   if (name === 'group_list') return (value as unknown[][]).map(formatConnection).join(', ');
   return formatOther(value);
 }

@@ -11,6 +11,7 @@ import * as backups from './backups/commands.ts';
 import * as cluster from './cluster/commands.ts';
 import * as disks from './disks/commands.ts';
 import * as is from './field-schemas.ts';
+import * as firewall from './firewall/commands.ts';
 import * as ha from './ha/commands.ts';
 import * as images from './images/commands.ts';
 import * as instances from './instances/commands.ts';
@@ -33,6 +34,7 @@ export const subjects = [
   backups,
   cluster,
   disks,
+  firewall,
   ha,
   images,
   instances,

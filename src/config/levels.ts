@@ -51,6 +51,8 @@ const since = {
   'the network settings of cloud-init': 4,
   'moving local snapshots': 4,
   'syncing a stopped instance': 4,
+  'filtering the traffic of a NIC': 4,
+  'a network with filters, DHCP, an MTU or an overlay': 4,
 };
 
 type Feature = keyof typeof since;

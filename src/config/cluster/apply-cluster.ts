@@ -7,6 +7,7 @@ import { templateOf } from '../disk-templates.ts';
 import { detachedInTheWay } from '../disks/apply-detached.ts';
 import { checkDrbdEnabled } from '../disks/apply-drbd.ts';
 import * as is from '../field-schemas.ts';
+import { checkInheritedParams, checkNicFilters } from '../firewall/check-filters.ts';
 import { cluster_key, meta_key } from '../keys.ts';
 import {
   checkHypervisorLevels,
@@ -52,6 +53,7 @@ export const cluster_commands = {
       checkTemplateLevels(cluster);
       checkHypervisorLevels(hypervisorUses(cluster), cluster.feature_level);
       checkDrbdEnabled(cluster);
+      checkInheritedParams(cluster.nicparams);
       checkVolumeGroup(cluster);
       refuseBadPolicies(cluster, [group]);
       const born = { serial_no: 1, ctime: time, mtime: time };
@@ -124,6 +126,13 @@ export const cluster_commands = {
       }
       checkTemplateLevels(after);
       checkRateLevel([after], after.feature_level);
+      if (changes.nicparams !== undefined) {
+        checkInheritedParams(after.nicparams);
+        for (const instance of draft.values('instances')) checkNicFilters(draft, instance, after);
+      }
+      for (const { name, forwards } of after.master_ip ? [] : draft.values('networks'))
+        if (forwards)
+          refuse('in-use', `the port forwards of network ${name} need the master IP; remove them first`);
       checkHypervisorLevels(hypervisorUses(after), after.feature_level);
       checkBalloonLevel(after.ndparams, after.feature_level);
       checkDrbdEnabled(after);

@@ -4,6 +4,7 @@ import type { Network, Nic } from '../model.ts';
 import { addressValue, contains, parseRange } from '../networks/addresses.ts';
 import { addressesOf, heldNics } from '../networks/pool.ts';
 import type { TableReader } from '../store/table-reader.ts';
+import { memberInstances } from './members.ts';
 import { nicFilter } from './nic-filter.ts';
 import { type Direction, type PortRange, parseRule, protocolNumbers } from './rule.ts';
 
@@ -41,12 +42,7 @@ export const addressScope = (network: Network | undefined): string =>
 
 /** The addresses that `group:NAME` stands for in one {@link addressScope}. */
 export function memberAddresses(state: Reader, group: string, scope: string): readonly string[] {
-  const networks = state.list('networks').filter(({ firewall }) => firewall?.includes(group));
-  const instances = new Set([
-    ...state.find('instances', `firewall ${group}`),
-    ...networks.flatMap(({ uuid }) => state.find('instances', `network ${uuid}`)),
-  ]);
-  return [...instances].flatMap((instance) =>
+  return memberInstances(state, group).flatMap((instance) =>
     heldNics(instance).flatMap((held) => {
       // A guest keeps a changed NIC's former addresses until it restarts, but not its former groups.
       const nic = instance.nics.find(({ uuid }) => uuid === held.uuid) ?? held;

@@ -91,6 +91,7 @@ export const kvm: HypervisorTraits = {
     'media',
     'console',
     'network',
+    'filter',
   ],
   conflicts(params, disk_template) {
     const among = kvmParameterConflict(params);

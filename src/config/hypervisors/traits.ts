@@ -21,6 +21,8 @@ export type HypervisorFeature =
   | 'media'
   /** Guests have a serial or graphical console. */
   | 'console'
+  /** Its NICs can have security groups, source checks and DHCP, and can be in private networks. */
+  | 'filter'
   /** It really connects NICs, so their links must exist and routed NICs need an address. */
   | 'network';
 

@@ -13,6 +13,7 @@ import { checkCopies, checkNewMirror, promoteDoubted, promoteMirrors } from '../
 import { newDisk } from '../disks/disk-schemas.ts';
 import { halfWritten } from '../disks/overwrite.ts';
 import * as is from '../field-schemas.ts';
+import { checkNicFilters } from '../firewall/check-filters.ts';
 import { recordOwner } from '../ha/apply-failovers.ts';
 import { isToBeGuarded } from '../ha/protected.ts';
 import { isActive } from '../jobs/job-status.ts';
@@ -21,6 +22,7 @@ import { checkHypervisorLevels, checkLevel, checkRateLevel, levelHas } from '../
 import { limits } from '../limits.ts';
 import type { Instance, Migration, Nic, Node, Owner, OwnerChange } from '../model.ts';
 import { refuseUnreached, withGivenAddresses } from '../networks/apply-network.ts';
+import { dropLostForwards } from '../networks/forwards.ts';
 import { fillBeParams, withoutMemoryAlias } from '../params.ts';
 import { needSnapshotsOn, removeSnapshotsOf } from '../snapshots/apply-snapshot.ts';
 import { command } from '../store/declare-command.ts';
@@ -65,6 +67,7 @@ export const instance_commands = {
       if (hasLargeCloudInitData(instance))
         checkLevel('more than 12 kB of user data or 4 kB of SSH keys', cluster.feature_level);
       checkRateLevel(instance.nics, cluster.feature_level);
+      checkNicFilters(draft, instance);
       if (instance.description !== undefined)
         checkLevel('the description of an instance', cluster.feature_level);
       if (instance.original_uuid) checkLevel('the original UUID of an instance', cluster.feature_level);
@@ -150,11 +153,13 @@ export const instance_commands = {
       const before = draft.instance(command.uuid);
       const after = { ...before, nics: command.nics };
       checkRateLevel(command.nics, draft.cluster().feature_level);
+      checkNicFilters(draft, after);
       refuseTakenMacs(draft, after);
       const group = draft.group(draft.node(before.owner.node).group);
       refuseUnreached(draft, after, group);
       const nics = withGivenAddresses(draft, after);
       draft.put('instances', before.uuid, touched({ ...after, nics }, command.time));
+      dropLostForwards(draft, before, command.time);
       return nics;
     },
   }),
@@ -301,6 +306,7 @@ export const instance_commands = {
         detachRetired(draft, instance, uuid, command.time);
       forgetBackupStatus(draft, instance.uuid);
       draft.delete('instances', instance.uuid);
+      dropLostForwards(draft, instance, command.time);
     },
   }),
 };

@@ -8,6 +8,7 @@ import { isReplicated, isShared } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
 import type { Instance } from '../model.ts';
+import { dropLostForwards } from '../networks/forwards.ts';
 import { refuseWithSnapshots } from '../snapshots/apply-snapshot.ts';
 import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
@@ -69,6 +70,7 @@ export const retired_commands = {
         else draft.delete('disks', disk.uuid);
       }
       draft.put('instances', uuid, touched(instance, time));
+      dropLostForwards(draft, { ...instance, retired }, time);
     },
   }),
 };

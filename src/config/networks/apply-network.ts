@@ -6,16 +6,19 @@
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
+import { checkInheritedParams, checkNetworkFilters } from '../firewall/check-filters.ts';
 import { cluster_key } from '../keys.ts';
 import { checkLevel, checkRateLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Instance, Network, Nic, NodeGroup } from '../model.ts';
+import { sameData } from '../store/canonical.ts';
 import { command } from '../store/declare-command.ts';
 import { born, type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import { canonical, parseRange } from './addresses.ts';
+import { checkForwardPort, forwardKey } from './forwards.ts';
 import * as schemas from './network-schemas.ts';
-import { rate_names } from './nic-rates.ts';
+import { rate_names, withoutRates } from './nic-rates.ts';
 import {
   addressesInUse,
   addressesOf,
@@ -29,18 +32,31 @@ import {
   nextFree,
   withAddresses,
 } from './pool.ts';
+import {
+  checkServices,
+  freeVni,
+  overlayConnection,
+  servicesIn,
+  withOverlays,
+  withStoredServices,
+} from './services.ts';
 
 export const network_commands = {
-  /** Result: its uuid. */
+  /** With `overlay`, it gets a free `vni` and is connected to all node groups. Result: its uuid. */
   'network-add': command({
     level: 2,
-    fields: { network: schemas.newNetwork, ...is.kept },
+    fields: { network: schemas.newNetwork, overlay: z.exactOptional(z.literal(true)), ...is.kept },
     apply(draft, command): string {
-      const { network } = command;
+      const overlay = command.overlay && { vni: freeVni(draft, command.network.uuid), source_check: true };
+      const network = { ...overlay, ...command.network };
+      if (servicesIn(network).length > 0) checkServiceLevel(draft);
+      for (const forward of network.forwards ?? []) checkForwardPort(draft, forward);
       if (draft.get('networks', network.uuid) !== undefined)
         refuse('exists', `the UUID ${network.uuid} is already used by another network`);
       const tags = [...new Set(network.tags)].sort();
       put(draft, { ...network, ...born(command, network.uuid), tags, reserved: [] }, network.reserved, []);
+      for (const group of network.vni === undefined ? [] : [...draft.values('groups')])
+        draft.put('groups', group.uuid, touched(withOverlays(draft, group), command.time));
       return network.uuid;
     },
   }),
@@ -55,9 +71,14 @@ export const network_commands = {
         network6: z.exactOptional(schemas.network_fields.network6),
         gateway6: z.exactOptional(schemas.network_fields.gateway6),
         mac_prefix: z.exactOptional(schemas.network_fields.mac_prefix),
+        ...schemas.service_changes,
       }),
       reserve: schemas.ranges,
       release: schemas.ranges,
+      /** This is not the whole list, which could bring back a forward that was just removed with its address. */
+      forwards: z.exactOptional(
+        z.strictObject({ remove: z.array(is.name).max(256), add: schemas.service_fields.forwards }),
+      ),
     },
     apply(draft, command): void {
       const { uuid, changes, reserve, release, time } = command;
@@ -68,15 +89,22 @@ export const network_commands = {
           cluster_key,
           touched({ ...cluster, instance_communication_network: changes.name }, time),
         );
-      put(draft, touched({ ...draft.network(uuid), ...changes }, time), reserve, release);
+      if (servicesIn(changes).length > 0 || command.forwards) checkServiceLevel(draft);
+      const before = draft.network(uuid);
+      const { remove = [], add = [] } = command.forwards ?? {};
+      for (const forward of add) checkForwardPort(draft, forward);
+      const kept = (before.forwards ?? []).filter((forward) => !remove.includes(forwardKey(forward)));
+      put(draft, touched({ ...before, ...changes, forwards: [...kept, ...add] }, time), reserve, release);
     },
   }),
-  /** Refused while a node group is connected to the network. */
+  /** Refused while a node group is connected to the network. A private network is disconnected first. */
   'network-remove': command({
     level: 2,
     fields: { uuid: is.id },
     apply(draft, command): void {
-      const { uuid, name } = draft.network(command.uuid);
+      const { uuid, name, vni } = draft.network(command.uuid);
+      for (const group of vni === undefined ? [] : [...draft.values('groups')])
+        disconnect(draft, uuid, group.uuid, command.time);
       for (const group of draft.values('groups')) {
         if (group.networks?.[uuid] !== undefined)
           refuse('in-use', `node group ${group.name} is connected to network ${name}`);
@@ -95,6 +123,12 @@ export const network_commands = {
       const network = draft.network(uuid);
       const group = draft.group(command.group);
       checkRateLevel([command], draft.cluster().feature_level);
+      if (network.vni === undefined) checkInheritedParams(nicparams);
+      else if (!sameData(withoutRates(nicparams), overlayConnection(network.vni)))
+        refuse(
+          'invalid',
+          `network ${network.name} is private and always connected to all node groups; only rate_in and rate_out can be set`,
+        );
       const before = group.networks?.[uuid];
       if (before !== undefined) {
         const same = ['mode', 'link', 'vlan'].every((key) => before[key] === nicparams[key]);
@@ -108,6 +142,7 @@ export const network_commands = {
       }
       const networks = { ...group.networks, [uuid]: nicparams };
       draft.put('groups', group.uuid, touched({ ...group, networks }, time));
+      checkNetworkFilters(draft, network);
     },
   }),
   /** Refused while an instance of the group uses the network. Does nothing if the group is not connected. */
@@ -116,31 +151,45 @@ export const network_commands = {
     fields: { uuid: is.id, group: is.id },
     apply(draft, command): void {
       const { uuid, time } = command;
-      const { networks = {}, ...group } = draft.group(command.group);
-      if (networks[uuid] === undefined) return;
-      for (const { name, primary_node, migration } of draft.find('instances', `network ${uuid}`)) {
-        const there = [primary_node, migration?.node ?? primary_node].some(
-          (node) => draft.get('nodes', node)?.group === group.uuid,
+      const network = draft.get('networks', uuid);
+      if (network?.vni !== undefined)
+        refuse(
+          'invalid',
+          `network ${network.name} is private and cannot be disconnected; remove it with skein network remove`,
         );
-        if (there) refuse('in-use', `instance ${name} uses this network on a node of group ${group.name}`);
-      }
-      const { [uuid]: _gone, ...left } = networks;
-      const rest = Object.keys(left).length === 0 ? {} : { networks: left };
-      draft.put('groups', group.uuid, touched({ ...group, ...rest }, time));
+      disconnect(draft, uuid, command.group, time);
     },
   }),
 };
 
+function disconnect(draft: Draft, uuid: string, group_uuid: string, time: number): void {
+  const { networks = {}, ...group } = draft.group(group_uuid);
+  if (networks[uuid] === undefined) return;
+  for (const { name, primary_node, migration } of draft.find('instances', `network ${uuid}`)) {
+    const there = [primary_node, migration?.node ?? primary_node].some(
+      (node) => draft.get('nodes', node)?.group === group.uuid,
+    );
+    if (there) refuse('in-use', `instance ${name} uses this network on a node of group ${group.name}`);
+  }
+  const { [uuid]: _gone, ...left } = networks;
+  const rest = Object.keys(left).length === 0 ? {} : { networks: left };
+  draft.put('groups', group.uuid, touched({ ...group, ...rest }, time));
+}
+
+function checkServiceLevel(draft: Draft): void {
+  checkLevel('a network with filters, DHCP, an MTU or an overlay', draft.cluster().feature_level);
+}
+
 /** Enters a network as it is to be, if it may be so. */
 function put(draft: Draft, given: Network, reserve: readonly string[], release: readonly string[]): void {
   const spelt = (text: string | null): string | null => (text === null ? null : canonical(text));
-  const network: Network = {
+  const network = withStoredServices(draft, {
     ...given,
     network: spelt(given.network),
     gateway: spelt(given.gateway),
     network6: spelt(given.network6),
     gateway6: spelt(given.gateway6),
-  };
+  });
   const wrong_release = checkRanges(network, release);
   if (wrong_release !== null) refuse('invalid', wrong_release);
   const wrong = checkRanges(network, reserve) ?? checkNetwork(network);
@@ -164,7 +213,9 @@ function put(draft: Draft, given: Network, reserve: readonly string[], release: 
       `${reserved.length} ranges of addresses would be reserved: expected ${limits.reserved_ranges} at most`,
     );
   }
+  checkServices(draft, { ...network, reserved });
   draft.put('networks', network.uuid, { ...network, reserved });
+  checkNetworkFilters(draft, network);
 }
 
 /** @throws a refusal unless nodes of the group reach every network that the instance is in */

@@ -5,10 +5,18 @@ import type { Draft } from '../store/draft.ts';
 import { network_commands } from './apply-network.ts';
 import { namesRates } from './nic-rates.ts';
 import { hasLinkLocalGateway } from './pool.ts';
+import { servicesIn } from './services.ts';
 
 export const commands = network_commands;
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  if (level >= 4) return;
+  for (const network of draft.values('networks')) {
+    const settings = servicesIn(network).join(', ');
+    if (network.vni !== undefined) yield [7, `private networks; remove network ${network.name} first`];
+    else if (settings !== '')
+      yield [7, `these settings of network ${network.name}: ${settings}; remove them first`];
+  }
   if (level >= 3) return;
   for (const network of draft.values('networks'))
     if (hasLinkLocalGateway(network)) yield [4, 'link-local IPv6 gateways; change them first'];

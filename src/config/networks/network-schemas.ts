@@ -41,6 +41,13 @@ export const service_fields = {
   nat: z.boolean(),
   forwards: z.array(forward).max(256),
 };
+const { vni: _vni, forwards: _forwards, ...changeable } = service_fields;
+/** What `network-set` can replace. An empty domain and an MTU of 0 restore the defaults. */
+export const service_changes = is.optional({
+  ...changeable,
+  dns_domain: changeable.dns_domain.or(z.literal('')),
+  mtu: changeable.mtu.or(z.literal(0)),
+});
 export const default_dns_domain = 'internal';
 /** VXLAN over IPv4 takes 50 of Ethernet's 1500 bytes. */
 export const default_overlay_mtu = 1_450;

@@ -6,6 +6,7 @@ import * as z from 'zod';
 import { checkIPolicy, fillIPolicy } from '../cluster/ipolicy.ts';
 import * as is from '../field-schemas.ts';
 import type { NodeGroup } from '../model.ts';
+import { withOverlays } from '../networks/services.ts';
 import { command } from '../store/declare-command.ts';
 import { born, type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
@@ -21,7 +22,7 @@ export const group_commands = {
       const { group } = command;
       if (draft.get('groups', group.uuid) !== undefined)
         refuse('exists', `node group ${group.uuid} already exists`);
-      putGroup(draft, { ...group, ...born(command, group.uuid) });
+      putGroup(draft, withOverlays(draft, { ...group, ...born(command, group.uuid) }));
     },
   }),
   /** Replaces the fields named. */

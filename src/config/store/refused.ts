@@ -29,3 +29,13 @@ export function shown(value: unknown): string {
   const text = typeof value === 'string' ? JSON.stringify(value) : (JSON.stringify(value) ?? String(value));
   return text.length > 80 ? `${text.slice(0, 77)}...` : text;
 }
+
+/** Runs a parser, and refuses with its message if it throws a `RangeError`. */
+export function refuseRangeError<T>(parse: () => T): T {
+  try {
+    return parse();
+  } catch (error) {
+    if (error instanceof RangeError) refuse('invalid', error.message);
+    throw error;
+  }
+}

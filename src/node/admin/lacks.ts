@@ -1,11 +1,12 @@
 /** What the configuration counts on and this host may lack: links of NICs, OS definitions, out-of-band programs. */
 
 import { default_nicparams } from '../../config/defaults.ts';
+import { nicLink } from '../../config/firewall/nic-link.ts';
 import { hypervisorHas } from '../../config/hypervisors/index.ts';
 import type { Nic } from '../../config/model.ts';
 import { type RateParams, ratesIn } from '../../config/networks/nic-rates.ts';
 import { switchOfNode } from '../../config/nodes/node-switch.ts';
-import { fillNdParams, fillNicParams, oobProgram } from '../../config/params.ts';
+import { fillNdParams, oobProgram } from '../../config/params.ts';
 import { sameData } from '../../config/store/canonical.ts';
 import type { NicLink } from '../../drivers/network/types.ts';
 import { takesParameter } from '../../drivers/os/os-definition.ts';
@@ -25,7 +26,10 @@ export async function checkLink(
   if (!hypervisorHas(hypervisor, 'network') && nic.mode !== 'bridged') return;
   const driver = drivers.network.get(nic.mode);
   const rates = ratesIn(nic);
-  if (driver !== undefined) return driver.check({ ...nic, ...(rates && { rates }) });
+  // Such a hypervisor needs no filter or DHCP server either.
+  const { filtered: _filtered, dhcp: _dhcp, ...plain } = nic;
+  const link = hypervisorHas(hypervisor, 'network') ? nic : plain;
+  if (driver !== undefined) return driver.check({ ...link, ...(rates && { rates }) });
   throw new DriverError(
     'unsupported',
     nic.mode === ''
@@ -66,7 +70,7 @@ async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
   const cluster = clusterOf(state);
   const group = needGroup(state, needNode(state, world.node_uuid).group);
   const keyOf = (hypervisor: string, nic: NicLink & RateParams) =>
-    `${hypervisor} ${nic.mode} ${nic.link} ${nic.vlan === ''} ${Object.keys(ratesIn(nic) ?? {})}`;
+    `${hypervisor} ${nic.mode} ${nic.link} ${nic.vlan === ''} ${nic.filtered} ${nic.dhcp} ${Object.keys(ratesIn(nic) ?? {})}`;
   const seen = new Set<string>();
   const found: string[] = [];
   let last: ({ readonly hypervisor: string } & Pick<Nic, 'network' | 'nicparams'>) | undefined;
@@ -81,7 +85,7 @@ async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
       )
         continue;
       last = { hypervisor, network: own.network, nicparams: own.nicparams };
-      const nic = fillNicParams(cluster, own, group);
+      const nic = nicLink(state, own, group);
       const key = keyOf(hypervisor, nic);
       if (seen.has(key)) continue;
       seen.add(key);

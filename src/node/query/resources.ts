@@ -5,6 +5,7 @@ import { jobKey } from '../../config/keys.ts';
 import { normalizeName } from '../../config/validate.ts';
 import { findNamedInstance } from '../../ops/engine/full-names.ts';
 import { cluster_fields } from './fields/cluster-fields.ts';
+import { firewall_fields } from './fields/firewall-fields.ts';
 import { group_fields } from './fields/group-fields.ts';
 import { image_fields, imageRows } from './fields/image-fields.ts';
 import { instance_fields } from './fields/instance-fields.ts';
@@ -123,6 +124,13 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
     access: { kind: 'network', field: 'name' },
     fields: network_fields,
     rows: ({ state }) => state.list('networks').map((network) => networkRow(state, network)),
+    names: ({ name, uuid }) => [name, uuid],
+  }),
+  firewall: createResource({
+    what: 'firewall',
+    access: 'everything',
+    fields: firewall_fields,
+    rows: ({ state }) => state.list('security_groups').map((group) => ({ ...group, state })),
     names: ({ name, uuid }) => [name, uuid],
   }),
   snapshot: createResource({

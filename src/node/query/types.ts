@@ -25,6 +25,7 @@ export const query_kinds = [
   'disk',
   'snapshot',
   'image',
+  'firewall',
   'schedule',
   'tag',
 ] as const;

@@ -48,6 +48,9 @@ import { instanceGrowDisk } from './disk/instance-grow-disk.ts';
 import { instanceRecreateDisks } from './disk/instance-recreate-disks.ts';
 import { instanceReplaceDisks } from './disk/instance-replace-disks.ts';
 import { instanceVerifyDisks } from './disk/instance-verify-disks.ts';
+import { firewallAdd } from './firewall/firewall-add.ts';
+import { firewallRemove } from './firewall/firewall-remove.ts';
+import { firewallSetParams } from './firewall/firewall-set-params.ts';
 import { groupAdd } from './group/group-add.ts';
 import { groupAssignNodes } from './group/group-assign-nodes.ts';
 import { groupEvacuate } from './group/group-evacuate.ts';
@@ -155,6 +158,9 @@ const all: readonly Opcode<unknown>[] = [
   hooksRun,
   instanceAwaitSync,
   instanceChangeGroup,
+  firewallAdd,
+  firewallRemove,
+  firewallSetParams,
   imageAdd,
   imageRemove,
   instanceConsole,

@@ -1,6 +1,9 @@
 /**
  * Fields of an instance's disks and network interfaces: each property as a list, and of each device by its number.
  */
+
+import { type NicFilter, nicFilter } from '../../../config/firewall/nic-filter.ts';
+import { networkOfNic } from '../../../config/firewall/policy.ts';
 import { spindlesOf } from '../../../ops/planning/pool-space.ts';
 import { type Field, field } from '../field.ts';
 import type { InstanceRow } from '../instance-row.ts';
@@ -46,6 +49,12 @@ const disk_properties: readonly Property[] = [
 ];
 
 const each_nic = "List containing each network interface's";
+
+/** The values include what a NIC inherits from its network. */
+const ofFilters =
+  (key: keyof NicFilter): Property['all'] =>
+  ({ context, instance }) =>
+    instance.nics.map((nic) => nicFilter(nic, networkOfNic(context.state, nic))[key]);
 
 const nic_properties: readonly Property[] = [
   {
@@ -101,6 +110,30 @@ const nic_properties: readonly Property[] = [
     kind: 'text',
     list: ['nic.rates_out', 'NIC_rates_out', `${each_nic} limit of the traffic from the guest`],
     all: ({ nicparams }) => nicparams.map(({ rate_out = 'none' }) => (rate_out === 'none' ? null : rate_out)),
+  },
+  {
+    one: ['nic.firewall', 'NicFirewall', 'Security groups'],
+    kind: 'other',
+    list: ['nic.firewalls', 'NIC_firewalls', `${each_nic} security groups`],
+    all: ofFilters('groups'),
+  },
+  {
+    one: ['nic.source_check', 'NicSourceCheck', 'Source check'],
+    kind: 'bool',
+    list: ['nic.source_checks', 'NIC_source_checks', `${each_nic} source check`],
+    all: ofFilters('source_check'),
+  },
+  {
+    one: ['nic.extra_sources', 'NicExtraSources', 'Extra source addresses'],
+    kind: 'other',
+    list: ['nic.extra_sources', 'NIC_extra_sources', `${each_nic} extra source addresses`],
+    all: ofFilters('extra_sources'),
+  },
+  {
+    one: ['nic.max_connections', 'NicMaxConnections', 'Connection limit'],
+    kind: 'number',
+    list: ['nic.max_connections', 'NIC_max_connections', `${each_nic} connection limit`],
+    all: ofFilters('max_connections'),
   },
   {
     one: ['nic.bridge', 'NicBridge', 'Bridge'],

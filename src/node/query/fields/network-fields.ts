@@ -1,5 +1,6 @@
 /** Fields of networks and of job filters. */
 import type { JobFilter } from '../../../config/model.ts';
+import { forwardText } from '../../../config/networks/forwards.ts';
 import { type Field, field, itemFields } from '../field.ts';
 import type { NetworkRow } from '../network-row.ts';
 
@@ -35,6 +36,24 @@ export const network_fields: readonly Field<NetworkRow>[] = [
   field('group_cnt', 'NodeGroups', 'number', 'Number of nodegroups', ({ groups }) => groups.length),
   field('inst_list', 'InstanceList', 'other', 'List of instances', ({ instances }) => instances),
   field('inst_cnt', 'Instances', 'number', 'Number of instances', ({ instances }) => instances.length),
+  field('firewall', 'Firewall', 'other', 'Security groups of all its NICs', (row) => row.firewall ?? []),
+  field(
+    'source_check',
+    'SourceCheck',
+    'bool',
+    'Whether guests may send only from their own addresses',
+    (row) => row.source_check ?? false,
+  ),
+  field('dhcp', 'DHCP', 'bool', 'Whether the hosts serve DHCP and DNS', (row) => row.dhcp ?? false),
+  field('dns_servers', 'DNSServers', 'other', 'Upstream name servers', (row) => row.dns_servers ?? []),
+  field('dns_domain', 'DNSDomain', 'text', 'DNS domain, if one is set', (row) => row.dns_domain ?? null),
+  field('mtu', 'MTU', 'number', 'MTU of the guests', (row) => row.mtu ?? null),
+  field('overlay', 'Overlay', 'bool', 'Whether it is a private network', (row) => row.vni !== undefined),
+  field('vni', 'VNI', 'number', 'VXLAN identifier of a private network', (row) => row.vni ?? null),
+  field('nat', 'NAT', 'bool', 'Whether guests reach the outside through NAT', (row) => row.nat ?? false),
+  field('forwards', 'Forwards', 'other', 'Port forwards from the master IP', ({ forwards = [] }) =>
+    forwards.map(forwardText),
+  ),
 ];
 
 export const filter_fields: readonly Field<JobFilter>[] = [

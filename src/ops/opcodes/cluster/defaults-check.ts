@@ -13,7 +13,13 @@ import { clusterOf, isLost } from '../common/lookup.ts';
 type Defaults = Pick<Cluster, 'hvparams' | 'os_hvp' | 'nicparams' | 'enabled_hypervisors'>;
 type Question = NodeVerbs['node.check']['args'];
 
-const nothing = { disk_template: template_without_disks, os: '', memory_mib: 0, hvparams: {}, nics: [] };
+export const empty_question = {
+  disk_template: template_without_disks,
+  os: '',
+  memory_mib: 0,
+  hvparams: {},
+  nics: [],
+};
 
 /** Each change once, however many OS definitions inherit it. */
 function questionsOf(before: Defaults, after: Defaults): readonly Question[] {
@@ -25,16 +31,20 @@ function questionsOf(before: Defaults, after: Defaults): readonly Question[] {
       const changed = Object.entries(hvparams).filter(([name, value]) => value !== old[name]);
       const key = JSON.stringify([hypervisor, changed]);
       if (changed.length > 0 && !found.has(key))
-        found.set(key, { ...nothing, hypervisor, hvparams, paths_of: Object.fromEntries(changed) });
+        found.set(key, { ...empty_question, hypervisor, hvparams, paths_of: Object.fromEntries(changed) });
     }
   }
   const old = fillNicParams(before, { nicparams: {} });
   const now = fillNicParams(after, { nicparams: {} });
   const { mode, link } = now;
   if (mode === 'bridged' && (mode !== old.mode || link !== old.link))
-    found.set('link', { ...nothing, hypervisor: after.enabled_hypervisors[0]!, nics: [{ mode, link }] });
+    found.set('link', {
+      ...empty_question,
+      hypervisor: after.enabled_hypervisors[0]!,
+      nics: [{ mode, link }],
+    });
   if (ratesIn(now) !== undefined && (now.rate_in !== old.rate_in || now.rate_out !== old.rate_out))
-    found.set('link', { ...nothing, hypervisor: after.enabled_hypervisors[0]!, nics: [now] });
+    found.set('link', { ...empty_question, hypervisor: after.enabled_hypervisors[0]!, nics: [now] });
   return [...found.values()];
 }
 
@@ -53,17 +63,7 @@ export async function checkDefaults(
       .map(({ uuid, name }) => ({ uuid, name })),
   }));
   for (const [at, question] of questions.entries()) {
-    const answers = await Promise.all(
-      nodes.map(({ uuid, name }) =>
-        ctx.step(`check-${at}-${name}`, uuid, 'node.check', question).then(
-          ({ problems }) => ({ problems: problems.map((text) => `node ${name}: ${text}`), unasked: [] }),
-          (error: unknown) => {
-            if (!(error instanceof OpError)) throw error;
-            return { problems: [], unasked: [`node ${name} could not be checked: ${error.message}`] };
-          },
-        ),
-      ),
-    );
+    const answers = await Promise.all(nodes.map((node) => askNode(ctx, at, node, question)));
     const problems = answers.flatMap((answer) => answer.problems);
     if (problems.length > 0 && !force) throw wrongInput(`${some(problems)}; use --force to set it anyway`);
     const warnings = [...problems, ...answers.flatMap((answer) => answer.unasked)];
@@ -71,6 +71,22 @@ export async function checkDefaults(
   }
 }
 
-function some(texts: readonly string[]): string {
+/** @param at the number of the question, which names the step */
+export function askNode(
+  ctx: RunContext,
+  at: number,
+  { uuid, name }: { readonly uuid: string; readonly name: string },
+  question: Question,
+): Promise<Record<'problems' | 'unasked', readonly string[]>> {
+  return ctx.step(`check-${at}-${name}`, uuid, 'node.check', question).then(
+    ({ problems }) => ({ problems: problems.map((text) => `node ${name}: ${text}`), unasked: [] }),
+    (error: unknown) => {
+      if (!(error instanceof OpError)) throw error;
+      return { problems: [], unasked: [`node ${name} could not be checked: ${error.message}`] };
+    },
+  );
+}
+
+export function some(texts: readonly string[]): string {
   return texts.slice(0, 5).join('; ') + (texts.length > 5 ? `; and ${texts.length - 5} more` : '');
 }

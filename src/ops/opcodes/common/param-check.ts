@@ -20,6 +20,7 @@ import {
   usesDrbd,
 } from '../../../config/disk-templates.ts';
 import { isLimitName, isLimitValue, largest_limit, no_limits } from '../../../config/disks/disk-limits.ts';
+import { checkInheritedParams } from '../../../config/firewall/check-filters.ts';
 import { wantsCommonCpu } from '../../../config/hypervisors/common-cpu.ts';
 import { cpu_mask_grammar, cpuMaskProblem, parseCpuMask } from '../../../config/hypervisors/cpu-mask.ts';
 import { hypervisor_names, hypervisorTraits } from '../../../config/hypervisors/index.ts';
@@ -33,6 +34,7 @@ import { checkVolumeGroupName } from '../../../config/validate.ts';
 import { parseVlans, vlan_grammar } from '../../../drivers/vlan.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { checkDrbdParams } from '../disk/drbd-disks.ts';
+import { asOpError } from './refusals.ts';
 
 type Scalar = Params[string];
 /** By hypervisor, disk template or whatever else has sets of its own. */
@@ -212,6 +214,7 @@ function checkRate(value: Scalar, name: string): string {
 }
 
 export function checkNicParams(given: Params): Params {
+  asOpError(() => checkInheritedParams(given));
   const checked = checkLike('nic', { ...default_nicparams, rate_in: '', rate_out: '' }, given);
   const modes = [...nic_modes, 'default'];
   if (checked.mode !== undefined && !modes.includes(String(checked.mode))) {

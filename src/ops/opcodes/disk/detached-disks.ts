@@ -1,9 +1,6 @@
 /** Finding disks that no instance has, by name or UUID. Names are nobody's alone: one that several have is refused. */
 import type { StateView } from '../../../config/api.ts';
-import type { Command } from '../../../config/commands.ts';
 import type { Disk } from '../../../config/model.ts';
-import type { RunContext } from '../../engine/op-context.ts';
-import { CommandRefused, opErrorOfRefusal } from '../../engine/op-result.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 
@@ -41,10 +38,4 @@ export function diskToAttach(state: StateView, fields: Readonly<Record<string, u
       'wrong_state',
     );
   return disk;
-}
-
-/** What the log would refuse in the end is refused before a guest lets go of anything. For use inside `learn`. */
-export function refuseEarly({ state }: RunContext, command: Command): void {
-  const foreseen = state.foresee(command);
-  if (!foreseen.ok) throw opErrorOfRefusal(new CommandRefused(foreseen.error.code, foreseen.error.message));
 }

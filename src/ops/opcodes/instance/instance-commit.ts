@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { StateView } from '../../../config/api.ts';
 import { dataDisks, stateDisks } from '../../../config/disks/state-disks.ts';
+import { nicLink } from '../../../config/firewall/nic-link.ts';
 import type { Instance, Params } from '../../../config/model.ts';
 import { addressesOf, isWish } from '../../../config/networks/pool.ts';
 import { fillBeParams, fillHvParams, fillNicParams, withoutMemoryAlias } from '../../../config/params.ts';
@@ -84,7 +85,7 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
     boot: node.boot,
     memory_mib: leastMemory(state, instance, node.uuid),
     hvparams: fillHvParams(cluster, instance),
-    nics: found.nics.map((nic) => fillNicParams(cluster, nic, groupOfNode(state, node.uuid))),
+    nics: found.nics.map((nic) => nicLink(state, nic, groupOfNode(state, node.uuid))),
     ignored: null,
     warning: given.start ? await admitReserved(ctx, found) : '',
   };

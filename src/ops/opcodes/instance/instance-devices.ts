@@ -9,8 +9,15 @@ import type { Command } from '../../../config/commands.ts';
 import { detachedTemplate, hasDisks, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Attached, Detached } from '../../../config/disks/apply-detached.ts';
 import { dataDisks, stateDisks } from '../../../config/disks/state-disks.ts';
+import {
+  filter_names,
+  isFilterName,
+  isTrafficName,
+  onlyTraffic,
+  withoutTraffic,
+} from '../../../config/firewall/filter-params.ts';
+import { nicLink } from '../../../config/firewall/nic-link.ts';
 import type { Disk, Instance, Nic, Params } from '../../../config/model.ts';
-import { namesRates, onlyRates, withoutRates } from '../../../config/networks/nic-rates.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
 import { fillNicParams } from '../../../config/params.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
@@ -28,8 +35,9 @@ import {
   type InstanceFacts,
   instanceFacts,
 } from '../common/lookup.ts';
+import { refuseEarly } from '../common/refusals.ts';
 import { adoptVolume } from '../disk/adoption.ts';
-import { diskToAttach, refuseEarly } from '../disk/detached-disks.ts';
+import { diskToAttach } from '../disk/detached-disks.ts';
 import { announceRemoval, removeFormer } from '../disk/former-disks.ts';
 import { makeNewDisks, type NewDisk, placed } from '../disk/new-disks.ts';
 import { carriedParams, changeOwnParams, needLevelForParams } from '../disk/own-params.ts';
@@ -52,7 +60,7 @@ import {
 import { changeDevices, type DeviceChange, deviceChanges } from './modify/device-changes.ts';
 import { keepsDevices, type Plugging, plug, unplug } from './modify/device-plug.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
-import { checkNicRates, checkNics } from './nic-check.ts';
+import { checkFilters, checkNicRates, checkNics } from './nic-check.ts';
 
 export const disk_changes = deviceChanges(
   deviceSchema({ ...disk_fields, uuid: { type: 'string' }, skein_from: { type: 'string' } }),
@@ -88,7 +96,7 @@ export interface DevicePlan {
   readonly second: string | null;
   /** What its host is to be asked for, of the NICs that are new or changed. */
   readonly links: readonly NicLink[];
-  /** The same for NICs of which only the rate limits change. Absent: none. */
+  /** The same for NICs of which only the rate limits or filters change. Absent: none. */
   readonly limited?: readonly NicLink[];
   readonly report: readonly (readonly [string, unknown])[];
   readonly when: Plugging['when'];
@@ -135,7 +143,7 @@ export function planDevices(
     disks?.after ?? had,
   );
   checkNics(ctx.state, group, instance.hypervisor, new_nics, given.conflicts_check);
-  const limits_change = given.nics.some(({ fields }) => namesRates(fields));
+  const limits_change = given.nics.some(({ fields }) => Object.keys(fields).some(isTrafficName));
   const limited = limits_change ? (nics?.after ?? []).filter((nic) => !new_nics.includes(nic)) : [];
   checkNicRates(clusterOf(ctx.state), group, limited);
   const kept = new Set(disks?.after.map(({ uuid }) => uuid));
@@ -156,6 +164,7 @@ export function planDevices(
   const isDetached = (disk: string): boolean => disks?.detach.some(({ uuid }) => uuid === disk) === true;
   const removed = later ? [] : lost.filter(({ spec }) => !isDetached(spec.uuid));
   const lost_nics = nics === null ? [] : instance.nics.filter((nic) => !hasAsIs(nics.after, nic));
+  if (nics !== null) checkFilters(ctx.state, { ...instance, nics: nics.after });
   const modeOf = (nic: Nic): string => fillNicParams(clusterOf(ctx.state), nic, group).mode;
   /** Whether the guest may keep it: to it, only what is at the other end of the cable is another. */
   const stays = (nic: Nic): boolean => {
@@ -175,8 +184,8 @@ export function planDevices(
     ...(disks && Object.keys(disks.adopted).length > 0 && { adopted: disks.adopted }),
     removed: [...removed.map(({ template, spec }) => ({ template, spec })), ...Object.values(sources)],
     second,
-    links: new_nics.map((nic) => fillNicParams(clusterOf(ctx.state), nic, group)),
-    ...(limits_change && { limited: limited.map((nic) => fillNicParams(clusterOf(ctx.state), nic, group)) }),
+    links: new_nics.map((nic) => nicLink(ctx.state, nic, group)),
+    ...(limits_change && { limited: limited.map((nic) => nicLink(ctx.state, nic, group)) }),
     report: [...(disks?.report ?? []), ...(nics?.report ?? [])],
     when,
     leaving: uuids(...lost.map(({ spec }) => spec), ...lost_nics.filter((nic) => !stays(nic))),
@@ -198,7 +207,7 @@ export function planDevices(
 
 /** Whether `nic` is among them, and a guest would see no difference. */
 function hasAsIs(nics: readonly Nic[], nic: Nic): boolean {
-  const seen = (each: Nic) => ({ ...each, name: null, nicparams: withoutRates(each.nicparams) });
+  const seen = (each: Nic) => ({ ...each, name: null, nicparams: withoutTraffic(each.nicparams) });
   return nics.some((each) => isDeepStrictEqual(seen(each), seen(nic)));
 }
 
@@ -336,7 +345,9 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
         throw wrongInput(
           `nic ${index}: mac=auto is only valid for a new NIC; give an address, or use mac=generate`,
         );
-      const planned = plan({ ...fieldsOf(ctx, nic, fields), ...fields }, index);
+      // Some clients send null for every field that they do not change, which must not remove a filter.
+      const changed = Object.entries(fields).filter(([key, value]) => value !== null || !isFilterName(key));
+      const planned = plan({ ...fieldsOf(ctx, nic, fields), ...Object.fromEntries(changed) }, index);
       const place = nic.slot === undefined ? {} : { slot: nic.slot };
       const device: Nic = { ...planned, ...keptName(nic, fields), uuid: nic.uuid, ...place };
       const { mode, link, vlan, rate_in = 'default', rate_out = 'default' } = device.nicparams;
@@ -350,6 +361,7 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
         vlan,
         rate_in,
         rate_out,
+        ...Object.fromEntries(filter_names.map((key) => [key, device.nicparams[key] ?? 'default'])),
       };
       const shown = Object.entries(now).filter(([key, value]) => key in fields && value !== undefined);
       return { device, shown: Object.fromEntries(shown) as Params };
@@ -363,7 +375,7 @@ function fieldsOf({ state }: RunContext, nic: Nic, fields: Readonly<Record<strin
   const given = fields.network;
   const stays =
     given === undefined || (typeof given === 'string' && findNetwork(state, given)?.uuid === network);
-  if (!stays) return { mac, ...onlyRates(nicparams) };
+  if (!stays) return { mac, ...onlyTraffic(nicparams) };
   const { link, ...rest } = nicparams;
   const own = fields.bridge === undefined && link !== undefined ? { ...rest, link } : rest;
   return { ...own, mac, network, ip: addressesOf(nic).join('+') };

@@ -6,8 +6,9 @@
 import type { StateView } from '../../../config/api.ts';
 import { poolLocation, poolOf, templateOf, usesDrbd } from '../../../config/disk-templates.ts';
 import type { DiskRole } from '../../../config/disks/state-disks.ts';
+import { parseFilterParams } from '../../../config/firewall/filter-params.ts';
 import { limits } from '../../../config/limits.ts';
-import type { Disk, Nic, Params } from '../../../config/model.ts';
+import type { Disk, Network, Nic, Params } from '../../../config/model.ts';
 import { withoutRates } from '../../../config/networks/nic-rates.ts';
 import { isWish, withAddresses } from '../../../config/networks/pool.ts';
 import { fillDiskParams } from '../../../config/params.ts';
@@ -15,6 +16,7 @@ import { checkIp, checkMac, checkNewName } from '../../../config/validate.ts';
 import { isObject, type Param, shorten, wrongInput } from '../../params.ts';
 import { clusterOf, groupOfNode, needNetwork } from '../common/lookup.ts';
 import { checkNicParams, sizeMib } from '../common/param-check.ts';
+import { asOpError } from '../common/refusals.ts';
 import { chooseVolumes } from '../disk/disk-storage.ts';
 import { planDrbdDisk } from '../disk/drbd-disks.ts';
 import { checkOwnParams, needLevelForParams, paramsToStore, readOwnParams } from '../disk/own-params.ts';
@@ -37,6 +39,8 @@ export interface NicRequest {
   readonly mac: string | null;
   /** Some may be {@link isWish wishes}. */
   readonly ips: readonly string[];
+  /** The user has not chosen `ips`, so a network with DHCP or an overlay gives an address of each family instead. */
+  readonly default_ips?: true;
   /** Name or uuid. */
   readonly network: string | null;
   readonly name: string | null;
@@ -66,6 +70,18 @@ export const nic_fields = {
   vlan: { type: ['string', 'integer', 'null'], description: 'Such as .10 (untagged) or :20:30 (tagged)' },
   rate_in: word('Limit of the traffic to the guest, such as 100mbit; none, or default'),
   rate_out: word('Limit of the traffic from the guest'),
+  firewall: word('Security groups, separated by +, or none'),
+  source_check: {
+    type: ['string', 'boolean', 'null'],
+    description: 'Whether the guest may send only from its own addresses: yes, no or default',
+  },
+  extra_sources: word(
+    'Further MAC addresses, IP addresses and prefixes to send from, separated by +, or none',
+  ),
+  max_connections: {
+    type: ['string', 'integer', 'null'],
+    description: 'Limit of the tracked connections, from 256 to 262144, or default',
+  },
   name: disk_fields.name,
   network: word('Name or UUID of a network, which sets mode, link and vlan'),
 };
@@ -162,9 +178,10 @@ export function readNic(given: Record<string, unknown>, index: number): NicReque
   return {
     mac: drawn ? null : mac,
     ips,
+    ...(network !== null && given.ip == null && { default_ips: true }),
     network,
     name: newName(what, given.name),
-    nicparams: checkNicParams(set as Params),
+    nicparams: { ...checkNicParams(set as Params), ...asOpError(() => parseFilterParams(given)) },
   };
 }
 
@@ -270,13 +287,17 @@ function drawMac(state: StateView, prefix: string, drawn: Set<string>, random: (
   );
 }
 
+function eachFamily({ network, network6 }: Network): readonly string[] {
+  return [...(network === null ? [] : ['pool4']), ...(network6 === null ? [] : ['pool6'])];
+}
+
 export function planNics(
   state: StateView,
   requests: readonly NicRequest[],
   drawn: Set<string>,
   draw: { uuid(): string; random(): number },
 ): readonly Nic[] {
-  return requests.map(({ name, mac, ips, network: ref, nicparams }) => {
+  return requests.map(({ name, mac, ips, default_ips, network: ref, nicparams }) => {
     const network = ref === null ? null : needNetwork(state, ref);
     const prefix = network?.mac_prefix ?? clusterOf(state).mac_prefix;
     const nic: Nic = {
@@ -287,6 +308,7 @@ export function planNics(
       network: network?.uuid ?? null,
       nicparams,
     };
-    return withAddresses(nic, ips);
+    const served = network !== null && (network.dhcp || network.vni !== undefined);
+    return withAddresses(nic, default_ips && served ? eachFamily(network) : ips);
   });
 }

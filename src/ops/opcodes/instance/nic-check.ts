@@ -1,8 +1,9 @@
 /** What speaks against the networks and addresses of an instance's NICs, before anything is changed. */
 
 import type { StateView } from '../../../config/api.ts';
+import { checkNicFilters, type FilterView } from '../../../config/firewall/check-filters.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
-import type { Cluster, Nic, NodeGroup } from '../../../config/model.ts';
+import type { Cluster, Instance, Nic, NodeGroup } from '../../../config/model.ts';
 import { parseRange } from '../../../config/networks/addresses.ts';
 import { namesRates, ratesIn } from '../../../config/networks/nic-rates.ts';
 import { addressesOf, isInNetwork, isWish, reservedRanges } from '../../../config/networks/pool.ts';
@@ -10,6 +11,7 @@ import { fillNicParams } from '../../../config/params.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, groupOfNode, needNetwork } from '../common/lookup.ts';
+import { asOpError } from '../common/refusals.ts';
 
 /**
  * Whether an address is another instance's is seen when the NICs are entered.
@@ -34,6 +36,20 @@ export function checkNics(
       if (!isWish(ip)) checkAddress(state, group, nic, ip);
   }
   checkNicRates(clusterOf(state), group, nics);
+}
+
+/** @throws OpError if a NIC names a security group that does not exist, or needs a filter that it cannot have */
+export function checkFilters(
+  state: StateView,
+  instance: Pick<Instance, 'name' | 'hypervisor' | 'nics' | 'retired'>,
+  cluster: Cluster = clusterOf(state),
+): void {
+  const view: FilterView = {
+    get: (table, key) => state.get(table, key),
+    values: (table) => state.list(table),
+    cluster: () => cluster,
+  };
+  asOpError(() => checkNicFilters(view, instance));
 }
 
 type Limited = Pick<Nic, 'nicparams' | 'network'>;
@@ -79,7 +95,10 @@ function lacksRoute(
 
 /** New defaults of the cluster must leave every instance able to start. @throws OpError `wrong_input` */
 export function checkNicDefaults(state: StateView, defaults: Pick<Cluster, 'nicparams'>): void {
-  for (const { name, hypervisor, nics, owner } of state.list('instances')) {
+  const cluster = { ...clusterOf(state), nicparams: defaults.nicparams };
+  for (const instance of state.list('instances')) {
+    checkFilters(state, instance, cluster);
+    const { name, hypervisor, nics, owner } = instance;
     const limited = nics.findIndex((nic) => cannotLimit(defaults, groupOfNode(state, owner.node), nic));
     if (limited >= 0)
       throw wrongInput(
@@ -111,7 +130,7 @@ function checkAddress(state: StateView, group: NodeGroup | null, nic: Nic, ip: s
   }
   const owner = Object.keys(group?.networks ?? {})
     .map((uuid) => needNetwork(state, uuid))
-    .find((network) => isInNetwork(network, range));
+    .find((network) => network.vni === undefined && isInNetwork(network, range));
   if (owner !== undefined)
     throw new OpError(
       'OpPrereqError',

@@ -12,12 +12,13 @@
  */
 
 import { isLocal, isReplicated } from '../../../config/disk-templates.ts';
+import { nicLink } from '../../../config/firewall/nic-link.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import { postcopy_capability } from '../../../config/hypervisors/common-parameters.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import type { Migration, Owner, Params } from '../../../config/model.ts';
 import { heldNics } from '../../../config/networks/pool.ts';
-import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
+import { fillBeParams, fillHvParams } from '../../../config/params.ts';
 import type { GuestSpec, MigrationLimits } from '../../../drivers/hypervisor/types.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import { seconds } from '../../../text/quantities.ts';
@@ -265,7 +266,7 @@ async function planMigration(
     mirrored,
     ...(!with_disks && !mirrored && { shared_disks: instance.disks }),
     ...migrationMemory(ctx, instance, target.uuid),
-    nics: heldNics(instance).map((nic) => fillNicParams(cluster, nic, groupOfNode(state, target.uuid))),
+    nics: heldNics(instance).map((nic) => nicLink(state, nic, groupOfNode(state, target.uuid))),
     limits: limitsOf(hvparams, given.mode),
     port: Number(hvparams['migration_port'] ?? 0),
     warning,

@@ -5,9 +5,10 @@
  */
 
 import type { Command } from '../../../config/commands.ts';
+import { nicLink } from '../../../config/firewall/nic-link.ts';
 import { remakeProblem, remakeView } from '../../../config/ha/recreate.ts';
 import type { Evidence, Instance, Owner, Params } from '../../../config/model.ts';
-import { fillHvParams, fillNicParams } from '../../../config/params.ts';
+import { fillHvParams } from '../../../config/params.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, moveEnv } from '../../hooks/declare-hooks.ts';
@@ -158,7 +159,7 @@ function needsOf(
   return {
     memory_mib: instance.admin_state === 'up' ? leastMemory(ctx.state, instance, target) : 0,
     hvparams: fillHvParams(cluster, instance),
-    nics: instance.nics.map((nic) => fillNicParams(cluster, nic, groupOfNode(ctx.state, target))),
+    nics: instance.nics.map((nic) => nicLink(ctx.state, nic, groupOfNode(ctx.state, target))),
   };
 }
 

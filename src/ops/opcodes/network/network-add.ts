@@ -11,7 +11,9 @@ import { flag, listOf, name, nullable, optional, parser, text, wrongInput } from
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, clusterOf, findNetwork } from '../common/lookup.ts';
+import { refuseEarly } from '../common/refusals.ts';
 import { checkNetworkName, readMacPrefix } from './network-spec.ts';
+import { readServices, service_params } from './service-params.ts';
 
 const parse = parser({
   network_name: name,
@@ -23,6 +25,8 @@ const parse = parser({
   add_reserved_ips: nullable(listOf(text, limits.reserved_ranges)),
   conflicts_check: optional(flag, true),
   tags: optional(listOf(text, limits.tags_per_object), []),
+  ...service_params,
+  skein_overlay: optional(flag, false),
 });
 
 type NewNetwork = Extract<Command, { type: 'network-add' }>['network'];
@@ -31,6 +35,7 @@ interface AddNetwork {
   readonly network: Omit<NewNetwork, 'uuid'>;
   /** Addresses of hosts are reserved as well. */
   readonly conflicts_check: boolean;
+  readonly overlay?: true;
 }
 
 export const networkAdd: Opcode<AddNetwork> = {
@@ -43,9 +48,23 @@ export const networkAdd: Opcode<AddNetwork> = {
     params: ['network', 'gateway', 'network6', 'gateway6', 'mac_prefix', 'add_reserved_ips', 'tags'],
   },
   parse(input) {
-    const { network_name, conflicts_check, add_reserved_ips, mac_prefix, ...given } = parse(input);
+    const given = parse(input);
+    const { network_name, conflicts_check, add_reserved_ips, gateway, network6, gateway6, tags } = given;
+    const { dns_domain, mtu, ...services } = readServices(given);
     const reserved = add_reserved_ips ?? [];
-    const network = { ...given, name: network_name, mac_prefix: readMacPrefix(mac_prefix), reserved };
+    const network = {
+      network: given.network,
+      gateway,
+      network6,
+      gateway6,
+      tags,
+      name: network_name,
+      mac_prefix: readMacPrefix(given.mac_prefix),
+      reserved,
+      ...services,
+      ...(dns_domain && { dns_domain }),
+      ...(mtu && { mtu }),
+    };
     const wrong =
       checkNetworkName(network_name) ??
       checkNetwork(network) ??
@@ -53,20 +72,23 @@ export const networkAdd: Opcode<AddNetwork> = {
       given.tags.map((tag) => checkTag(tag)).find((verdict) => verdict !== null) ??
       null;
     if (wrong !== null) throw wrongInput(`OP_NETWORK_ADD: ${wrong}`);
+    // No host is in a private network, whatever its addresses are.
+    if (given.skein_overlay) return { network, conflicts_check: false, overlay: true };
     return { network, conflicts_check };
   },
   summary: ({ network }) => summary('OP_NETWORK_ADD', network.name),
   locks: ({ network }) => [cluster_shared, { name: `network/${network.name}`, exclusive: true }],
-  async run(ctx: RunContext, { network, conflicts_check }) {
+  async run(ctx: RunContext, { network, conflicts_check, overlay }) {
+    const add = { type: 'network-add', ...(overlay && { overlay }) } as const;
     const { uuid, hosts } = await ctx.learn('plan', () => {
       if (findNetwork(ctx.state, network.name))
         throw new OpError('OpPrereqError', `network ${network.name} already exists`, 'already_exists');
-      return { uuid: ctx.draw.uuid(), hosts: conflicts_check ? hostsIn(ctx, network) : [] };
+      const drawn = ctx.draw.uuid();
+      refuseEarly(ctx, { ...add, time: ctx.wall(), network: { ...network, uuid: drawn } });
+      return { uuid: drawn, hosts: conflicts_check ? hostsIn(ctx, network) : [] };
     });
     const reserved = [...network.reserved, ...hosts.map(({ ip }) => ip)];
-    await ctx.commit('add', [
-      { type: 'network-add', time: ctx.wall(), network: { ...network, uuid, reserved } },
-    ]);
+    await ctx.commit('add', [{ ...add, time: ctx.wall(), network: { ...network, uuid, reserved } }]);
     for (const { ip, whose } of hosts) await ctx.log(`reserved ${ip}, the address of ${whose}`);
     return null;
   },

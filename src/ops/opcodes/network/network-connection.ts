@@ -1,8 +1,10 @@
 /** Connects a network to a node group, with the mode, link and VLAN that its NICs have there; and disconnects it. */
 
 import type { StateView } from '../../../config/api.ts';
+import { networkOfNic } from '../../../config/firewall/policy.ts';
 import type { LockRequest, Network, NodeGroup, Params } from '../../../config/model.ts';
 import { parseRange } from '../../../config/networks/addresses.ts';
+import { overlay_mode } from '../../../config/networks/network-schemas.ts';
 import { namesRates, onlyRates } from '../../../config/networks/nic-rates.ts';
 import { addressesOf, isInNetwork, prefixesOf } from '../../../config/networks/pool.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -21,12 +23,14 @@ import {
   networkLock,
 } from '../common/lookup.ts';
 import { checkNicParams, checkVlan, mergeParams, nic_modes } from '../common/param-check.ts';
+import { refuseEarly } from '../common/refusals.ts';
 import { checkNicRates } from '../instance/nic-check.ts';
 
 const both = { group_name: name, network_name: name };
 const parseConnect = parser({
   ...both,
-  network_mode: oneOf(...nic_modes),
+  // The connection of a private network can be repeated, to set its rate limits.
+  network_mode: { ...oneOf(...nic_modes, overlay_mode), expected: oneOf(...nic_modes).expected },
   network_link: name,
   network_vlan: optional(text, ''),
   skein_rate_in: nullable(text),
@@ -86,6 +90,13 @@ export const networkConnect: Opcode<ReturnType<typeof parseConnect>> = {
       if (before === undefined && conflicts_check) refuseStrangers(ctx.state, network, group);
       const rates = mergeParams(onlyRates(before ?? {}), ratesOf(given));
       checkNicRates(clusterOf(ctx.state), null, [{ nicparams: { ...link, ...rates }, network: null }]);
+      refuseEarly(ctx, {
+        type: 'network-connect',
+        time: ctx.wall(),
+        uuid: network.uuid,
+        group: group.uuid,
+        nicparams: { ...link, ...rates },
+      });
       const connected = before !== undefined;
       return { uuid: network.uuid, group: group.uuid, connected, ...(namesRates(rates) && { rates }) };
     });
@@ -129,7 +140,7 @@ function refuseStrangers(state: StateView, network: Network, group: NodeGroup): 
   // A NIC in a network has addresses of that one only.
   const overlapping = state
     .list('networks')
-    .filter((other) => other.uuid !== network.uuid && overlap(network, other));
+    .filter((other) => other.uuid !== network.uuid && other.vni === undefined && overlap(network, other));
   const suspects = new Set([
     ...state.find('instances', 'unmanaged'),
     ...overlapping.flatMap(({ uuid }) => state.find('instances', `network ${uuid}`)),
@@ -138,7 +149,7 @@ function refuseStrangers(state: StateView, network: Network, group: NodeGroup): 
     .filter(({ primary_node }) => state.get('nodes', primary_node)?.group === group.uuid)
     .flatMap(({ name: instance, nics }) =>
       nics
-        .filter((nic) => nic.network !== network.uuid)
+        .filter((nic) => nic.network !== network.uuid && networkOfNic(state, nic)?.vni === undefined)
         .flatMap(addressesOf)
         .filter((ip) => isInNetwork(network, parseRange(ip)!))
         .map((ip) => `${ip} (instance ${instance})`),

@@ -1,4 +1,4 @@
-/** Removes a network that no node group is connected to. */
+/** Removes a network that no node group is connected to, or a private network that no instance uses. */
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { networkHooks } from '../../hooks/declare-hooks.ts';
@@ -6,6 +6,7 @@ import { flag, name, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, needNetwork, networkLock } from '../common/lookup.ts';
+import { refuseEarly } from '../common/refusals.ts';
 
 const parse = parser({ network_name: name, force: { ...optional(flag, false), unused: true } });
 
@@ -20,6 +21,10 @@ export const networkRemove: Opcode<ReturnType<typeof parse>> = {
   async run(ctx: RunContext, { network_name }) {
     const uuid = await ctx.learn('network', () => {
       const network = needNetwork(ctx.state, network_name);
+      if (network.vni !== undefined) {
+        refuseEarly(ctx, { type: 'network-remove', time: ctx.wall(), uuid: network.uuid });
+        return network.uuid;
+      }
       const groups = ctx.state
         .list('groups')
         .filter(({ networks }) => networks?.[network.uuid] !== undefined);

@@ -1,4 +1,4 @@
-/** Changes a network: gateways, its IPv6 prefix, its MAC prefix, reserved addresses. The IPv4 prefix stays. */
+/** Changes a network: gateways, its IPv6 prefix, its MAC prefix, reserved addresses, services. The IPv4 prefix stays. */
 
 import type { Command } from '../../../config/commands.ts';
 import { limits } from '../../../config/limits.ts';
@@ -14,8 +14,13 @@ import { listOf, name, nullable, parser, text, wrongInput } from '../../params.t
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { cluster_shared, needNetwork, networkLock } from '../common/lookup.ts';
+import { refuseEarly } from '../common/refusals.ts';
+import { networkWarnings } from '../firewall/filter-warnings.ts';
 import { gatewayWarnings } from '../image/cloud-init-warnings.ts';
+import { type ForwardChange, forward_params, planForwards, readForwards } from './forward-params.ts';
 import { none, readMacPrefix } from './network-spec.ts';
+import { checkServiceHosts, serviceQuestions } from './service-check.ts';
+import { readServices, service_params } from './service-params.ts';
 
 const ranges = nullable(listOf(text, limits.reserved_ranges));
 const parse = parser({
@@ -26,6 +31,8 @@ const parse = parser({
   mac_prefix: nullable(text),
   add_reserved_ips: ranges,
   remove_reserved_ips: ranges,
+  ...service_params,
+  ...forward_params,
 });
 
 type Changes = Extract<Command, { type: 'network-set' }>['changes'];
@@ -35,6 +42,7 @@ interface SetNetwork {
   readonly changes: Changes;
   readonly reserve: readonly string[];
   readonly release: readonly string[];
+  readonly forwards?: ForwardChange;
 }
 
 export const networkSetParams: Opcode<SetNetwork> = {
@@ -48,35 +56,51 @@ export const networkSetParams: Opcode<SetNetwork> = {
   },
   parse(input) {
     const { network_name, add_reserved_ips, remove_reserved_ips, ...given } = parse(input);
-    const changes: Record<string, string | null> = {};
-    for (const [key, value] of Object.entries(given)) {
+    const changes: { -readonly [Key in keyof Changes]: Changes[Key] } = readServices(given);
+    const forwards = readForwards(given);
+    for (const key of ['gateway', 'network6', 'gateway6', 'mac_prefix'] as const) {
+      const value = given[key];
       if (value === null) continue;
       changes[key] = value === none ? null : key === 'mac_prefix' ? readMacPrefix(value) : canonical(value);
     }
     const [reserve, release] = [add_reserved_ips ?? [], remove_reserved_ips ?? []];
-    if (Object.keys(changes).length + reserve.length + release.length === 0)
+    if (Object.keys(changes).length + reserve.length + release.length === 0 && forwards === null)
       throw wrongInput(
-        'OP_NETWORK_SET_PARAMS: nothing to change: expected at least one of gateway, network6, gateway6, mac_prefix, add_reserved_ips, remove_reserved_ips',
+        'OP_NETWORK_SET_PARAMS: nothing to change: expected at least one of gateway, network6, gateway6, mac_prefix, add_reserved_ips, remove_reserved_ips, or a parameter that begins with skein_',
       );
-    return { network: network_name, changes, reserve, release };
+    return { network: network_name, changes, reserve, release, ...(forwards && { forwards }) };
   },
   summary: ({ network }) => summary('OP_NETWORK_SET_PARAMS', network),
   locks: ({ network }, state) => [cluster_shared, networkLock(state, network, true)],
-  async run(ctx: RunContext, { network: ref, changes, reserve, release }) {
-    const { uuid, warnings } = await ctx.learn('plan', () => {
+  async run(ctx: RunContext, { network: ref, changes, reserve, release, forwards }) {
+    const set = { type: 'network-set', changes, reserve, release } as const;
+    const {
+      warnings,
+      questions = [],
+      ...planned
+    } = await ctx.learn('plan', () => {
       const network = needNetwork(ctx.state, ref);
       const after = { ...network, ...changes };
       const wrong = checkRanges(after, [...reserve, ...release]) ?? checkNetwork(after);
       if (wrong !== null) throw wrongInput(`network ${network.name}: ${wrong}`);
-      return {
+      const found = {
         uuid: network.uuid,
+        ...(forwards && { forwards: planForwards(ctx.state, network, forwards) }),
+      };
+      refuseEarly(ctx, { ...set, ...found, time: ctx.wall() });
+      const asked = serviceQuestions(ctx.state, after);
+      return {
+        ...found,
+        ...(asked.length > 0 && { questions: asked }),
         warnings: [
           ...withoutEffect(network, reserve, release),
           ...gatewayWarnings(ctx.state, network, after),
+          ...networkWarnings(ctx.state, after),
         ],
       };
     });
-    await ctx.commit('set', [{ type: 'network-set', time: ctx.wall(), uuid, changes, reserve, release }]);
+    await checkServiceHosts(ctx, questions);
+    await ctx.commit('set', [{ ...set, ...planned, time: ctx.wall() }]);
     for (const warning of warnings) await ctx.log(warning, 'warning');
     return null;
   },

@@ -2,10 +2,11 @@
 
 import { hasDisks } from '../../../../config/disk-templates.ts';
 import { dataDisks } from '../../../../config/disks/state-disks.ts';
+import { nicLink } from '../../../../config/firewall/nic-link.ts';
 import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
 import { levelHas } from '../../../../config/levels.ts';
 import type { Cluster, Disk, Instance, Params } from '../../../../config/model.ts';
-import { fillBeParams, fillHvParams, fillNicParams } from '../../../../config/params.ts';
+import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
 import type { NicLink } from '../../../../drivers/network/types.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { wrongInput } from '../../../params.ts';
@@ -24,7 +25,7 @@ import { inDiskOrder, missingStateDisks, withFirmwareDefaults } from '../../disk
 import type { PassedOver } from '../../move/target-check.ts';
 import { withCommunication } from '../communication.ts';
 import { planDisks, planNics } from '../instance-spec.ts';
-import { checkNics } from '../nic-check.ts';
+import { checkFilters, checkNics } from '../nic-check.ts';
 import { osParamTexts } from '../os-check.ts';
 import { type CreateParams, checkSecondNode } from './create-params.ts';
 import { isNewSystem } from './data-source.ts';
@@ -152,6 +153,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   const osparams_private = osParamTexts(given.osparams_private ?? {});
   checkDevices(cluster, group_there, { ...own, name: given.name, disk_template, nics }, disks);
   checkNics(state, group_there, own.hypervisor, nics, given.conflicts_check);
+  checkFilters(state, { name: given.name, hypervisor: own.hypervisor, nics });
   return {
     instance: {
       ...own,
@@ -179,7 +181,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
     ...(added?.warning && { hypervisor_warning: added.warning }),
     hvparams: fillHvParams(cluster, own),
     ignored,
-    nics: nics.map((nic) => fillNicParams(cluster, nic, group_there)),
+    nics: nics.map((nic) => nicLink(state, nic, group_there)),
   };
 }
 

@@ -4,6 +4,7 @@ import { os_image_param, os_iso_param } from '../../../../config/instances/os-pa
 import { ignoredTags } from '../../../planning/ignored-tags.ts';
 import { groupOfNode } from '../../common/lookup.ts';
 import { unusedSubDirectory } from '../../disk/sub-directory.ts';
+import { nicWarnings } from '../../firewall/filter-warnings.ts';
 import { copyWarnings, creationWarnings } from '../../image/cloud-init-warnings.ts';
 import { unusedNicSettings } from '../unused-nic-settings.ts';
 import type { CreateParams } from './create-params.ts';
@@ -12,7 +13,11 @@ import type { Plan } from './create-plan.ts';
 export function unusedSettings(state: StateView, given: CreateParams, plan: Plan): readonly string[] {
   const { instance, disks, node_name } = plan;
   const { group_name, data_source } = given;
-  const found = [...ignoredTags(instance.tags), ...unusedNicSettings(state, instance.nics)];
+  const found = [
+    ...ignoredTags(instance.tags),
+    ...unusedNicSettings(state, instance.nics),
+    ...nicWarnings(state, instance),
+  ];
   const group = groupOfNode(state, instance.primary_node);
   if (group_name !== null && group_name !== group?.name && group_name !== group?.uuid)
     found.push(

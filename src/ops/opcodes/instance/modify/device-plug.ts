@@ -6,7 +6,7 @@
 
 import { levelHasCommand } from '../../../../config/commands.ts';
 import { isReplicated } from '../../../../config/disk-templates.ts';
-import { isRateName } from '../../../../config/networks/nic-rates.ts';
+import { isTrafficName } from '../../../../config/firewall/filter-params.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { OpError } from '../../../types.ts';
 import type { NodeVerbs } from '../../../verbs/node-verbs.ts';
@@ -39,7 +39,7 @@ type PlugChange = NodeVerbs['instance.may-plug']['args']['change'];
 
 const keepsDevice = ({ verb, fields }: DeviceChange): boolean =>
   verb === 'modify' &&
-  Object.keys(fields).every((key) => key === 'name' || appliesAtOnce(key) || isRateName(key));
+  Object.keys(fields).every((key) => key === 'name' || appliesAtOnce(key) || isTrafficName(key));
 
 /** Whether the change needs neither hotplug nor a restart. */
 export const keepsDevices = ({ disks, nics }: Changes): boolean => [...disks, ...nics].every(keepsDevice);

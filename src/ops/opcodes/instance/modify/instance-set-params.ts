@@ -55,6 +55,7 @@ import { withAddedSizes } from '../../disk/adoption.ts';
 import { type Conversion, conversionLocks, convertDisks, convertible } from '../../disk/instance-convert.ts';
 import { waitForSync } from '../../disk/secondary-replica.ts';
 import { sub_directory } from '../../disk/sub-directory.ts';
+import { nicWarnings } from '../../firewall/filter-warnings.ts';
 import { withNetworkDefault } from '../../image/cloud-init-params.ts';
 import { changeWarnings } from '../../image/cloud-init-warnings.ts';
 import { checkMedia } from '../../image/image-use.ts';
@@ -273,7 +274,10 @@ export const instanceSetParams: Opcode<SetParams> = {
       checkExclusive(ctx, instance.owner.node, { ...instance, ...changes }, instance);
       if (instance.forthcoming) await admitLarger(ctx, instance, changes, devices);
       const after = { ...instance, ...changes, nics: devices?.nics ?? instance.nics };
-      const unused = unusedNicSettings(ctx.state, after.nics, instance.nics);
+      const unused = [
+        ...unusedNicSettings(ctx.state, after.nics, instance.nics),
+        ...nicWarnings(ctx.state, after, instance.nics),
+      ];
       const cloud_init = [
         ...changeWarnings(ctx.state, instance, after, { ...given.osparams, ...given.osparams_private }),
       ];

@@ -1,0 +1,78 @@
+/** Commands on security groups. Every group that a NIC, a network or a rule names exists. */
+
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import { heldNics } from '../networks/pool.ts';
+import { command, type Obstacle } from '../store/declare-command.ts';
+import { born, type Draft, touched } from '../store/draft.ts';
+import { refuse, refuseRangeError, shown } from '../store/refused.ts';
+import { needSecurityGroups } from './check-filters.ts';
+import { namesFilters } from './filter-params.ts';
+import { groupsNaming, max_rules, storedRules } from './group-rules.ts';
+import { checkGroupName, parseRule } from './rule.ts';
+import type { SecurityGroup } from './tables.ts';
+
+const rules = z.array(is.text).max(max_rules);
+const group_fields = { description: is.text, allow: rules, drop: rules };
+
+export const commands = {
+  'security-group-add': command({
+    level: 4,
+    fields: { group: z.strictObject({ uuid: is.id, name: is.checked(checkGroupName), ...group_fields }) },
+    apply(draft, { group, time }): void {
+      if (draft.get('security_groups', group.name) !== undefined)
+        refuse('exists', `security group ${group.name} already exists`);
+      draft.checkLimit('security_groups');
+      put(draft, { ...group, ...born({ time }, group.uuid) });
+    },
+  }),
+  /** Replaces the fields named. */
+  'security-group-set': command({
+    level: 4,
+    fields: { name: is.name, changes: z.strictObject(is.optional(group_fields)) },
+    apply(draft, { name, changes, time }): void {
+      put(draft, touched({ ...existing(draft, name), ...changes }, time));
+    },
+  }),
+  'security-group-remove': command({
+    level: 4,
+    fields: { name: is.name },
+    apply(draft, { name }): void {
+      existing(draft, name);
+      draft.delete('security_groups', name);
+      const networks = [...draft.values('networks')].filter(({ firewall }) => firewall?.includes(name));
+      const users = [
+        ...draft.find('instances', `firewall ${name}`).map((instance) => `instance ${instance.name}`),
+        ...networks.map((network) => `network ${network.name}`),
+        ...groupsNaming(draft.values('security_groups'), name).map((other) => `a rule of ${other}`),
+      ];
+      const more = users.length > 5 ? ` and ${users.length - 5} more` : '';
+      if (users.length > 0)
+        refuse('in-use', `security group ${name} is still used by ${users.slice(0, 5).join(', ')}${more}`);
+    },
+  }),
+};
+
+function existing(draft: Draft, name: string): SecurityGroup {
+  return (
+    draft.get('security_groups', name) ?? refuse('not-found', `there is no security group ${shown(name)}`)
+  );
+}
+
+function put(draft: Draft, group: SecurityGroup): void {
+  const allow = refuseRangeError(() => storedRules(group.allow));
+  const drop = refuseRangeError(() => storedRules(group.drop));
+  // It is written first, because a group may name itself.
+  draft.put('security_groups', group.name, { ...group, allow, drop });
+  for (const rule of [...allow, ...drop]) needSecurityGroups(draft, parseRule(rule).groups);
+}
+
+export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  if (level >= 4) return;
+  for (const instance of draft.values('instances'))
+    if (heldNics(instance).some(({ nicparams }) => namesFilters(nicparams)))
+      yield [
+        7,
+        `the NIC parameters firewall, source_check, extra_sources and max_connections; remove them from instance ${instance.name} first`,
+      ];
+}

@@ -1,0 +1,32 @@
+/** The lists of rules in a security group. */
+
+import { shown } from '../store/refused.ts';
+import { parseRule, ruleText } from './rule.ts';
+import type { SecurityGroup } from './tables.ts';
+
+/** `allow` and `drop` may each have this many. */
+export const max_rules = 256;
+export const max_rule_chars = 2_048;
+
+/** Returns the rules in their stored spelling, each once. @throws RangeError that names the rule */
+export function storedRules(texts: readonly string[]): string[] {
+  const stored = texts.map((text) => {
+    try {
+      const spelled = text.length > max_rule_chars ? text : ruleText(parseRule(text));
+      if (spelled.length <= max_rule_chars) return spelled;
+      throw new RangeError(`it is longer than ${max_rule_chars} characters; split it into several rules`);
+    } catch (error) {
+      throw new RangeError(`invalid rule ${shown(text)}: ${(error as Error).message}`);
+    }
+  });
+  return [...new Set(stored)];
+}
+
+/** The groups whose stored rules have `group:NAME` as a peer. It does not parse them, because there can be very many. */
+export function groupsNaming(groups: Iterable<SecurityGroup>, name: string): readonly string[] {
+  const peer = `group:${name}`;
+  const names = (rule: string): boolean => rule.endsWith(peer) || rule.includes(`${peer},`);
+  return [...groups]
+    .filter(({ allow, drop }) => allow.some(names) || drop.some(names))
+    .map((group) => group.name);
+}

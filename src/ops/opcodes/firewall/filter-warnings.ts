@@ -1,0 +1,77 @@
+/** Warns of filters that cannot work as intended, because Skein does not know a NIC's addresses. */
+
+import type { StateView } from '../../../config/api.ts';
+import { groupsNaming } from '../../../config/firewall/group-rules.ts';
+import { memberInstances } from '../../../config/firewall/members.ts';
+import { nicFilter } from '../../../config/firewall/nic-filter.ts';
+import { networkOfNic } from '../../../config/firewall/policy.ts';
+import { parseRule } from '../../../config/firewall/rule.ts';
+import type { Instance, Network, Nic } from '../../../config/model.ts';
+import { addressValue, parseRange } from '../../../config/networks/addresses.ts';
+
+const max_warnings = 10;
+
+const notMatched = (group: string): string => `rules with group:${group} do not match it`;
+
+const warning = (instance: string, index: number, effect: string): string =>
+  `NIC ${index} of instance ${instance} has no recorded IP address, so ${effect}; set one with ip=ADDRESS`;
+
+function bounded(warnings: readonly string[]): readonly string[] {
+  const more = warnings.length - max_warnings;
+  return more > 1 ? [...warnings.slice(0, max_warnings), `${more} similar warnings are not shown`] : warnings;
+}
+
+/** The NIC's groups, if it adds no address to them. */
+function groupsWithoutAddress(nic: Nic, network: Network | undefined): readonly string[] {
+  const { groups, extra_sources } = nicFilter(nic, network);
+  return nic.ip !== null || extra_sources.some((source) => addressValue(source) !== null) ? [] : groups;
+}
+
+function effectsOn(state: StateView, nic: Nic, network = networkOfNic(state, nic)): readonly string[] {
+  const { source_check, extra_sources } = nicFilter(nic, network);
+  const cut_off =
+    source_check && nic.ip === null && extra_sources.every((source) => parseRange(source) === null);
+  const named = groupsWithoutAddress(nic, network).filter(
+    (group) => groupsNaming(state.list('security_groups'), group).length > 0,
+  );
+  return [...(cut_off ? ['source checks drop its IP traffic'] : []), ...named.map(notMatched)];
+}
+
+/** @param before the NICs before a change; what was already true of them gets no second warning */
+export function nicWarnings(
+  state: StateView,
+  { name, nics }: Pick<Instance, 'name' | 'nics'>,
+  before: readonly Nic[] = [],
+): readonly string[] {
+  return nics.flatMap((nic, index) => {
+    const known = before.filter(({ uuid }) => uuid === nic.uuid).flatMap((old) => effectsOn(state, old));
+    return effectsOn(state, nic).flatMap((effect) =>
+      known.includes(effect) ? [] : warning(name, index, effect),
+    );
+  });
+}
+
+/** For a network as it will be after a change. */
+export function networkWarnings(state: StateView, after: Network): readonly string[] {
+  const warnings = state.find('instances', `network ${after.uuid}`).flatMap(({ name, nics }) =>
+    nics.flatMap((nic, index) => {
+      if (nic.network !== after.uuid) return [];
+      const known = effectsOn(state, nic);
+      return effectsOn(state, nic, after).flatMap((effect) =>
+        known.includes(effect) ? [] : warning(name, index, effect),
+      );
+    }),
+  );
+  return bounded(warnings);
+}
+
+/** For new rules, which may name groups as their peers. */
+export function peerWarnings(state: StateView, rules: readonly string[]): readonly string[] {
+  const warnings: string[] = [];
+  for (const group of new Set(rules.flatMap((rule) => parseRule(rule).groups)))
+    for (const { name, nics } of memberInstances(state, group))
+      for (const [index, nic] of nics.entries())
+        if (groupsWithoutAddress(nic, networkOfNic(state, nic)).includes(group))
+          warnings.push(warning(name, index, notMatched(group)));
+  return bounded(warnings);
+}
