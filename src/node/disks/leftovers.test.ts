@@ -7,6 +7,7 @@ import {
   instanceAdd,
   now,
   stateWith,
+  step,
   submit,
   three_nodes,
 } from '../../config/testing/fixtures.ts';
@@ -275,4 +276,69 @@ test('a detached disk stays, whatever a job would take back', async () => {
   leftovers.tidy();
   await settled();
   assert.deepEqual(removed, ['new1']);
+});
+
+/** Job 1 has created a replica on this node, and has ended without listing it or rolling it back. */
+async function abandonedReplica() {
+  const world = await rig();
+  const { state } = world;
+  for (const command of three_nodes.slice(1)) accept(state, command);
+  accept(state, {
+    type: 'cluster-set',
+    time: now,
+    changes: { feature_level: 4, enabled_disk_templates: ['file', 'mirror'] },
+  });
+  const add = instanceAdd('db', 'mirror', { primary_node: 'node-2' });
+  const mirror = { nodes: ['node-2', 'node-3'], epoch: 1, in_sync: ['node-2'], since: 1 };
+  accept(state, { ...add, disks: [{ ...add.disks[0]!, mirror }] });
+  const disk = specOf('disk-db');
+  const { journal, leftovers } = await world.start();
+  const undo = undoOf(disk, { args: { template: 'mirror', disk } });
+  await journal.once(key, 'disk.create', async () => ({ ok: true, value: null }), undo);
+  world.endJob();
+  return {
+    ...world,
+    moveSecondary: (node: string) =>
+      accept(state, {
+        type: 'mirror-secondary',
+        time: now,
+        uuid: 'instance-db',
+        if_epoch: 1,
+        node,
+        keep: 'all',
+      }),
+    async tidy() {
+      leftovers.tidy();
+      await world.env.advance(3_000);
+      return { removed: world.removed, pending: world.files.size };
+    },
+  };
+}
+
+test('a replica that its job never listed is removed when the state is current', async () => {
+  const { current, tidy } = await abandonedReplica();
+  current.now = false;
+  assert.deepEqual(await tidy(), { removed: [], pending: 1 });
+  current.now = true;
+  assert.deepEqual(await tidy(), { removed: ['disk-db'], pending: 0 });
+});
+
+test('a secondary replica and a kept replica are not leftovers', async () => {
+  for (const secondaries of [['node-1'], ['node-1', 'node-3']]) {
+    const { moveSecondary, tidy } = await abandonedReplica();
+    for (const node of secondaries) moveSecondary(node);
+    assert.deepEqual(await tidy(), { removed: [], pending: 0 });
+  }
+});
+
+test('a replica that a later job begins to create during the lookup stays', async () => {
+  const { state, trouble, moveSecondary, tidy } = await abandonedReplica();
+  accept(state, submit('later'));
+  accept(state, { type: 'job-start', time: now, job: 2, locks: [] });
+  accept(state, { type: 'op-start', time: now, job: 2, op: 0, version: 1 });
+  const create = step(2, 0, { node: 'node-1', verb: 'disk.create', args: { disk: 'disk-db' } });
+  trouble.duringLookup = () => accept(state, { type: 'step-begin', time: now, step: create });
+  assert.deepEqual(await tidy(), { removed: [], pending: 1 });
+  moveSecondary('node-1');
+  assert.deepEqual(await tidy(), { removed: [], pending: 0 });
 });

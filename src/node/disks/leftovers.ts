@@ -7,6 +7,9 @@
  * when its job has ended belongs to no instance and never will. The state must be of the generation of the cluster in
  * which the step was begun: a recovered one may lack instances that were there.
  *
+ * A new replica of an existing disk is the exception: the state has that disk whether or not the job has succeeded. It is
+ * removed if the current state lists no replica of any kind on this node, and no later job is creating one here.
+ *
  * A step that puts other disks in the place of an instance's names both: whichever the state does not have goes.
  *
  * Of the disks of a guest that was migrated, or was to be, one copy counts, the owner's. Another one is removed when the
@@ -29,7 +32,7 @@ import { settleDisks } from './live-conversion.ts';
 export interface LeftoversDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'fatal'>;
   readonly journal: Pick<Journal, 'jobs' | 'undos' | 'forget'>;
-  readonly state: Pick<StateView, 'get' | 'find'>;
+  readonly state: Pick<StateView, 'get' | 'find' | 'list'>;
   readonly drivers: Pick<Drivers, 'storage' | 'hypervisors'>;
   readonly volumes: Pick<VolumeGuard, 'delete'>;
   readonly node_uuid: string;
@@ -74,6 +77,7 @@ const adopted = z.object({
   volume: disk_spec.shape.logical_id,
 });
 const removal = z.object({ template: z.string(), disk: disk_spec });
+const creation = z.object({ disk: z.string() });
 const several = z.object({ disks: z.array(z.object({ template: z.string(), spec: disk_spec })) });
 const migrated = z.object({ instance: z.string().optional() });
 const helper = z.object({ name: z.string(), hypervisor: z.string(), id: z.string() });
@@ -111,7 +115,7 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
       await settleDisks(deps, moved.parse(args));
     } else if (verb === 'disk.remove') {
       const { template, disk } = removal.parse(args);
-      await remove(template, disk, () => !isKnownDisk(state, disk));
+      await remove(template, disk, () => !isKnownDisk(state, disk) || isUnlistedReplica(disk.uuid));
     } else if (verb === 'disk.give-back') {
       const { disk, volume } = adopted.parse(args);
       if (!isKnownDisk(state, disk.spec))
@@ -130,6 +134,25 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     if (!holder) return false;
     if (!deps.isCurrent()) throw new NotYet();
     return holder !== deps.node_uuid && instance?.migration?.node !== deps.node_uuid;
+  }
+
+  /** Kept replicas are listed as stale too, and mirror/stale-replicas.ts decides on both. */
+  function isUnlistedReplica(disk: string): boolean {
+    const mirror = state.get('disks', disk)?.mirror;
+    if (mirror === undefined || [...mirror.nodes, ...(mirror.stale ?? [])].includes(deps.node_uuid))
+      return false;
+    if (!deps.isCurrent() || isBeingCreated(disk)) throw new NotYet();
+    return true;
+  }
+
+  /** A job creates a replica before it lists it. Its step stays in the state for all that time. */
+  function isBeingCreated(disk: string): boolean {
+    return state
+      .list('steps')
+      .some(
+        ({ node, verb, args }) =>
+          node === deps.node_uuid && verb === 'disk.create' && creation.parse(args).disk === disk,
+      );
   }
 
   async function remove(template: string, disk: DiskSpec, isLeftover: () => boolean): Promise<void> {
