@@ -62,3 +62,18 @@ test('what the guest left is removed with its end, or by a step of its own where
     assert.equal(world.nodes.get(n1)!.guests.size, 0);
   }
 });
+
+for (const health of ['lost', 'fenced'] as const)
+  test(`ignore_failures does not wait for a secondary node that is ${health}`, async () => {
+    const world = createFakeWorld();
+    world.addInstance('web', { template: 'mirror' });
+    world.evidence.set(node_uuid(2), { kind: 'power', text: 'off' });
+    world.apply({ type: 'node-health', time: 1, uuid: node_uuid(2), health, reason: '', if_boot: 1 });
+    lead(world, 1);
+    const [job] = world.submit([
+      { OP_ID: 'OP_INSTANCE_REMOVE', instance_name: 'web', ignore_failures: true },
+    ]);
+    await settle(world, () => ended(world, job!), 5_000);
+    assert.equal(world.job(job!)?.status, 'success');
+    assert.equal(world.state.count('instances'), 0);
+  });

@@ -10,7 +10,14 @@ import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
-import { factsOfAny, type InstanceFacts, instance_ref, instanceLocks, refOf } from '../common/lookup.ts';
+import {
+  factsOfAny,
+  type InstanceFacts,
+  instance_ref,
+  instanceLocks,
+  isLost,
+  refOf,
+} from '../common/lookup.ts';
 import { removeSnapshots } from '../snapshot/snapshot-remove.ts';
 import { commitAdminState } from './instance-steps.ts';
 import { releaseRetired } from './retired-devices.ts';
@@ -144,7 +151,10 @@ async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts, skip_lo
   const left = () =>
     facts.disks.flatMap(({ spec }) => ctx.state.get('disks', spec.uuid)?.mirror?.stale ?? []);
   await ctx.learn('second-gone', async () => {
-    const isSkipped = (node: string): boolean => skip_lost && ctx.state.get('nodes', node)?.health === 'lost';
+    const isSkipped = (node_uuid: string): boolean => {
+      const node = ctx.state.get('nodes', node_uuid);
+      return skip_lost && node !== undefined && isLost(node);
+    };
     await ctx.until(
       () => left().every(isSkipped),
       second_copies_timeout_ms,
