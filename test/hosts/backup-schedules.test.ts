@@ -3,6 +3,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { cli, killAgent, leaderOf, rows, waitUntil, withLab } from '../cluster/support.ts';
+import { useOwnTmpdir } from './support/own-tmpdir.ts';
+
+useOwnTmpdir();
 
 test('a schedule runs once each time, across a change of leader, and deletes old backups', async (t) => {
   const lab = await withLab(t, { lease: 'default' });

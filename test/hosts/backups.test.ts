@@ -33,6 +33,7 @@ import {
   withLab,
 } from '../cluster/support.ts';
 import { addRecordGuest, imagesOf } from '../long/add-record-guest.ts';
+import { useOwnTmpdir } from './support/own-tmpdir.ts';
 import {
   assertRestores,
   assertUnbroken,
@@ -43,6 +44,8 @@ import {
   static_offset,
 } from './support/record-backups.ts';
 import { S3Server, whyNoS3 } from './support/s3-server.ts';
+
+useOwnTmpdir();
 
 const kvm = { hypervisor: 'kvm', lease: 'default' } as const;
 const full = { OP_ID: 'OP_BACKUP_CREATE', instance_name: 'web', full: true };

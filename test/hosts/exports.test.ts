@@ -27,6 +27,9 @@ import {
   recordOffset,
   sector_bytes,
 } from '../long/record-guest.ts';
+import { useOwnTmpdir } from './support/own-tmpdir.ts';
+
+useOwnTmpdir();
 
 /** Like the definitions that work with images, it needs block devices. Its export waits while the file `hold` exists. */
 function makeDefinition(dir: string): void {
