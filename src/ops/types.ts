@@ -57,6 +57,8 @@ export interface OpsPorts {
   ): Promise<unknown>;
   /** Asks a node for its report like {@link OpsPorts.call}, but without a step in the Raft log. It needs feature level 3. */
   verifyNode(node_uuid: string, signal: AbortSignal): Promise<NodeVerifyReport>;
+  /** Resolves when the node's agent answers. It retries and rejects like {@link OpsPorts.call}, but needs no step. */
+  ping(node_uuid: string, signal: AbortSignal): Promise<void>;
   /** Where instances go. */
   readonly placement: PlacementQueue;
   /** The number of CPUs that each instance keeps busy, by UUID. Absent in tests. @throws OpError */
@@ -240,8 +242,17 @@ export interface OpContext {
     args: NodeVerbs[V]['args'],
     options?: StepOptions<V>,
   ): Promise<NodeVerbs[V]['result']>;
-  /** Changes the configuration; a refusal becomes an {@link OpError}. Returns each command's apply value. `undo` restores it when the job is undone. */
-  commit(name: string, commands: readonly Command[], undo?: readonly Command[]): Promise<readonly unknown[]>;
+  /**
+   * Changes the configuration; a refusal becomes an {@link OpError}. Returns each command's apply value.
+   * @param undo restores the configuration when the job is undone
+   * @param extra follow `commands` in the same entry. A replay does not compare them, so a release that lacks them can resume the job.
+   */
+  commit(
+    name: string,
+    commands: readonly Command[],
+    undo?: readonly Command[],
+    extra?: readonly Command[],
+  ): Promise<readonly unknown[]>;
   /** Records what `fn` found (a choice, a time, an id, a reading): plain data. */
   learn<T>(name: string, fn: () => T | Promise<T>): Promise<T>;
   /** From here on the op is not undone by a failure: what was built stays, the error is reported. */

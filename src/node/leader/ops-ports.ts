@@ -80,10 +80,11 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
   /** Repeats a call that got no answer, until the node is lost. @throws NodeCallError */
   async function untilAnswered<T>(
     node_uuid: string,
-    verb: VerbName,
+    verb: VerbName | 'ping',
     signal: AbortSignal,
     send: (member: number, options: { timeout_ms: number; signal: AbortSignal }) => Promise<T>,
   ): Promise<T> {
+    const minutes = verb === 'ping' ? undefined : verbTraits(verb).attempt_minutes;
     for (let attempt = 0; ; attempt += 1) {
       if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
       const node = state.get('nodes', node_uuid);
@@ -94,7 +95,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       const unwatch = watchEvidence(node_uuid, found_lost);
       try {
         return await send(node.member, {
-          timeout_ms: (verbTraits(verb).attempt_minutes ?? default_attempt_minutes) * 60_000,
+          timeout_ms: (minutes ?? default_attempt_minutes) * 60_000,
           // The act itself belongs to its step in the log (steps/step-server.ts): this ends the wait for it.
           signal: AbortSignal.any([signal, found_lost.signal]),
         });
@@ -124,6 +125,12 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       untilAnswered(node_uuid, 'node.verify', signal, (member, options) =>
         mesh.call(member, 'node.verify', { index: state.index }, options),
       ),
+    async ping(node_uuid, signal) {
+      // Older releases also have this method, and it answers from memory.
+      await untilAnswered(node_uuid, 'ping', signal, (member, options) =>
+        mesh.call(member, 'member.peers', { index: state.index }, options),
+      );
+    },
     placement: createPlacementQueue({ state, engine: deps.placement, live: deps.live }),
     measuredLoad: () => measuredLoad(deps),
     async query(question) {

@@ -31,8 +31,17 @@ export function dryContext(context: RunContext): RunContext {
     },
     step: (...args: Parameters<OpContext['step']>) =>
       verbTraits(args[2]).read_only ? context.step(...args) : end(),
-    async commit(_name: string, commands: readonly Command[]) {
-      const foreseen = context.state.foresee({ type: 'batch', time: context.wall(), commands });
+    async commit(
+      _name: string,
+      commands: readonly Command[],
+      _undo?: unknown,
+      extra: readonly Command[] = [],
+    ) {
+      const foreseen = context.state.foresee({
+        type: 'batch',
+        time: context.wall(),
+        commands: [...commands, ...extra],
+      });
       if (!foreseen.ok)
         throw opErrorOfRefusal(new CommandRefused(foreseen.error.code, foreseen.error.message));
       return end();

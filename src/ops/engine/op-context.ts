@@ -12,10 +12,10 @@ import type { Command } from '../../config/commands.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Step } from '../../config/model.ts';
 import type { Foretold } from '../hooks/hook-spec.ts';
-import type { OpContext, Progress } from '../types.ts';
+import { NodeCallError, type OpContext, OpError, type Progress } from '../types.ts';
 import type { NodeVerifyReport } from '../verbs/host-verbs.ts';
 import { toPlain } from './args-hash.ts';
-import { runNodeStep } from './node-step.ts';
+import { nodeName, runNodeStep } from './node-step.ts';
 import { EngineStopped } from './op-result.ts';
 import { consensusOutcome, messageOf, type Session } from './session.ts';
 import { createStepJournal, refusable, type StepJournal } from './step-journal.ts';
@@ -45,6 +45,11 @@ export interface RunContext extends OpContext {
   until(holds: () => boolean, timeout_ms?: number, what?: string): Promise<boolean>;
   /** Not recorded: the report of a node. It needs feature level 3. @throws NodeCallError */
   verifyNode(node_uuid: string): Promise<NodeVerifyReport>;
+  /**
+   * Not recorded: guards the next step by waiting until the node answers (true) or is lost (false). Every leader asks again
+   * until that step is recorded, and from then on the result is true. Throws as `pause` does.
+   */
+  probe(node_uuid: string): Promise<boolean>;
   /** This leader's own clock, for time limits; not recorded. */
   now_ms(): number;
   /** Wall clock in seconds for the `time` of commands; not recorded, and no part of what a replay compares. */
@@ -118,10 +123,10 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
       const asked = begin(name, node, verb, args, options.undo ?? null);
       return track(runNodeStep(session, journal, asked, verb, options));
     },
-    commit: (name, commands, undo) => {
+    commit: (name, commands, undo, extra = []) => {
       const data = undo && undo.length > 0 ? { verb: 'commit', args: { commands: undo } } : null;
       const asked = begin(name, '', 'commit', { commands: commands.map(timeless) }, data);
-      const work = record(asked, () => Promise.resolve({ result: null, commands }));
+      const work = record(asked, () => Promise.resolve({ result: null, commands: [...commands, ...extra] }));
       return track(work.then((done) => valuesOf(done?.value, commands.length)));
     },
     commitNow: (name, make) => {
@@ -197,17 +202,36 @@ function cancelableWaits(
   journal: StepJournal,
   job: number,
   op: number,
-): Pick<RunContext, 'pause' | 'until'> {
+): Pick<RunContext, 'pause' | 'until' | 'probe'> {
   const { ports } = session;
   const { checkCanceled } = journal;
+  const notify = (progress: Progress) => session.progress({ job, op, step: 'wait', progress });
   return {
+    probe: async (node) => {
+      if (journal.upcoming()) return true;
+      const what = `${nodeName(ports.state, node)} to answer`;
+      const hush = tellWait(ports, { what, timeout_ms: Number.POSITIVE_INFINITY }, notify);
+      const signal = journal.past_no_return
+        ? session.signal
+        : AbortSignal.any([session.signal, journal.canceled]);
+      try {
+        await session.wait(ports.ping(node, signal));
+        return true;
+      } catch (error) {
+        checkCanceled();
+        if (!(error instanceof NodeCallError)) throw error;
+        if (error.code === 'node-lost') return false;
+        throw new OpError('OpExecError', `waiting for ${what} failed: ${error.message}`, 'environment_error');
+      } finally {
+        hush();
+      }
+    },
     pause: async (delay_ms) => {
       checkCanceled();
       await session.pause(delay_ms, journal.past_no_return ? undefined : journal.canceled);
       checkCanceled();
     },
     until: async (holds, timeout_ms = Number.POSITIVE_INFINITY, what) => {
-      const notify = (progress: Progress) => session.progress({ job, op, step: 'wait', progress });
       const hush = what === undefined ? undefined : tellWait(ports, { what, timeout_ms }, notify);
       try {
         return await session.until(() => {

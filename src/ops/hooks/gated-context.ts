@@ -51,6 +51,8 @@ export function gatedContext(inner: RunContext, before: () => Promise<void> | nu
         : first(inner.step)(...args)) as OpContext['step'],
     commit: first(inner.commit),
     commitNow: first(inner.commitNow),
+    // Hooks must not come between a probe and the step that it guards.
+    probe: first(inner.probe),
     sleep: first(inner.sleep),
     learn: behind(inner.learn) as OpContext['learn'],
     time: behind(inner.time),

@@ -72,6 +72,8 @@ export interface Hooks {
   readonly proposal?: (command: Command, count: number) => ProposalFate;
   /** Before a verb acts; may throw a {@link NodeCallError}, or wait. */
   readonly call?: (call: CallSeen, count: number) => Promise<void> | void;
+  /** Before a node answers a ping; may wait. */
+  readonly ping?: (node: string, signal: AbortSignal) => Promise<void> | void;
   /** What the leader has heard of a node, in place of what is so now. */
   readonly live?: OpsPorts['live'];
   /** In place of one that answers on the spot. */
@@ -114,6 +116,10 @@ export function createFakeWorld(node_count = 3): FakeWorld {
     return perform({ ...world, clock, unpowered, node, uuid, verb, args, instance });
   }
 
+  function needAlive(uuid: string): void {
+    if (evidence.has(uuid)) throw new NodeCallError('node-lost', `${state.get('nodes', uuid)?.name} is down`);
+  }
+
   function ports(hooks: Hooks = {}): OpsPorts {
     let proposed = 0;
     let called = 0;
@@ -149,16 +155,19 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         await Promise.resolve();
         await hooks.call?.(seen, called++);
         if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
-        if (evidence.has(uuid))
-          throw new NodeCallError('node-lost', `${state.get('nodes', uuid)?.name} is down`);
+        needAlive(uuid);
         const node = nodeOf(nodes, uuid);
         const id = JSON.stringify([key.job, key.op, key.step, key.undo]);
         if (!node.done.has(id)) node.done.set(id, act(node, uuid, verb, seen.args));
         return node.done.get(id);
       },
+      async ping(uuid, signal) {
+        await hooks.ping?.(uuid, signal);
+        if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
+        needAlive(uuid);
+      },
       async verifyNode(uuid) {
-        if (evidence.has(uuid))
-          throw new NodeCallError('node-lost', `${state.get('nodes', uuid)?.name} is down`);
+        needAlive(uuid);
         return act(nodeOf(nodes, uuid), uuid, 'node.verify', {}) as Awaited<
           ReturnType<OpsPorts['verifyNode']>
         >;

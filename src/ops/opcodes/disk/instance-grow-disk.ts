@@ -81,7 +81,10 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
         disk: { template, spec: { ...spec, size } },
       });
     }
-    if (plan.asks_primary) await needLastReplica(ctx, facts, owner.node);
+    const mirror = ctx.state.get('disks', disk)?.mirror;
+    // Identical replicas grow alike, and stay in sync.
+    if (mirror !== undefined && mirror.even === undefined && !facts.forthcoming)
+      await needLastReplica(ctx, facts, owner.node);
     if (size > spec.size)
       await ctx.commit('grow', [
         { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk, size },
@@ -149,8 +152,6 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     disk: found.spec.uuid,
     size,
     nodes,
-    // Identical replicas grow alike, and stay in sync. The plan of an older version lacks this field.
-    asks_primary: mirror !== undefined && mirror.even === undefined && !facts.forthcoming,
     shared:
       templateOf(disk_template).pool === 'shared-dir' && !facts.forthcoming
         ? { directory: dirname(String(found.spec.logical_id[1])), more_mib: size - before }

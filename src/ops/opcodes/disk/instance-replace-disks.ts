@@ -73,8 +73,6 @@ interface Plan {
   readonly ignored?: string | null;
   /** Former replicas are kept. Absent in the log of an older version. */
   readonly keeps?: boolean;
-  /** The primary node must answer first. Absent in the log of an older version. */
-  readonly asks_primary?: true;
   /** The UUIDs of the disks of which `to` has kept a replica that becomes the secondary again. */
   readonly reused?: readonly string[];
   /** `to` has kept a replica that must be deleted first. */
@@ -172,7 +170,7 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
       );
     if (in_place) await removeFormer(ctx, plan);
     await makeCopies(ctx, new_disks, to.uuid);
-    if (plan.asks_primary && !in_place) await needLastReplica(ctx, facts, facts.owner.node);
+    if (!in_place) await needLastReplica(ctx, facts, facts.owner.node);
     // From here on the former copy counts no more.
     await ctx.commit('second', [
       {
@@ -205,10 +203,10 @@ function hasFailedVolume({ ports }: RunContext, { owner, disks }: Instance): boo
  * As long as the former files are there, and until the new ones are, the log knows of no second copy: what the guest's host
  * copied to a file that is removed would be taken for what the new one has.
  */
-async function removeFormer(ctx: RunContext, { facts, to, keeps, asks_primary }: Plan): Promise<void> {
+async function removeFormer(ctx: RunContext, { facts, to, keeps }: Plan): Promise<void> {
   const { uuid, name: instance, owner } = facts;
   const keep = keeps && ({ keep: 'earlier' } as const);
-  if (asks_primary) await needLastReplica(ctx, facts, owner.node);
+  await needLastReplica(ctx, facts, owner.node);
   await ctx.commit('without', [
     { type: 'mirror-secondary', time: ctx.wall(), uuid, if_epoch: owner.epoch, node: null, ...keep },
   ]);
@@ -259,7 +257,7 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
       throw new OpError('OpPrereqError', `instance ${facts.name} has no secondary replica`, 'wrong_state');
     const { uuid, name: node_name } = needUsableNode(needNode(ctx.state, from));
     needLikeSectors(ctx, replicas, uuid);
-    return { facts, from, to: { uuid, name: node_name }, keeps, asks_primary: true };
+    return { facts, from, to: { uuid, name: node_name }, keeps };
   }
   const named = given.node === null ? null : needNode(ctx.state, given.node);
   const reusedOn = (node: string): readonly string[] =>
@@ -286,7 +284,6 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
     ignored,
     warning,
     keeps,
-    asks_primary: true,
     reused: reusedOn(to.uuid),
     deletes_kept,
   };

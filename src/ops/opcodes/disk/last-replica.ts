@@ -6,21 +6,11 @@ import { type InstanceFacts, needNode } from '../common/lookup.ts';
 
 /**
  * Asks that node just before the change, because a dead host looks healthy until the failover timeout has passed.
+ * The change must be the next recorded step, or a new leader would not ask again.
  * @throws OpError if it is down
  */
-export async function needLastReplica(
-  ctx: RunContext,
-  { uuid, name, hypervisor }: InstanceFacts,
-  node: string,
-): Promise<void> {
-  const answer = await ctx.step(
-    'answers',
-    node,
-    'instance.state',
-    { instance: uuid, hypervisor },
-    { tolerate_lost: true },
-  );
-  if (answer !== null) return;
+export async function needLastReplica(ctx: RunContext, { name }: InstanceFacts, node: string): Promise<void> {
+  if (await ctx.probe(node)) return;
   throw new OpError(
     'OpPrereqError',
     `instance ${name} was not changed: the change would leave only one replica in sync, and its node was lost (${needNode(ctx.state, node).name}); try again after a failover, or when the node is back`,

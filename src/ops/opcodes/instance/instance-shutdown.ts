@@ -120,33 +120,25 @@ function keepInSync(ctx: RunContext, uuid: string): readonly Command[] {
  * and finds it still its own. Under a new epoch the node ends it instead. Of an earlier boot nothing is left to be ended.
  */
 async function endWithNode(ctx: RunContext, facts: InstanceFacts): Promise<void> {
-  const {
-    uuid,
-    owner,
-    node_boot,
-    proof,
-    in_sync = [],
-  } = await ctx.learn('after-loss', () => {
+  const { uuid, owner, node_boot, proof } = await ctx.learn('after-loss', () => {
     const now = instanceFacts(ctx.state, facts.uuid);
-    return { ...now, proof: ctx.ports.evidence(now.owner.node), in_sync: keepInSync(ctx, now.uuid) };
+    return { ...now, proof: ctx.ports.evidence(now.owner.node) };
   });
   if (owner.boot === node_boot) {
     const text = `node ${facts.node_name} was lost when job ${ctx.job} stopped it`;
     // Of a node that was not seen since a recovery the log takes nothing less.
     const evidence: Evidence =
       proof?.kind === 'word' || proof?.kind === 'power' ? proof : { kind: 'stopped', text };
-    await ctx.commit('end', [
-      {
-        type: 'instance-owner',
-        time: ctx.wall(),
-        uuid,
-        if_epoch: owner.epoch,
-        node: owner.node,
-        boot: node_boot,
-        evidence,
-      },
-      ...in_sync,
-    ]);
+    const end: Command = {
+      type: 'instance-owner',
+      time: ctx.wall(),
+      uuid,
+      if_epoch: owner.epoch,
+      node: owner.node,
+      boot: node_boot,
+      evidence,
+    };
+    await ctx.commit('end', [end], [], keepInSync(ctx, uuid));
   }
   await ctx.log(
     `node ${facts.node_name} is down; the instance is marked as stopped, and if it is still running there it is killed when the node returns`,

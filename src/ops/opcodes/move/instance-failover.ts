@@ -100,8 +100,6 @@ interface Plan {
   readonly needs?: Needs;
   /** Another node will do if the target lacks something. */
   readonly may_choose?: boolean;
-  /** The target must answer, although no guest is to run there. */
-  readonly asks_target?: true;
 }
 
 export const instanceFailover: Opcode<FailoverParams> = {
@@ -147,7 +145,6 @@ export const instanceFailover: Opcode<FailoverParams> = {
     ctx.foretell({ target: target.uuid });
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
-    if (plan.asks_target) await needLastReplica(ctx, facts, target.uuid);
     const owner = await changeOwner(ctx, plan, given);
     // The log says who owns it now; going back would be another failover.
     ctx.pointOfNoReturn();
@@ -212,7 +209,6 @@ async function makePlan(ctx: RunContext, given: FailoverParams, passed: PassedOv
     ...(chosen && { doubted: true }),
     ...(kept && { added_since_kept: kept.added }),
     ...(facts.admin_state === 'up' && { needs: needsOn(state, facts.uuid, target.uuid, held_mib) }),
-    ...(facts.admin_state !== 'up' && isReplicated(facts.disk_template) && { asks_target: true }),
     may_choose: !chosen && (given.skein_repair ? repairMayMove(ctx, facts.uuid) : named === null),
   };
 }
@@ -306,6 +302,12 @@ async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverParams): 
       },
     }),
   });
+  // The target of a stopped instance has not been checked. It is asked now, and again after each wait for the source.
+  async function needTarget(): Promise<void> {
+    if (facts.admin_state !== 'up' && isReplicated(facts.disk_template))
+      await needLastReplica(ctx, facts, target.uuid);
+  }
+  await needTarget();
   if (plan.source === 'rebooted') {
     const text = `node ${facts.node_name} is in boot ${facts.node_boot}; the instance was owned in boot ${facts.owner.boot}`;
     const [owner] = await ctx.commit('owner', [change({ kind: 'boot', text })]);
@@ -314,27 +316,33 @@ async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverParams): 
   if (plan.source === 'ask') {
     const restart_epoch = facts.admin_state === 'up' ? facts.owner.epoch : null;
     if (await stopGuest(ctx, facts, given.shutdown_timeout, restart_epoch)) {
+      await needTarget();
       const [owner] = await ctx.commit('owner', [
         change({ kind: 'stopped', text: `stopped on node ${facts.node_name} by job ${ctx.job}` }),
       ]);
       return owner as Owner;
     }
   }
-  return commitOnLoss(ctx, source, facts, change);
+  return commitOnLoss(ctx, source, facts, change, needTarget);
 }
 
-/** Waits for this leader's own evidence, and proposes on it while the node is barred from leases. */
+/**
+ * Waits for this leader's own evidence, and proposes on it while the node is barred from leases.
+ * @param guard runs before each attempt, and throws to prevent the change
+ */
 export async function commitOnLoss(
   ctx: RunContext,
   source: string,
   facts: InstanceFacts,
   change: (evidence: Evidence) => Command,
+  guard?: () => Promise<void>,
 ): Promise<Owner> {
   const { ha } = clusterOf(ctx.state);
   const patience_ms = 2 * horizonMs(ha, loggedLease(ha, ctx.state.get('nodes', source))) + 30_000;
   const end_ms = ctx.now_ms() + patience_ms;
   const isProven = () => ctx.ports.evidence(source, facts.uuid) !== null;
   for (;;) {
+    if (guard) await guard();
     let release: (() => void) | null = null;
     try {
       const done = await ctx.commitNow('owner', () => {
