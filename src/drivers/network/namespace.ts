@@ -2,9 +2,11 @@
  * A network namespace that outlives the agent, because it is mounted on a file. It has its own nftables rules and its own
  * connection table, so neither affects the host, and `nft flush ruleset` on the host does not affect them.
  */
+
+import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, rm, statfs, writeFile } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { requireProgram } from '../process/program-path.ts';
 import { type RunOptions, runCommand } from '../process/run-command.ts';
 import { run } from './host-commands.ts';
@@ -33,7 +35,22 @@ export class NetworkCommands {
 
   /** Loads all of the script or none of it. */
   async nft(script: string): Promise<void> {
-    await this.run(['nft', '-f', '-'], { input: script });
+    await this.runWithFile(['nft', '-f'], script);
+  }
+
+  /** Adds the path of a file with this text to the arguments. Standard input would be cut short if the agent died. */
+  async runWithFile(argv: readonly [string, ...string[]], text: string): Promise<void> {
+    const path = join(this.scratchDir(), `skein-input-${randomUUID()}`);
+    try {
+      await writeFile(path, text, { flag: 'wx', mode: 0o600 });
+      await this.run([...argv, path]);
+    } finally {
+      await rm(path, { force: true });
+    }
+  }
+
+  protected scratchDir(): string {
+    return '/run';
   }
 
   /** The keys are paths below /proc/sys. Settings that this kernel lacks are skipped. */
@@ -60,6 +77,10 @@ export class NetworkNamespace extends NetworkCommands {
 
   override async argv(program: string, ...args: readonly string[]): Promise<readonly string[]> {
     return super.argv('nsenter', `--net=${this.path}`, '--', await requireProgram(program), ...args);
+  }
+
+  protected override scratchDir(): string {
+    return dirname(this.path);
   }
 
   /** The file alone may be left from before a reboot. */

@@ -14,5 +14,5 @@ export async function readConnections(namespace: NetworkNamespace): Promise<read
 export async function addConnections(namespace: NetworkNamespace, lines: readonly string[]): Promise<void> {
   if (!lines.every((line) => entry.test(line)))
     throw new DriverError('invalid', 'expected the entries of TCP and UDP connections');
-  await namespace.run(['conntrack', '-R', '-'], { input: `${lines.join('\n')}\n` });
+  await namespace.runWithFile(['conntrack', '-R'], `${lines.join('\n')}\n`);
 }
