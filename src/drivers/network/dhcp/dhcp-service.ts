@@ -1,0 +1,114 @@
+/** Serves a network's addresses and names to the guests of this host. It needs nothing but the plan, so it works without a quorum. */
+import { chmod, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { readJson } from '../../process/durable-file.ts';
+import type { ProcessKeeper } from '../../process/types.ts';
+import { mtuOf, removeInterface } from '../host-commands.ts';
+import { type DhcpPlan, lan_bridge, type NetworkPlan, type NetworkService, type NetworkSite } from '../services/types.ts';
+import { Dnsmasq, filesDirOf } from './dnsmasq.ts';
+import { configureLan } from './lan.ts';
+import { dhcpClients, memberFiles } from './member-files.ts';
+import { forwarderSettings, resolvesOtherNames, serverSettings } from './settings.ts';
+import { createUpstreamLink, hasUpstreamLink, hostEndOf } from './upstream-link.ts';
+
+/** Returns whether the file has changed. A reader never sees a part of it. */
+async function updateFile(site: NetworkSite, name: string, text: string): Promise<boolean> {
+  const path = join(filesDirOf(site), name);
+  if ((await readFile(path, 'utf8').catch(() => null)) === text) return false;
+  await writeFile(`${path}.new`, text);
+  await chmod(`${path}.new`, 0o644);
+  await rename(`${path}.new`, path);
+  return true;
+}
+
+/** What the devices, the addresses and the forwarder depend on. */
+function setupKey(plan: NetworkPlan): string {
+  return JSON.stringify({ ...plan, members: null, overlay: plan.overlay?.nat });
+}
+
+export class DhcpService implements NetworkService {
+  readonly #keeper: ProcessKeeper;
+  /** By network. Asking for it at each change of members would cost a process. */
+  readonly #link_mtus = new Map<string, number | undefined>();
+
+  constructor(keeper: ProcessKeeper) {
+    this.#keeper = keeper;
+  }
+
+  async apply(site: NetworkSite, plan: NetworkPlan, previous: NetworkPlan | null): Promise<void> {
+    if (!plan.dhcp) {
+      if (previous === null || previous.dhcp) await this.remove(site);
+      return;
+    }
+    if (previous === null || setupKey(previous) !== setupKey(plan)) await this.#setUp(site, plan, plan.dhcp);
+    await this.#forgetStaleLeases(site, plan);
+    // An earlier agent may have died between writing the files and reloading them.
+    let needs_reload = previous === null;
+    for (const [name, text] of Object.entries(memberFiles(plan, plan.dhcp.dns_domain)))
+      if (await updateFile(site, name, text)) needs_reload = true;
+    const server = this.#server(site);
+    await server.run(serverSettings(plan, plan.dhcp, plan.mtu ?? this.#link_mtus.get(site.uuid)));
+    if (needs_reload) await server.reload();
+  }
+
+  async repair(site: NetworkSite, plan: NetworkPlan): Promise<string | null> {
+    if (!plan.dhcp) return null;
+    const is_complete = (await this.#server(site).find()) && (!resolvesOtherNames(plan) || (await this.#forwarder(site).find()));
+    if (is_complete) return null;
+    await this.apply(site, plan, null);
+    return `The DHCP and DNS service of network ${plan.name} had stopped and was restarted.`;
+  }
+
+  async remove(site: NetworkSite): Promise<void> {
+    await this.#server(site).stop();
+    await this.#removeForwarder(site);
+    await rm(filesDirOf(site), { recursive: true, force: true });
+    this.#link_mtus.delete(site.uuid);
+  }
+
+  #server(site: NetworkSite): Dnsmasq {
+    return new Dnsmasq(this.#keeper, site, 'server');
+  }
+
+  #forwarder(site: NetworkSite): Dnsmasq {
+    return new Dnsmasq(this.#keeper, site, 'forwarder');
+  }
+
+  async #removeForwarder(site: NetworkSite): Promise<void> {
+    await this.#forwarder(site).stop();
+    await removeInterface(hostEndOf(site));
+  }
+
+  async #setUp(site: NetworkSite, plan: NetworkPlan, dhcp: DhcpPlan): Promise<void> {
+    await mkdir(filesDirOf(site), { recursive: true });
+    await chmod(filesDirOf(site), 0o755);
+    await configureLan(site, plan);
+    this.#link_mtus.set(site.uuid, plan.mode === 'bridged' ? await mtuOf(plan.link) : undefined);
+    if (!resolvesOtherNames(plan)) return this.#removeForwarder(site);
+    if (!(await hasUpstreamLink(site))) {
+      // Both processes know the link by its index, and a new link has another.
+      await this.#server(site).stop();
+      await this.#forwarder(site).stop();
+    }
+    await createUpstreamLink(site);
+    await this.#forwarder(site).run(forwarderSettings(dhcp, hostEndOf(site)));
+  }
+
+  /**
+   * dnsmasq keeps its leases in memory through a reload, and withholds an address that it has leased to another NIC.
+   * So the NIC of each address that it may have leased is recorded, and it is stopped when an address passes to another.
+   */
+  async #forgetStaleLeases(site: NetworkSite, plan: NetworkPlan): Promise<void> {
+    const name = 'holders.json';
+    const server = this.#server(site);
+    const recorded = (await server.find()) && (await readJson(join(filesDirOf(site), name)));
+    const earlier = (recorded ?? {}) as Readonly<Record<string, string>>;
+    const holders = dhcpClients(plan).flatMap(({ mac, addresses }) => addresses.map((address) => [address, mac] as const));
+    const has_passed = holders.some(([address, mac]) => (earlier[address] ?? mac) !== mac);
+    if (has_passed) {
+      await server.stop();
+      await site.namespace.batch('ip', [`neighbour flush dev ${lan_bridge}`]);
+    }
+    await updateFile(site, name, JSON.stringify({ ...(has_passed ? {} : earlier), ...Object.fromEntries(holders) }));
+  }
+}

@@ -1,0 +1,102 @@
+/** The options of a network's two dnsmasq processes. A change of them needs a restart. */
+import { DriverError } from '../../types.ts';
+import { type DhcpPlan, lan_bridge, type NetworkPlan, service_ipv4, service_ipv6, service_mac } from '../services/types.ts';
+import { files_mount } from './dnsmasq.ts';
+import { serverAddresses, subnetOf } from './lan.ts';
+import { dhcpClients, isPlainName } from './member-files.ts';
+import { forwarder_port, forwarder_server } from './upstream-link.ts';
+
+const lease_time = '1h';
+const advertisement_interval_s = 60;
+const router_lifetime_s = 3_600;
+
+/** A private network without NAT has no way out, and DNS must not become one. */
+export const resolvesOtherNames = ({ overlay }: NetworkPlan): boolean => overlay?.nat ?? true;
+
+function ipv4Settings(plan: NetworkPlan, mtu: number | undefined): readonly string[] {
+  if (plan.network === null) return [];
+  const [first, length] = plan.network.split('/');
+  const mask_bits = 2 ** 32 - 2 ** (32 - Number(length));
+  const mask = [24, 16, 8, 0].map((shift) => (mask_bits >>> shift) & 255).join('.');
+  const server = serverAddresses(plan).ipv4;
+  const settings = [
+    `dhcp-range=${first},static,${mask},${lease_time}`,
+    // Without a value, no router is sent. dnsmasq's default is its own address.
+    `dhcp-option=option:router${plan.gateway === null ? '' : `,${plan.gateway}`}`,
+    `dhcp-option=option:dns-server,${server}`,
+  ];
+  if (mtu !== undefined) settings.push(`dhcp-option-force=option:mtu,${mtu}`);
+  if (server === service_ipv4) {
+    // A client that accepts these routes ignores the router option.
+    const default_route = plan.gateway === null ? '' : `,0.0.0.0/0,${plan.gateway}`;
+    settings.push(`shared-network=${lan_bridge},${first}`, `dhcp-option=option:classless-static-route,${server}/32,0.0.0.0${default_route}`);
+  }
+  return settings;
+}
+
+function ipv6Settings(plan: NetworkPlan, domain: string, mtu: number | undefined): readonly string[] {
+  if (plan.network6 === null) return [];
+  const [first = '', length] = plan.network6.split('/');
+  const server = serverAddresses(plan).ipv6;
+  // A routed guest reaches its neighbours only through its host.
+  const mode = plan.mode === 'routed' ? 'static,off-link' : 'static';
+  const range = (start: string): string => `dhcp-range=${start},${mode},${Math.max(64, Number(length))},${lease_time}`;
+  const settings = [
+    'enable-ra',
+    `ra-param=${lan_bridge},mtu:${mtu ?? 'off'},${advertisement_interval_s},${plan.overlay ? router_lifetime_s : 0}`,
+    `dhcp-duid=0,${service_mac}`,
+    `dhcp-option=option6:dns-server,[${server}]`,
+    `dhcp-option=option6:domain-search,${domain}`,
+  ];
+  // Guests learn from this prefix that they reach the name server without a router.
+  if (server === service_ipv6) settings.push(`dhcp-range=${subnetOf(server)},static,64,${lease_time}`);
+  if (Number(length) >= 64) return [...settings, range(first)];
+
+  // A range of dnsmasq cannot be larger than a /64.
+  const own = server === service_ipv6 ? first : subnetOf(server);
+  const served = dhcpClients(plan).flatMap(({ addresses }) => addresses.filter((address) => address.includes(':')));
+  const others = [...new Set(served.map(subnetOf))].filter((subnet) => subnet !== own).sort();
+  return [...settings, range(own), ...others.flatMap((subnet) => [range(subnet), `shared-network=${server},${subnet}`])];
+}
+
+/** For the process that answers guests. */
+export function serverSettings(plan: NetworkPlan, { dns_domain }: DhcpPlan, mtu: number | undefined): readonly string[] {
+  if (!isPlainName(dns_domain)) throw new DriverError('invalid', `${JSON.stringify(dns_domain)} is not a valid DNS domain`);
+  return [
+    `interface=${lan_bridge}`,
+    'no-resolv',
+    resolvesOtherNames(plan) ? `server=${forwarder_server}` : 'local=/#/',
+    `domain=${dns_domain}`,
+    `local=/${dns_domain}/`,
+    'domain-needed',
+    'cache-size=1000',
+    `addn-hosts=${files_mount}/names`,
+    `dhcp-hostsfile=${files_mount}/leases`,
+    `dhcp-optsfile=${files_mount}/options`,
+    'leasefile-ro',
+    'dhcp-lease-max=20000',
+    // This renews the leases that another host has given.
+    'dhcp-authoritative',
+    'dhcp-ignore=tag:!known',
+    'dhcp-ignore-names',
+    'dhcp-ignore-clid',
+    'no-ping',
+    'quiet-dhcp',
+    'quiet-dhcp6',
+    'quiet-ra',
+    ...ipv4Settings(plan, mtu),
+    ...ipv6Settings(plan, dns_domain, mtu),
+  ];
+}
+
+/** For the process that asks other name servers. Without `no-resolv`, it follows the host's /etc/resolv.conf. */
+export function forwarderSettings({ dns_servers }: DhcpPlan, device: string): readonly string[] {
+  return [
+    `interface=${device}`,
+    'bind-interfaces',
+    `port=${forwarder_port}`,
+    'cache-size=0',
+    ...(dns_servers.length > 0 ? ['no-resolv'] : []),
+    ...dns_servers.map((address) => `server=${address}`),
+  ];
+}
