@@ -5,10 +5,23 @@ import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { after, type TestContext, test } from 'node:test';
+import { addressesOf } from '../../src/config/networks/pool.ts';
+import { createBridgedNetworkDriver } from '../../src/drivers/network/bridged.ts';
 import { DhcpService } from '../../src/drivers/network/dhcp/dhcp-service.ts';
+import { serverAddresses } from '../../src/drivers/network/dhcp/lan.ts';
+import type { FilterPlan } from '../../src/drivers/network/filter/types.ts';
+import { GuestNetworks, no_plans } from '../../src/drivers/network/guest-networks.ts';
 import { host_network } from '../../src/drivers/network/namespace.ts';
+import { createRoutedNetworkDriver } from '../../src/drivers/network/routed.ts';
 import { createSite, siteOf } from '../../src/drivers/network/services/site.ts';
-import { type NetworkMember, type NetworkPlan, service_ipv4, service_ipv6 } from '../../src/drivers/network/services/types.ts';
+import {
+  type NetworkMember,
+  type NetworkPlan,
+  service_ipv4,
+  service_ipv6,
+} from '../../src/drivers/network/services/types.ts';
+import { tapName } from '../../src/drivers/network/tap.ts';
+import type { NicSpec } from '../../src/drivers/network/types.ts';
 import { createLocalProcessKeeper } from '../../src/drivers/process/testing/local-process-keeper.ts';
 import { inNamespaces } from '../../src/drivers/testing/in-namespace.ts';
 import { waitUntil } from '../cluster/support.ts';
@@ -16,16 +29,42 @@ import { DhcpGuest, isolateFiles, scratch } from './support/dhcp-guests.ts';
 
 const keeper = createLocalProcessKeeper();
 const pids = async (): Promise<number[]> => (await keeper.list()).map(({ pid }) => pid);
-const remote: NetworkMember = { instance_name: 'db', mac: 'aa:00:00:00:01:01', addresses: ['10.1.0.9', '2001:db8::9'], node: 'n2', is_local: false };
+const remote: NetworkMember = {
+  instance_name: 'db',
+  mac: 'aa:00:00:00:01:01',
+  addresses: ['10.1.0.9', '2001:db8::9'],
+  node: 'n2',
+  is_local: false,
+};
 const overlay = (nat: boolean): Partial<NetworkPlan> =>
   ({ mode: 'overlay', link: '', mtu: 1450, overlay: { vni: 1, nat } }) as Partial<NetworkPlan>;
 let guest_count = 0;
+
+/** DHCP and DNS must pass source checks, and security groups that allow nothing. */
+function strictFilter(nic: NicSpec, plan: NetworkPlan): FilterPlan {
+  const nothing = { rules: [], allows_by_default: false };
+  return {
+    groups: ['closed'],
+    policy: { in: nothing, out: nothing },
+    max_connections: 256,
+    sources: { macs: [nic.mac], addresses: addressesOf(nic), tagged: false, gateway6: plan.gateway6 },
+    overlay: plan.overlay !== undefined,
+    dhcp: { ipv4: true, ipv6: true, servers: Object.values(serverAddresses(plan)) },
+  };
+}
 
 /** One network on the test's host. */
 class Network {
   readonly site = siteOf(`${scratch}/networks`, randomUUID());
   readonly service = new DhcpService(keeper);
   readonly #t: TestContext;
+  /** It only filters and connects the NICs. The tests call the service themselves. */
+  readonly #host = new GuestNetworks({
+    run_dir: scratch,
+    modes: [createBridgedNetworkDriver(), createRoutedNetworkDriver()],
+    services: [],
+    onWarning: assert.fail,
+  });
   plan: NetworkPlan = {
     uuid: this.site.uuid,
     name: 'a "network",\n#1',
@@ -42,6 +81,11 @@ class Network {
 
   constructor(t: TestContext) {
     this.#t = t;
+    this.#host.follow({
+      ...no_plans,
+      network: () => this.plan,
+      filter: ({ nic }) => strictFilter(nic, this.plan),
+    });
   }
 
   async start(fields: Partial<NetworkPlan> = {}): Promise<this> {
@@ -54,7 +98,10 @@ class Network {
     });
     await createSite(this.site);
     const gateways = this.plan.overlay ? ['10.1.0.1/24', '2001:db8::1/64 nodad', 'fe80::1/64 nodad'] : [];
-    await this.site.namespace.batch('ip', gateways.map((address) => `address add ${address} dev lan`));
+    await this.site.namespace.batch(
+      'ip',
+      gateways.map((address) => `address add ${address} dev lan`),
+    );
     await this.service.apply(this.site, this.plan, null);
     return this;
   }
@@ -65,14 +112,35 @@ class Network {
     await this.service.apply(this.site, this.plan, previous);
   }
 
-  async addGuest(instance_name: string, addresses = ['10.1.0.5', '2001:db8::5'], is_local = true): Promise<DhcpGuest> {
+  async addGuest(
+    instance_name: string,
+    addresses = ['10.1.0.5', '2001:db8::5'],
+    is_local = true,
+  ): Promise<DhcpGuest> {
     const guest = new DhcpGuest(++guest_count);
-    const tap = `tap${guest_count}`;
     this.#t.after(() => guest.stopClient());
-    await this.change({ members: [...this.plan.members, { instance_name, mac: guest.mac, addresses, node: 'n1', is_local }] });
-    await guest.plug(tap);
-    await host_network.batch('ip', [`link set ${tap} netns ${this.site.namespace.path}`]);
-    await this.site.namespace.batch('ip', [`link set ${tap} up master lan`]);
+    await this.change({
+      members: [...this.plan.members, { instance_name, mac: guest.mac, addresses, node: 'n1', is_local }],
+    });
+    const { mode, link } = this.plan;
+    const [ip = null, ...more_ips] = addresses;
+    const network = { ...this.plan, mac_prefix: null, tags: [] };
+    const nic = {
+      uuid: randomUUID(),
+      index: 0,
+      name: null,
+      mac: guest.mac,
+      ip,
+      more_ips,
+      mode,
+      link,
+      vlan: '',
+      network,
+    };
+    const driver = this.#host.modes.get(mode)!;
+    await guest.plug(tapName(nic.uuid));
+    await driver.up(instance_name, nic, []);
+    this.#t.after(() => driver.down(instance_name, nic));
     return guest;
   }
 }
@@ -80,12 +148,20 @@ class Network {
 /** Answers every name in `example` with `answer`. */
 function startUpstream(address: string, answer: string): void {
   const options = ['-d', '-C/dev/null', '--no-resolv', '--no-hosts', '--bind-interfaces'];
-  const child = spawn('dnsmasq', [...options, `--listen-address=${address}`, `--address=/example/${answer}`], { stdio: 'ignore' });
+  const child = spawn(
+    'dnsmasq',
+    [...options, `--listen-address=${address}`, `--address=/example/${answer}`],
+    { stdio: 'ignore' },
+  );
   after(() => child.kill());
 }
 
 const advertisedRoutes = (guest: DhcpGuest, wanted: RegExp): Promise<string> =>
-  waitUntil(async () => wanted.exec(await guest.run(['ip', '-6', 'route']))?.input, `the route ${wanted}`, 15_000);
+  waitUntil(
+    async () => wanted.exec(await guest.run(['ip', '-6', 'route']))?.input,
+    `the route ${wanted}`,
+    15_000,
+  );
 
 await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dhclient', 'dig', 'nft'], () => {
   isolateFiles();
@@ -105,26 +181,47 @@ await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dhclient', 'dig', 'n
         await new DhcpService(keeper).apply(network.site, network.plan, null);
       };
       const lease = await guest.lease4();
-      assert.partialDeepStrictEqual(lease, { ip: '10.1.0.5', mask: '24', router: '10.1.0.1', dns: server4, serverid: server4, hostname: 'web', domain: 'internal' });
+      assert.partialDeepStrictEqual(lease, {
+        ip: '10.1.0.5',
+        mask: '24',
+        router: '10.1.0.1',
+        dns: server4,
+        serverid: server4,
+        hostname: 'web',
+        domain: 'internal',
+      });
       assert.equal(lease.mtu, mtu);
       await replaceServer();
       assert.equal((await guest.renew4()).ip, '10.1.0.5');
       assert.doesNotMatch(guest.log, /NAK|discover/);
 
       const lease6 = await guest.lease6();
-      assert.partialDeepStrictEqual(lease6, { new_ip6_address: '2001:db8::5', new_dhcp6_name_servers: server6, new_dhcp6_domain_search: 'internal.' });
-      const routes = await advertisedRoutes(guest, mode === 'private' ? /default via fe80::1/ : /fd53:4b00::\/64/);
+      assert.partialDeepStrictEqual(lease6, {
+        new_ip6_address: '2001:db8::5',
+        new_dhcp6_name_servers: server6,
+        new_dhcp6_domain_search: 'internal.',
+      });
+      const routes = await advertisedRoutes(
+        guest,
+        mode === 'private' ? /default via fe80::1/ : /fd53:4b00::\/64/,
+      );
       assert.equal(routes.includes('default'), mode === 'private');
       assert.equal(routes.includes('2001:db8::/64'), mode !== 'routed');
       await replaceServer();
-      assert.partialDeepStrictEqual(await guest.renew6(), { new_ip6_address: '2001:db8::5', new_dhcp6_server_id: lease6.new_dhcp6_server_id });
+      assert.partialDeepStrictEqual(await guest.renew6(), {
+        new_ip6_address: '2001:db8::5',
+        new_dhcp6_server_id: lease6.new_dhcp6_server_id,
+      });
       assert.match(guest.log, /Renew/);
       // dnsmasq answers that it has no such lease. The client asks again, and must keep its address meanwhile.
       assert.doesNotMatch(guest.log, /withdrawn|Forming Rebind/);
 
       for (const server of [server4, server6]) {
-        assert.equal(await guest.dig(server, 'db.internal', 'db', 'AAAA'), '10.1.0.9\n2001:db8::9');
-        assert.equal(await guest.dig(server, '-x', '10.1.0.9', '-x', '2001:db8::5'), 'db.internal.\nweb.internal.');
+        assert.equal(await guest.dig(server, 'db.internal', 'db.internal', 'AAAA'), '10.1.0.9\n2001:db8::9');
+        assert.equal(
+          await guest.dig(server, '-x', '10.1.0.9', '-x', '2001:db8::5'),
+          'db.internal.\nweb.internal.',
+        );
         assert.equal(await guest.dig(server, 'chosen.internal'), '');
         assert.equal(await guest.dig(server, 'udp.example'), '192.0.2.53');
         assert.equal(await guest.dig(server, '+tcp', 'tcp.example'), '192.0.2.53');
@@ -139,7 +236,7 @@ await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dhclient', 'dig', 'n
     assert.deepEqual([ip, router], ['10.1.0.5', undefined]);
     assert.equal((await guest.lease6()).new_ip6_address, '2001:db8:0:7::5');
     await advertisedRoutes(guest, /fd53:4b00::\/64/);
-    assert.equal(await guest.dig(service_ipv6, 'db'), '10.1.0.9');
+    assert.equal(await guest.dig(service_ipv6, 'db.internal'), '10.1.0.9');
     await network.change({ dhcp: { dns_servers: ['127.0.0.54'], dns_domain: 'lan.test' } });
     assert.equal(await guest.dig(service_ipv4, 'a.example', 'db.lan.test'), '192.0.2.54\n10.1.0.9');
   });
@@ -147,13 +244,24 @@ await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dhclient', 'dig', 'n
   test('names are only text, and new members need no restart', async (t) => {
     const network = await new Network(t).start();
     const before = await pids();
-    const names = { ignore: 'ignore', infinite: 'infinite', '1h': '1h', 42: '42', 'aa-bb': 'aa-bb', _my_db: 'my-db', 'www.example': 'www' };
+    const names = {
+      ignore: 'ignore',
+      infinite: 'infinite',
+      '1h': '1h',
+      42: '42',
+      'aa-bb': 'aa-bb',
+      _my_db: 'my-db',
+      'www.example': 'www',
+    };
     for (const [index, [name, hostname]] of Object.entries(names).entries()) {
       const ip = `10.1.0.${20 + index}`;
       const guest = await network.addGuest(name, [ip]);
       assert.partialDeepStrictEqual(await guest.lease4(), { ip, hostname, lease: '3600' });
       assert.equal(await guest.dig(service_ipv4, `${name}.internal`, 'www.example'), `${ip}\n192.0.2.53`);
     }
+    const namesake = await network.addGuest('db.other');
+    assert.equal((await namesake.lease4()).hostname, undefined);
+    assert.equal(await namesake.dig(service_ipv4, 'db.internal', 'db.other.internal'), '10.1.0.9\n10.1.0.5');
     assert.deepEqual(await pids(), before);
   });
 
@@ -196,11 +304,12 @@ await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dhclient', 'dig', 'n
     assert.equal(await guest.dig('10.1.0.1', 'a.example'), '192.0.2.53');
     const server = createServer((socket) => socket.destroy()).listen(8000);
     t.after(() => server.close());
-    const connect = (port: number): Promise<string> => network.site.namespace.run(['timeout', '1', 'bash', '-c', `: </dev/tcp/fe80::53:1%dns/${port}`]);
+    const connect = (port: number): Promise<string> =>
+      network.site.namespace.run(['timeout', '1', 'bash', '-c', `: </dev/tcp/fe80::53:1%dns/${port}`]);
     await connect(1853);
     await assert.rejects(connect(8000));
     await network.change(overlay(false));
-    assert.equal(await guest.dig('10.1.0.1', 'a.example', 'db'), '10.1.0.9');
+    assert.equal(await guest.dig('10.1.0.1', 'a.example', 'db.internal'), '10.1.0.9');
     assert.equal((await pids()).length, 1);
   });
 
@@ -238,9 +347,12 @@ await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dhclient', 'dig', 'n
       await new DhcpService(keeper).apply(siteOf('${scratch}/networks', '${site.uuid}'), ${JSON.stringify(plan)}, null);
       console.log(JSON.stringify(await keeper.list()));
       process.kill(process.pid, 'SIGKILL');`;
-    const kept = JSON.parse(spawnSync(process.execPath, ['-e', script], { encoding: 'utf8', timeout: 30_000 }).stdout) as { pid: number }[];
+    const kept = JSON.parse(
+      spawnSync(process.execPath, ['-e', script], { encoding: 'utf8', timeout: 30_000 }).stdout,
+    ) as { pid: number }[];
     assert.equal(kept.length, 2);
     // Nothing reaps orphans in the test's PID namespace.
-    for (const { pid } of kept) await waitUntil(() => / Z /.test(readFileSync(`/proc/${pid}/stat`, 'utf8')), 'the end of dnsmasq');
+    for (const { pid } of kept)
+      await waitUntil(() => / Z /.test(readFileSync(`/proc/${pid}/stat`, 'utf8')), 'the end of dnsmasq');
   });
 });

@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { shellWord } from '../../text/escape.ts';
-import { findProgram, missingProgram } from '../process/program-path.ts';
+import { debianPackageOf, findProgram, missingProgram } from '../process/program-path.ts';
 import { type CommandResult, runCommand } from '../process/run-command.ts';
 import { activeVolumesOfGuests } from '../storage/guest-volume-groups.ts';
 
@@ -92,6 +92,17 @@ async function checkBridge(bridge: string): Promise<Result> {
   return link?.flags.includes('UP')
     ? ok(`${bridge} is up`)
     : error(`the bridge ${bridge} is down`, `ip link set ${name} up`);
+}
+
+async function checkNetworkPrograms(): Promise<Result> {
+  const missing: string[] = [];
+  for (const program of ['nft', 'conntrack', 'dnsmasq'])
+    if ((await findProgram(program)) === null) missing.push(program);
+  if (missing.length === 0) return ok('nft, conntrack and dnsmasq are installed');
+  return warning(
+    `programs for security groups, DHCP and private networks are missing: ${missing.join(', ')}`,
+    `apt-get install ${missing.map(debianPackageOf).join(' ')}`,
+  );
 }
 
 /** The type of the file system that `directory` is on, or the problem. */
@@ -192,6 +203,7 @@ export function checkHost(
     ['qemu', qemu && checkQemu],
     ['kvm', qemu && (() => checkKvm(context))],
     ['bridge', bridge !== null && (() => checkBridge(bridge))],
+    ['network tools', qemu && checkNetworkPrograms],
     ['file storage', local !== null && (() => checkFileStorage(local))],
     ['shared storage', shared !== null && (() => checkSharedStorage(shared))],
     ['guest volume groups', settings.guest_devices === true && checkGuestGroups],

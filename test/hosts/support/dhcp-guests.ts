@@ -54,11 +54,25 @@ export class DhcpGuest extends NetworkNamespace {
   async plug(device: string): Promise<void> {
     await this.create();
     await this.sysctl({ 'net/ipv6/conf/default/accept_dad': 0 });
-    await this.batch('ip', [`link add eth0 address ${this.mac} type veth peer name ${device} netns ${process.pid}`]);
+    await this.batch('ip', [
+      `link add eth0 address ${this.mac} type veth peer name ${device} netns ${process.pid}`,
+    ]);
   }
 
   async lease4(): Promise<Lease> {
-    await this.#startClient('busybox', 'udhcpc', '-f', '-T1', '-t20', '-O', 'staticroutes', '-x', 'hostname:chosen', '-s', `${scratch}/client`);
+    await this.#startClient(
+      'busybox',
+      'udhcpc',
+      '-f',
+      '-T1',
+      '-t20',
+      '-O',
+      'staticroutes',
+      '-x',
+      'hostname:chosen',
+      '-s',
+      `${scratch}/client`,
+    );
     return this.#nextLease();
   }
 
@@ -71,7 +85,15 @@ export class DhcpGuest extends NetworkNamespace {
   async lease6(): Promise<Lease> {
     await this.batch('ip', ['link set eth0 up']);
     await waitUntil(async () => /fe80/.test(await this.run(['ip', 'address'])), 'a link-local address');
-    const files = ['-sf', `${scratch}/client`, '-cf', `${scratch}/dhclient.conf`, '-lf', `${this.path}.db`, '--no-pid'];
+    const files = [
+      '-sf',
+      `${scratch}/client`,
+      '-cf',
+      `${scratch}/dhclient.conf`,
+      '-lf',
+      `${this.path}.db`,
+      '--no-pid',
+    ];
     await this.#startClient('dhclient', '-6', '-d', ...files, '-e', `LEASES=${this.#leases}`, 'eth0');
     return this.#nextLease();
   }
@@ -96,7 +118,11 @@ export class DhcpGuest extends NetworkNamespace {
 
   /** The answers of `dig`, one in each line. */
   async dig(server: string, ...query: readonly string[]): Promise<string> {
-    return (await this.run(['dig', '+short', '+time=1', '+tries=2', `@${server}`, ...query], { allow_failure: true })).trim();
+    return (
+      await this.run(['dig', '+short', '+time=1', '+tries=2', `@${server}`, ...query], {
+        allow_failure: true,
+      })
+    ).trim();
   }
 
   async stopClient(): Promise<void> {
@@ -118,7 +144,11 @@ export class DhcpGuest extends NetworkNamespace {
     await waitUntil(() => read().endsWith('END\n'), 'a lease', 12_000).catch((error: Error) => {
       throw new Error(`${error.message}; the client said: ${this.log}`);
     });
-    const lease = Object.fromEntries(read().split('\n').map((line) => line.split('=')));
+    const lease = Object.fromEntries(
+      read()
+        .split('\n')
+        .map((line) => line.split('=')),
+    );
     writeFileSync(this.#leases, '');
     return lease;
   }

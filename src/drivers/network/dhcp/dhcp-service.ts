@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { readJson } from '../../process/durable-file.ts';
 import type { ProcessKeeper } from '../../process/types.ts';
 import { mtuOf, removeInterface } from '../host-commands.ts';
-import { type DhcpPlan, lan_bridge, type NetworkPlan, type NetworkService, type NetworkSite } from '../services/types.ts';
+import { lan_bridge, type NetworkPlan, type NetworkService, type NetworkSite } from '../services/types.ts';
 import { Dnsmasq, filesDirOf } from './dnsmasq.ts';
 import { configureLan } from './lan.ts';
 import { dhcpClients, memberFiles } from './member-files.ts';
@@ -21,7 +21,7 @@ async function updateFile(site: NetworkSite, name: string, text: string): Promis
   return true;
 }
 
-/** What the devices, the addresses and the forwarder depend on. */
+/** What the devices and their addresses depend on. */
 function setupKey(plan: NetworkPlan): string {
   return JSON.stringify({ ...plan, members: null, overlay: plan.overlay?.nat });
 }
@@ -40,7 +40,7 @@ export class DhcpService implements NetworkService {
       if (previous === null || previous.dhcp) await this.remove(site);
       return;
     }
-    if (previous === null || setupKey(previous) !== setupKey(plan)) await this.#setUp(site, plan, plan.dhcp);
+    if (previous === null || setupKey(previous) !== setupKey(plan)) await this.#setUp(site, plan);
     await this.#forgetStaleLeases(site, plan);
     // An earlier agent may have died between writing the files and reloading them.
     let needs_reload = previous === null;
@@ -49,14 +49,19 @@ export class DhcpService implements NetworkService {
     const server = this.#server(site);
     await server.run(serverSettings(plan, plan.dhcp, plan.mtu ?? this.#link_mtus.get(site.uuid)));
     if (needs_reload) await server.reload();
+    // It comes last, so that guests get their addresses even if it cannot start.
+    if (resolvesOtherNames(plan))
+      await this.#forwarder(site).run(forwarderSettings(plan.dhcp, hostEndOf(site)));
   }
 
   async repair(site: NetworkSite, plan: NetworkPlan): Promise<string | null> {
     if (!plan.dhcp) return null;
-    const is_complete = (await this.#server(site).find()) && (!resolvesOtherNames(plan) || (await this.#forwarder(site).find()));
+    const is_complete =
+      (await this.#server(site).find()) &&
+      (!resolvesOtherNames(plan) || (await this.#forwarder(site).find()));
     if (is_complete) return null;
     await this.apply(site, plan, null);
-    return `The DHCP and DNS service of network ${plan.name} had stopped and was restarted.`;
+    return `the DHCP and DNS service of network ${plan.name} had stopped and was restarted`;
   }
 
   async remove(site: NetworkSite): Promise<void> {
@@ -79,7 +84,7 @@ export class DhcpService implements NetworkService {
     await removeInterface(hostEndOf(site));
   }
 
-  async #setUp(site: NetworkSite, plan: NetworkPlan, dhcp: DhcpPlan): Promise<void> {
+  async #setUp(site: NetworkSite, plan: NetworkPlan): Promise<void> {
     await mkdir(filesDirOf(site), { recursive: true });
     await chmod(filesDirOf(site), 0o755);
     await configureLan(site, plan);
@@ -91,7 +96,6 @@ export class DhcpService implements NetworkService {
       await this.#forwarder(site).stop();
     }
     await createUpstreamLink(site);
-    await this.#forwarder(site).run(forwarderSettings(dhcp, hostEndOf(site)));
   }
 
   /**
@@ -103,12 +107,18 @@ export class DhcpService implements NetworkService {
     const server = this.#server(site);
     const recorded = (await server.find()) && (await readJson(join(filesDirOf(site), name)));
     const earlier = (recorded ?? {}) as Readonly<Record<string, string>>;
-    const holders = dhcpClients(plan).flatMap(({ mac, addresses }) => addresses.map((address) => [address, mac] as const));
+    const holders = dhcpClients(plan).flatMap(({ mac, addresses }) =>
+      addresses.map((address) => [address, mac] as const),
+    );
     const has_passed = holders.some(([address, mac]) => (earlier[address] ?? mac) !== mac);
     if (has_passed) {
       await server.stop();
       await site.namespace.batch('ip', [`neighbour flush dev ${lan_bridge}`]);
     }
-    await updateFile(site, name, JSON.stringify({ ...(has_passed ? {} : earlier), ...Object.fromEntries(holders) }));
+    await updateFile(
+      site,
+      name,
+      JSON.stringify({ ...(has_passed ? {} : earlier), ...Object.fromEntries(holders) }),
+    );
   }
 }

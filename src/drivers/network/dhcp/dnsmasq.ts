@@ -19,7 +19,14 @@ const first_uid = 65_520;
 const uid_count = 12;
 const timeout_ms = 10_000;
 const poll_ms = 10;
-const common_settings = ['keep-in-foreground', 'conf-file=/dev/null', 'pid-file', 'no-hosts', 'except-interface=lo', 'log-async'];
+const common_settings = [
+  'keep-in-foreground',
+  'conf-file=/dev/null',
+  'pid-file',
+  'no-hosts',
+  'except-interface=lo',
+  'log-async',
+];
 
 const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
 
@@ -57,14 +64,25 @@ export class Dnsmasq {
     if (running) await this.stop();
     const log_file = join(this.#site.dir, `dnsmasq-${this.#role}.log`);
     const env = { PATH: default_path, LC_ALL: 'C' };
-    const { pid } = await this.#keeper.spawn({ name: this.#name, tag, argv, env, cwd: '/', log_file, protected: false });
+    const { pid } = await this.#keeper.spawn({
+      name: this.#name,
+      tag,
+      argv,
+      env,
+      cwd: '/',
+      log_file,
+      protected: false,
+    });
     for (let waited_ms = 0; waited_ms < timeout_ms && (await this.find()); waited_ms += poll_ms) {
       // dnsmasq redirects its output when it has opened its sockets and can handle signals.
       if ((await readlink(`/proc/${pid}/fd/1`).catch(() => '')) === '/dev/null') return;
       await pause(poll_ms);
     }
     await this.stop();
-    throw new DriverError('failed', `dnsmasq did not start: ${(await logTail(log_file)).trim() || 'it gave no reason'}`);
+    throw new DriverError(
+      'failed',
+      `dnsmasq did not start: ${(await logTail(log_file)).trim() || 'it gave no reason'}`,
+    );
   }
 
   /** Makes it read the members' files again. */
@@ -79,13 +97,27 @@ export class Dnsmasq {
     const capabilities = is_server ? '-all,+net_admin,+net_raw,+net_bind_service' : '-all,+net_raw';
     // If dnsmasq changed its user itself, it would lose the signal that ends it with the keeper.
     const command = [
-      ...['setpriv', `--reuid=${uid}`, `--regid=${uid}`, '--clear-groups', '--no-new-privs', '--pdeathsig=KILL'],
+      ...[
+        'setpriv',
+        `--reuid=${uid}`,
+        `--regid=${uid}`,
+        '--clear-groups',
+        '--no-new-privs',
+        '--pdeathsig=KILL',
+      ],
       ...['inh-caps', 'ambient-caps', 'bounding-set'].map((set) => `--${set}=${capabilities}`),
       await requireProgram('dnsmasq'),
       ...[...common_settings, ...settings].map((setting) => `--${setting}`),
     ];
     if (!is_server) return host_network.argv('nice', ...command);
     const mount = ['sh', '-c', `mount -n --bind "$0" ${files_mount} && exec "$@"`, filesDirOf(this.#site)];
-    return this.#site.namespace.argv('nice', 'unshare', '--mount', '--propagation=slave', ...mount, ...command);
+    return this.#site.namespace.argv(
+      'nice',
+      'unshare',
+      '--mount',
+      '--propagation=slave',
+      ...mount,
+      ...command,
+    );
   }
 }

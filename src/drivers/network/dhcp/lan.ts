@@ -1,6 +1,19 @@
 /** The addresses at which guests reach dnsmasq, and its routes back to them. */
-import { addressText, addressValue, contains, parseRange, prefixRange } from '../../../config/networks/addresses.ts';
-import { lan_bridge, type NetworkPlan, type NetworkSite, service_ipv4, service_ipv6, service_link_local } from '../services/types.ts';
+import {
+  addressText,
+  addressValue,
+  contains,
+  parseRange,
+  prefixRange,
+} from '../../../config/networks/addresses.ts';
+import {
+  lan_bridge,
+  type NetworkPlan,
+  type NetworkSite,
+  service_ipv4,
+  service_ipv6,
+  service_link_local,
+} from '../services/types.ts';
 
 export function isInPrefix(prefix: string | null, address: string | null): boolean {
   const range = address === null ? null : parseRange(address);
@@ -13,7 +26,10 @@ export function subnetOf(address: string): string {
 }
 
 /** They are the same on every host, so that a guest notices nothing of a migration. */
-export function serverAddresses({ overlay, gateway, gateway6, network6 }: NetworkPlan): { ipv4: string; ipv6: string } {
+export function serverAddresses({ overlay, gateway, gateway6, network6 }: NetworkPlan): {
+  ipv4: string;
+  ipv6: string;
+} {
   return {
     ipv4: overlay && gateway ? gateway : service_ipv4,
     ipv6: overlay && gateway6 && isInPrefix(network6, gateway6) ? gateway6 : service_ipv6,
@@ -36,7 +52,10 @@ export async function configureLan({ namespace }: NetworkSite, plan: NetworkPlan
   const { ipv4, ipv6 } = serverAddresses(plan);
   const lines: string[] = [];
   if (plan.network !== null && ipv4 === service_ipv4)
-    lines.push(`address replace ${ipv4}/32 dev ${lan_bridge}`, `route replace ${plan.network} dev ${lan_bridge}`);
+    lines.push(
+      `address replace ${ipv4}/32 dev ${lan_bridge}`,
+      `route replace ${plan.network} dev ${lan_bridge}`,
+    );
   if (plan.network6 !== null && ipv6 === service_ipv6) {
     if (!plan.overlay) await namespace.nft(hide_first_address);
     // dnsmasq advertises only the prefixes in which it has an address.

@@ -1,6 +1,13 @@
 /** The options of a network's two dnsmasq processes. A change of them needs a restart. */
 import { DriverError } from '../../types.ts';
-import { type DhcpPlan, lan_bridge, type NetworkPlan, service_ipv4, service_ipv6, service_mac } from '../services/types.ts';
+import {
+  type DhcpPlan,
+  lan_bridge,
+  type NetworkPlan,
+  service_ipv4,
+  service_ipv6,
+  service_mac,
+} from '../services/types.ts';
 import { files_mount } from './dnsmasq.ts';
 import { serverAddresses, subnetOf } from './lan.ts';
 import { dhcpClients, isPlainName } from './member-files.ts';
@@ -29,7 +36,10 @@ function ipv4Settings(plan: NetworkPlan, mtu: number | undefined): readonly stri
   if (server === service_ipv4) {
     // A client that accepts these routes ignores the router option.
     const default_route = plan.gateway === null ? '' : `,0.0.0.0/0,${plan.gateway}`;
-    settings.push(`shared-network=${lan_bridge},${first}`, `dhcp-option=option:classless-static-route,${server}/32,0.0.0.0${default_route}`);
+    settings.push(
+      `shared-network=${lan_bridge},${first}`,
+      `dhcp-option=option:classless-static-route,${server}/32,0.0.0.0${default_route}`,
+    );
   }
   return settings;
 }
@@ -40,7 +50,8 @@ function ipv6Settings(plan: NetworkPlan, domain: string, mtu: number | undefined
   const server = serverAddresses(plan).ipv6;
   // A routed guest reaches its neighbours only through its host.
   const mode = plan.mode === 'routed' ? 'static,off-link' : 'static';
-  const range = (start: string): string => `dhcp-range=${start},${mode},${Math.max(64, Number(length))},${lease_time}`;
+  const range = (start: string): string =>
+    `dhcp-range=${start},${mode},${Math.max(64, Number(length))},${lease_time}`;
   const settings = [
     'enable-ra',
     `ra-param=${lan_bridge},mtu:${mtu ?? 'off'},${advertisement_interval_s},${plan.overlay ? router_lifetime_s : 0}`,
@@ -54,14 +65,25 @@ function ipv6Settings(plan: NetworkPlan, domain: string, mtu: number | undefined
 
   // A range of dnsmasq cannot be larger than a /64.
   const own = server === service_ipv6 ? first : subnetOf(server);
-  const served = dhcpClients(plan).flatMap(({ addresses }) => addresses.filter((address) => address.includes(':')));
+  const served = dhcpClients(plan).flatMap(({ addresses }) =>
+    addresses.filter((address) => address.includes(':')),
+  );
   const others = [...new Set(served.map(subnetOf))].filter((subnet) => subnet !== own).sort();
-  return [...settings, range(own), ...others.flatMap((subnet) => [range(subnet), `shared-network=${server},${subnet}`])];
+  return [
+    ...settings,
+    range(own),
+    ...others.flatMap((subnet) => [range(subnet), `shared-network=${server},${subnet}`]),
+  ];
 }
 
 /** For the process that answers guests. */
-export function serverSettings(plan: NetworkPlan, { dns_domain }: DhcpPlan, mtu: number | undefined): readonly string[] {
-  if (!isPlainName(dns_domain)) throw new DriverError('invalid', `${JSON.stringify(dns_domain)} is not a valid DNS domain`);
+export function serverSettings(
+  plan: NetworkPlan,
+  { dns_domain }: DhcpPlan,
+  mtu: number | undefined,
+): readonly string[] {
+  if (!isPlainName(dns_domain))
+    throw new DriverError('invalid', `${JSON.stringify(dns_domain)} is not a valid DNS domain`);
   return [
     `interface=${lan_bridge}`,
     'no-resolv',
@@ -72,7 +94,7 @@ export function serverSettings(plan: NetworkPlan, { dns_domain }: DhcpPlan, mtu:
     'cache-size=1000',
     `addn-hosts=${files_mount}/names`,
     `dhcp-hostsfile=${files_mount}/leases`,
-    `dhcp-optsfile=${files_mount}/options`,
+    'dhcp-fqdn',
     'leasefile-ro',
     'dhcp-lease-max=20000',
     // This renews the leases that another host has given.

@@ -51,7 +51,14 @@ export async function createUpstreamLink(site: NetworkSite): Promise<void> {
     [site.namespace, site_end, site_address],
   ] as const) {
     const settings = `net/ipv6/conf/${device}`;
-    await side.sysctl({ [`${settings}/addr_gen_mode`]: 1, [`${settings}/accept_ra`]: 0, [`${settings}/disable_ipv6`]: 0 });
-    await side.batch('ip', [`address replace ${address}/64 dev ${device} nodad`, `link set dev ${device} up`]);
+    await side.sysctl({
+      [`${settings}/addr_gen_mode`]: 1,
+      [`${settings}/accept_ra`]: 0,
+      [`${settings}/disable_ipv6`]: 0,
+    });
+    await side.batch('ip', [
+      `address replace ${address}/64 dev ${device} nodad`,
+      `link set dev ${device} up`,
+    ]);
   }
 }

@@ -1,7 +1,8 @@
 /** The services of networks, in the order in which they are set up. */
 import type { ProcessKeeper } from '../../process/types.ts';
+import { DhcpService } from '../dhcp/dhcp-service.ts';
 import type { RegisteredService } from './sites.ts';
 
-export function createNetworkServices(_keeper: ProcessKeeper): readonly RegisteredService[] {
-  return [];
+export function createNetworkServices(keeper: ProcessKeeper): readonly RegisteredService[] {
+  return [{ name: 'the DHCP server', essential: false, service: new DhcpService(keeper) }];
 }
