@@ -1,0 +1,62 @@
+/**
+ * Lets the host forward packets to transit links without becoming a router. Wherever we turn forwarding on, a routing rule
+ * discards all other forwarded packets. It survives a flush of nftables, and tells a later agent what to turn off again.
+ */
+import type { NetworkCommands } from '../namespace.ts';
+import { list, localRoutes } from './listing.ts';
+import { host_transit_prefix, transit_range } from './names.ts';
+
+const transit_priority = 14;
+const discard_priority = 15;
+/** systemd-networkd deletes the rules of other programs unless they have this protocol. */
+const protocol = 'kernel';
+const transit_rule = `priority ${transit_priority} to ${transit_range} table main suppress_prefixlength 31`;
+const discardRule = (device: string): string => `priority ${discard_priority} iif ${device} blackhole`;
+
+interface Rule {
+  readonly priority: number;
+  readonly protocol?: string;
+  readonly iif?: string;
+}
+
+const isUplink = (device: string): boolean =>
+  !/^(lo$|sk[\da-f]{12}|vif)/.test(device) && !device.startsWith(host_transit_prefix);
+
+async function switchDevices(host: NetworkCommands, devices: readonly string[], value: 0 | 1): Promise<void> {
+  if (devices.length === 0) return;
+  await host.sysctl(Object.fromEntries(devices.map((name) => [`net/ipv4/conf/${name}/forwarding`, value])));
+}
+
+const changeRules = (host: NetworkCommands, verb: 'add' | 'del', rules: readonly string[]): Promise<void> =>
+  host.batch(
+    'ip',
+    rules.map((rule) => `rule ${verb} ${rule} protocol ${protocol}`),
+  );
+
+/** Interfaces on which the administrator has turned forwarding on are left alone. */
+export async function setForwarding(host: NetworkCommands, is_wanted: boolean): Promise<void> {
+  const rules = (await list<Rule>(host, 'ip', '-4 -d rule show')).filter(
+    (rule) => rule.protocol === protocol,
+  );
+  const has_transit_rule = rules.some(({ priority }) => priority === transit_priority);
+  const guarded = rules.flatMap(({ priority, iif }) => (priority === discard_priority ? (iif ?? []) : []));
+  const settings = await list<{ interface: string; forwarding: boolean }>(host, 'ip', '-4 netconf show');
+  const forwarding = new Set(settings.filter((each) => each.forwarding).map((each) => each.interface));
+  const is_router = forwarding.has('all');
+  if (!is_wanted || is_router) {
+    if (!is_router) await switchDevices(host, guarded, 0);
+    return changeRules(host, 'del', [
+      ...guarded.map(discardRule),
+      ...(has_transit_rule ? [transit_rule] : []),
+    ]);
+  }
+  const off = [...new Set((await localRoutes(host, 4)).map(({ dev }) => dev))].filter(
+    (name) => !forwarding.has(name),
+  );
+  const uplinks = off.filter(isUplink);
+  await changeRules(host, 'add', [
+    ...(has_transit_rule ? [] : [transit_rule]),
+    ...uplinks.filter((name) => !guarded.includes(name)).map(discardRule),
+  ]);
+  await switchDevices(host, [...uplinks, ...off.filter((name) => name.startsWith(host_transit_prefix))], 1);
+}

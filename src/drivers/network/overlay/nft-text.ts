@@ -1,0 +1,26 @@
+/** Pieces of nftables scripts. A table is written with its family, such as `ip skein_nat`. */
+
+/** It also succeeds if there is no such table. */
+export const deleteTable = (table: string): string => `add table ${table}\ndelete table ${table}\n`;
+
+export const replaceTable = (table: string, body: string): string =>
+  `${deleteTable(table)}table ${table} {${body}\n}\n`;
+
+/** nft refuses an empty list of elements. */
+export const addElements = (table: string, set: string, elements: readonly string[]): string =>
+  elements.length === 0 ? '' : `add element ${table} ${set} { ${[...new Set(elements)].join(', ')} }\n`;
+
+export const replaceElements = (table: string, set: string, elements: readonly string[]): string =>
+  `flush set ${table} ${set}\n${addElements(table, set, elements)}`;
+
+/** An IPv6 address as a number, for header fields that nft 1.0.6 has no name for. */
+export function ipv6Number(address: string): string {
+  const halves = new URL(`http://[${address}]`).hostname.slice(1, -1).split('::');
+  const [head = '', tail = ''] = halves.map((half) =>
+    half
+      .split(':')
+      .map((group) => group.padStart(4, '0'))
+      .join(''),
+  );
+  return `0x${head.padEnd(32 - tail.length, '0')}${tail}`;
+}
