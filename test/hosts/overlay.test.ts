@@ -313,6 +313,18 @@ await inNamespaces(import.meta.url, ['nft', 'conntrack', 'socat', 'ping'], () =>
     assert.equal(await left(), 1);
   });
 
+  test('a forward finds a floating address on any host', async () => {
+    red.forwards = [...red.forwards, { protocol: 'tcp', port: 82, address: '10.10.0.50', target_port: 80 }];
+    await lab.apply();
+    for (const { net, name } of [red2, red1]) {
+      await sh(net, 'ip address add 10.10.0.50/32 dev eth0');
+      await sh(h1.site(1).namespace, 'ip neighbour flush to 10.10.0.50');
+      assert.equal(await ask(lab.outside, `TCP:${master_ip}:82`), `${name} 192.0.2.254`);
+      assert.match(await sh(net, 'ip neighbour show 10.10.0.1'), new RegExp(service_mac));
+      await sh(net, 'ip address del 10.10.0.50/32 dev eth0');
+    }
+  });
+
   test('a restarted agent keeps connections, and catches up with a move', async () => {
     const connections = [
       await connect(red1.net, 'TCP:10.10.0.12:80'),

@@ -26,6 +26,7 @@ const subjects: Readonly<Record<string, readonly ClusterParameterName[]>> = {
     'use_external_mip_script',
     'mac_prefix',
     'nicparams',
+    'nat_blocked',
     'instance_communication_network',
   ],
   Instances: ['enabled_hypervisors', 'hvparams', 'beparams', 'enabled_user_shutdown', 'uid_pool', 'ipolicy'],

@@ -54,6 +54,7 @@ const structured_readers: { readonly [K in ClusterParameterName]?: Reader } = {
   enabled_hypervisors: words,
   enabled_disk_templates: words,
   reserved_lvs: words,
+  nat_blocked: words,
   enabled_data_collectors: parseEnabledCollectors,
   data_collector_interval: parseCollectorIntervals,
   hvparams: { repeated: hvParams },

@@ -283,6 +283,15 @@ export const cluster_parameters = {
     changed_with: 'gnt-cluster modify --instance-communication-network',
     ganeti: 'export',
   },
+  nat_blocked: {
+    type: structured,
+    default: [],
+    optional: true,
+    level: 4,
+    title: 'NatBlocked',
+    help: 'Further IPv4 addresses and prefixes that guests of private networks cannot reach through NAT',
+    flag: '--nat-blocked <list>',
+  },
   ha: {
     type: structured,
     default: {},

@@ -5,6 +5,7 @@ import { checkVolumePattern } from '../disks/reserved-volumes.ts';
 import * as is from '../field-schemas.ts';
 import { ha_parameters } from '../ha/ha-parameters.ts';
 import { limits } from '../limits.ts';
+import { prefixRange } from '../networks/addresses.ts';
 import { shapeOf } from '../table-schema.ts';
 import { checkDirectory, checkMacPrefix, checkVolumeGroupName } from '../validate.ts';
 import { type ClusterParameterWith, cluster_parameters } from './cluster-parameters.ts';
@@ -48,6 +49,11 @@ export const balancing = z
 const osNames = z.array(is.name).max(limits.os_names);
 const sealed = z.string().max(limits.sealed_chars);
 
+function checkIPv4Prefix(text: string): string | null {
+  if (!text.includes(':') && prefixRange(text.includes('/') ? text : `${text}/32`) !== null) return null;
+  return `invalid prefix ${JSON.stringify(text.slice(0, 100))}: expected an IPv4 address, or a prefix such as 192.0.2.0/24`;
+}
+
 const structured_parameters = {
   enabled_hypervisors: z.array(is.name).min(1).max(16),
   enabled_disk_templates: z.array(is.name).min(1).max(16),
@@ -62,6 +68,7 @@ const structured_parameters = {
   blacklisted_os: osNames,
   uid_pool: z.array(z.tuple([z.int().min(1), z.int().min(1)])).max(limits.uid_ranges),
   reserved_lvs: z.array(is.checked(checkVolumePattern)).max(100),
+  nat_blocked: z.array(is.checked(checkIPv4Prefix)).max(256),
   enabled_data_collectors: z.record(is.name, z.boolean()),
   data_collector_interval: z.record(is.name, z.int().min(1)),
   ha: haParams,

@@ -4,6 +4,9 @@ import { DriverError } from '../types.ts';
 import { addConnections, readConnections } from './filter/connections.ts';
 import { FilteredNics } from './filter/filtered-nics.ts';
 import type { AttachedNic, FilterPlan } from './filter/types.ts';
+import { OverlayHostService } from './overlay/host-service.ts';
+import { HostSetup } from './overlay/host-setup.ts';
+import type { HostPlan } from './overlay/types.ts';
 import { NetworkProblems } from './problems.ts';
 import { NetworkSites, type RegisteredService } from './services/sites.ts';
 import type { NetworkPlan } from './services/types.ts';
@@ -18,6 +21,8 @@ export interface Plans {
   network(uuid: string): NetworkPlan | null;
   /** The networks that this host serves even without a guest in them. */
   forwarded(): readonly string[];
+  /** null if this host needs no rules for private networks. */
+  host(): HostPlan | null;
 }
 
 export interface GuestNetworksOptions {
@@ -27,7 +32,12 @@ export interface GuestNetworksOptions {
   onWarning(text: string): void;
 }
 
-export const no_plans: Plans = { filter: () => undefined, network: () => null, forwarded: () => [] };
+export const no_plans: Plans = {
+  filter: () => undefined,
+  network: () => null,
+  forwarded: () => [],
+  host: () => null,
+};
 
 /** Only a filter connects a NIC to a private network, so this mode itself connects nothing. */
 function createOverlayMode(): NetworkDriver {
@@ -40,6 +50,7 @@ export class GuestNetworks {
   /** The drivers that hypervisors use, by NIC mode. */
   readonly modes: ReadonlyMap<string, NetworkDriver>;
   readonly problems: NetworkProblems;
+  readonly #host: HostSetup;
   readonly #sites: NetworkSites;
   readonly #nics: FilteredNics;
   #plans = no_plans;
@@ -48,10 +59,17 @@ export class GuestNetworks {
     const problems = new NetworkProblems(onWarning);
     const unfiltered = new Map([...modes, createOverlayMode()].map((driver) => [driver.mode, driver]));
     this.problems = problems;
+    this.#host = new HostSetup({
+      marker: join(run_dir, 'private-networks'),
+      service: new OverlayHostService(),
+      problems,
+      plan: () => this.#plans.host(),
+    });
     this.#sites = new NetworkSites({
       dir: join(run_dir, 'networks'),
       services,
       problems,
+      prepareTunnel: () => this.#host.prepareTunnel(),
       planOf: (uuid) => (this.#neededNetworks().has(uuid) ? this.#plans.network(uuid) : null),
     });
     this.#nics = new FilteredNics({
@@ -76,7 +94,7 @@ export class GuestNetworks {
   /** Applies the present plans of networks. Like the next two methods, it reports to {@link problems} and never rejects. */
   async updateNetworks(): Promise<void> {
     const uuids = new Set([...this.#neededNetworks(), ...this.#sites.uuids()]);
-    await Promise.allSettled([...uuids].map((uuid) => this.#sites.update(uuid)));
+    await Promise.allSettled([...[...uuids].map((uuid) => this.#sites.update(uuid)), this.#host.update()]);
   }
 
   async updateFilters(): Promise<void> {
@@ -90,6 +108,7 @@ export class GuestNetworks {
 
   /** Restores what was removed from the host, and removes the networks whose last guest has left. */
   async repair(): Promise<void> {
+    await this.#host.repair();
     const needed = this.#neededNetworks();
     if (this.#sites.uuids().some((uuid) => !needed.has(uuid))) await this.updateNetworks();
     await this.#sites.repair();

@@ -16,7 +16,7 @@ import {
 } from '../../drivers/network/services/types.ts';
 import { isRunningAs } from '../../ops/opcodes/instance/retired-devices.ts';
 import type { HostView } from './host-view.ts';
-import { overlayPlan } from './overlay-plan.ts';
+import { canTunnel, hostPlan, overlayPlan } from './overlay-plan.ts';
 
 function serversOf({ vni, gateway, gateway6 }: Network): readonly string[] {
   if (vni === undefined) return [service_ipv4, service_ipv6, service_link_local];
@@ -113,8 +113,9 @@ export function createPlans(host: HostView): Plans {
   return {
     filter: (attached) => filterPlan(host, attached, members),
     network: (uuid) => networkPlan(host, uuid),
+    host: () => hostPlan(state, host.node_uuid),
     forwarded: () =>
-      host.leader() === host.node_uuid
+      host.leader() === host.node_uuid && canTunnel(state, host.node_uuid)
         ? state.list('networks').flatMap(({ uuid, forwards = [] }) => (forwards.length > 0 ? [uuid] : []))
         : [],
   };

@@ -1,22 +1,29 @@
 /** The gateway of a private network. It has the same addresses on every host, so it must talk to local guests only. */
+import { addressValue, canonical } from '../../../config/networks/addresses.ts';
 import type { NetworkNamespace } from '../namespace.ts';
 import { lan_bridge, service_ipv4, service_ipv6, service_mac } from '../services/types.ts';
 import { list } from './listing.ts';
 import { forwarder_mac, routed_mark, to_forwarder_mark, tunnel_device } from './names.ts';
-import { ipv6Number, replaceTable } from './nft-text.ts';
+import { replaceTable } from './nft-text.ts';
 import type { PrivateNetwork } from './tunnel.ts';
 
+export const gateway_table = 'bridge skein_overlay';
 const link_local_gateway = 'fe80::1';
 
 function bridgeRules({ gateway, gateway6 }: PrivateNetwork): string {
+  // nft 1.0.6 has no name for the target address of neighbour discovery.
   const discovery = [link_local_gateway, gateway6 ?? []]
     .flat()
-    .map((address) => `icmpv6 type { 135, 136 } @th,64,128 ${ipv6Number(address)} drop`);
+    .map((address) => `icmpv6 type { 135, 136 } @th,64,128 0x${addressValue(address)!.toString(16)} drop`);
   if (gateway !== null) discovery.push(`arp daddr ip ${gateway} drop`, `arp saddr ip ${gateway} drop`);
+  // A forward may lead to a floating address, which no NIC has in the configuration. The gateway asks for it on other
+  // hosts without naming its own address, so that the answer comes back and no guest learns a remote gateway.
+  const as_probe = `ether saddr set ${forwarder_mac} arp saddr ether set ${forwarder_mac} arp saddr ip set 0.0.0.0`;
   // The input chain marks each packet with a hash of its port, which a guest cannot forge. NAT counts connections by it.
   return replaceTable(
-    'bridge skein_overlay',
+    gateway_table,
     `
+    set floating { type ipv4_addr; }
     chain prerouting {
       type filter hook prerouting priority filter
       ether saddr ${service_mac} drop
@@ -24,13 +31,18 @@ function bridgeRules({ gateway, gateway6 }: PrivateNetwork): string {
       ether daddr ${forwarder_mac} goto to_forwarder
     }
     chain to_forwarder {
-      ether saddr != ${forwarder_mac} drop
+      iifname != "${tunnel_device}" arp operation reply accept
+      iifname != "${tunnel_device}" drop
       meta pkttype set host ether daddr set ${service_mac}
     }
     chain input {
       type filter hook input priority filter
-      iifname "${tunnel_device}" ether saddr != ${forwarder_mac} drop
+      iifname "${tunnel_device}" ether saddr != ${forwarder_mac} goto from_remote_guest
       meta mark set jhash meta iif mod 0x7fffffff seed 1
+    }
+    chain from_remote_guest {
+      arp saddr ip @floating accept
+      drop
     }
     chain forward {
       type filter hook forward priority filter
@@ -44,6 +56,7 @@ function bridgeRules({ gateway, gateway6 }: PrivateNetwork): string {
       type filter hook output priority filter
       oifname != "${tunnel_device}" accept
       meta mark { ${to_forwarder_mark}, ${routed_mark} } ether saddr set ${forwarder_mac} meta mark set 0 accept
+      arp operation request arp daddr ip @floating ${as_probe} accept
       drop
     }`,
   );
@@ -54,7 +67,7 @@ function gatewayAddresses({ network, gateway, network6, gateway6 }: PrivateNetwo
   if (network !== null && gateway !== null) addresses.push(`${gateway}/${network.split('/')[1]}`);
   if (network6 !== null && gateway6 !== null && gateway6 !== link_local_gateway)
     addresses.push(`${gateway6}/${network6.split('/')[1]}`);
-  return addresses;
+  return addresses.map(canonical);
 }
 
 /** It must run before the tunnel is created. */

@@ -65,7 +65,7 @@ export class OverlayHostService implements HostService {
     else if (is_due && plan.translation !== null) await this.#tryNat(() => setForwarding(this.#host, true));
     if (!this.#was_changed) return this.#nat_problem;
     this.#was_changed = false;
-    return "Another program removed or changed the host's nftables rules for private networks. They were restored.";
+    return "another program removed or changed the host's nftables rules for private networks, so they were restored";
   }
 
   /** Reads the host's rules, and notes for the next report whether ours were changed. */
@@ -102,7 +102,7 @@ export class OverlayHostService implements HostService {
     this.#next_survey_ms = performance.now() + this.#survey_ms;
     this.#nat_problem = await work().then(
       () => null,
-      (error: Error) => `The host could not be set up for NAT and port forwards: ${error.message}`,
+      (error: Error) => `the host could not be set up for NAT and port forwards: ${error.message}`,
     );
   }
 }

@@ -12,15 +12,3 @@ export const addElements = (table: string, set: string, elements: readonly strin
 
 export const replaceElements = (table: string, set: string, elements: readonly string[]): string =>
   `flush set ${table} ${set}\n${addElements(table, set, elements)}`;
-
-/** An IPv6 address as a number, for header fields that nft 1.0.6 has no name for. */
-export function ipv6Number(address: string): string {
-  const halves = new URL(`http://[${address}]`).hostname.slice(1, -1).split('::');
-  const [head = '', tail = ''] = halves.map((half) =>
-    half
-      .split(':')
-      .map((group) => group.padStart(4, '0'))
-      .join(''),
-  );
-  return `0x${head.padEnd(32 - tail.length, '0')}${tail}`;
-}

@@ -46,10 +46,10 @@ function forwardTargets({ members, overlay }: PrivateNetwork): Translation['targ
 function underlayProblem({ name, mtu, overlay }: PrivateNetwork, { underlay }: HostFacts): string | null {
   const endpoint = ownEndpoint(overlay);
   if (underlay === undefined)
-    return `Network ${name} cannot reach other hosts, because no interface has the node's secondary address ${endpoint}.`;
+    return `network ${name} cannot reach other hosts, because no interface has the node's secondary address ${endpoint}`;
   const needed = mtu + (isIPv4(endpoint) ? 50 : 70);
   if (underlay.mtu >= needed) return null;
-  return `Network ${name} needs an MTU of ${needed} on ${underlay.ifname}, which has ${underlay.mtu}. Raise that, or lower the network's MTU.`;
+  return `network ${name} needs an MTU of ${needed} on ${underlay.ifname}, which has ${underlay.mtu}; raise that, or lower the network's MTU`;
 }
 
 export class OverlayService implements NetworkService {
@@ -100,10 +100,10 @@ export class OverlayService implements NetworkService {
       !facts.transit_devices.has(device)
     ) {
       state.applied = undefined;
-      problems.push(`Another program removed the interface ${device} of network ${plan.name}.`);
+      problems.push(`another program removed the interface ${device} of network ${plan.name}`);
     }
     problems.push(await this.#translate(site, plan, state));
-    return problems.filter((problem) => problem !== null).join(' ') || null;
+    return problems.filter((problem) => problem !== null).join('; ') || null;
   }
 
   async remove({ uuid, namespace }: NetworkSite): Promise<void> {
@@ -145,7 +145,7 @@ export class OverlayService implements NetworkService {
         state.applied = { translation, at_ms: performance.now() };
       }
       if (!translation?.nat || translation.storage.unresolved.length === 0) return null;
-      return `Guests of network ${plan.name} may be able to reach these storage servers, whose names cannot be resolved: ${translation.storage.unresolved.join(', ')}.`;
+      return `guests of network ${plan.name} may be able to reach these storage servers, whose names cannot be resolved: ${translation.storage.unresolved.join(', ')}`;
     } catch (error) {
       return `NAT and port forwards of network ${plan.name} could not be set up: ${(error as Error).message}`;
     }

@@ -3,6 +3,7 @@
  * addresses are translated to the network's transit address here, because the prefixes of networks may overlap.
  */
 import { lan_bridge } from '../services/types.ts';
+import { gateway_table } from './gateway.ts';
 import { routed_mark, to_forwarder_mark, transit_device, transitAddress, tunnel_port } from './names.ts';
 import { addElements, replaceElements } from './nft-text.ts';
 import type { StorageServers } from './storage-servers.ts';
@@ -25,7 +26,7 @@ export interface Translation {
   readonly forwards: readonly PortForward[];
   /** Whether another host holds the master IP. */
   readonly is_forwarder_remote: boolean;
-  /** The MAC address for each address that a forward leads to. */
+  /** The MAC address for each address that a forward leads to, unless it is a floating address. */
   readonly targets: Readonly<Record<string, string>>;
   readonly blocked: readonly string[];
   readonly storage: StorageServers;
@@ -49,6 +50,7 @@ export function translationRules(translation: Translation): string {
   const replies = (translation.is_forwarder_remote ? forwards : []).map(
     ({ protocol, address, target_port }) => `${address} . ${protocol} . ${target_port}`,
   );
+  const floating = (translation.is_forwarder_remote ? [] : forwards).map(({ address }) => address).filter((address) => !(address in translation.targets));
   // A server stays blocked while its name cannot be resolved.
   const updateServers = storage.unresolved.length > 0 ? addElements : replaceElements;
   return `
@@ -107,6 +109,7 @@ export function translationRules(translation: Translation): string {
         oifname "${transit_device}" snat to ${transitAddress(vni)}
       }
     }
+    ${replaceElements(gateway_table, 'floating', floating)}
     ${updateServers(table, 'servers', storage.addresses)}
     ${replaceElements(table, 'replies', replies)}`;
 }

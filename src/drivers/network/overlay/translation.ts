@@ -11,7 +11,8 @@ import {
   transit_device,
   transitAddress,
 } from './names.ts';
-import { deleteTable } from './nft-text.ts';
+import { gateway_table } from './gateway.ts';
+import { deleteTable, replaceElements } from './nft-text.ts';
 import { type Translation, translation_table, translationRules } from './translation-rules.ts';
 import type { PortForward } from './types.ts';
 
@@ -94,7 +95,7 @@ export async function deleteDevices(namespace: NetworkNamespace, names: readonly
 
 export async function stopTranslation(namespace: NetworkNamespace): Promise<void> {
   await deleteDevices(namespace, [transit_device]);
-  await namespace.nft(deleteTable(translation_table));
+  await namespace.nft(deleteTable(translation_table) + replaceElements(gateway_table, 'floating', []));
   await setNeighbours(namespace, {});
 }
 

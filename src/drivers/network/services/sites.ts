@@ -19,6 +19,8 @@ export interface SitesDeps {
   readonly dir: string;
   readonly services: readonly RegisteredService[];
   readonly problems: NetworkProblems;
+  /** Rejects if a private network's tunnel must not be opened. */
+  prepareTunnel(): Promise<void>;
   /** null if this host does not need the network now. */
   planOf(uuid: string): NetworkPlan | null;
 }
@@ -73,6 +75,7 @@ export class NetworkSites {
     let applied = this.#applied.get(plan.uuid);
     if (!applied) {
       this.#applied.set(plan.uuid, null);
+      if (plan.overlay) await this.#deps.prepareTunnel();
       await createSite(site);
       applied = new Map();
       this.#applied.set(plan.uuid, applied);

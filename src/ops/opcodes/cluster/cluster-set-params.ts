@@ -133,6 +133,7 @@ const parse = parser({
   /** Ganeti's name for `volume_group_name`. */
   vg_name: nullable(text),
   reserved_lvs: nullable(listOf(text, 100)),
+  nat_blocked: nullable(listOf(text, 256)),
   ...state_params,
   ...collector_params,
   ...idle_cluster_params,

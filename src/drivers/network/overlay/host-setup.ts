@@ -1,0 +1,66 @@
+/** Runs the {@link HostService}. A host that has never had a private network is not touched, and needs no nftables. */
+import { existsSync } from 'node:fs';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { createTurns } from '../../process/turns.ts';
+import { DriverError } from '../../types.ts';
+import type { NetworkProblems } from '../problems.ts';
+import type { HostPlan, HostService } from './types.ts';
+
+const key = 'host';
+
+export interface HostSetupDeps {
+  /** This file exists while the host may have something that an agent must remove. */
+  readonly marker: string;
+  readonly service: HostService;
+  readonly problems: NetworkProblems;
+  plan(): HostPlan | null;
+}
+
+export class HostSetup {
+  readonly #deps: HostSetupDeps;
+  readonly #turns = createTurns();
+  #is_marked: boolean;
+
+  constructor(deps: HostSetupDeps) {
+    this.#deps = deps;
+    this.#is_marked = existsSync(deps.marker);
+  }
+
+  /** Applies the present plan. A failure is both reported and passed on. */
+  update(): Promise<void> {
+    return this.#turns.take(key, () =>
+      this.#deps.problems.watch(key, 'cannot set up the host for private networks', () => this.#apply()),
+    );
+  }
+
+  /** Rejects unless a new tunnel would be protected. */
+  async prepareTunnel(): Promise<void> {
+    await this.update();
+    if (!this.#is_marked)
+      throw new DriverError('invalid', 'a node with a loopback address cannot use private networks');
+  }
+
+  /** It never rejects. */
+  async repair(): Promise<void> {
+    const text = await this.#turns
+      .take(key, () => this.#deps.service.repair())
+      .catch((error: Error) => `cannot repair the host's rules for private networks: ${error.message}`);
+    if (text !== null) this.#deps.problems.notice(text);
+  }
+
+  async #apply(): Promise<void> {
+    const { marker, service } = this.#deps;
+    const plan = this.#deps.plan();
+    if (!this.#is_marked) {
+      if (plan === null) return;
+      await mkdir(dirname(marker), { recursive: true });
+      await writeFile(marker, '');
+      this.#is_marked = true;
+    }
+    await service.apply(plan);
+    if (plan !== null) return;
+    await rm(marker, { force: true });
+    this.#is_marked = false;
+  }
+}
