@@ -298,6 +298,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/dhcp.test.ts': { seconds: 60, covers: ['networks'], needs: ['dhcp'] },
   'test/hosts/networks.test.ts': { seconds: 180, covers: ['networks'], needs: ['uml'], alone: true },
   'test/hosts/numa.test.ts': { seconds: 150, covers: ['memory'], needs: ['kernel'], alone: true },
+  'test/hosts/overlay.test.ts': { seconds: 20, covers: ['networks'], needs: ['socat'] },
   'test/hosts/qemu-versions.test.ts': { seconds: 240, covers: ['kvm', 'capture'], needs: ['qemu10'], alone: true },
   'test/hosts/rbd.test.ts': { seconds: 150, covers: ['rbd'], needs: ['ceph'], alone: true },
   'test/hosts/rbd-backups.test.ts': { seconds: 70, covers: ['rbd', 'backups'], needs: ['ceph'], alone: true },

@@ -50,7 +50,9 @@ export function translationRules(translation: Translation): string {
   const replies = (translation.is_forwarder_remote ? forwards : []).map(
     ({ protocol, address, target_port }) => `${address} . ${protocol} . ${target_port}`,
   );
-  const floating = (translation.is_forwarder_remote ? [] : forwards).map(({ address }) => address).filter((address) => !(address in translation.targets));
+  const floating = (translation.is_forwarder_remote ? [] : forwards)
+    .map(({ address }) => address)
+    .filter((address) => !(address in translation.targets));
   // A server stays blocked while its name cannot be resolved.
   const updateServers = storage.unresolved.length > 0 ? addElements : replaceElements;
   return `

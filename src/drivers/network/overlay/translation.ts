@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { NetworkCommands, NetworkNamespace } from '../namespace.ts';
 import { lan_bridge } from '../services/types.ts';
+import { gateway_table } from './gateway.ts';
 import { list } from './listing.ts';
 import {
   forwarder_mac,
@@ -11,7 +12,6 @@ import {
   transit_device,
   transitAddress,
 } from './names.ts';
-import { gateway_table } from './gateway.ts';
 import { deleteTable, replaceElements } from './nft-text.ts';
 import { type Translation, translation_table, translationRules } from './translation-rules.ts';
 import type { PortForward } from './types.ts';

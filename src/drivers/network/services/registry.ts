@@ -1,8 +1,12 @@
 /** The services of networks, in the order in which they are set up. */
 import type { ProcessKeeper } from '../../process/types.ts';
 import { DhcpService } from '../dhcp/dhcp-service.ts';
+import { OverlayService } from '../overlay/overlay-service.ts';
 import type { RegisteredService } from './sites.ts';
 
 export function createNetworkServices(keeper: ProcessKeeper): readonly RegisteredService[] {
-  return [{ name: 'the DHCP server', essential: false, service: new DhcpService(keeper) }];
+  return [
+    { name: 'the tunnel', essential: true, service: new OverlayService() },
+    { name: 'the DHCP server', essential: false, service: new DhcpService(keeper) },
+  ];
 }
