@@ -10,6 +10,7 @@ import { addExamples } from '../runtime/examples.ts';
 import { usageError } from '../runtime/exit-status.ts';
 import type { Register, Wrap } from '../runtime/register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
+import { registerCheck } from './firewall-check.ts';
 
 interface GroupOptions extends SubmitOptions {
   readonly allow?: readonly string[];
@@ -112,6 +113,7 @@ function registerChanges(firewall: Command, wrap: Wrap): void {
 export const register: Register = (program, wrap) => {
   const firewall = program.command('firewall').description('manage the security groups of instances');
   registerChanges(firewall, wrap);
+  registerCheck(firewall, wrap);
   addListOptions(addExamples(firewall.command('list'), 'skein firewall list'))
     .description('list security groups')
     .argument('[firewalls...]')

@@ -78,15 +78,26 @@ async function groupsOf(session: Session, names: readonly string[]): Promise<rea
   return (await session.query('group', [], false, ['name'])).map(({ name }) => String(name));
 }
 
+/** The link of a private network, which a change of its rate limits must repeat. */
+async function vniOf(session: Session, network: string): Promise<unknown> {
+  const [row] = await session.query('network', [network], false);
+  return row?.vni ?? null;
+}
+
 async function connect(session: Session, network: string, groups: string[], options: ConnectOptions) {
+  const given = parseKeyValues(options.nicParameters ?? '', '--nic-parameters');
+  const vni =
+    'mode' in given || 'link' in given || !('rate_in' in given || 'rate_out' in given)
+      ? null
+      : await vniOf(session, network);
   const {
-    mode = 'bridged',
-    link = 'br0',
+    mode = vni === null ? 'bridged' : 'overlay',
+    link = vni === null ? 'br0' : String(vni),
     vlan = '',
     rate_in,
     rate_out,
     ...rest
-  } = parseKeyValues(options.nicParameters ?? '', '--nic-parameters');
+  } = given;
   const [unknown] = Object.keys(rest);
   if (unknown !== undefined)
     throw usageError(

@@ -13,7 +13,16 @@ export interface CommandWords {
 }
 
 /** Kinds of names that `skein __complete` knows. */
-export const name_kinds = ['instance', 'node', 'group', 'network', 'job', 'os', 'labnode'] as const;
+export const name_kinds = [
+  'instance',
+  'node',
+  'group',
+  'network',
+  'firewall',
+  'job',
+  'os',
+  'labnode',
+] as const;
 export type NameKind = (typeof name_kinds)[number];
 
 function kindOf(name: string): string {
@@ -27,6 +36,7 @@ const value_kinds: Readonly<Record<string, string>> = {
   'new-secondary': 'node',
   to: 'node',
   'node-group': 'group',
+  firewall: 'firewall',
   'os-type': 'os',
   on: 'labnode',
   socket: 'file',
@@ -50,7 +60,7 @@ function describe(command: Command, path: string): CommandWords[] {
     path,
     subcommands: visible.flatMap((child) => [child.name(), ...child.aliases()]),
     options: [...options, '--help'],
-    argument: kindOf(argument),
+    argument: path === 'firewall check' ? 'instance' : kindOf(argument),
     values,
   };
   const join = (name: string): string => (path === '' ? name : `${path} ${name}`);

@@ -83,6 +83,8 @@ async function publish(from: string, to: string): Promise<void> {
 export async function writePackage(dir: string, config: Exported, options: PackageOptions): Promise<string> {
   const { format, gzip, external, output_dir, ova, tell } = options;
   const { name } = config;
+  if (config.filtered)
+    options.tell(`WARNING: ${name}: an OVF package cannot hold its security groups and source checks`);
   if (!/^\w[\w.-]*$/.test(name)) throw new OvfError(`${JSON.stringify(name)} is not an instance name`);
   const [descriptor, manifest] = [`${name}.ovf`, `${name}.mf`];
   const sizes = await Promise.all(config.disks.map((disk) => rawSize(dir, config, disk)));

@@ -41,6 +41,8 @@ export interface ExportConfig {
   readonly private_names: readonly string[];
   readonly tags: readonly string[];
   readonly nics: readonly ExportNic[];
+  /** The instance has security groups or source checks, which this format cannot hold. */
+  readonly filtered?: true;
   readonly disks: readonly ExportDisk[];
 }
 
@@ -48,6 +50,7 @@ const nic_fields = ['mac', 'ip', 'network', 'name', 'mode', 'link', 'vlan'] as c
 const backend_fields = ['memory', 'maxmem', 'minmem', 'vcpus'];
 /** Ganeti would refuse these parameters in `[hypervisor]`, and ignores other sections. */
 const own_section = 'skein_hypervisor';
+const filter_section = 'skein_filters';
 /** Ganeti has these only for the whole cluster. */
 const cluster_wide = ['migration_bandwidth', 'migration_mode', 'migration_port', 'xen_cmd'];
 const empty: IniSection = new Map();
@@ -123,6 +126,7 @@ export function readExportConfig(text: string): ExportConfig {
     // Ganeti's ovfconverter separates them by commas.
     tags: instance.get('tags')?.match(/[^\s,]+/g) ?? [],
     nics: indexesOf(instance, 'nic').map((at) => nicOf((field) => instance.get(`nic${at}_${field}`))),
+    ...(ini.has(filter_section) && { filtered: true }),
     disks: indexesOf(instance, 'disk').map((at) => diskOf(instance, at)),
   };
 }
@@ -185,5 +189,6 @@ export function writeExportConfig(config: ExportConfig): string {
     os: texts(config.osparams),
     os_private: {},
     [own_section]: texts(own),
+    ...(config.filtered && { [filter_section]: { omitted: 'True' } }),
   });
 }

@@ -17,6 +17,7 @@ import {
 } from '../config/disk-templates.ts';
 import { isLimitName } from '../config/disks/disk-limits.ts';
 import { dataDisks, stateDisks } from '../config/disks/state-disks.ts';
+import { namesFilters, withoutTraffic } from '../config/firewall/filter-params.ts';
 import { hypervisorTraits } from '../config/hypervisors/index.ts';
 import type {
   Disk,
@@ -29,8 +30,10 @@ import type {
   Params,
 } from '../config/model.ts';
 import { countOf, parseRange, prefixRange, type Range } from '../config/networks/addresses.ts';
+import { overlay_mode } from '../config/networks/network-schemas.ts';
 import { ratesIn, withoutRates } from '../config/networks/nic-rates.ts';
 import { addressesInUse, prefixesOf, reservedRanges } from '../config/networks/pool.ts';
+import { servicesIn } from '../config/networks/services.ts';
 import { withoutBallooning } from '../config/nodes/balloon-parameters.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../config/params.ts';
 import { createNotes, type Note, type Notes } from './notes.ts';
@@ -87,6 +90,14 @@ export function exportDocument(present: Present, release: Release, master: strin
       `cannot choose Ganeti's master: there is no node ${master ?? 'that is a master candidate'}`,
     );
   const networks = present.networks.filter((network) => isKnownThere(network, notes));
+  for (const network of present.networks) {
+    const lost = servicesIn(network).join(', ');
+    if (lost !== '' && network.vni === undefined)
+      notes.add(
+        `network ${network.name}`,
+        `these settings are not exported, because Ganeti lacks them: ${lost}`,
+      );
+  }
   const known = new Set(networks.map(({ uuid }) => uuid));
   const newest = Math.max(...present.nodes.map(({ mtime }) => mtime), present.cluster.mtime);
   return {
@@ -296,6 +307,11 @@ function instanceThere(
         notes.add(about, `its NIC is exported with only the address ${ip}: a NIC in Ganeti has one address`);
       if (ratesIn(fillNicParams(cluster, { network, nicparams }, group)))
         notes.add(about, 'the rate limits of its NIC are not exported: Ganeti has none');
+      if (namesFilters(nicparams))
+        notes.add(
+          about,
+          'the security groups and source checks of its NIC are not exported: Ganeti has none',
+        );
       const there = network !== null && networks.has(network);
       // Ganeti copies them from the network when the NIC is made, and never looks there again.
       const own: Params =
@@ -303,7 +319,11 @@ function instanceThere(
       return {
         uuid,
         mac,
-        nicparams: withoutRates(own),
+        // The default bridge would expose the guests of a private network.
+        nicparams:
+          own['mode'] === overlay_mode
+            ? { mode: 'bridged', link: privateBridge(own['link']), vlan: '' }
+            : withoutTraffic(own),
         ...(name === null ? {} : { name }),
         ...(ip === null ? {} : { ip }),
         ...(there ? { network } : {}),
@@ -340,8 +360,17 @@ function diskThere({ instances }: Present, disk: Disk): object {
   };
 }
 
+const privateBridge = (vni: Params[string] | undefined): string => `private${vni}`;
+
 /** Ganeti's pools are of IPv4, from /16 to /30. */
-function isKnownThere({ name, network }: Network, notes: Notes): boolean {
+function isKnownThere({ name, network, vni }: Network, notes: Notes): boolean {
+  if (vni !== undefined) {
+    notes.add(
+      `network ${name}`,
+      `not exported: Ganeti has no private networks; NICs in it lose their filters and use the bridge ${privateBridge(vni)}, which you must create`,
+    );
+    return false;
+  }
   const length = Number(network?.split('/')[1] ?? 0);
   if (length >= 16 && length <= 30) return true;
   notes.add(

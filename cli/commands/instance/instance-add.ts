@@ -184,7 +184,7 @@ export function registerInstanceAdd(parent: Command, wrap: Wrap): void {
     .option('--disk <index:params>', 'a disk, such as 0:size=1g,mode=rw; can be repeated', collect)
     .option(
       '--net <index:params>',
-      'a network interface, such as 0:network=net1,ip=pool or 0:mode=bridged,link=br0,mac=auto; ip=pool+pool6 gives it several addresses; can be repeated',
+      'a network interface, such as 0:network=net1,ip=pool or 0:mode=bridged,link=br0,mac=auto; ip=pool+pool6 gives it several addresses; firewall=web+admin, source_check=yes, extra_sources=A+B and max_connections=N filter its traffic; can be repeated',
       collect,
     )
     .option('--no-nics', 'create no network interface')

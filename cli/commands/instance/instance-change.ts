@@ -257,7 +257,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     )
     .option(
       '--net <change>',
-      'change a NIC: add:network=net1,ip=pool, 0:remove, 0:link=br1 or 0:rate_in=100mbit,rate_out=20mbit; can be repeated',
+      'change a NIC: add:network=net1,ip=pool, 0:remove, 0:link=br1, 0:rate_in=100mbit,rate_out=20mbit or 0:firewall=web+admin,source_check=yes; also extra_sources and max_connections; can be repeated',
       collect,
     )
     .option('--wait-for-sync', 'wait until mirrored disks are in sync (default)')

@@ -130,9 +130,9 @@ export const cluster_commands = {
         checkInheritedParams(after.nicparams);
         for (const instance of draft.values('instances')) checkNicFilters(draft, instance, after);
       }
-      for (const { name, forwards } of after.master_ip ? [] : draft.values('networks'))
+      for (const { name, forwards } of /^[\d.]+$/.test(after.master_ip) ? [] : draft.values('networks'))
         if (forwards)
-          refuse('in-use', `the port forwards of network ${name} need the master IP; remove them first`);
+          refuse('in-use', `the port forwards of network ${name} need an IPv4 master IP; remove them first`);
       checkHypervisorLevels(hypervisorUses(after), after.feature_level);
       checkBalloonLevel(after.ndparams, after.feature_level);
       checkDrbdEnabled(after);

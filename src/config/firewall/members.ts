@@ -1,7 +1,8 @@
-/** Finds the instances that a security group applies to. */
+/** Finds the instances that filters apply to. */
 
 import type { Instance } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
+import { nicFilter } from './nic-filter.ts';
 
 /** Those with a NIC that has the group, by itself or through its network. */
 export function memberInstances(
@@ -11,4 +12,12 @@ export function memberInstances(
   const networks = state.list('networks').filter(({ firewall }) => firewall?.includes(group));
   const inheriting = networks.flatMap(({ uuid }) => state.find('instances', `network ${uuid}`));
   return [...new Set([...state.find('instances', `firewall ${group}`), ...inheriting])];
+}
+
+/** Whether any of its NICs has a security group or source checks, by itself or through its network. */
+export function hasFilters(state: Pick<TableReader, 'get'>, { nics }: Pick<Instance, 'nics'>): boolean {
+  return nics.some((nic) => {
+    const { groups, source_check } = nicFilter(nic, state.get('networks', nic.network ?? ''));
+    return groups.length > 0 || source_check;
+  });
 }

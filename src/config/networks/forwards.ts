@@ -23,12 +23,11 @@ const own_ports: readonly UsedPorts[] = [
   [22, 22, 'SSH'],
   [1815, 1815, 'monitoring'],
   [1820, 1822, 'the traffic between nodes'],
-  [4789, 4789, 'private networks'],
   [5080, 5080, 'the remote API'],
   [5900, 5999, 'graphical consoles'],
   [8002, 8065, 'live migration'],
   [8102, 8229, 'live migration'],
-  [drbd_ports.first, drbd_ports.last, 'DRBD'],
+  [drbd_ports.first, drbd_ports.last, 'DRBD and the tunnels of private networks'],
 ];
 
 /** Checks a forward that is being added. `skeind --listen` can move the agents' three ports. */
@@ -42,7 +41,9 @@ export function checkForwardPort(draft: Draft, { port }: Forward): void {
 
 export function checkForwards(draft: Draft, network: Network): void {
   if (network.forwards === undefined) return;
-  if (!draft.cluster().master_ip)
+  const { master_ip } = draft.cluster();
+  if (master_ip.includes(':')) refuse('invalid', 'a port forward needs a master IP that is an IPv4 address');
+  if (!master_ip)
     refuse('invalid', 'a port forward needs a master IP; set one with skein cluster rename --master-ip');
   const taken = new Map<string, string>();
   for (const { uuid, name, forwards = [] } of draft.values('networks'))

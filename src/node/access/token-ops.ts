@@ -4,12 +4,13 @@
  */
 
 import { isAmong, namesAllowed } from '../../config/access/api-token.ts';
+import { isFilterName, namesFilters } from '../../config/firewall/filter-params.ts';
 import { os_image_param } from '../../config/instances/os-parameters.ts';
 import type { Disk, OpInput } from '../../config/model.ts';
 import { findNamedInstance } from '../../ops/engine/full-names.ts';
 import { findNetwork } from '../../ops/opcodes/common/lookup.ts';
 import { findDetached } from '../../ops/opcodes/disk/detached-disks.ts';
-import { disk_changes } from '../../ops/opcodes/instance/instance-devices.ts';
+import { disk_changes, nic_changes } from '../../ops/opcodes/instance/instance-devices.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { isObject, paramsOf } from '../../ops/params.ts';
 import type { RightsCheck } from '../../ops/rights.ts';
@@ -35,10 +36,26 @@ function needParams(who: Bearer, op: OpInput, allowed: readonly string[]): void 
 /** New NICs, or changes to some. Who names a bridge or a MAC gets at the traffic of others. */
 function needNics(who: Bearer, nics: unknown): void {
   for (const [key, value] of [nics].flat(2).filter(isObject).flatMap(Object.entries)) {
-    if (value === null || key === 'name' || key === 'ip' || (key === 'mac' && value === 'auto')) continue;
+    // Null removes a filter.
+    if (value === null && !isFilterName(key)) continue;
+    if (key === 'name' || key === 'ip' || (key === 'mac' && value === 'auto')) continue;
     if (key !== 'network') needAll(who, 'cluster', 'modify', `${shortened(key)} of a NIC`);
     else needName(who, 'network', 'use', findNetwork(who.state, value)?.name ?? value);
   }
+}
+
+/** A new or replaced NIC would evade the filters that an administrator has set, and a new address would pass them. */
+function needFilteredNics(who: Bearer, op: OpInput): void {
+  const changes = nic_changes.read(op['nics']) ?? [];
+  if (
+    changes.every(
+      ({ verb, fields }) => verb === 'modify' && Object.keys(fields).every((key) => key === 'name'),
+    )
+  )
+    return;
+  const ref = pinned(who, 'instance', 'modify', op['instance_name']);
+  if (findNamedInstance(who.state, String(ref))?.nics.some(({ nicparams }) => namesFilters(nicparams)))
+    needAll(who, 'cluster', 'modify', 'changing the NICs of an instance that has filters');
 }
 
 /** The other fields of a disk can name any volume of a host, a storage server, or the parameters of a script that root runs. */
@@ -106,6 +123,7 @@ export function permitOp(who: Bearer, op: OpInput): OpInput {
   const key = `${kind}_name`;
   needParams(who, op, [key, ...params]);
   needNics(who, op['nics']);
+  if (kind === 'instance' && verb === 'modify') needFilteredNics(who, op);
   needDisks(who, op['disks']);
   // Root on a host would read any file or URL for it, into a disk that it can read.
   if (isObject(op['osparams']) && String(op['osparams'][os_image_param] ?? '').includes('/'))

@@ -14,7 +14,19 @@ const state = stateWith(
   instanceAdd('web.shop'),
   instanceAdd('tagged.shop', 'diskless', { tags: ['a'] }),
   submit('request-1'),
-  { type: 'cluster-set', time: 1, changes: { feature_level: 3 } },
+  { type: 'cluster-set', time: 1, changes: { feature_level: 4 } },
+  instanceAdd('checked.shop', 'diskless', {
+    nics: [
+      {
+        uuid: 'nic',
+        name: null,
+        mac: 'aa:00:00:12:34:56',
+        ip: null,
+        network: null,
+        nicparams: { source_check: true },
+      },
+    ],
+  }),
   { type: 'user-add', time: 1, user: { ...reader, password_hash: 'hash', totp: null } },
   { type: 'api-token-add', time: 1, token: { ...reader, secret_hash: '0'.repeat(64), expires: null } },
 );
@@ -56,6 +68,15 @@ const variants: Readonly<Record<string, object>> = {
   import: { mode: 'import' },
   hvparams: { hvparams: { kernel_path: '/boot/a' } },
   bridge: { nics: [{ link: 'br0' }] },
+  join: { nics: [['modify', 0, { firewall: 'admin' }]] },
+  uncheck: { nics: [['modify', 0, { source_check: null }]] },
+  readdress: { instance_name: 'checked.shop', nics: [['modify', 0, { ip: '192.0.2.9' }]] },
+  evade: { instance_name: 'checked.shop', nics: [['add', {}]] },
+  relabel: { instance_name: 'checked.shop', nics: [['modify', 0, { name: 'front' }]] },
+  overlay: { skein_overlay: true },
+  ungroup: { skein_firewall: [] },
+  unforward: { skein_forwards: [] },
+  trust: { skein_source_check: false },
   attach: { disks: [['attach', { name: 'data' }]] },
   none: { instances: [] },
   one: { instances: [{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'new.shop' }] },
@@ -74,7 +95,7 @@ const methods: Verdicts = {
   'admin* reader* planner* shop*': 'backup.list instance.consoles instance.why',
   'admin reader planner': 'balance.plan evacuation.plan ha.history ha.what-if maintenance.plan',
   'admin reader planner* nodes* jobs* shop* bank*': 'events',
-  'admin reader': 'query storage.pools',
+  'admin reader': 'firewall.check query storage.pools',
   'admin cluster': `filter.delete filter.set job.hold upload.append upload.create upload.get upload.list upload.remove
     alert.target-add alert.target-list alert.target-remove alert.target-set alert.test api-token.list node.log
     token.list token.revoke user.list`,
@@ -96,7 +117,7 @@ const methods: Verdicts = {
 
 const resources: Verdicts = {
   'admin reader info': 'cluster filter os image',
-  'admin reader': 'export extstorage lock disk schedule tag unknown constructor',
+  'admin reader': 'firewall export extstorage lock disk schedule tag unknown constructor',
   'admin* reader* groups*': 'group',
   'admin* reader* planner* shop* bank*': 'instance snapshot',
   'admin reader cluster* info* planner* nodes* groups* networks* jobs shop* bank* editor* power* cloner* renamer*':
@@ -111,12 +132,15 @@ const public_ops: Verdicts = {
   'admin shop* renamer': 'BACKUP_DELETE BACKUP_PRUNE INSTANCE_REMOVE INSTANCE_RENAME+named',
   'admin shop* editor cloner renamer': `BACKUP_RESTORE INSTANCE_ACTIVATE_DISKS INSTANCE_DEACTIVATE_DISKS
     INSTANCE_EJECT INSTANCE_GROW_DISK INSTANCE_RECREATE_DISKS INSTANCE_SET_PARAMS SNAPSHOT_CREATE
-    SNAPSHOT_REMOVE SNAPSHOT_ROLLBACK`,
+    SNAPSHOT_REMOVE SNAPSHOT_ROLLBACK INSTANCE_SET_PARAMS+relabel`,
   admin: `BACKUP_RESTORE+named INSTANCE_CREATE+import INSTANCE_CREATE+hvparams INSTANCE_CREATE+bridge
+    INSTANCE_SET_PARAMS+join INSTANCE_SET_PARAMS+uncheck INSTANCE_SET_PARAMS+readdress INSTANCE_SET_PARAMS+evade
+    NETWORK_ADD+overlay NETWORK_SET_PARAMS+ungroup NETWORK_SET_PARAMS+unforward NETWORK_SET_PARAMS+trust
     INSTANCE_SET_PARAMS+hvparams TAGS_DEL+cluster TAGS_SET+cluster`,
   'admin cluster': `BACKUP_SCHEDULE_ADD BACKUP_SCHEDULE_REMOVE BACKUP_SCHEDULE_RUN
     BACKUP_TARGET_ADD BACKUP_TARGET_REMOVE BACKUP_TARGET_SET_PARAMS BACKUP_TARGET_TAKE_OVER
     BACKUP_SCHEDULE_SET_PARAMS BALANCE_RUN CLUSTER_SET_PARAMS CLUSTER_VERIFY DISK_REMOVE GROUP_ASSIGN_NODES
+    FIREWALL_ADD FIREWALL_REMOVE FIREWALL_SET_PARAMS
     GROUP_EVACUATE IMAGE_ADD IMAGE_REMOVE INSTANCE_CHANGE_GROUP INSTANCE_MOVE INSTANCE_VERIFY_DISKS
     MAINTENANCE_RUN NETWORK_CONNECT NETWORK_DISCONNECT NODE_REMOVE NODE_UNDRAIN`,
   'admin groups': 'GROUP_ADD GROUP_REMOVE GROUP_RENAME+named GROUP_SET_PARAMS TAGS_DEL+group TAGS_SET+group',

@@ -18,6 +18,7 @@ import { bindMethods } from './method.ts';
 import { api_token_methods } from './methods/api-token-methods.ts';
 import { console_methods } from './methods/console-methods.ts';
 import { test_methods } from './methods/debug-methods.ts';
+import { firewall_methods } from './methods/firewall-methods.ts';
 import { ha_methods } from './methods/ha-methods.ts';
 import { host_methods } from './methods/host-methods.ts';
 import { instance_methods } from './methods/instance-methods.ts';
@@ -47,6 +48,7 @@ const member_methods = {
   ...api_token_methods,
   ...user_methods,
   ...console_methods,
+  ...firewall_methods,
   ...ha_methods,
   ...instance_methods,
   ...raft_methods,

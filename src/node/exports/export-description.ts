@@ -4,6 +4,7 @@ import type { StateView } from '../../config/api.ts';
 import { default_beparams } from '../../config/defaults.ts';
 import { fromGanetiTemplate, isTemplateName, toGanetiTemplate } from '../../config/disk-templates.ts';
 import { dataDisks } from '../../config/disks/state-disks.ts';
+import { hasFilters } from '../../config/firewall/members.ts';
 import { hypervisorTraits } from '../../config/hypervisors/index.ts';
 import { own_os_params } from '../../config/instances/os-parameters.ts';
 import type { Cluster, Instance, Params } from '../../config/model.ts';
@@ -39,6 +40,7 @@ export function configOf(
     osparams: by_script ? Object.fromEntries(osparams) : {},
     private_names: [],
     tags: instance.tags,
+    ...(hasFilters(state, instance) && { filtered: true }),
     nics: instance.nics.map((nic, at) => {
       const { mode, link, vlan } = fillNicParams(cluster, nic, group);
       const { mac, ip, name } = nic;
@@ -78,6 +80,11 @@ export function backupOfConfig(
   const template = fromGanetiTemplate(config.disk_template, cluster);
   for (const key of config.private_names)
     notes.add('', `private OS parameter ${key} is not imported: pass it with --os-parameters-private`);
+  if (config.filtered)
+    notes.add(
+      '',
+      'config.ini does not hold the security groups and source checks of the NICs: set them with --net',
+    );
   const backup: InstanceBackup = {
     version: 1,
     name: config.name,

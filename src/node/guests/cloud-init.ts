@@ -2,11 +2,27 @@
 
 import { isIPv6 } from 'node:net';
 import { cloud_init_params, wordsIn } from '../../config/instances/os-parameters.ts';
-import type { Params } from '../../config/model.ts';
+import type { Network, Params } from '../../config/model.ts';
 import { addressValue, contains, prefixRange } from '../../config/networks/addresses.ts';
+import { default_dns_domain } from '../../config/networks/network-schemas.ts';
 import { communication_link, type NicSpec } from '../../drivers/network/types.ts';
 import { type GuestNic, guestNetwork } from '../../ops/opcodes/image/guest-network.ts';
-import { networkConfigText } from '../images/network-config.ts';
+import { networkConfigText, subnetDns } from '../images/network-config.ts';
+import { nameServersOf } from '../networks/name-servers.ts';
+
+/** Unlike the MTU of a link, `network_mtu` exists only from feature level 4, so every volume may have it. */
+type SeedNic = NicSpec & GuestNic & { readonly network_mtu?: number };
+
+/** Adds the MTU and the DNS service of the NIC's network. */
+export function withNetworkSettings(nic: SeedNic, network: Network | undefined): SeedNic {
+  const families = [nic.ip ?? [], nic.more_ips ?? []].flat().map((ip) => isIPv6(ip));
+  const server = nameServersOf(network).find((each) => families.includes(isIPv6(each)));
+  return {
+    ...nic,
+    ...(network?.mtu && { mtu: network.mtu, network_mtu: network.mtu }),
+    ...(server && { resolver: { servers: [server], domain: network?.dns_domain ?? default_dns_domain } }),
+  };
+}
 
 type Subnet = { readonly type: string; readonly address?: string; readonly gateway?: string };
 
@@ -25,7 +41,7 @@ function staticSubnets({ ip, more_ips = [], network }: NicSpec): readonly Subnet
 }
 
 /** For instances from before feature level 4, whose volume must be the same on hosts of either version. */
-function level3NetworkConfig(nics: readonly NicSpec[], dns: readonly string[]): object {
+function level3NetworkConfig(nics: readonly SeedNic[], dns: readonly string[]): object {
   const routed = new Set<string>();
   const config = nics.map((nic, index) => {
     const own = nic.link === communication_link ? [] : staticSubnets(nic);
@@ -33,7 +49,7 @@ function level3NetworkConfig(nics: readonly NicSpec[], dns: readonly string[]): 
       // A guest has one default route for each IP version.
       const is_default = gateway !== undefined && !routed.has(subnet.type);
       if (is_default) routed.add(subnet.type);
-      return { ...subnet, ...(is_default && { gateway }), ...(dns.length > 0 && { dns_nameservers: dns }) };
+      return { ...subnet, ...(is_default && { gateway }), ...subnetDns(dns, nic.resolver) };
     });
     // A further NIC without a DHCP server would delay every boot.
     const fallback = index === 0 ? [{ type: 'dhcp4' }] : [];
@@ -41,6 +57,7 @@ function level3NetworkConfig(nics: readonly NicSpec[], dns: readonly string[]): 
       type: 'physical',
       name: `eth${index}`,
       mac_address: nic.mac,
+      mtu: nic.network_mtu,
       subnets: own.length > 0 ? subnets : fallback,
     };
   });
@@ -52,11 +69,7 @@ const update_at_boot = `#cloud-config\n${JSON.stringify({ updates: { network: { 
 
 /** Private user data is not included. */
 export function seedFiles(
-  {
-    uuid,
-    name,
-    nics,
-  }: { readonly uuid: string; readonly name: string; readonly nics: readonly (NicSpec & GuestNic)[] },
+  { uuid, name, nics }: { readonly uuid: string; readonly name: string; readonly nics: readonly SeedNic[] },
   osparams: Params,
 ): Readonly<Record<string, string>> {
   const keys = String(osparams[cloud_init_params.ssh_keys] ?? '').split('\n');

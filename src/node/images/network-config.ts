@@ -1,15 +1,26 @@
 /** Writes a guest's network in the formats of cloud-init's `network-config`. Pure. */
 
 import { isIPv6 } from 'node:net';
-import { type GuestAddress, type GuestInterface, on_link } from '../../ops/opcodes/image/guest-network.ts';
+import {
+  type GuestAddress,
+  type GuestInterface,
+  on_link,
+  type Resolver,
+} from '../../ops/opcodes/image/guest-network.ts';
 
 /** It is above the defaults of all DHCP clients, so a further NIC does not take the default route. */
 const fallback_metric = 2000;
 
 const withPrefix = ({ ip, prefix_length }: GuestAddress): string => `${ip}/${prefix_length}`;
 
+/** The DNS settings of a subnet in version 1. The instance's own name servers replace those of its network. */
+export function subnetDns(dns: readonly string[], resolver: Resolver | undefined): object {
+  if (dns.length > 0) return { dns_nameservers: dns };
+  return resolver ? { dns_nameservers: resolver.servers, dns_search: [resolver.domain] } : {};
+}
+
 function version1(interfaces: readonly GuestInterface[], dns: readonly string[]): object {
-  const config = interfaces.map(({ mac, mtu, addresses }, index) => ({
+  const config = interfaces.map(({ mac, mtu, addresses, resolver }, index) => ({
     type: 'physical',
     name: `eth${index}`,
     mac_address: mac,
@@ -21,7 +32,7 @@ function version1(interfaces: readonly GuestInterface[], dns: readonly string[])
       ...(address.routes.length > 0 && {
         routes: address.routes.map(({ to, via }) => ({ network: to, gateway: via })),
       }),
-      ...(dns.length > 0 && { dns_nameservers: dns }),
+      ...subnetDns(dns, resolver),
     })),
   }));
   return { version: 1, config };
@@ -55,7 +66,7 @@ function staticSettings(addresses: readonly GuestAddress[]): object {
 }
 
 function version2(interfaces: readonly GuestInterface[], dns: readonly string[]): object {
-  const ethernets = interfaces.map(({ mac, mtu, dhcp, addresses }, index) => [
+  const ethernets = interfaces.map(({ mac, mtu, dhcp, addresses, resolver }, index) => [
     `eth${index}`,
     {
       match: { macaddress: mac },
@@ -63,6 +74,8 @@ function version2(interfaces: readonly GuestInterface[], dns: readonly string[])
       mtu,
       ...(dhcp && dhcpSettings(index, dns)),
       ...(addresses.length > 0 && staticSettings(addresses)),
+      ...(resolver &&
+        addresses.length > 0 && { nameservers: { addresses: resolver.servers, search: [resolver.domain] } }),
       ...(dns.length > 0 && (dhcp || addresses.length > 0) && { nameservers: { addresses: dns } }),
     },
   ]);

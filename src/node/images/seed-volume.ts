@@ -12,7 +12,7 @@ import type { SeedContents } from '../../drivers/image/types.ts';
 import type { NicSpec } from '../../drivers/network/types.ts';
 import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
 import type { GuestNic } from '../../ops/opcodes/image/guest-network.ts';
-import { seedFiles } from '../guests/cloud-init.ts';
+import { seedFiles, withNetworkSettings } from '../guests/cloud-init.ts';
 import { hypervisorOf } from '../host/drivers.ts';
 import type { ActionWorld } from '../steps/types.ts';
 import { imageDriver } from './images.ts';
@@ -34,7 +34,11 @@ async function withMtu({ drivers, env }: ActionWorld, nic: NicSpec): Promise<Nic
 
 async function newContents(world: ActionWorld, instance: Instance, guest: GuestSpec): Promise<SeedContents> {
   const cluster = clusterOf(world.state);
-  const nics = await Promise.all(guest.nics.map((nic) => withMtu(world, nic)));
+  const nics = await Promise.all(
+    guest.nics.map(async (nic) =>
+      withNetworkSettings(await withMtu(world, nic), world.state.get('networks', nic.network?.uuid ?? '')),
+    ),
+  );
   // With a new instance ID, cloud-init would repeat the first boot of a re-created instance and replace its host keys.
   const files = seedFiles(
     { name: guest.name, uuid: identityOf(instance), nics },

@@ -53,6 +53,7 @@ const shapes: ReadonlyMap<string, object> = new Map([
     'summary',
     'opstatus',
   ),
+  ...each(listOf(text), 'allow', 'drop', 'network_list', 'referenced_by'),
   ...each(listOf(text), 'nic.macs', 'nic.modes', 'nic.uuids', 'nic.links', 'disk.uuids'),
   ...each(
     listOf(orNull(text)),

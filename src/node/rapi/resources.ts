@@ -11,6 +11,7 @@ import { upload_resources } from './routes/data/uploads.ts';
 import { explanation_resources } from './routes/explanations.ts';
 import { failure_resources } from './routes/failures.ts';
 import { filter_resources } from './routes/filters.ts';
+import { firewall_resources } from './routes/firewalls.ts';
 import { group_resources, network_resources } from './routes/groups-networks.ts';
 import { health_resource } from './routes/health.ts';
 import { instance_resources } from './routes/instances.ts';
@@ -41,6 +42,7 @@ export const resources: readonly Resource[] = [
   ...console_resources,
   ...own_resources,
   health_resource,
+  ...firewall_resources,
   ...backup_resources,
   ...upload_resources,
   submit_job,

@@ -39,7 +39,58 @@ const connect = (w: FakeWorld): void => {
 };
 const connected = (w: FakeWorld) => Object.keys(w.state.get('groups', 'group-1')!.networks ?? {});
 
+const addSecurityGroup = (w: FakeWorld): void => {
+  const group = { uuid: 'firewall-1', name: 'web', description: '', allow: ['in tcp 80'], drop: [] };
+  w.apply({ type: 'security-group-add', time: 1, group });
+};
+const allowed = (w: FakeWorld) => w.state.list('security_groups').map(({ allow }) => allow);
+
 export const config_scenarios: readonly Scenario[] = [
+  {
+    name: 'add a security group',
+    op: { OP_ID: 'OP_FIREWALL_ADD', firewall_name: 'web', allow: ['in tcp 443,80'] },
+    check: (w) => assert.deepEqual(allowed(w), [['in tcp 80,443']]),
+  },
+  {
+    name: 'modify a security group',
+    op: {
+      OP_ID: 'OP_FIREWALL_SET_PARAMS',
+      firewall_name: 'web',
+      add_allow: ['in icmp'],
+      remove_allow: ['in tcp 80'],
+    },
+    prepare: addSecurityGroup,
+    check: (w) => assert.deepEqual(allowed(w), [['in icmp']]),
+  },
+  {
+    name: 'remove a security group',
+    op: { OP_ID: 'OP_FIREWALL_REMOVE', firewall_name: 'web' },
+    prepare: addSecurityGroup,
+    check: (w) => assert.deepEqual(allowed(w), []),
+  },
+  {
+    name: 'add a private network',
+    op: { OP_ID: 'OP_NETWORK_ADD', network_name: 'private', network: '10.0.0.0/24', skein_overlay: true },
+    check: (w) => assert.equal(connected(w).length, 1),
+  },
+  {
+    name: 'turn on DHCP in a network that has an instance',
+    op: { OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: 'lan', skein_dhcp: true },
+    prepare(w) {
+      connect(w);
+      w.addInstance('client', { template: 'file' });
+      const nic = {
+        uuid: 'nic-1',
+        name: null,
+        mac: 'aa:00:00:12:34:56',
+        ip: 'pool',
+        network: lan.uuid,
+        nicparams: {},
+      };
+      w.apply({ type: 'instance-nics', time: 1, uuid: 'inst-client', nics: [nic] });
+    },
+    check: (w) => assert.equal(w.state.get('networks', lan.uuid)?.dhcp, true),
+  },
   {
     name: 'add an image',
     op: { OP_ID: 'OP_IMAGE_ADD', image_name: 'debian', source: 'https://images.example.org/debian.qcow2' },

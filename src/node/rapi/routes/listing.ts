@@ -1,7 +1,7 @@
 /** Lists of objects, single objects and their tags: the same for every kind. */
 
 import { HttpError } from '../../api/http-error.ts';
-import type { QueryFilter } from '../../query/types.ts';
+import type { QueryFilter, QueryKind } from '../../query/types.ts';
 import { listOf, rowOf, shortOrBulk, text } from '../answer-schema.ts';
 import type { ClusterApi } from '../cluster-api.ts';
 import type { Dict, RapiRequest } from '../request.ts';
@@ -14,7 +14,7 @@ type Kind = keyof typeof field_sets;
 export async function findRow(
   request: RapiRequest,
   cluster: ClusterApi,
-  kind: Kind,
+  kind: QueryKind,
   fields: readonly string[],
 ): Promise<Dict> {
   const wanted = request.path['name']!;

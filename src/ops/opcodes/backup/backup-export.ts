@@ -3,6 +3,7 @@
  * mode `remote` to another cluster, which was told to expect them (backup-send.ts).
  */
 
+import { hasFilters } from '../../../config/firewall/members.ts';
 import { checkInstanceName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv, targetName } from '../../hooks/declare-hooks.ts';
@@ -21,7 +22,7 @@ import {
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import type { ExportTarget } from '../../verbs/export-verbs.ts';
-import { findNode, instance_ref, instanceLocks, nodeLock, refOf } from '../common/lookup.ts';
+import { findInstance, findNode, instance_ref, instanceLocks, nodeLock, refOf } from '../common/lookup.ts';
 import { sendElsewhere } from './backup-send.ts';
 import { dump_choices } from './export-plan.ts';
 import { exportToNode, type LocalExport } from './export-to-node.ts';
@@ -129,8 +130,15 @@ export const backupExport: Opcode<ExportParams> = {
   effectOnGuest: ({ shutdown, remove_instance }) => (shutdown || remove_instance ? 'power' : 'none'),
   /** Answers as Ganeti: all is well, and so is each disk. */
   async run(ctx: RunContext, { target, ...given }) {
-    if (typeof target !== 'string')
+    if (typeof target !== 'string') {
+      const instance = findInstance(ctx.state, given.instance);
+      if (instance && hasFilters(ctx.state, instance))
+        await ctx.log(
+          'security groups and source checks are not sent to the other cluster; set them there',
+          'warning',
+        );
       return [true, (await sendElsewhere(ctx, given, target)).disks.map(() => true)];
+    }
     const { facts, dir } = await exportToNode(ctx, given, target);
     return [true, facts.disks.map(() => true), ...(given.export_name === null ? [] : [dir])];
   },

@@ -126,6 +126,13 @@ export function nicsOf(
       );
     const same = instance_name === backup.name && state.find('instances', `mac ${mac}`).length === 0;
     const fresh = network !== null && ips.length > 0 ? ['pool'] : [];
-    return { name, network, nicparams, mac: same && mac !== '' ? mac : null, ips: same ? ips : fresh };
+    return {
+      name,
+      network,
+      nicparams,
+      mac: same && mac !== '' ? mac : null,
+      ips: same ? ips : fresh,
+      ...(!same && fresh.length > 0 && { default_ips: true }),
+    };
   });
 }

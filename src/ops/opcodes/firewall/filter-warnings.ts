@@ -1,6 +1,7 @@
 /** Warns of filters that cannot work as intended, because Skein does not know a NIC's addresses. */
 
 import type { StateView } from '../../../config/api.ts';
+import { onlyFilters } from '../../../config/firewall/filter-params.ts';
 import { groupsNaming } from '../../../config/firewall/group-rules.ts';
 import { memberInstances } from '../../../config/firewall/members.ts';
 import { nicFilter } from '../../../config/firewall/nic-filter.ts';
@@ -74,4 +75,20 @@ export function peerWarnings(state: StateView, rules: readonly string[]): readon
         if (groupsWithoutAddress(nic, networkOfNic(state, nic)).includes(group))
           warnings.push(warning(name, index, notMatched(group)));
   return bounded(warnings);
+}
+
+type WithParams = Pick<Nic, 'nicparams'>;
+
+/** For an import that replaces the NICs of the backup. */
+export function replacedNicWarnings(
+  saved: readonly WithParams[],
+  given: readonly WithParams[],
+): readonly string[] {
+  return given.flatMap(({ nicparams }, index) => {
+    const lost = Object.entries(onlyFilters(saved[index]?.nicparams ?? {})).filter(
+      ([key]) => !(key in nicparams),
+    );
+    const text = lost.map((entry) => entry.join('=')).join();
+    return text === '' ? [] : `NIC ${index} had ${text} in the backup, but the NIC that replaces it does not`;
+  });
 }

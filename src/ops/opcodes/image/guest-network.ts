@@ -4,8 +4,15 @@ import { isIPv6 } from 'node:net';
 import { addressValue, contains, prefixRange } from '../../../config/networks/addresses.ts';
 import { communication_link, type NicSpec } from '../../../drivers/network/types.ts';
 
+/** The DNS service of a network with DHCP. */
+export interface Resolver {
+  readonly servers: readonly string[];
+  readonly domain: string;
+}
+
 export type GuestNic = Pick<NicSpec, 'mac' | 'ip' | 'more_ips' | 'mode' | 'link' | 'network'> & {
   readonly mtu?: number | undefined;
+  readonly resolver?: Resolver;
 };
 
 export interface GuestAddress {
@@ -20,6 +27,7 @@ export interface GuestInterface {
   readonly mac: string;
   readonly mtu: number | undefined;
   readonly dhcp: boolean;
+  readonly resolver?: Resolver;
   readonly addresses: readonly GuestAddress[];
 }
 
@@ -84,9 +92,14 @@ export function guestNetwork(nics: readonly GuestNic[]): readonly GuestInterface
   return nics.map((nic, index) => {
     const ips = [nic.ip ?? [], nic.more_ips ?? []].flat();
     const addresses = ips.flatMap((ip) => addressFor(nic, ip, has_gateway) ?? []).map(withRoutes);
+    // Skein's name server is outside the subnet of a network that is not private, and the default route may use another NIC.
+    const [server] = nic.resolver?.servers ?? [];
+    const first = addresses[0];
+    if (first && !first.gateway && server?.startsWith('169.254.'))
+      addresses[0] = { ...first, routes: [...first.routes, { to: `${server}/32`, via: on_link }] };
     // A further NIC without a DHCP server would delay every boot. In mode `user`, QEMU is the server.
     const dhcp = addresses.length === 0 && (index === 0 || nic.mode === 'user');
     has_lease ||= dhcp;
-    return { mac: nic.mac, mtu: nic.mtu, dhcp, addresses };
+    return { mac: nic.mac, mtu: nic.mtu, dhcp, addresses, ...(nic.resolver && { resolver: nic.resolver }) };
   });
 }

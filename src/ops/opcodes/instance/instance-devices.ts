@@ -11,7 +11,6 @@ import type { Attached, Detached } from '../../../config/disks/apply-detached.ts
 import { dataDisks, stateDisks } from '../../../config/disks/state-disks.ts';
 import {
   filter_names,
-  isFilterName,
   isTrafficName,
   onlyTraffic,
   withoutTraffic,
@@ -345,9 +344,7 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
         throw wrongInput(
           `nic ${index}: mac=auto is only valid for a new NIC; give an address, or use mac=generate`,
         );
-      // Some clients send null for every field that they do not change, which must not remove a filter.
-      const changed = Object.entries(fields).filter(([key, value]) => value !== null || !isFilterName(key));
-      const planned = plan({ ...fieldsOf(ctx, nic, fields), ...Object.fromEntries(changed) }, index);
+      const planned = plan({ ...fieldsOf(ctx, nic, fields), ...fields }, index);
       const place = nic.slot === undefined ? {} : { slot: nic.slot };
       const device: Nic = { ...planned, ...keptName(nic, fields), uuid: nic.uuid, ...place };
       const { mode, link, vlan, rate_in = 'default', rate_out = 'default' } = device.nicparams;

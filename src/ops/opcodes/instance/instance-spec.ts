@@ -178,7 +178,7 @@ export function readNic(given: Record<string, unknown>, index: number): NicReque
   return {
     mac: drawn ? null : mac,
     ips,
-    ...(network !== null && given.ip == null && { default_ips: true }),
+    ...(network !== null && given.ip === undefined && { default_ips: true }),
     network,
     name: newName(what, given.name),
     nicparams: { ...checkNicParams(set as Params), ...asOpError(() => parseFilterParams(given)) },

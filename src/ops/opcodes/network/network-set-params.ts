@@ -53,6 +53,12 @@ export const networkSetParams: Opcode<SetNetwork> = {
     kind: 'network',
     verb: 'modify',
     params: ['gateway', 'network6', 'gateway6', 'mac_prefix', 'add_reserved_ips', 'remove_reserved_ips'],
+    permit(check, op) {
+      // An empty list usually counts as not given, but here it removes all items.
+      for (const key of ['skein_firewall', 'skein_dns_servers', 'skein_forwards'])
+        if (Array.isArray(op[key])) check.needAll('cluster', 'modify', `the parameter ${key}`);
+      return op;
+    },
   },
   parse(input) {
     const { network_name, add_reserved_ips, remove_reserved_ips, ...given } = parse(input);

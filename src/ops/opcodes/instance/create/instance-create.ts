@@ -30,6 +30,7 @@ import {
 import { adoptVolume, withAdoptedSizes } from '../../disk/adoption.ts';
 import { placed } from '../../disk/new-disks.ts';
 import { waitForSync } from '../../disk/secondary-replica.ts';
+import { replacedNicWarnings } from '../../firewall/filter-warnings.ts';
 import { type HelperPlan, installByHelper, planHelper } from '../helper-install.ts';
 import { intoReserved } from '../instance-commit.ts';
 import { runRenameScript } from '../instance-rename.ts';
@@ -111,6 +112,8 @@ export async function createInstance(ctx: RunContext, asked: CreateParams): Prom
   const node = instance.primary_node;
   const open_screen = openScreenWarning(fillHvParams(clusterOf(ctx.state), instance));
   if (open_screen) await ctx.log(open_screen, 'warning');
+  for (const text of replacedNicWarnings(found?.backup.nics ?? [], instance.nics))
+    await ctx.log(text, 'warning');
   const trunk = trunkWarning(ctx.state, instance, instance.nics);
   if (trunk) await ctx.log(trunk, 'warning');
   const helper = by_helper ? await ctx.learn('helper', () => planHelper(ctx, plan)) : null;

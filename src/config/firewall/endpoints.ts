@@ -1,0 +1,83 @@
+/** Finds the NICs at the two ends of a connection, for `skein firewall check`. */
+
+import type { Instance, Network, Nic } from '../model.ts';
+import { parseRange } from '../networks/addresses.ts';
+import { addressesOf, isInNetwork } from '../networks/pool.ts';
+import type { TableReader } from '../store/table-reader.ts';
+import { addressScope, networkOfNic } from './policy.ts';
+
+export interface Endpoint {
+  /** Such as `web1:0`, or an address. */
+  readonly label: string;
+  /** Null for an address that no instance has. */
+  readonly guest: { readonly instance: Instance; readonly nic: Nic } | null;
+  readonly network: Network | undefined;
+  readonly addresses: readonly string[];
+}
+
+/** An address in its stored spelling, or the NICs of an instance that may be meant. */
+export type NamedEnd = string | readonly Endpoint[];
+
+export function nicEndpoints(state: TableReader, instance: Instance): readonly Endpoint[] {
+  return instance.nics.map((nic, index) => ({
+    label: `${instance.name}:${index}`,
+    guest: { instance, nic },
+    network: networkOfNic(state, nic),
+    addresses: addressesOf(nic),
+  }));
+}
+
+/** The NICs that have the address. Private networks may overlap, so there can be several. */
+function holdersOf(state: TableReader, address: string): readonly Endpoint[] {
+  const instances = new Set([
+    ...state.list('networks').flatMap(({ uuid }) => state.find('instances', `address ${uuid} ${address}`)),
+    ...state.find('instances', 'unmanaged'),
+  ]);
+  return [...instances]
+    .flatMap((instance) => nicEndpoints(state, instance))
+    .flatMap((end) => (end.addresses.includes(address) ? { ...end, addresses: [address] } : []));
+}
+
+/** What an address means to someone in the network `seen_from`. */
+export function addressEndpoint(state: TableReader, address: string, seen_from?: Network): Endpoint {
+  const is_inside = seen_from?.vni !== undefined && isInNetwork(seen_from, parseRange(address)!);
+  const network = is_inside ? seen_from : undefined;
+  const holders = holdersOf(state, address);
+  const near = holders.find((end) => addressScope(end.network) === addressScope(network));
+  return (
+    near ??
+    (is_inside ? undefined : holders[0]) ?? { label: address, guest: null, network, addresses: [address] }
+  );
+}
+
+/** Guests route by themselves. This is how likely they are to use a pair of NICs; lower is likelier. */
+function distance([from, to]: readonly [Endpoint, Endpoint]): number {
+  const isNeighbor = ({ network }: Endpoint, { addresses }: Endpoint): boolean =>
+    network !== undefined && addresses.some((address) => isInNetwork(network, parseRange(address)!));
+  if (addressScope(from.network) === addressScope(to.network))
+    return isNeighbor(from, to) || isNeighbor(to, from) ? 0 : 1;
+  return from.network?.nat && addressScope(to.network) === '' ? 2 : 3;
+}
+
+/** @throws RangeError if two addresses leave it open which guests are meant */
+export function chooseEndpoints(
+  state: TableReader,
+  from: NamedEnd,
+  to: NamedEnd,
+): readonly [Endpoint, Endpoint] {
+  const pairs: (readonly [Endpoint, Endpoint])[] = [];
+  if (typeof to !== 'string') {
+    for (const receiver of to)
+      for (const sender of typeof from === 'string' ? [addressEndpoint(state, from, receiver.network)] : from)
+        pairs.push([sender, receiver]);
+  } else {
+    if (typeof from === 'string' && holdersOf(state, from).length > 1)
+      throw new RangeError(`several NICs have the address ${from}; name the instance instead`);
+    const seen_from = addressEndpoint(state, to).network;
+    for (const sender of typeof from === 'string'
+      ? [holdersOf(state, from)[0] ?? addressEndpoint(state, from, seen_from)]
+      : from)
+      pairs.push([sender, addressEndpoint(state, to, sender.network)]);
+  }
+  return pairs.sort((a, b) => distance(a) - distance(b))[0]!;
+}
