@@ -9,6 +9,7 @@ import { mkdir, rm, statfs, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { requireProgram } from '../process/program-path.ts';
 import { type RunOptions, runCommand } from '../process/run-command.ts';
+import { DriverError } from '../types.ts';
 import { run } from './host-commands.ts';
 
 const timeout_ms = 10_000;
@@ -43,7 +44,11 @@ export class NetworkCommands {
     const path = join(this.scratchDir(), `skein-input-${randomUUID()}`);
     try {
       await writeFile(path, text, { flag: 'wx', mode: 0o600 });
-      await this.run([...argv, path]);
+      const { code, stderr } = await runCommand(await this.argv(...argv, path), { timeout_ms, allow_failure: true });
+      if (code === 0) return;
+      // Without the file's random name, a failure that repeats is recognized and reported once.
+      const reason = stderr.replaceAll(path, 'input').split('\n', 2).join(': ').slice(0, 300);
+      throw new DriverError('failed', `${argv[0]} failed with status ${code}${reason && `: ${reason}`}`);
     } finally {
       await rm(path, { force: true });
     }

@@ -15,7 +15,7 @@ import { lan_bridge, service_mac } from '../services/types.ts';
 import { tapMac, tapName } from '../tap.ts';
 import type { NicRates } from '../types.ts';
 import { trackingFamily } from './kernel-support.ts';
-import { filterScript } from './ruleset.ts';
+import { filterScript, type TrackingFamily } from './ruleset.ts';
 import { type FilterPlan, filter_ports } from './types.ts';
 
 const { guest, outside, service } = filter_ports;
@@ -25,7 +25,7 @@ const largest_mtu = '65535';
 /** If both ends of a veth pair have the same index, the kernel takes up to a second to notice its carrier. */
 const indexes = { guest: '2000000001', outside: '2000000002', service: '2000000003' };
 
-type Stage = 'built' | 'connected' | 'served';
+type Stage = TrackingFamily | 'built' | 'connected' | 'served';
 
 export class NicFilter {
   readonly namespace: NetworkNamespace;
@@ -64,7 +64,7 @@ export class NicFilter {
   async load(plan: FilterPlan): Promise<void> {
     const family = await trackingFamily();
     const script = filterScript(plan, family);
-    if (this.has('built') && (await this.namespace.exists())) return this.namespace.nft(script);
+    if (this.has('built') && this.has(family) && (await this.namespace.exists())) return this.namespace.nft(script);
     await this.remove();
     await this.namespace.create();
     await this.namespace.nft(script);
@@ -80,6 +80,7 @@ export class NicFilter {
     });
     await this.namespace.batch('ip', [`link add name ${bridge} up type bridge mcast_snooping 0`]);
     await this.#addPort(guest, [this.#relay, 'mtu', largest_mtu]);
+    await this.record(family, true);
     await this.record('built', true);
   }
 
