@@ -11,6 +11,7 @@ import { usageError } from '../runtime/exit-status.ts';
 import type { Register, Wrap } from '../runtime/register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
 import { registerCheck } from './firewall-check.ts';
+import { registerStatus } from './firewall-status.ts';
 
 interface GroupOptions extends SubmitOptions {
   readonly allow?: readonly string[];
@@ -114,6 +115,7 @@ export const register: Register = (program, wrap) => {
   const firewall = program.command('firewall').description('manage the security groups of instances');
   registerChanges(firewall, wrap);
   registerCheck(firewall, wrap);
+  registerStatus(firewall, wrap);
   addListOptions(addExamples(firewall.command('list'), 'skein firewall list'))
     .description('list security groups')
     .argument('[firewalls...]')

@@ -95,7 +95,7 @@ const methods: Verdicts = {
   'admin* reader* planner* shop*': 'backup.list instance.consoles instance.why',
   'admin reader planner': 'balance.plan evacuation.plan ha.history ha.what-if maintenance.plan',
   'admin reader planner* nodes* jobs* shop* bank*': 'events',
-  'admin reader': 'firewall.check query storage.pools',
+  'admin reader': 'firewall.check firewall.status query storage.pools',
   'admin cluster': `filter.delete filter.set job.hold upload.append upload.create upload.get upload.list upload.remove
     alert.target-add alert.target-list alert.target-remove alert.target-set alert.test api-token.list node.log
     token.list token.revoke user.list`,

@@ -1,4 +1,4 @@
-/** The answer of `firewall.check`. */
+/** The answers of `firewall.check` and `firewall.status`. */
 import * as z from 'zod';
 import type { Immutable } from '../../config/table-schema.ts';
 
@@ -28,3 +28,22 @@ export const firewall_check = z.object({
 });
 
 export type FirewallCheck = Immutable<z.infer<typeof firewall_check>>;
+
+const enforced_nic = z.object({
+  instance: z.string(),
+  nic: z.int(),
+  groups: z.array(z.string()),
+  rules: z.int(),
+  source_check: z.boolean(),
+  problem: z.string().nullable().describe('Why the present configuration is not in force'),
+});
+
+export const firewall_status = z.array(
+  z.object({
+    node: z.string(),
+    problems: z.array(z.string()),
+    nics: z.array(enforced_nic).nullable().describe('Null if the node did not answer'),
+  }),
+);
+
+export type FirewallStatus = Immutable<z.infer<typeof firewall_status>>;

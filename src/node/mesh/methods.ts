@@ -110,7 +110,10 @@ export interface PeerMethods {
   'migration.listen': { params: OfInstance; result: number };
 
   // Requests that the local API forwards to another node.
-  'firewall.enforced': { params: { index: number }; result: readonly EnforcedNic[] };
+  'firewall.enforced': {
+    params: { index: number };
+    result: { nics: readonly EnforcedNic[]; problems: readonly string[] };
+  };
   'instance.dry-start': { params: OfInstance; result: DryStart };
   /** An older release returns null. */
   'console.check': { params: OfInstance; result: ConsoleCheck | null };

@@ -53,7 +53,7 @@ export function serveNodeMethods({
   });
   mesh.handle('firewall.enforced', async (_from, { index }) => {
     await waitApplied(index, catch_up_timeout_ms);
-    return enforcedNics();
+    return { nics: await enforcedNics(), problems: drivers.guest_networks?.problems.list() ?? [] };
   });
   mesh.handle(marker_method, async (_from, { name }) => hasMarker(world, String(name)));
   mesh.handle('os.list', () => drivers.os.list());

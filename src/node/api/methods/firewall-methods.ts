@@ -1,15 +1,43 @@
 /** API methods about security groups that need no job. */
 import * as z from 'zod';
+import type { Node } from '../../../config/model.ts';
 import { needs } from '../../access/bearer.ts';
+import type { Member } from '../../member-types.ts';
 import { ApiFailure } from '../api-server.ts';
 import { checkConnection } from '../firewall-check.ts';
-import type { FirewallCheck } from '../firewall-types.ts';
-import { clusterMethod } from '../method.ts';
+import type { FirewallCheck, FirewallStatus } from '../firewall-types.ts';
+import { clusterMethod, no_params } from '../method.ts';
 import { readState } from '../read-state.ts';
 
 const word = z.string().max(512);
+const ask_timeout_ms = 5_000;
+
+async function statusOf({ mesh, state }: Member, { name, member }: Node): Promise<FirewallStatus[number]> {
+  try {
+    const report = await mesh.call(
+      member,
+      'firewall.enforced',
+      { index: state.index },
+      { timeout_ms: ask_timeout_ms },
+    );
+    return { node: name, ...report };
+  } catch (error) {
+    return { node: name, problems: [`its filters are unknown: ${(error as Error).message}`], nics: null };
+  }
+}
 
 export const firewall_methods = {
+  'firewall.status': clusterMethod({
+    params: no_params,
+    access: needs('*', 'read', 'the status of security groups'),
+    async run(member): Promise<FirewallStatus> {
+      await readState(member, false);
+      const nodes = member.state.list('nodes').filter(({ offline }) => !offline);
+      return Promise.all(
+        nodes.sort((a, b) => a.name.localeCompare(b.name)).map((node) => statusOf(member, node)),
+      );
+    },
+  }),
   /** `from` and `to` are each an instance, `INSTANCE:NIC` or an address. */
   'firewall.check': clusterMethod({
     params: z.object({ from: word, to: word, protocol: word, port: z.int().optional() }),

@@ -1,5 +1,5 @@
 /** Routes for security groups. */
-import { firewall_check } from '../../api/firewall-types.ts';
+import { firewall_check, firewall_status } from '../../api/firewall-types.ts';
 import { HttpError } from '../../api/http-error.ts';
 import { firewall_fields } from '../../query/fields/firewall-fields.ts';
 import { listOf, rowOf } from '../answer-schema.ts';
@@ -44,6 +44,12 @@ export const firewall_resources: readonly Resource[] = [
     opcode: 'OP_FIREWALL_REMOVE',
     about: 'Removes a security group that is not in use',
   }),
+  typedRoute(
+    'GET /skein/v1/firewall/status',
+    'Returns the filters that each node enforces',
+    { result: firewall_status },
+    ({ signal }, _body, cluster) => cluster.call('firewall.status', {}, signal),
+  ),
   typedRoute(
     'GET /skein/v1/firewall-check',
     'Explains whether a connection is allowed, and by which rule',
