@@ -18,6 +18,7 @@ import { failoverCut } from './failover-cut.ts';
 import { failoverKill } from './failover-kill.ts';
 import type { Figure, Measurement } from './figure.ts';
 import { ganeti } from './ganeti.ts';
+import { guestNetworks } from './guest-networks.ts';
 import { headline_figures, headlineTable } from './headline.ts';
 import { idle } from './idle.ts';
 import { imageImport } from './image-import.ts';
@@ -65,6 +66,7 @@ const figures: readonly Figure[] = [
   backup,
   snapshot,
   nicRate,
+  guestNetworks,
 ];
 
 const help = `Usage: npm run bench -- [options]
