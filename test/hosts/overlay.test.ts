@@ -4,9 +4,12 @@ import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import test, { after, before } from 'node:test';
 import { host_network, type NetworkNamespace } from '../../src/drivers/network/namespace.ts';
+import { HostSetup } from '../../src/drivers/network/overlay/host-setup.ts';
 import { tunnel_device, tunnel_port } from '../../src/drivers/network/overlay/names.ts';
 import { OverlayService } from '../../src/drivers/network/overlay/overlay-service.ts';
 import { max_translated_connections } from '../../src/drivers/network/overlay/translation-rules.ts';
+import type { HostPlan } from '../../src/drivers/network/overlay/types.ts';
+import { NetworkProblems } from '../../src/drivers/network/problems.ts';
 import { service_mac } from '../../src/drivers/network/services/types.ts';
 import { inNamespaces } from '../../src/drivers/testing/in-namespace.ts';
 import { waitFor } from '../../src/drivers/testing/wait-for.ts';
@@ -54,6 +57,9 @@ function forgedFrame(tags: string): Buffer {
 }
 const write = (from: NetworkNamespace, to: string, input: Buffer): Promise<string> =>
   from.run(['socat', '-u', '-', to], { input });
+
+const stateful_firewall =
+  'table inet own { chain input { type filter hook input priority 0; policy drop; ct state established accept; }; }\n';
 
 await inNamespaces(import.meta.url, ['nft', 'conntrack', 'socat', 'ping'], () => {
   const lab = new OverlayLab();
@@ -260,9 +266,7 @@ await inNamespaces(import.meta.url, ['nft', 'conntrack', 'socat', 'ping'], () =>
     await ping(h2.net, '192.0.2.1');
     await ping(red2.net, red1.address);
     assert.doesNotMatch(await sh(h2.net, 'conntrack -L'), /192.0.2.1 |198.51.100.1 /);
-    await h2.net.nft(
-      'table inet own { chain input { type filter hook input priority 0; policy drop; ct state established accept; }; }\n',
-    );
+    await h2.net.nft(stateful_firewall);
     assert.equal(await h2.service.repair(), null);
     await ping(h2.net, '192.0.2.1');
     await sh(h2.net, 'nft delete table inet own');
@@ -399,6 +403,34 @@ await inNamespaces(import.meta.url, ['nft', 'conntrack', 'socat', 'ping'], () =>
     });
     await h2.service.apply(null);
     assert.equal(await sh(h2.net, 'cat /proc/sys/net/ipv4/conf/br0/forwarding'), '1');
+  });
+
+  test("an agent without a lease repairs the host by its predecessor's plan", async (t) => {
+    const problems = new NetworkProblems(() => undefined);
+    const newAgent = (plan: () => HostPlan | null): HostSetup => {
+      h2.restartAgent();
+      return new HostSetup({ marker: '/run/marker', service: h2.service, problems, plan });
+    };
+    const translation = { node_addresses: ['192.0.2.1', '192.0.2.2'], master_ip, forwards: [] };
+    await newAgent(() => ({ endpoint: '192.0.2.2', endpoints: ['192.0.2.2'], translation })).update();
+    await h2.net.nft(stateful_firewall);
+    await assert.rejects(sh(h2.net, 'ping -c1 -W0.2 192.0.2.1'));
+    const agent = newAgent(() => assert.fail('the state may be outdated'));
+    await agent.repair();
+    await ping(h2.net, '192.0.2.1');
+    await sh(h2.net, 'nft flush ruleset');
+    await agent.repair();
+    assert.match(await sh(h2.net, 'nft list tables'), /skein_tunnel/);
+    assert.match(problems.list().join(), /were restored$/);
+
+    await newAgent(() => null).update();
+    assert.equal(await sh(h2.net, 'nft list tables'), '');
+    // From now on, the host is not touched.
+    const { mock } = t.mock.method(h2.net, 'run');
+    const later = newAgent(() => null);
+    await later.repair();
+    await later.update();
+    assert.equal(mock.callCount(), 0);
   });
 
   test('nothing is left on the host, even if another agent set it up', async () => {

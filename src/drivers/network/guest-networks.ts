@@ -114,6 +114,11 @@ export class GuestNetworks {
     await this.#sites.repair();
   }
 
+  /** The part of {@link repair} that needs no current state. Outdated rules on the host could keep it from getting a lease. */
+  repairHost(): Promise<void> {
+    return this.#host.repair();
+  }
+
   enforced(): readonly EnforcedNic[] {
     return this.#nics.list().flatMap(({ instance_name, nic, applied }) => {
       const problem = this.problems.failure(tapName(nic.uuid));

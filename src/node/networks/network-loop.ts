@@ -87,7 +87,7 @@ export function startNetworkLoop(deps: NetworkLoopDeps, networks: GuestNetworks)
 
   async function repair(): Promise<void> {
     if (!is_following || networks.problems.hasFailures()) void update();
-    if (is_following) await networks.repair();
+    await (is_following ? networks.repair() : networks.repairHost());
     if (!is_stopped) cancel = env.after(repair_ms, () => void repair());
   }
 

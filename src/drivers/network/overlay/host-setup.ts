@@ -1,7 +1,9 @@
 /** Runs the {@link HostService}. A host that has never had a private network is not touched, and needs no nftables. */
 import { existsSync } from 'node:fs';
-import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { writeDurableJson } from '../../process/durable-file.ts';
 import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import type { NetworkProblems } from '../problems.ts';
@@ -10,7 +12,7 @@ import type { HostPlan, HostService } from './types.ts';
 const key = 'host';
 
 export interface HostSetupDeps {
-  /** This file exists while the host may have something that an agent must remove. */
+  /** This file holds the last plan, and exists while the host may have something that an agent must remove. */
   readonly marker: string;
   readonly service: HostService;
   readonly problems: NetworkProblems;
@@ -21,6 +23,8 @@ export class HostSetup {
   readonly #deps: HostSetupDeps;
   readonly #turns = createTurns();
   #is_marked: boolean;
+  /** The plan in the marker file. It is undefined until this agent has read or written that. */
+  #stored: HostPlan | null | undefined;
 
   constructor(deps: HostSetupDeps) {
     this.#deps = deps;
@@ -41,23 +45,33 @@ export class HostSetup {
       throw new DriverError('invalid', 'a node with a loopback address cannot use private networks');
   }
 
-  /** It never rejects. */
+  /** Until the first update, it keeps the previous agent's plan in force. It never rejects. */
   async repair(): Promise<void> {
     const text = await this.#turns
-      .take(key, () => this.#deps.service.repair())
+      .take(key, () => this.#repair())
       .catch((error: Error) => `cannot repair the host's rules for private networks: ${error.message}`);
     if (text !== null) this.#deps.problems.notice(text);
+  }
+
+  async #repair(): Promise<string | null> {
+    const { marker, service } = this.#deps;
+    if (this.#is_marked && this.#stored === undefined) {
+      this.#stored = JSON.parse(await readFile(marker, 'utf8')) as HostPlan;
+      await service.apply(this.#stored);
+    }
+    return service.repair();
   }
 
   async #apply(): Promise<void> {
     const { marker, service } = this.#deps;
     const plan = this.#deps.plan();
-    if (!this.#is_marked) {
-      if (plan === null) return;
+    if (plan === null && !this.#is_marked) return;
+    if (plan !== null && !isDeepStrictEqual(plan, this.#stored)) {
       await mkdir(dirname(marker), { recursive: true });
-      await writeFile(marker, '');
+      await writeDurableJson(marker, plan);
       this.#is_marked = true;
     }
+    this.#stored = plan;
     await service.apply(plan);
     if (plan !== null) return;
     await rm(marker, { force: true });
