@@ -6,7 +6,12 @@ import { GuestNetworks } from '../../drivers/network/guest-networks.ts';
 import { startNetworkLoop } from './network-loop.ts';
 
 function start(t) {
-  const networks = new GuestNetworks({ run_dir: '/nonexistent', modes: [], services: [], onWarning() {} });
+  const networks = new GuestNetworks({
+    run_dir: '/nonexistent',
+    modes: [],
+    services: [],
+    onWarning: () => undefined,
+  });
   const updates = t.mock.method(networks, 'updateFilters').mock;
   const world = { has_lease: false, networks, updates };
   const deps = {
