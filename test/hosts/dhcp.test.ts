@@ -4,7 +4,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { after, type TestContext, test } from 'node:test';
+import { after, before, type TestContext, test } from 'node:test';
 import { addressesOf } from '../../src/config/networks/pool.ts';
 import { createBridgedNetworkDriver } from '../../src/drivers/network/bridged.ts';
 import { DhcpService } from '../../src/drivers/network/dhcp/dhcp-service.ts';
@@ -83,6 +83,7 @@ class Network {
     this.#t = t;
     this.#host.follow({
       ...no_plans,
+      host: () => ({ endpoint: '192.0.2.1', endpoints: ['192.0.2.1'], translation: null }),
       network: () => this.plan,
       filter: ({ nic }) => strictFilter(nic, this.plan),
     });
@@ -165,6 +166,7 @@ const advertisedRoutes = (guest: DhcpGuest, wanted: RegExp): Promise<string> =>
 
 await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dhclient', 'dig', 'nft'], () => {
   isolateFiles();
+  before(() => host_network.batch('ip', ['address add 192.0.2.1/32 dev lo']));
   startUpstream('127.0.0.53', '192.0.2.53');
   startUpstream('127.0.0.54', '192.0.2.54');
 
@@ -243,7 +245,7 @@ await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dhclient', 'dig', 'n
 
   test('names are only text, and new members need no restart', async (t) => {
     const network = await new Network(t).start();
-    const before = await pids();
+    const earlier = await pids();
     const names = {
       ignore: 'ignore',
       infinite: 'infinite',
@@ -262,7 +264,7 @@ await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dhclient', 'dig', 'n
     const namesake = await network.addGuest('db.other');
     assert.equal((await namesake.lease4()).hostname, undefined);
     assert.equal(await namesake.dig(service_ipv4, 'db.internal', 'db.other.internal'), '10.1.0.9\n10.1.0.5');
-    assert.deepEqual(await pids(), before);
+    assert.deepEqual(await pids(), earlier);
   });
 
   test('an address that passes to another NIC is served at once, also by a new agent', async (t) => {
@@ -317,12 +319,12 @@ await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dhclient', 'dig', 'n
     const network = await new Network(t).start();
     const guest = await network.addGuest('web');
     const { site, plan } = network;
-    const before = await pids();
+    const earlier = await pids();
     const service = new DhcpService(keeper);
     await service.apply(site, plan, null);
     assert.equal(await service.repair(site, plan), null);
-    assert.deepEqual(await pids(), before);
-    for (const pid of before) {
+    assert.deepEqual(await pids(), earlier);
+    for (const pid of earlier) {
       assert.match(readFileSync(`/proc/${pid}/status`, 'utf8'), /Uid:(\t655\d\d){4}/);
       process.kill(pid, 'SIGKILL');
       assert.match(await waitUntil(() => service.repair(site, plan), 'the repair'), /was restarted/);
