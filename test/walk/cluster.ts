@@ -29,6 +29,7 @@ interface Rows {
   readonly snapshot: { instance: string; name: string; status: string; nodes: readonly string[] };
   readonly disk: { uuid: string; detached: boolean; dev_type: string; node: string | null };
   readonly image: { name: string };
+  readonly firewall: { allow: readonly string[] };
 }
 
 const fields: { readonly [K in keyof Rows]: readonly (keyof Rows[K] & string)[] } = {
@@ -40,6 +41,7 @@ const fields: { readonly [K in keyof Rows]: readonly (keyof Rows[K] & string)[] 
   snapshot: ['instance', 'name', 'status', 'nodes'],
   disk: ['uuid', 'detached', 'dev_type', 'node'],
   image: ['name'],
+  firewall: ['allow'],
 };
 
 /** What the cluster says that it has. */

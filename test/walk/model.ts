@@ -57,6 +57,8 @@ export class Model {
   /** By UUID. */
   readonly detached = new Map<string, Content>();
   readonly images = new Set<ImageName>();
+  /** The only rule of the only security group; null if there is no group. */
+  firewall_rule: string | null = null;
   readonly #most_instances: number;
 
   constructor(most_instances: number) {

@@ -18,6 +18,7 @@ const configuration: readonly QueryKind[] = [
   'group',
   'node',
   'network',
+  'firewall',
   'instance',
   'disk',
   'snapshot',

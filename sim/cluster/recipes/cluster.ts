@@ -11,7 +11,8 @@ const add_rack = recipe('GROUP_ADD', rack);
 const add_lan = recipe('NETWORK_ADD', { ...lan, network: '198.51.100.0/24' });
 const withRack = (frame?: Frame): Frame =>
   needing(({ state }) => state.list('groups').some(({ name }) => name === rack.group_name), add_rack, frame);
-const withLan = (frame?: Frame): Frame => needing(({ state }) => state.count('networks') > 0, add_lan, frame);
+const withLan = (frame?: Frame): Frame =>
+  needing(({ state }) => state.list('networks').some(({ vni }) => vni === undefined), add_lan, frame);
 
 const reading: readonly Recipe[] = [
   recipe('CLUSTER_QUERY'),

@@ -1,10 +1,16 @@
 /** Every opcode has a recipe or an exemption. table.test.ts checks that. */
 import { cluster_recipes } from './cluster.ts';
 import { data_recipes } from './data.ts';
+import { firewall_recipes } from './firewall.ts';
 import { instance_recipes } from './instances.ts';
 import type { Recipe } from './recipe.ts';
 
-export const recipes: readonly Recipe[] = [...data_recipes, ...instance_recipes, ...cluster_recipes];
+export const recipes: readonly Recipe[] = [
+  ...data_recipes,
+  ...instance_recipes,
+  ...cluster_recipes,
+  ...firewall_recipes,
+];
 
 /** Why an opcode has no recipe. */
 export const exemptions: Readonly<Record<string, string>> = {

@@ -7,7 +7,7 @@ import { templateOf } from '../disk-templates.ts';
 import { detachedInTheWay } from '../disks/apply-detached.ts';
 import { checkDrbdEnabled } from '../disks/apply-drbd.ts';
 import * as is from '../field-schemas.ts';
-import { checkInheritedParams, checkNicFilters } from '../firewall/check-filters.ts';
+import { checkFilterSupport, checkInheritedParams } from '../firewall/check-filters.ts';
 import { cluster_key, meta_key } from '../keys.ts';
 import {
   checkHypervisorLevels,
@@ -128,7 +128,7 @@ export const cluster_commands = {
       checkRateLevel([after], after.feature_level);
       if (changes.nicparams !== undefined) {
         checkInheritedParams(after.nicparams);
-        for (const instance of draft.values('instances')) checkNicFilters(draft, instance, after);
+        for (const instance of draft.values('instances')) checkFilterSupport(draft, instance, after);
       }
       for (const { name, forwards } of /^[\d.]+$/.test(after.master_ip) ? [] : draft.values('networks'))
         if (forwards)

@@ -18,6 +18,8 @@ export interface FilterView extends Pick<Draft, 'get' | 'cluster'> {
   values(table: 'groups'): Iterable<NodeGroup>;
 }
 
+type Guest = Pick<Instance, 'name' | 'hypervisor' | 'nics' | 'retired'>;
+
 const filtered_modes: readonly unknown[] = ['bridged', 'routed', overlay_mode];
 const needs_mode = 'security groups, source checks and DHCP need the mode bridged or routed';
 
@@ -53,24 +55,19 @@ function checkConnections(view: FilterView, network: Network, subject: string): 
   }
 }
 
-/** @param cluster the cluster as it will be after the command */
-export function checkNicFilters(
+/**
+ * Refuses a filter that the instance's hypervisor or the NIC's mode does not support.
+ * @param cluster the cluster as it will be after the command
+ */
+export function checkFilterSupport(
   view: FilterView,
-  instance: Pick<Instance, 'name' | 'hypervisor' | 'nics' | 'retired'>,
-  cluster: Pick<Cluster, 'nicparams' | 'feature_level'> = view.cluster(),
+  instance: Guest,
+  cluster: Pick<Cluster, 'nicparams'> = view.cluster(),
 ): void {
   const { name, hypervisor, nics } = instance;
   for (const [index, held] of heldNics(instance).entries()) {
     // A running guest keeps a changed NIC's former link, but gets its new filter at once.
     const nic = nics.find(({ uuid }) => uuid === held.uuid) ?? held;
-    refuseOverlayMode(nic.nicparams);
-    if (namesFilters(nic.nicparams)) {
-      checkLevel('filtering the traffic of a NIC', cluster.feature_level);
-      const stored = refuseRangeError(() => parseFilterParams(nic.nicparams));
-      if (!sameData(stored, onlyFilters(nic.nicparams)))
-        refuse('invalid', `the filter parameters of NIC ${index} must be spelled ${shown(stored)}`);
-      needSecurityGroups(view, ownGroups(nic));
-    }
     const network = networkOfNic(view, held);
     if (!needsFilter(nic, network)) continue;
     if (hypervisorHas(hypervisor, 'network') && !hypervisorHas(hypervisor, 'filter'))
@@ -89,9 +86,24 @@ export function checkNicFilters(
   }
 }
 
+/** Checks an instance whose NICs are new or have changed. */
+export function checkNicFilters(view: FilterView, instance: Guest): void {
+  for (const [index, nic] of instance.nics.entries()) {
+    refuseOverlayMode(nic.nicparams);
+    if (namesFilters(nic.nicparams)) {
+      checkLevel('filtering the traffic of a NIC', view.cluster().feature_level);
+      const stored = refuseRangeError(() => parseFilterParams(nic.nicparams));
+      if (!sameData(stored, onlyFilters(nic.nicparams)))
+        refuse('invalid', `the filter parameters of NIC ${index} must be spelled ${shown(stored)}`);
+      needSecurityGroups(view, ownGroups(nic));
+    }
+  }
+  checkFilterSupport(view, instance);
+}
+
 /** Checks a network and its instances after the network or one of its connections was written to the draft. */
 export function checkNetworkFilters(draft: Draft, network: Network): void {
-  needSecurityGroups(draft, network.firewall ?? []);
   if (needsFilter({ nicparams: {} }, network)) checkConnections(draft, network, `network ${network.name}`);
-  for (const instance of draft.find('instances', `network ${network.uuid}`)) checkNicFilters(draft, instance);
+  for (const instance of draft.find('instances', `network ${network.uuid}`))
+    checkFilterSupport(draft, instance);
 }

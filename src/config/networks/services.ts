@@ -1,5 +1,6 @@
 /** The service fields of a network: their stored form, their defaults, and how they must fit together. */
 
+import { needSecurityGroups } from '../firewall/check-filters.ts';
 import type { Network, NodeGroup, Params } from '../model.ts';
 import { checkShape } from '../store/check-shape.ts';
 import type { Draft } from '../store/draft.ts';
@@ -80,6 +81,7 @@ export function withStoredServices(draft: Draft, given: Network): Network {
 }
 
 export function checkServices(draft: Draft, network: Network): void {
+  needSecurityGroups(draft, network.firewall ?? []);
   if ((network.nat || network.forwards) && (network.vni === undefined || network.network === null))
     refuse('invalid', 'NAT and port forwards need a private network (--overlay) with an IPv4 subnet');
   if (network.vni === undefined) return;

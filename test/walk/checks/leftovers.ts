@@ -14,6 +14,7 @@ export function checkInventory({ model, view }: Walk): void {
     'the snapshots',
   );
   assert.deepEqual(names(view.image), [...model.images].sort(), 'the images');
+  assert.equal(view.firewall[0]?.allow.join() ?? null, model.firewall_rule, 'the security group');
 }
 
 function belongsToDisk({ view }: Walk, { kind, name, node }: Volume): boolean {

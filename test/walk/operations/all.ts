@@ -4,6 +4,7 @@ import { busy_outage } from './busy-outage.ts';
 import { deferred } from './deferred.ts';
 import { disks } from './disks.ts';
 import { exports } from './exports.ts';
+import { firewall } from './firewall.ts';
 import { instances } from './instances.ts';
 import { moves } from './moves.ts';
 import { nodes } from './nodes.ts';
@@ -20,5 +21,6 @@ export const operations: readonly Operation[] = [
   ...snapshots,
   ...backups,
   ...exports,
+  firewall,
   busy_outage,
 ];

@@ -1,0 +1,121 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { forwardText } from '../../../config/networks/forwards.ts';
+import { addressesOf } from '../../../config/networks/pool.ts';
+import {
+  clusterSet,
+  connect,
+  groupAdd,
+  master_ip,
+  networkAdd,
+} from '../../../config/testing/guest-networks.ts';
+import { createFakeWorld } from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
+
+function start() {
+  const world = createFakeWorld();
+  world.addInstance('web', { template: 'file' });
+  for (const command of [
+    clusterSet({ master_ip }),
+    groupAdd('web', ['in tcp 80']),
+    networkAdd('lan'),
+    connect('lan'),
+  ])
+    world.apply(command);
+  lead(world, 1);
+  const run = async (id: string, params: object) =>
+    String(await runOp(world, { OP_ID: `OP_${id}`, ...params }));
+  return {
+    world,
+    run,
+    changeNic: (verb: string, fields: object) =>
+      run('INSTANCE_SET_PARAMS', { instance_name: 'web', nics: [[verb, -1, fields]] }),
+    lastNic: (name = 'web') => world.state.find('instances', `name ${name}`)[0]!.nics.at(-1)!,
+    lastLog: () => JSON.stringify(world.state.list('jobs').at(-1)!.ops[0]!.log),
+  };
+}
+
+test('rules are added, removed in any spelling, and replaced, but not by a dry run', async () => {
+  const { world, run } = start();
+  const modify = (params: object) => run('FIREWALL_SET_PARAMS', { firewall_name: 'web', ...params });
+  const allowed = () => world.state.get('security_groups', 'web')?.allow;
+  await modify({ add_allow: ['in icmp', 'IN ICMP'], remove_allow: ['in 6 80 from any'] });
+  await modify({ allow: [], dry_run: true });
+  assert.deepEqual(allowed(), ['in icmp']);
+  assert.match(await modify({ remove_drop: ['in icmp'] }), /has no drop rule/);
+  assert.match(await modify({ drop: ['in any from group:db'], dry_run: true }), /no security group/);
+  await modify({ allow: [] });
+  assert.deepEqual(allowed(), []);
+});
+
+test('a filter changes without hotplug, and survives other changes of its NIC', async () => {
+  const { world, changeNic, lastNic } = start();
+  await changeNic('add', {});
+  const before = world.calls.length;
+  await changeNic('modify', { firewall: 'web', source_check: 'no' });
+  assert.match(await changeNic('modify', { mode: 'user', firewall: 'web' }), /need the mode bridged/);
+  assert.deepEqual(
+    world.calls.slice(before).map(({ verb }) => verb),
+    ['node.check', 'instance.may-plug'],
+  );
+  for (const fields of [{ mac: 'generate' }, { network: 'lan' }, { rate_in: 'default' }])
+    await changeNic('modify', fields);
+  assert.deepEqual(
+    [lastNic().network, lastNic().nicparams],
+    ['lan', { firewall: 'web', source_check: false }],
+  );
+  await changeNic('modify', { firewall: 'none', source_check: 'default' });
+  assert.deepEqual(lastNic().nicparams, {});
+});
+
+test('a host that cannot filter stops the change of a NIC or of its network', async () => {
+  const { world, run, changeNic } = start();
+  await changeNic('add', { network: 'lan' });
+  for (const node of world.nodes.values()) node.problems = ['nft is missing'];
+  assert.match(await changeNic('modify', { firewall: 'web' }), /nft is missing/);
+  assert.match(JSON.stringify(world.calls.at(-1)), /"filtered":true/);
+  assert.match(await run('NETWORK_SET_PARAMS', { network_name: 'lan', skein_dhcp: true }), /nft is missing/);
+  assert.match(JSON.stringify(world.calls.at(-1)), /"dhcp":true/);
+});
+
+test('a NIC without an address causes a warning, whichever change makes that matter', async () => {
+  const { run, changeNic, lastLog } = start();
+  await changeNic('add', { network: 'lan', firewall: 'web' });
+  assert.doesNotMatch(lastLog(), /no recorded/);
+  await run('FIREWALL_ADD', { firewall_name: 'db', allow: ['in any from group:web'] });
+  assert.match(lastLog(), /group:web do not match it/);
+  await run('NETWORK_SET_PARAMS', { network_name: 'lan', skein_source_check: true });
+  assert.match(lastLog(), /source checks drop/);
+  await changeNic('add', { network: 'lan', firewall: 'web' });
+  assert.match(lastLog(), /source checks drop.*group:web/);
+});
+
+test('a private network gives addresses by itself, conflicts with nothing, and forwards to an instance', async () => {
+  const { world, run, changeNic, lastNic } = start();
+  const inner = { network_name: 'inner' };
+  // The nodes have the first addresses of this subnet.
+  await run('NETWORK_ADD', { ...inner, network: '10.0.0.0/24', network6: 'fd00::/64', skein_overlay: true });
+  for (const [fields, addresses] of [
+    [{ network: 'inner' }, ['10.0.0.2', 'fd00::2']],
+    [{ network: 'inner', ip: null }, []],
+    [{ ip: '10.0.0.77' }, ['10.0.0.77']],
+    [{ network: 'lan' }, []],
+  ] as const) {
+    await changeNic('add', fields);
+    assert.deepEqual(addressesOf(lastNic()), addresses);
+  }
+  for (const [params, expected] of [
+    [{ skein_add_forwards: ['tcp:8080:web:80'] }, 'tcp:8080:10.0.0.2:80'],
+    [{ skein_forwards: ['udp:53:10.0.0.2:53'] }, 'udp:53:10.0.0.2:53'],
+    [{ skein_remove_forwards: ['udp:53'] }, ''],
+  ] as const) {
+    await run('NETWORK_SET_PARAMS', { ...inner, ...params });
+    assert.equal(
+      world.state
+        .list('networks')
+        .flatMap(({ forwards = [] }) => forwards.map(forwardText))
+        .join(),
+      expected,
+    );
+  }
+});
