@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
 import { type FakeAgent, runCli, startFakeAgent } from '../testing/fake-agent.ts';
 import { resetFakeCluster } from '../testing/fake-rows.ts';
+import { instanceInfoLines } from './instance/instance-info.ts';
 
 let agent: FakeAgent;
 before(async () => {
@@ -73,4 +74,13 @@ test('check prints the verdict with its reasons, or JSON', async () => {
     port: 22,
   });
   assert.deepEqual(JSON.parse((await run(line, '--json')).out), answer);
+});
+
+test('instance info shows the filter under its NIC', () => {
+  const row = {
+    'nic.macs': ['aa:00:00:00:00:01'],
+    'nic.firewalls': [['admin', 'web']],
+    'nic.source_checks': [true],
+  };
+  assert.match(instanceInfoLines(row).join(''), /NIC 0:.*Security groups: +admin, web +Source check: +yes/);
 });

@@ -53,7 +53,8 @@ function listOrNone(texts: readonly string[]): readonly string[] {
 
 function readMtu(text: string): number {
   if (text === 'default' || text === 'none') return 0;
-  if (!/^\d+$/.test(text)) throw usageError(`--mtu: invalid number "${text}"`, '--mtu 1450 or --mtu default');
+  if (!/^\d+$/.test(text) || Number(text) < 1_280 || Number(text) > 65_000)
+    throw usageError(`--mtu: "${text}" is not a number from 1280 to 65000`, '--mtu 1450 or --mtu default');
   return Number(text);
 }
 

@@ -102,10 +102,6 @@ function disks(row: Row): readonly Fact[] {
         joined([size(mib), of('modes') === 'ro' ? 'read-only' : '', labelled('name', of('names'))]),
       ],
       ['  Path', of('paths')],
-      ['  Security groups', joined(list(of('firewalls')))],
-      ['  Source check', of('source_checks') ? 'yes' : null],
-      ['  Extra sources', joined(list(of('extra_sources')))],
-      ['  Connection limit', list(of('firewalls')).length > 0 ? of('max_connections') : null],
       ['  UUID', of('uuids')],
       ['  Parameters', assignments(own)],
       ['  Inherited', assignments(inherited)],
@@ -134,6 +130,10 @@ function nics(row: Row): readonly Fact[] {
       ['  Network', of('networks.names')],
       ['  Addresses', String(of('addresses') ?? '').replaceAll('+', ', ')],
       ['  Rate limits', joined([labelled('in', of('rates_in')), labelled('out', of('rates_out'))])],
+      ['  Security groups', joined(list(of('firewalls')))],
+      ['  Source check', of('source_checks') ? 'yes' : null],
+      ['  Extra sources', joined(list(of('extra_sources')))],
+      ['  Connection limit', list(of('firewalls')).length > 0 ? of('max_connections') : null],
       ['  UUID', of('uuids')],
     ];
   });

@@ -1,7 +1,7 @@
 /** Explains from the configuration what happens to a new connection. It cannot know of routers or of a guest's own firewall. */
 
 import { cluster_key } from '../keys.ts';
-import { canonical } from '../networks/addresses.ts';
+import { contains, parseRange } from '../networks/addresses.ts';
 import { forwardText } from '../networks/forwards.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { addressEndpoint, type Endpoint } from './endpoints.ts';
@@ -64,11 +64,19 @@ function filterSteps(
   return [{ at, allowed, rule, reason: `${label} ${why}` }];
 }
 
-function isHostAddress(state: TableReader, address: string | null): boolean {
-  const of_nodes = state.list('nodes').flatMap(({ primary_ip, secondary_ip }) => [primary_ip, secondary_ip]);
-  return [state.get('cluster', cluster_key)?.master_ip, ...of_nodes].some(
-    (ip) => ip && canonical(ip) === address,
-  );
+const special_prefixes = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3'];
+
+/** Why NAT never reaches the address, or undefined. Only the hosts know the addresses of storage servers. */
+function whyBlocked(state: TableReader, address: string): string | undefined {
+  const { master_ip = '', nat_blocked = [] } = state.get('cluster', cluster_key) ?? {};
+  const blocked = {
+    'the nodes': state.list('nodes').flatMap(({ primary_ip, secondary_ip }) => [primary_ip, secondary_ip]),
+    'the master IP': [master_ip],
+    'the addresses in the cluster parameter nat_blocked': nat_blocked,
+    'loopback, link-local or multicast addresses': special_prefixes,
+  };
+  const covers = (text: string): boolean => contains(parseRange(text), parseRange(address)!);
+  return Object.entries(blocked).find(([, ranges]) => ranges.some(covers))?.[0];
 }
 
 /** What lies between the two filters, and what of the connection it rewrites. */
@@ -85,13 +93,8 @@ function leavePrivate(
   const subject = `the private network ${network!.name}`;
   if (!network!.nat) return { step: networkStep(false, `${subject} has no NAT`) };
   if (family === 'IPv6') return { step: networkStep(false, `${subject} has NAT only for IPv4`) };
-  if (isHostAddress(state, destination) || /^(0|127|169\.254|22[4-9]|2[3-5]\d)\./.test(destination ?? ''))
-    return {
-      step: networkStep(
-        false,
-        `${subject} never reaches the nodes, the master IP, or link-local and other special addresses`,
-      ),
-    };
+  const blocked = destination && whyBlocked(state, destination);
+  if (blocked) return { step: networkStep(false, `${subject} never reaches ${blocked}`) };
   const source = state.get('nodes', guest?.instance.owner.node ?? '')?.primary_ip;
   const reason = `NAT gives it an address of its host${source ? `, normally ${source}` : ''}, but never lets it reach a storage server`;
   return { step: networkStep(true, reason), ...(source && { source }) };

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
+  clusterSet,
   forwardAdd,
   groupAdd,
   guestAdd,
@@ -15,6 +16,7 @@ const state = level4With(
   groupAdd('admin', [], ['out tcp 25', 'out udp']),
   groupAdd('web', ['in tcp 80', 'in tcp 22 from group:admin', 'in 58']),
   overlayAdd('inner', { network6: 'fd00::/64', nat: true, dhcp: true }),
+  clusterSet({ nat_blocked: ['172.16.0.0/12'] }),
   overlayAdd('twin'),
   guestAdd('client', nic({ firewall: 'admin' }, 'inner', '10.10.0.2', 'fd00::2')),
   guestAdd(
@@ -44,6 +46,7 @@ test('each shared address family gets a verdict with its reason', () => {
     ['client 2001:db8::1 tcp 80', [false], /only for IPv4/],
     ['client 10.10.0.1 udp 53', [true], /name server/],
     [`client ${master_ip} tcp 8080`, [false], /never reaches/],
+    ['client 172.16.0.1 icmp', [false], /nat_blocked/],
     ['stranger web:1 tcp 80', [false], /isolated/],
     ['stranger 198.51.100.9 tcp 80', [false], /has no NAT/],
     ['198.51.100.9 10.10.0.3 tcp 80', [false], /isolated/],

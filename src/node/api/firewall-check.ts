@@ -34,6 +34,8 @@ function readEnd(state: StateView, text: string): NamedEnd {
 /** @throws RangeError with a message for the user */
 export function checkConnection(state: StateView, question: Question): FirewallCheck {
   const { port = 0 } = question;
+  if (!question.from || !question.to || !question.protocol)
+    throw new RangeError('from, to and protocol are required');
   const protocol = parseProtocol(question.protocol);
   if (protocol === 'any') throw new RangeError('a connection has one protocol, such as tcp, udp or icmp');
   if (hasPorts(protocol) && (port < 1 || port > 65_535))

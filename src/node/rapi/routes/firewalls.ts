@@ -1,6 +1,5 @@
 /** Routes for security groups. */
 import { firewall_check, firewall_status } from '../../api/firewall-types.ts';
-import { HttpError } from '../../api/http-error.ts';
 import { firewall_fields } from '../../query/fields/firewall-fields.ts';
 import { listOf, rowOf } from '../answer-schema.ts';
 import type { RapiRequest } from '../request.ts';
@@ -55,11 +54,7 @@ export const firewall_resources: readonly Resource[] = [
     'Explains whether a connection is allowed, and by which rule',
     { query: check_args, result: firewall_check },
     ({ query, signal }, _body, cluster) => {
-      const [from, to, protocol, port] = check_args.map((name) => query.all(name)[0]);
-      if (!from || !to || !protocol)
-        throw new HttpError(400, 'The parameters from, to and protocol are required');
-      if (port && !/^\d{1,5}$/.test(port))
-        throw new HttpError(400, 'Invalid port: expected a number from 1 to 65535');
+      const [from = '', to = '', protocol = '', port] = check_args.map((name) => query.all(name)[0]);
       return cluster.call(
         'firewall.check',
         { from, to, protocol, ...(port && { port: Number(port) }) },
