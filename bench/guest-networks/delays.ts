@@ -1,4 +1,6 @@
 /** How soon the pings of two Linux guests on a private network follow a new rule and a migration. */
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { Lab } from '../../cli/lab/lab.ts';
 import { cliOk } from '../../test/cluster/support.ts';
 import { consoleLog, runInGuest } from '../../test/cluster/support-guest.ts';
@@ -17,9 +19,20 @@ const guests = [
 const skein = (lab: Lab, line: string, ...more: string[]): Promise<string> =>
   cliOk(lab, 'n1', [...line.split(' '), ...more]);
 
-/** The sequence numbers of the answers that a guest has printed on a node. */
-const answers = (lab: Lab, node: string, guest: string): readonly number[] =>
-  [...consoleLog(lab, node, guest).matchAll(/seq=(\d+) /g)].map(([, number]) => Number(number));
+/** The sequence numbers of the answers in a console's log. */
+const answersIn = (log: string): readonly number[] =>
+  [...log.matchAll(/seq=(\d+) /g)].map(([, number]) => Number(number));
+
+/** Returns the last answer on the source. Its log is opened first, because the migration deletes it. */
+async function migrate(lab: Lab, source: string, target: string): Promise<number> {
+  const log = await open(join(lab.node(source).run_dir, 'kvm/two/console.log'));
+  try {
+    await skein(lab, `instance migrate -f -n ${target} two`);
+    return answersIn(await log.readFile('latin1')).at(-1)!;
+  } finally {
+    await log.close();
+  }
+}
 
 async function startGuests(lab: Lab): Promise<void> {
   await settled(lab);
@@ -35,11 +48,11 @@ async function startGuests(lab: Lab): Promise<void> {
     );
 }
 
-/** Each run of `ping` is a new connection for the filter. It outlives the console's session. */
+/** Each run of `ping` is a new connection for the filter. Unlike ttyS0, /dev/console stays open after a logout. */
 async function restartPings(lab: Lab): Promise<void> {
   await Promise.all(
     guests.map(({ name, peer }) => {
-      const ping = `setsid sh -c 'echo $$ >/ping; exec ping -i ${ping_ms / 1_000} ${peer}' </dev/null >/dev/ttyS0 2>&1`;
+      const ping = `setsid sh -c 'echo $$ >/ping; exec ping -i ${ping_ms / 1_000} ${peer}' </dev/null >/dev/console 2>&1`;
       return runInGuest(
         lab,
         'n1',
@@ -55,7 +68,8 @@ async function measureRules(context: BenchContext, lab: Lab): Promise<void> {
     kind: 'below',
     value: 1_000,
   });
-  const counts = (): number[] => guests.map(({ node, name }) => answers(lab, node, name).length);
+  const counts = (): number[] =>
+    guests.map(({ node, name }) => answersIn(consoleLog(lab, node, name)).length);
   for (let round = 0; round < context.trials; round += 1) {
     context.signal.throwIfAborted();
     if (round > 0) await skein(lab, 'firewall modify pings --remove-allow', 'in icmp');
@@ -85,11 +99,9 @@ async function measureMoves(context: BenchContext, lab: Lab): Promise<void> {
   let [source, target] = ['n2', 'n3'];
   for (let round = 0; round < context.trials; round += 1) {
     context.signal.throwIfAborted();
-    await skein(lab, `instance migrate -f -n ${target} two`);
-    const last = answers(lab, source, 'two').at(-1)!;
+    const last = await migrate(lab, source, target);
     const since = await until('answers after the migration', timeout_ms, 50, () => {
-      const all = answers(lab, target, 'two');
-      const later = all.slice(all.findLastIndex((number) => number <= last) + 1);
+      const later = answersIn(consoleLog(lab, target, 'two'));
       return later.length >= 25 ? later : null;
     });
     series.add((Math.max(...since) - last - new Set(since).size) * ping_ms);
