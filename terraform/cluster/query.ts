@@ -1,4 +1,4 @@
-/** Reads one object. A node answers a query only after it has caught up with the leader, so the answer is never stale. */
+/** Reads objects. A node answers a query only after it has caught up with the leader, so the answer is never stale. */
 
 import type { Session } from './session.ts';
 
@@ -13,6 +13,19 @@ interface Answer {
 
 const unknown_field = 1;
 
+export async function queryRows<Row>(
+  session: Session,
+  kind: string,
+  fields: readonly (keyof Row & string)[],
+  qfilter: readonly string[] | null = null,
+): Promise<Row[]> {
+  const body = { fields, qfilter };
+  const { data } = await session.request<Answer>('PUT', `/2/query/${kind}?native=1`, body);
+  const unknown = fields.find((_, at) => data[0]?.[at]?.[0] === unknown_field);
+  if (unknown) throw new Error(`the node does not know the ${kind} field ${unknown}; upgrade Skein on it`);
+  return data.map((cells) => Object.fromEntries(fields.map((name, at) => [name, cells[at]![1]])) as Row);
+}
+
 /** Resolves with null if the object does not exist, or if the token may not read it. */
 export async function queryRow<Row>(
   session: Session,
@@ -20,11 +33,7 @@ export async function queryRow<Row>(
   fields: readonly (keyof Row & string)[],
   { field, value }: Key,
 ): Promise<Row | null> {
-  const body = { fields, qfilter: ['==', field, value] };
-  const { data } = await session.request<Answer>('PUT', `/2/query/${kind}?native=1`, body);
-  const unknown = fields.find((_, at) => data[0]?.[at]?.[0] === unknown_field);
-  if (unknown) throw new Error(`the node does not know the ${kind} field ${unknown}; upgrade Skein on it`);
-  const rows = data.map((cells) => Object.fromEntries(fields.map((name, at) => [name, cells[at]![1]])));
+  const rows = await queryRows<Record<string, unknown>>(session, kind, fields, ['==', field, value]);
   // The filter also matches web1.example.org for web1.
   return (rows.find((row) => row[field] === value) as Row | undefined) ?? null;
 }

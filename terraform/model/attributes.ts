@@ -17,6 +17,8 @@ export interface Attribute {
   readonly output?: true;
   /** The cluster chooses it again when this other attribute changes. */
   readonly follows?: string;
+  /** A change of this field of a block does not affect what `follows` the blocks. */
+  readonly unfollowed?: true;
   /** It tells how the object was created, so a refresh does not change it. */
   readonly origin?: true;
   /** A change replaces the object. */

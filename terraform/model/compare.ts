@@ -30,6 +30,11 @@ function planBlock(fields: Attributes, prior: unknown, block: Values): Values {
   return planValues(fields, before ?? null, block);
 }
 
+function followedPart({ fields }: Attribute, value: unknown): unknown {
+  if (!fields || !Array.isArray(value)) return value;
+  return value.map((block) => mapValues(fields, ({ unfollowed }, key) => (unfollowed ? null : block?.[key])));
+}
+
 /** The values that the object will have after the apply. */
 export function planValues(attributes: Attributes, prior: Values | null, config: Values): Values {
   function plan(attribute: Attribute, key: string): unknown {
@@ -39,7 +44,12 @@ export function planValues(attributes: Attributes, prior: Values | null, config:
     if (fields) return blocksIn(given).map((block) => block && planBlock(fields, before, block));
     if (given !== null) return isSame(attribute, before, given) ? before : given;
     if (!chosen && !output) return attribute.default ?? null;
-    const stays = !follows || isDeepStrictEqual(prior?.[follows], plan(attributes[follows]!, follows));
+    if (!follows) return before;
+    const other = attributes[follows]!;
+    const stays = isDeepStrictEqual(
+      followedPart(other, prior?.[follows]),
+      followedPart(other, plan(other, follows)),
+    );
     return stays ? before : undefined;
   }
   return mapValues(attributes, plan);

@@ -7,9 +7,12 @@ import { reservedRanges } from '../../src/config/networks/pool.ts';
 import { JobFailed } from '../cluster/jobs.ts';
 import { queryRow } from '../cluster/query.ts';
 import { needRight } from '../cluster/session.ts';
-import { blocks, integer, set, text, type Values } from '../model/attributes.ts';
+import { blocks, flag, integer, set, text, type Values } from '../model/attributes.ts';
 import { changedEntries, isEmpty } from '../model/compare.ts';
+import { refuseLostFilter } from './lost-filter.ts';
+import { initialServices, ownGateway, service_attributes, serviceChanges } from './network-services.ts';
 import { byJobs, type Named, type Resource, tagChanges } from './resource.ts';
+import { withoutNewGroups } from './security-group.ts';
 
 type Addresses = Readonly<
   Record<'network' | 'gateway' | 'network6' | 'gateway6' | 'mac_prefix', string | null>
@@ -17,6 +20,8 @@ type Addresses = Readonly<
 type Network = Named &
   Addresses & {
     readonly reserved: readonly string[] | undefined;
+    readonly overlay: boolean;
+    readonly firewall?: readonly string[];
     readonly tags: readonly string[];
     readonly group: readonly Values[];
   };
@@ -59,9 +64,22 @@ function connectionChanges(
   ];
 }
 
+function connectionsOf({ name, overlay, group }: Network): readonly Values[] {
+  if (overlay && group.length > 0)
+    throw new Error(
+      `${name} is a private network, which is connected to all node groups; remove its group blocks`,
+    );
+  return group;
+}
+
 function update(present: Network, wanted: Network): OpInput[] {
   const network_name = present.id;
-  const settings = changedEntries(settingsOf(present), settingsOf(wanted), 'none');
+  const settings = {
+    // The automatic gateway of a private network must move with its subnet.
+    ...(present.network6 !== wanted.network6 && { gateway6: wanted.gateway6 ?? 'none' }),
+    ...changedEntries(settingsOf(present), settingsOf(wanted), 'none'),
+    ...serviceChanges(present, wanted),
+  };
   const [before, after] = [rangesOf(present.reserved), rangesOf(wanted.reserved)];
   const add_reserved_ips = without(after, before).map(rangeText);
   const remove_reserved_ips = without(before, after).map(rangeText);
@@ -74,7 +92,7 @@ function update(present: Network, wanted: Network): OpInput[] {
       add_reserved_ips,
       remove_reserved_ips,
     });
-  ops.push(...connectionChanges(network_name, present.group, wanted.group));
+  ops.push(...connectionChanges(network_name, present.group, connectionsOf(wanted)));
   ops.push(...tagChanges('network', network_name, present.tags, wanted.tags));
   if (wanted.name !== present.name)
     ops.push({ OP_ID: 'OP_NETWORK_RENAME', network_name, new_name: wanted.name });
@@ -88,6 +106,8 @@ const actions = byJobs<Network>({
       network_name: wanted.name,
       network: wanted.network,
       ...settingsOf(wanted),
+      ...serviceChanges(initialServices(wanted.overlay), wanted),
+      ...(wanted.overlay && { skein_overlay: true }),
       add_reserved_ips: wanted.reserved,
       tags: wanted.tags,
     },
@@ -109,12 +129,17 @@ export const network: Resource<Network> = {
     id: text('The UUID.', { output: true }),
     name: text('The name of the network.', { required: true }),
     network: text('The IPv4 subnet, such as `192.0.2.0/24`.', { replaces: true }),
-    gateway: text('The IPv4 gateway.'),
+    gateway: text('The IPv4 gateway. In a private network, the default is the first address.'),
     network6: text('The IPv6 subnet.'),
     gateway6: text('The IPv6 gateway.'),
     mac_prefix: text('The first three bytes of new MAC addresses.'),
     reserved: set('Addresses and ranges (`FIRST-LAST`) that no instance gets.', { chosen: true }),
     tags: set('Its tags.', { default: [] }),
+    overlay: flag('Makes it a private network, which needs no `group` blocks.', {
+      default: false,
+      replaces: true,
+    }),
+    ...service_attributes,
     group: blocks('A connection to a node group. It cannot change while instances use it.', {
       name: text('The name of the node group.', { required: true }),
       mode: text('`bridged`, `openvswitch` or `routed`.', { default: 'bridged' }),
@@ -123,10 +148,11 @@ export const network: Resource<Network> = {
     }),
   },
   status: { free_count: integer('The number of free IPv4 addresses.') },
-  async read(session, key) {
+  async read(session, key, with_status) {
     const settings = ['name', 'network', 'gateway', 'network6', 'gateway6', 'mac_prefix', 'tags'];
     const fields = [...settings, 'uuid', 'reserved_ranges', 'reserved_ranges6', 'group_list', 'free_count'];
-    const row = await queryRow<Row>(session, 'network', fields, key);
+    const services = ['overlay', ...Object.keys(service_attributes)];
+    const row = await queryRow<Row>(session, 'network', [...fields, ...services], key);
     if (row === null) return null;
     const automatic = reservedRanges({ ...row, reserved: [] });
     return {
@@ -136,14 +162,29 @@ export const network: Resource<Network> = {
         rangeText,
       ),
       group: row.group_list.map(([name, mode, link, vlan]) => ({ name, mode, link, vlan })),
+      dns_domain: row['dns_domain'] ?? '',
+      mtu: row['mtu'] ?? 0,
+      // What a private network gets by itself must not show in a plan. The data source has it.
+      ...(row['overlay'] === true &&
+        !with_status && {
+          group: [],
+          gateway: ownGateway(row.network, row.gateway),
+          gateway6: ownGateway(row.network6, row.gateway6),
+        }),
     };
   },
   ...actions,
   async checkCreate(context, wanted) {
+    const { session } = context;
+    const replaced = await network.read(session, { field: 'name', value: wanted.name });
+    const source_check = wanted.overlay || wanted['source_check'];
+    if (replaced) refuseLostFilter(`network ${wanted.name}`, replaced, { ...wanted, source_check });
     // A dry run cannot connect a network that does not exist yet.
-    if (wanted.group.length > 0) needRight(context.session, 'cluster', 'modify', wanted.name);
-    await actions.checkCreate(context, { ...wanted, group: [] });
+    if (connectionsOf(wanted).length > 0) needRight(session, 'cluster', 'modify', wanted.name);
+    await actions.checkCreate(context, { ...withoutNewGroups(session, wanted), group: [] });
   },
+  checkUpdate: (context, present, wanted) =>
+    actions.checkUpdate(context, present, withoutNewGroups(context.session, wanted)),
   async checkRemove({ session }, { name, group }) {
     if (group.length > 0) needRight(session, 'cluster', 'modify', name);
     needRight(session, 'network', 'remove', name);

@@ -5,10 +5,20 @@ import { backup_schedule } from './backup-schedule.ts';
 import { image } from './image.ts';
 import { instance } from './instance/instance.ts';
 import { network } from './network.ts';
+import { port_forward } from './port-forward.ts';
 import type { Resource } from './resource.ts';
+import { security_group } from './security-group.ts';
 import { token } from './token.ts';
 
-export const resources: readonly Resource[] = [instance, image, network, backup_schedule, token];
+export const resources: readonly Resource[] = [
+  instance,
+  image,
+  network,
+  port_forward,
+  security_group,
+  backup_schedule,
+  token,
+];
 
 function asOutputs(attributes: Attributes): Attributes {
   const readable = Object.fromEntries(Object.entries(attributes).filter(([, each]) => !each.unreadable));

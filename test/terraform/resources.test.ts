@@ -1,10 +1,10 @@
-/** OpenTofu manages images, networks, backup schedules and tokens. */
+/** OpenTofu manages images, networks, security groups, port forwards, backup schedules and tokens. */
 import assert from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { addToken, createWorkspace } from '../../terraform/testing/workspace.ts';
-import { rows, withLab } from '../cluster/support.ts';
+import { cliOk, rows, withLab } from '../cluster/support.ts';
 import { assertFields, assertNoChanges, converge, declare, imageFile, skein } from './support.ts';
 
 test('each resource is created, imported, read as a data source, changed and destroyed', async (t) => {
@@ -96,4 +96,123 @@ test('each resource is created, imported, read as a data source, changed and des
   assert.match(await first.tofu('destroy', '-auto-approve'), /5 destroyed/);
   for (const kind of ['image', 'network', 'backup schedule', 'token'])
     assert.doesNotMatch(await skein(lab, `${kind} list`), /^(base|dmz|nightly|ci) /m);
+});
+
+test('security groups, a private network, a guest and a port forward are managed together', async (t) => {
+  const lab = await withLab(t, { nodes: 1 });
+  if (!lab.master_ip) return t.skip('needs network namespaces');
+  const [first, second] = [await createWorkspace(lab), await createWorkspace(lab)];
+  const ref = (path: string): string => `\${skein_${path}}`;
+  const admin = ref('security_group.admin.name');
+  const admin_block =
+    'resource "skein_security_group" "admin" {\n name = "admin"\n lifecycle { create_before_destroy = true }\n}\n';
+  const plain_nic = { name: 'eth0', network: ref('network.it.name') };
+  const plain_network = { name: 'private', network: '10.10.0.0/24', network6: 'fd00:10::/64', overlay: true };
+  const services = { dhcp: true, nat: true, dns_servers: ['10.10.0.53'], dns_domain: 'shop.test' };
+  const filter = {
+    firewall: [ref('security_group.it.name')],
+    source_check: false,
+    extra_sources: ['FD00:0::9', '10.10.0.99'],
+    max_connections: 1000,
+  };
+  const all = {
+    security_group: {
+      name: 'web',
+      allow: ['IN tcp 443, 80', `in 6 22 from group:${admin}`],
+      drop: ['out tcp 25'],
+    },
+    network: { ...plain_network, ...services, firewall: [admin] },
+    instance: { name: 'vm', memory_mib: 64, nic: [{ ...plain_nic, ...filter }] },
+    port_forward: {
+      name: 'tcp:8080',
+      network: plain_nic.network,
+      address: ref('instance.it.addresses[0]'),
+      target_port: 80,
+    },
+  };
+  const withNic = (more: object) => ({
+    ...all,
+    instance: { ...all.instance, nic: [{ ...plain_nic, ...more }] },
+  });
+  first.write(admin_block);
+  declare(first, all);
+  assert.match(await converge(first), /5 added/);
+  const forwards = ['tcp:8080:10.10.0.2:80'];
+  await assertFields(lab, 'network', 'private', {
+    ...services,
+    firewall: ['admin'],
+    source_check: true,
+    mtu: 1450,
+    forwards,
+  });
+  await assertFields(lab, 'instance', 'vm', {
+    custom_nicparams: [{ ...filter, firewall: 'web', extra_sources: '10.10.0.99+fd00::9' }],
+  });
+
+  await t.test('an import changes nothing, whatever the spelling of the rules', async () => {
+    declare(second, all);
+    const imports = Object.entries(all).map(
+      ([type, { name }]) => `import {\n to = skein_${type}.it\n id = "${name}"\n}`,
+    );
+    second.write(`${admin_block}${imports.join('\n')}
+      import {\n to = skein_security_group.admin\n id = "admin"\n}
+      data "skein_network" "it" { name = "private" }
+      data "skein_security_group" "it" { name = "web" }
+      output "seen" { value = "\${data.skein_network.it.gateway} \${data.skein_security_group.it.instances[0]}" }`);
+    assert.match(
+      await second.tofu('plan'),
+      /5 to import, 0 to add, 0 to change, 0 to destroy.*"10.10.0.1 vm"/s,
+    );
+  });
+
+  await t.test('a configuration that leaves the filters out does not remove them', async () => {
+    declare(first, { ...withNic({}), network: plain_network });
+    await assertNoChanges(first);
+    const lost = /NIC eth0 of vm has firewall = \["web"\]/;
+    await assert.rejects(first.tofu('plan', '-replace=skein_instance.it'), lost);
+    await assert.rejects(first.tofu('plan', '-replace=skein_network.it'), /network private has firewall/);
+    declare(first, withNic({ name: 'eth1' }));
+    await assert.rejects(first.tofu('plan'), lost);
+  });
+
+  await t.test('the plan reports mistakes, and rules that were added by hand', async () => {
+    declare(first, withNic({ firewall: ['wbe'] }));
+    await assert.rejects(first.tofu('plan'), /no security group "wbe"/);
+    declare(first, { ...all, security_group: { name: 'web', allow: ['in tcp 99999'] } });
+    await assert.rejects(first.tofu('plan'), /invalid rule "in tcp 99999"/);
+    declare(first, all);
+    await cliOk(lab, 'n1', ['firewall', 'modify', 'web', '--allow', 'in udp 69']);
+    await assert.rejects(assertNoChanges(first), /- "in udp 69"/);
+  });
+
+  await t.test('a replaced guest gets its port forward again', async () => {
+    declare(first, all);
+    await first.tofu('apply', '-auto-approve', '-replace=skein_instance.it');
+    await assertFields(lab, 'network', 'private', { forwards });
+  });
+
+  await t.test('settings change in place, while a group is removed', async () => {
+    const changed = { firewall: [], nat: false, dns_servers: [], mtu: 1400, network6: 'fd00:11::/64' };
+    first.write('');
+    declare(first, {
+      ...withNic({ ...filter, source_check: 'default', extra_sources: [], max_connections: 0 }),
+      security_group: { name: 'web', allow: ['in icmp'] },
+      network: { ...plain_network, ...changed, dns_domain: '' },
+      port_forward: { ...all.port_forward, target_port: 81 },
+    });
+    assert.match(await converge(first), /0 added, 4 changed, 1 destroyed/);
+    await assertFields(lab, 'firewall', 'web', { allow: ['in icmp'], drop: [] });
+    await assertFields(lab, 'instance', 'vm', { custom_nicparams: [{ firewall: 'web' }] });
+    await assertFields(lab, 'network', 'private', {
+      ...changed,
+      dhcp: true,
+      dns_domain: null,
+      gateway6: 'fd00:11::1',
+      forwards: ['tcp:8080:10.10.0.2:81'],
+    });
+  });
+
+  assert.match(await first.tofu('destroy', '-auto-approve'), /4 destroyed/);
+  for (const kind of ['firewall', 'network', 'instance'] as const)
+    assert.deepEqual(await rows(lab, 'n1', kind), []);
 });

@@ -11,10 +11,12 @@ import {
   text,
   type Values,
 } from '../../model/attributes.ts';
+import { type Filter, filter_attributes } from './filters.ts';
 
 export type Device = Readonly<{ name: string; previous_name: string | null }>;
 export type Disk = Device & Readonly<{ size_mib: number }>;
 export type Nic = Device &
+  Filter &
   Readonly<Record<'network' | 'ip' | 'mac' | 'mode' | 'link' | 'vlan', string | null | undefined>>;
 
 /** A device in the cluster. One without a name goes by its position, as in `disk0`. */
@@ -110,6 +112,7 @@ export const attributes: Attributes = {
     mode: text('The mode of a NIC without a network.'),
     link: text('The bridge, switch or routing table of a NIC without a network.'),
     vlan: text('The VLAN of a NIC without a network.'),
+    ...filter_attributes,
   }),
   addresses: list('The IP addresses of all NICs.', { output: true, follows: 'nic' }),
   cloud_init: flag(

@@ -4,10 +4,12 @@ import { namesAllowed } from '../../../src/config/access/api-token.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import { dryRun, type JobFailed } from '../../cluster/jobs.ts';
 import { type Context, inTurn, type Session } from '../../cluster/session.ts';
+import { withoutNewGroups } from '../security-group.ts';
 import type { Instance } from './attributes.ts';
-import { diskChanges } from './devices.ts';
+import { diskChanges, refuseLostFilters } from './devices.ts';
 import { dryCreation } from './dry-creation.ts';
 import { changes, creation, hasCloudInitData } from './opcodes.ts';
+import { readInstance } from './read.ts';
 
 const lacksCapacity = (failure: JobFailed | null): boolean => failure?.code === 'insufficient_resources';
 
@@ -30,8 +32,9 @@ function report(context: Context, failure: JobFailed | null): void {
   reportCapacity(context, failure.message);
 }
 
-/** Leaves out the images and networks that the same apply has yet to create or change. */
-function withoutPending({ pending }: Session, wanted: Instance, present?: Instance): Instance {
+/** Leaves out the images, networks and security groups that the same apply has yet to create or change. */
+function withoutPending(session: Session, wanted: Instance, present?: Instance): Instance {
+  const { pending } = session;
   const existing = (name: string | null = null) => (pending.has(`skein_image/${name}`) ? null : name);
   const awaits_network = wanted.nic.some(({ network }) => pending.has(`skein_network/${network}`));
   return {
@@ -39,7 +42,7 @@ function withoutPending({ pending }: Session, wanted: Instance, present?: Instan
     image: existing(wanted.image),
     iso: existing(wanted.iso),
     second_iso: existing(wanted.second_iso),
-    nic: awaits_network ? (present?.nic ?? []) : wanted.nic,
+    nic: awaits_network ? (present?.nic ?? []) : wanted.nic.map((nic) => withoutNewGroups(session, nic)),
   };
 }
 
@@ -66,8 +69,11 @@ async function checkSuccessor(context: Context, wanted: Instance): Promise<void>
 export async function checkCreate(context: Context, wanted: Instance): Promise<void> {
   const { session } = context;
   const checked = withoutPending(session, wanted);
-  if (session.managed.has(`skein_instance/${wanted.name}`))
+  if (session.managed.has(`skein_instance/${wanted.name}`)) {
+    const present = await readInstance(session, { field: 'name', value: wanted.name });
+    if (present) refuseLostFilters(present as Instance, wanted);
     return inTurn(session, () => checkSuccessor(context, checked));
+  }
   const failure = await dryCreation(context, creation(checked));
   if (lacksNics(checked, failure))
     return context.warn(`${wanted.name} could not be checked without NICs: ${failure?.message}`);
@@ -83,6 +89,7 @@ function mayBeResolved(ops: readonly OpInput[], { op, code }: JobFailed): boolea
 }
 
 export async function checkUpdate(context: Context, present: Instance, wanted: Instance): Promise<void> {
+  refuseLostFilters(present, wanted);
   if (!wanted.cloud_init && hasCloudInitData(wanted))
     context.warn(`${wanted.name} needs cloud_init = true to get its SSH keys, user data and name servers`);
   // Terraform shows the blocks by position, so its own plan may seem to delete another disk.

@@ -2,7 +2,9 @@
 
 import type { Values } from '../../model/attributes.ts';
 import { changedEntries, isEmpty } from '../../model/compare.ts';
+import { refuseLostFilter } from '../lost-filter.ts';
 import type { Device, Disk, Instance, Nic, Slot } from './attributes.ts';
+import { filterChanges } from './filters.ts';
 
 export type DeviceChange = readonly [verb: 'add' | 'modify' | 'remove', which: string | -1, fields: Values];
 
@@ -27,6 +29,9 @@ function pairsOf<T extends Device>(
   }));
 }
 
+const unpaired = <T>(pairs: readonly Pair<T>[], wanted: readonly T[]): T[] =>
+  wanted.filter((each) => !pairs.some(({ after }) => after === each));
+
 function changesOf<T extends Device>(
   pairs: readonly Pair<T>[],
   wanted: readonly T[],
@@ -41,7 +46,7 @@ function changesOf<T extends Device>(
     const fields = { ...changed(before, after), ...(needs_name && { name: after.name }) };
     return isEmpty(fields) ? [] : [['modify', slot.uuid, fields]];
   });
-  const fresh = wanted.filter((each) => !pairs.some(({ after }) => after === each));
+  const fresh = unpaired(pairs, wanted);
   return [...changes, ...fresh.map((each): DeviceChange => ['add', -1, added(each)])];
 }
 
@@ -78,7 +83,11 @@ const addressOf = ({ network, ip }: Nic): string | null => ip ?? (network ? 'poo
 
 export function newNic(nic: Nic): Values {
   const { name, network, mac } = nic;
-  return changedEntries({}, { name, network, mac, ip: addressOf(nic), ...linkOf(nic) }, null);
+  return changedEntries(
+    {},
+    { name, network, mac, ip: addressOf(nic), ...linkOf(nic), ...filterChanges({}, nic) },
+    null,
+  );
 }
 
 function changedNic(before: Nic, after: Nic): Values {
@@ -95,5 +104,17 @@ function changedNic(before: Nic, after: Nic): Values {
 }
 
 export function nicChanges(present: Instance, wanted: Instance): DeviceChange[] {
-  return changesOf(pairsOf(present.slots.nic, present.nic, wanted.nic), wanted.nic, newNic, changedNic);
+  const pairs = pairsOf(present.slots.nic, present.nic, wanted.nic);
+  return changesOf(pairs, wanted.nic, newNic, (before, after) => ({
+    ...changedNic(before, after),
+    ...filterChanges(before, after),
+  }));
+}
+
+/** @throws Error if a NIC with a filter gives way to a new one whose block does not mention the filter */
+export function refuseLostFilters(present: Instance, wanted: Instance): void {
+  const pairs = pairsOf(present.slots.nic, present.nic, wanted.nic);
+  for (const { before, after } of pairs)
+    for (const successor of after ? [after] : unpaired(pairs, wanted.nic))
+      refuseLostFilter(`NIC ${before.name} of ${present.name}`, before, successor);
 }

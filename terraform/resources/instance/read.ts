@@ -15,6 +15,7 @@ import type { Session } from '../../cluster/session.ts';
 import { mapValues, type Values } from '../../model/attributes.ts';
 import type { Named } from '../resource.ts';
 import { drain_tag, isRuleTag, rule_prefix, type Slot } from './attributes.ts';
+import { readFilter } from './filters.ts';
 
 const texts = ['uuid', 'name', 'description', 'os', 'admin_state', 'disk_template', 'hypervisor'] as const;
 const place = ['pnode', 'pnode.group', 'addresses'] as const;
@@ -48,6 +49,7 @@ function devicesOf(row: Row): Values {
     disk: slots.disk.map(({ name }, at) => ({ name, size_mib: row['disk.sizes'][at] })),
     nic: slots.nic.map(({ name }, at) => ({
       ...mapValues(row.custom_nicparams[at] as Params, (value) => String(value) || null),
+      ...readFilter(row.custom_nicparams[at] as Params),
       name,
       network: row['nic.networks.names'][at],
       ip: row['nic.addresses'][at],
