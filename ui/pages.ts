@@ -1,6 +1,7 @@
 /** The table of pages. The first path that matches is shown, and each page's code is loaded on demand. */
 
 import type { ComponentType } from 'preact';
+import { right_kinds } from '../src/config/access/api-token.ts';
 import { hasRights, type Right, session } from './api/session.ts';
 import type { IconName } from './components/icon.tsx';
 import type { PageProps } from './shell/router.ts';
@@ -18,6 +19,7 @@ export interface PageEntry {
   load(): Promise<ComponentType<PageProps>>;
 }
 
+const read_all = right_kinds.map((kind): Right => `${kind}:read:*`);
 const read_plans: readonly Right[] = ['node:read:*', 'instance:read:*'];
 
 export const pages: readonly PageEntry[] = [
@@ -61,6 +63,19 @@ export const pages: readonly PageEntry[] = [
     rights: ['network:read'],
     nav: 'network',
     load: () => import('./networks/networks-page.tsx').then((m) => m.NetworksPage),
+  },
+  {
+    path: '/security-groups',
+    title: 'Security groups',
+    rights: read_all,
+    nav: 'shield',
+    load: () => import('./firewall/firewall-page.tsx').then((m) => m.FirewallPage),
+  },
+  {
+    path: '/security-groups/:tab',
+    title: 'Security groups',
+    rights: read_all,
+    load: () => import('./firewall/firewall-page.tsx').then((m) => m.FirewallPage),
   },
   {
     path: '/images',

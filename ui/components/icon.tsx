@@ -7,6 +7,7 @@ const paths = {
   node: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01',
   storage: 'M5 6a7 3 0 1 0 14 0A7 3 0 1 0 5 6v12a7 3 0 0 0 14 0V6M5 12a7 3 0 0 0 14 0',
   network: 'M9 3h6v5H9zM3 16h6v5H3zM15 16h6v5h-6zM12 8v4M6 16v-4h12v4',
+  shield: 'M12 3l8 3v6c0 4-3 7.5-8 9-5-1.5-8-5-8-9V6z',
   image: `${circle}M10 12a2 2 0 1 0 4 0 2 2 0 1 0-4 0`,
   backup: 'M3 4h18v5H3zM5 9v11h14V9M10 13h4',
   job: 'M4 6l1.5 1.5L8 5M4 13l1.5 1.5L8 12M12 6h8M12 13h8M12 19h8M5 19h2',

@@ -5,7 +5,7 @@ import { cloud_init_params, os_image_param, os_iso_param } from '../../src/confi
 import { type Action, keyValues, positional, sizeArgument } from '../actions/action.ts';
 import { user_data_option } from '../instances/settings/cloud-init.ts';
 import type { MachineParams } from '../instances/settings/machine.ts';
-import { nicParams } from '../instances/settings/nic-settings.ts';
+import { type FilterSettings, nicParams } from '../instances/settings/nic-settings.ts';
 
 export type SourceKind = 'image' | 'iso' | 'os';
 
@@ -26,6 +26,7 @@ export interface NewInstance {
   /** Empty for the default link, and null for no network interface. */
   readonly network: string | null;
   readonly ip?: string;
+  readonly filter?: FilterSettings;
   readonly ssh_keys: readonly string[];
   readonly dns?: string;
   readonly user_data?: string;
@@ -83,10 +84,10 @@ function machinePart({ kind, tablet, windows, machine = {} }: NewInstance): Part
   ];
 }
 
-function networkPart({ network, ip = '' }: NewInstance): Part {
+function networkPart({ network, ip = '', filter }: NewInstance): Part {
   if (network === null) return [['--no-nics'], { nics: [] }];
-  const nic = nicParams(network, { ip });
-  return [network || ip ? ['--net', `0:${keyValues(nic)}`] : [], { nics: [nic] }];
+  const nic = nicParams(network, { ip, ...filter });
+  return [Object.keys(nic).length > 0 ? ['--net', `0:${keyValues(nic)}`] : [], { nics: [nic] }];
 }
 
 function nodePart({ node, secondary }: NewInstance): Part {

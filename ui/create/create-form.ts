@@ -9,6 +9,7 @@ import { mib } from '../format.ts';
 import { parseCount, parseWords, sshKeysOf } from '../instances/form-values.ts';
 import { userDataOf } from '../instances/settings/cloud-init.ts';
 import { keysProblem, newCloudInitForm, secretsProblem } from '../instances/settings/cloud-init-fields.tsx';
+import { newFilterForm, readFilter } from '../instances/settings/filter-fields.tsx';
 import { type Machine, machineChanges, machineOf } from '../instances/settings/machine.ts';
 import { newMachineForm, readMachine } from '../instances/settings/machine-fields.tsx';
 import { nameProblem, readName } from '../instances/settings/name-field.tsx';
@@ -37,6 +38,7 @@ export const newForm = (kind: SourceKind, source: string, choices: InstanceChoic
   secondary: signal(''),
   network: signal(''),
   ip: signal(''),
+  filter: newFilterForm(),
   cloud_init: newCloudInitForm(),
   machine: newMachineForm(machineOf(choices.boot)),
   tags: signal(''),
@@ -77,6 +79,7 @@ export function readForm(props: SectionProps): NewInstance | null {
     secondary: node && isReplicated(template) ? form.secondary.value : '',
     network: form.network.value === no_network ? null : form.network.value,
     ip: parseWords(form.ip.value).join('+'),
+    filter: readFilter(form.filter),
     ssh_keys: sshKeysOf(cloud_init.ssh_keys.value),
     dns: parseWords(cloud_init.dns.value).join(),
     user_data: userDataOf(cloud_init.user_data.value, cloud_init.password.value),

@@ -11,6 +11,7 @@ import { Card, Page } from '../components/page.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
 import { useChoices } from '../instances/choices.ts';
 import { DnsField, KeysField, SecretFields } from '../instances/settings/cloud-init-fields.tsx';
+import { FilterFields } from '../instances/settings/filter-fields.tsx';
 import { MachineFields } from '../instances/settings/machine-fields.tsx';
 import { NameField } from '../instances/settings/name-field.tsx';
 import { href, navigate, search_params } from '../shell/router.ts';
@@ -20,6 +21,7 @@ import {
   type Form,
   maySetMachine,
   newForm,
+  no_network,
   readForm,
   type SectionProps,
 } from './create-form.ts';
@@ -159,6 +161,11 @@ function CreateForm({ choices }: { readonly choices: InstanceChoices }) {
           <Identity {...props} />
           <Source {...props} />
           <Resources {...props} />
+          {may('cluster', 'modify') && form.network.value !== no_network && (
+            <Card title="Firewall">
+              <FilterFields form={form.filter} />
+            </Card>
+          )}
           {form.kind.value === 'image' && <CloudInit {...props} />}
           {maySetMachine(choices) && <MachineCard {...props} />}
         </FormErrorsContext.Provider>

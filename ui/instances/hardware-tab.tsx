@@ -174,6 +174,16 @@ function Nics({ instance, editable }: Props) {
             title: 'IP address',
             cell: ({ index }) => instance['nic.addresses'][index]?.replaceAll('+', ', ') ?? unknown_value,
           },
+          {
+            title: 'Security groups',
+            wide: true,
+            cell: ({ index }) => instance['nic.firewalls'][index]?.join(', ') || 'None',
+          },
+          {
+            title: 'Source check',
+            wide: true,
+            cell: ({ index }) => (instance['nic.source_checks'][index] ? 'On' : 'Off'),
+          },
           { title: 'MAC address', wide: true, cell: ({ mac }) => <span class="mono">{mac}</span> },
           { title: '', cell: (nic) => editable && buttons(nic) },
         ]}

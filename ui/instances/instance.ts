@@ -51,6 +51,9 @@ export interface Instance extends InstanceRow {
   readonly 'nic.links': PerDevice;
   readonly 'nic.modes': PerDevice;
   readonly 'nic.networks.names': PerDevice;
+  /** These two include what a NIC gets from its network. */
+  readonly 'nic.firewalls': readonly (readonly string[])[];
+  readonly 'nic.source_checks': readonly boolean[];
 }
 
 export const instance_fields = [
@@ -69,6 +72,7 @@ export const instance_fields = [
   ...(['be/minmem', 'custom_hvparams', 'osparams', 'disk.uuids', 'disk.names', 'disk.modes'] as const),
   ...(['hvparams', 'custom_nicparams', 'nic.addresses', 'osparams_private'] as const),
   ...(['nic.uuids', 'nic.macs', 'nic.ips', 'nic.links', 'nic.modes', 'nic.networks.names'] as const),
+  ...(['nic.firewalls', 'nic.source_checks'] as const),
 ];
 
 export const isRunning = ({ status }: InstanceRow): boolean => ['running', 'ERROR_up'].includes(status);

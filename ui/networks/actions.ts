@@ -1,5 +1,6 @@
 /** The actions on networks. Pure. */
 import type { Action } from '../actions/action.ts';
+import { no_services, type Services, serviceChanges } from './services.ts';
 
 export interface NewNetwork {
   readonly name: string;
@@ -9,23 +10,38 @@ export interface NewNetwork {
   readonly gateway6: string;
   /** Addresses and ranges, separated by commas. */
   readonly reserved: string;
+  readonly overlay?: boolean;
+  readonly services?: Services;
 }
 
-export function addNetwork({ name, reserved, ...addresses }: NewNetwork, connection?: Connection): Action {
+export function addNetwork(form: NewNetwork, connection?: Connection): Action {
+  const { name, reserved, overlay = false, services, ...addresses } = form;
+  const defaults = { ...no_services, source_check: overlay };
+  const changes = serviceChanges(defaults, services ?? defaults);
   const connect = connection && connectNetwork(name, connection);
   const given = Object.entries(addresses).filter(([, value]) => value !== '');
   const ranges = reserved.split(/[\s,]+/).filter(Boolean);
   const options = given.flatMap(([key, value]) => [`--${key}`, value]);
-  const op = { OP_ID: 'OP_NETWORK_ADD', network_name: name, ...Object.fromEntries(given) };
+  const op = {
+    OP_ID: 'OP_NETWORK_ADD',
+    network_name: name,
+    ...Object.fromEntries(given),
+    ...changes.params,
+    ...(overlay && { skein_overlay: true }),
+  };
   return {
-    title: 'Add a network',
+    title: overlay ? 'Add a private network' : 'Add a network',
     verb: 'Add',
-    text: 'Skein assigns addresses from a network to the NICs in it. Instances can use it in the node groups that it is connected to.',
+    text: overlay
+      ? 'A private network connects guests on all nodes, and needs no bridge or VLAN.'
+      : 'Skein assigns addresses from a network to the NICs in it. Instances can use it in the node groups that it is connected to.',
     commands: [
       [
         'network',
         'add',
+        ...(overlay ? ['--overlay'] : []),
         ...options,
+        ...changes.options,
         ...(ranges.length > 0 ? ['--add-reserved-ips', ranges.join()] : []),
         name,
       ],
@@ -80,3 +96,33 @@ export function removeNetwork(name: string, groups: readonly string[]): Action {
     ],
   };
 }
+
+const modify = (
+  network_name: string,
+  options: readonly string[],
+  params: object,
+): Pick<Action, 'commands' | 'jobs'> => ({
+  commands: [['network', 'modify', ...options, network_name]],
+  jobs: options.length > 0 ? [[{ OP_ID: 'OP_NETWORK_SET_PARAMS', network_name, ...params }]] : [],
+});
+
+/** It has no job if nothing differs. */
+export function editNetwork(name: string, before: Services, after: Services): Action {
+  const { options, params } = serviceChanges(before, after);
+  return { title: `Edit ${name}`, verb: 'Save', ...modify(name, options, params) };
+}
+
+/** @param forward such as `tcp:8080:web1:80` */
+export const addForward = (name: string, forward: string): Action => ({
+  title: `Forward a port to ${name}`,
+  verb: 'Add',
+  text: 'Connections to this port of the master IP go to the target. If it has security groups, they must allow the target port.',
+  ...modify(name, ['--add-forward', forward], { skein_add_forwards: [forward] }),
+});
+
+export const removeForward = (name: string, forward: string): Action => ({
+  title: `Remove a port forward of ${name}`,
+  verb: 'Remove',
+  text: 'The target can no longer be reached through this port of the master IP.',
+  ...modify(name, ['--remove-forward', forward], { skein_remove_forwards: [forward] }),
+});

@@ -2,12 +2,16 @@ import { useSignal } from '@preact/signals';
 import { ActionDialog } from '../actions/action-dialog.tsx';
 import { may } from '../api/session.ts';
 import { CheckField, SelectField, TextField } from '../components/fields.tsx';
-import { addNetwork, connectNetwork } from './actions.ts';
+import { addNetwork, connectNetwork, editNetwork } from './actions.ts';
+import { useServices } from './service-fields.tsx';
+import { no_services, type Services } from './services.ts';
 
 type Groups = { readonly groups: readonly string[] };
 
-export function AddNetworkDialog({ groups }: Groups) {
-  const can_connect = may('cluster', 'modify') && groups.length > 0;
+const private_services: Services = { ...no_services, source_check: true, dhcp: true };
+
+export function AddNetworkDialog({ groups, overlay }: Groups & { readonly overlay: boolean }) {
+  const can_connect = !overlay && may('cluster', 'modify') && groups.length > 0;
   const connect = useSignal(can_connect);
   const { connection, fields } = useConnection(groups);
   const [name, reserved] = [useSignal(''), useSignal('')];
@@ -17,19 +21,39 @@ export function AddNetworkDialog({ groups }: Groups) {
     ...{ name: name.value.trim(), network: network.value.trim(), gateway: gateway.value.trim() },
     ...{ network6: network6.value.trim(), gateway6: gateway6.value.trim(), reserved: reserved.value },
   };
+  const more = useServices(overlay ? private_services : no_services, overlay);
+  const no_gateway = overlay ? 'The first address' : 'Optional';
   return (
     <ActionDialog
-      action={addNetwork(given, connect.value ? connection : undefined)}
-      incomplete={(connect.value && !connection.link) || !given.name || !(given.network || given.network6)}
+      action={addNetwork(
+        { ...given, overlay, services: more.services },
+        connect.value ? connection : undefined,
+      )}
+      incomplete={
+        !more.is_valid ||
+        (connect.value && !connection.link) ||
+        !given.name ||
+        !(given.network || given.network6)
+      }
     >
       <TextField label="Name" value={name} param={['network_name', /already exists|network name/]} required />
       <div class="grid narrow">
-        <TextField label="IPv4 subnet" value={network} param="network" placeholder="192.0.2.0/24" />
-        <TextField label="IPv4 gateway" value={gateway} param="gateway" placeholder="Optional" />
+        <TextField
+          label="IPv4 subnet"
+          value={network}
+          param="network"
+          placeholder={overlay ? '10.10.0.0/24' : '192.0.2.0/24'}
+        />
+        <TextField label="IPv4 gateway" value={gateway} param="gateway" placeholder={no_gateway} />
       </div>
       <div class="grid narrow">
-        <TextField label="IPv6 subnet" value={network6} param="network6" placeholder="2001:db8::/64" />
-        <TextField label="IPv6 gateway" value={gateway6} param="gateway6" placeholder="Optional" />
+        <TextField
+          label="IPv6 subnet"
+          value={network6}
+          param="network6"
+          placeholder={overlay ? 'fd00:10::/64' : '2001:db8::/64'}
+        />
+        <TextField label="IPv6 gateway" value={gateway6} param="gateway6" placeholder={no_gateway} />
       </div>
       <TextField
         label="Reserved addresses"
@@ -40,6 +64,13 @@ export function AddNetworkDialog({ groups }: Groups) {
       />
       {can_connect && <CheckField label="Connect it to a node group" value={connect} />}
       {connect.value && fields}
+      {overlay && more.fields}
+      {!overlay && may('cluster', 'modify') && (
+        <details>
+          <summary>DHCP, filters and MTU</summary>
+          <div class="stack">{more.fields}</div>
+        </details>
+      )}
     </ActionDialog>
   );
 }
@@ -78,6 +109,22 @@ export function ConnectDialog({ name, groups }: Groups & { readonly name: string
   const { connection, fields } = useConnection(groups);
   return (
     <ActionDialog action={connectNetwork(name, connection)} incomplete={!connection.link}>
+      {fields}
+    </ActionDialog>
+  );
+}
+
+interface EditProps {
+  readonly name: string;
+  readonly before: Services;
+  readonly can_nat: boolean;
+}
+
+export function EditNetworkDialog({ name, before, can_nat }: EditProps) {
+  const { services, is_valid, fields } = useServices(before, can_nat);
+  const action = editNetwork(name, before, services);
+  return (
+    <ActionDialog action={action} incomplete={!is_valid || action.jobs.length === 0}>
       {fields}
     </ActionDialog>
   );

@@ -1,6 +1,6 @@
 /** The form that adds or edits a network interface. */
 import { type Signal, useSignal } from '@preact/signals';
-import { useLayoutEffect } from 'preact/hooks';
+import { useLayoutEffect, useMemo } from 'preact/hooks';
 import { ActionDialog } from '../../actions/action-dialog.tsx';
 import { may } from '../../api/session.ts';
 import { SelectField, TextField } from '../../components/fields.tsx';
@@ -8,6 +8,7 @@ import { networkOptions, useChoices } from '../choices.ts';
 import { parseWords } from '../form-values.ts';
 import { addNicAction, editNicAction } from '../hardware-actions.ts';
 import type { Instance } from '../instance.ts';
+import { FilterFields, newFilterForm, readFilter } from './filter-fields.tsx';
 import { blank_nic, type NicSettings, nicChanges } from './nic-settings.ts';
 
 export function AddressField({
@@ -40,6 +41,7 @@ function settingsOf(instance: Instance, index: number): NicSettings {
     mac: instance['nic.macs'][index]!,
     link,
     vlan: String(vlan),
+    ...readFilter(newFilterForm(instance.custom_nicparams[index])),
   };
 }
 
@@ -48,6 +50,10 @@ export function NicDialog({ instance, index }: { readonly instance: Instance; re
   const before = index === undefined ? blank_nic : settingsOf(instance, index);
   const [network, ip] = [useSignal(before.network), useSignal('')];
   const [mac, link, vlan] = [useSignal(before.mac), useSignal(before.link), useSignal(before.vlan)];
+  const filter = useMemo(
+    () => newFilterForm(index === undefined ? {} : instance.custom_nicparams[index]),
+    [],
+  );
   useLayoutEffect(() => {
     ip.value = network.value === before.network ? before.ip.replaceAll('+', ' ') : '';
   }, [network.value]);
@@ -57,6 +63,7 @@ export function NicDialog({ instance, index }: { readonly instance: Instance; re
     mac: mac.value.trim(),
     link: link.value.trim(),
     vlan: vlan.value.trim(),
+    ...readFilter(filter),
   };
   const changes = nicChanges(before, after);
   const action =
@@ -83,6 +90,7 @@ export function NicDialog({ instance, index }: { readonly instance: Instance; re
       {is_admin && (
         <TextField label="MAC address" value={mac} placeholder="A new address" param={/\bmac\b/i} />
       )}
+      {is_admin && <FilterFields form={filter} />}
     </ActionDialog>
   );
 }

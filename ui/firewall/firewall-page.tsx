@@ -1,0 +1,35 @@
+import { may } from '../api/session.ts';
+import { Button } from '../components/button.tsx';
+import { openDialog } from '../components/dialog.tsx';
+import { Page } from '../components/page.tsx';
+import { Tabs } from '../components/tabs.tsx';
+import { href, type PageProps } from '../shell/router.ts';
+import { ConnectionCheck } from './connection-check.tsx';
+import { Enforcement } from './enforcement.tsx';
+import { GroupDialog } from './group-dialog.tsx';
+import { GroupList } from './group-list.tsx';
+
+const tabs = [
+  { id: 'groups', label: 'Groups', Content: GroupList },
+  { id: 'check', label: 'Check a connection', Content: ConnectionCheck },
+  { id: 'status', label: 'Status', Content: Enforcement },
+];
+
+export function FirewallPage({ params }: PageProps) {
+  const { id, Content } = tabs.find((tab) => tab.id === params['tab']) ?? tabs[0]!;
+  const add = may('cluster', 'modify') && (
+    <Button kind="primary" icon="plus" onClick={() => openDialog(<GroupDialog />)}>
+      Add a security group
+    </Button>
+  );
+  return (
+    <Page title="Security groups" actions={add}>
+      <Tabs
+        label="Security groups"
+        current={id}
+        tabs={tabs.map((tab) => ({ ...tab, href: href('security-groups', tab.id) }))}
+      />
+      <Content />
+    </Page>
+  );
+}

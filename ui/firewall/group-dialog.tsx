@@ -1,0 +1,42 @@
+import { useSignal } from '@preact/signals';
+import { ActionDialog } from '../actions/action-dialog.tsx';
+import { TextArea, TextField } from '../components/fields.tsx';
+import { addSecurityGroup, editSecurityGroup, type GroupSettings, readRules } from './actions.ts';
+
+/** Without `group`, it adds one. */
+export function GroupDialog({ group }: { readonly group?: GroupSettings }) {
+  const [name, description] = [useSignal(group?.name ?? ''), useSignal(group?.description ?? '')];
+  const allow = useSignal(group?.allow.join('\n') ?? '');
+  const drop = useSignal(group?.drop.join('\n') ?? '');
+  const wanted = {
+    name: name.value.trim(),
+    description: description.value,
+    allow: readRules(allow.value),
+    drop: readRules(drop.value),
+  };
+  const action = group ? editSecurityGroup(group, wanted) : addSecurityGroup(wanted);
+  return (
+    <ActionDialog action={action} incomplete={!wanted.name || action.jobs.length === 0}>
+      {!group && (
+        <TextField
+          label="Name"
+          value={name}
+          param={['firewall_name', /already exists|cannot name/]}
+          required
+        />
+      )}
+      <TextField label="Description" value={description} param="description" placeholder="Optional" />
+      <p class="hint">
+        Write one rule on each line, such as <code>in tcp 80,443</code>,{' '}
+        <code>in tcp 22 from group:admin</code> or <code>out any to 10.0.0.0/8</code>.
+      </p>
+      <TextArea
+        label="Allow"
+        value={allow}
+        rows={5}
+        hint="Other incoming connections are dropped. Once a rule allows outgoing connections, the other outgoing ones are dropped too."
+      />
+      <TextArea label="Drop" value={drop} hint="These connections are dropped even if a rule allows them." />
+    </ActionDialog>
+  );
+}

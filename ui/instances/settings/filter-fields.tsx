@@ -1,0 +1,59 @@
+/** The fields for the filter of a network interface. They need `cluster:modify`. */
+import { signal } from '@preact/signals';
+import { default_max_connections, type FilterParams } from '../../../src/config/firewall/nic-filter.ts';
+import { SelectField, TextField } from '../../components/fields.tsx';
+import { GroupsField } from '../../firewall/groups-field.tsx';
+import { parseWords } from '../form-values.ts';
+import type { FilterSettings } from './nic-settings.ts';
+
+type FilterForm = ReturnType<typeof newFilterForm>;
+
+const source_checks = [
+  ['', 'As set on the network'],
+  ['yes', 'On'],
+  ['no', 'Off'],
+] as const;
+
+export const newFilterForm = (own: FilterParams = {}) => ({
+  firewall: signal<readonly string[]>(own.firewall?.split('+') ?? []),
+  source_check: signal(own.source_check === undefined ? '' : own.source_check ? 'yes' : 'no'),
+  extra_sources: signal(own.extra_sources?.replaceAll('+', ' ') ?? ''),
+  max_connections: signal(String(own.max_connections ?? '')),
+});
+
+export const readFilter = (form: FilterForm): FilterSettings => ({
+  firewall: form.firewall.value.join('+'),
+  source_check: form.source_check.value,
+  extra_sources: parseWords(form.extra_sources.value).join('+'),
+  max_connections: form.max_connections.value.trim(),
+});
+
+export function FilterFields({ form }: { readonly form: FilterForm }) {
+  return (
+    <>
+      <GroupsField value={form.firewall} hint="These apply in addition to the groups of the network." />
+      <div class="field-row">
+        <SelectField
+          label="Source check"
+          value={form.source_check}
+          options={source_checks}
+          hint="Lets the guest send only from its own addresses."
+        />
+        <TextField
+          label="Connection limit"
+          type="number"
+          value={form.max_connections}
+          param={/invalid max_connections/}
+          placeholder={String(default_max_connections)}
+        />
+      </div>
+      <TextField
+        label="Extra sources"
+        value={form.extra_sources}
+        param={/invalid extra_sources/}
+        placeholder="Optional"
+        hint="Further MAC addresses, IP addresses and prefixes that pass the source check."
+      />
+    </>
+  );
+}
