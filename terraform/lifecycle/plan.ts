@@ -56,6 +56,14 @@ async function checkName({ session }: Context, resource: Resource, name: string)
     throw new Error(`${name} already exists; import it, or choose another name`);
 }
 
+/** With -replace, or for a tainted object, only its name tells that a new object replaces another. */
+async function checkLosses({ session }: Context, resource: Resource, config: Values): Promise<void> {
+  const value = String(config['name']);
+  if (!resource.refuseLosses || !session.managed.has(`${resource.type}/${value}`)) return;
+  const replaced = await resource.read(session, { field: 'name', value });
+  if (replaced) resource.refuseLosses(replaced, config, true);
+}
+
 /** Rejects if the apply would fail. Attributes that are still unknown are checked as if they did not change. */
 export async function checkPlan(
   context: Context,
@@ -68,6 +76,8 @@ export async function checkPlan(
   const { type, attributes, checks_without = [] } = resource;
   if (prior) session.managed.add(`${type}/${prior.state.name}`);
   if (prior && changedKeys(attributes, prior.state, planned).length === 0) return;
+  if (prior) resource.refuseLosses?.(prior.state, config, replace.length > 0);
+  else await checkLosses(context, resource, config);
   session.pending.add(`${type}/${planned['name']}`);
   const unknown = Object.keys(attributes).filter((key) => hasUnknown(config[key]));
   const fallback = prior?.state ?? complete(attributes, {});

@@ -1,16 +1,31 @@
 /** An object keeps a filter that its configuration leaves out, but its successor would start without it. */
 
-import type { Values } from '../model/attributes.ts';
+import { blocksIn, type Values } from '../model/attributes.ts';
+import type { Named } from './resource.ts';
 
 /** @throws Error unless the configuration says what becomes of the filter of this NIC or network */
-export function refuseLostFilter(subject: string, present: Values, successor: Values): void {
+export function refuseLostFilter(subject: string, present: Values, config: Values): void {
   const is_on = {
     firewall: Array.isArray(present['firewall']) && present['firewall'].length > 0,
     source_check: /^(yes|true)$/i.test(String(present['source_check'])),
   };
   for (const key of ['firewall', 'source_check'] as const)
-    if (is_on[key] && successor[key] === undefined)
+    if (is_on[key] && config[key] === null)
       throw new Error(
         `${subject} has ${key} = ${JSON.stringify(present[key])}, which its replacement would lose; set ${key} in the configuration`,
       );
+}
+
+/** If a NIC has no block any more, every new NIC may be its successor. */
+export function refuseLostNicFilters(present: Named, config: Values, is_replaced: boolean): void {
+  const [nics, blocks] = [blocksIn(present['nic']), blocksIn(config['nic']).filter(Boolean)];
+  const describes = ({ name, previous_name }: Values, nic: Values): boolean =>
+    [name, previous_name].includes(nic['name']);
+  const added = blocks.filter((block) => !nics.some((nic) => describes(block, nic)));
+  for (const nic of nics) {
+    const own = blocks.find((block) => describes(block, nic));
+    if (own && !is_replaced) continue;
+    for (const block of own ? [own] : added)
+      refuseLostFilter(`NIC ${nic['name']} of ${present.name}`, nic, block);
+  }
 }

@@ -174,11 +174,12 @@ export const network: Resource<Network> = {
     };
   },
   ...actions,
+  refuseLosses(present, config, is_replaced) {
+    const source_check = config['overlay'] || config['source_check'];
+    if (is_replaced) refuseLostFilter(`network ${present.name}`, present, { ...config, source_check });
+  },
   async checkCreate(context, wanted) {
     const { session } = context;
-    const replaced = await network.read(session, { field: 'name', value: wanted.name });
-    const source_check = wanted.overlay || wanted['source_check'];
-    if (replaced) refuseLostFilter(`network ${wanted.name}`, replaced, { ...wanted, source_check });
     // A dry run cannot connect a network that does not exist yet.
     if (connectionsOf(wanted).length > 0) needRight(session, 'cluster', 'modify', wanted.name);
     await actions.checkCreate(context, { ...withoutNewGroups(session, wanted), group: [] });

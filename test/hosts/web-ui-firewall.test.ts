@@ -87,7 +87,7 @@ describe('security groups and private networks', { skip: no_browser }, () => {
     await page.getByRole('link', { name: 'Security groups' }).click();
     await button('Add a security group').click();
     await fill({ Name: 'admin', Description: '<b>Shop</b>', Allow: 'in tcp 99999' });
-    await assert.rejects(confirm(page, 'Add'), /invalid rule "in tcp 99999"/);
+    await assertRefused('Add', 'Allow', /is not a port/);
     await fill({ Allow: 'in tcp 443, 80\nin icmp' });
     await assertRefused('Add', 'Name', /already exists/);
     await fill({ Name: 'web' });
@@ -150,7 +150,10 @@ describe('security groups and private networks', { skip: no_browser }, () => {
     await field('Network').selectOption('shop');
     await fill({ 'Connection limit': '3' });
     await assertRefused('Save', 'Connection limit', /256/);
-    await fill({ 'Connection limit': '1000' });
+    await fill({ 'Connection limit': '1000', 'Extra sources': 'nonsense' });
+    await assertRefused('Save', 'Extra sources', /nonsense/);
+    assert.equal(await page.locator('.invalid').count(), 1);
+    await fill({ 'Extra sources': '10.10.0.99' });
     await checkPage('nic');
     await confirm(page, 'Save');
     await page.getByRole('row', { name: '10.10.0.2 admin, web Off' }).waitFor();

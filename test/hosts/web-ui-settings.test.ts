@@ -65,7 +65,7 @@ test('an administrator changes settings and node groups', { skip: no_browser }, 
   assert.deepEqual((await cluster()).ha, { ...ha, lease_ms: 12_000 });
 
   await page.goto(`${base}/nodes`);
-  await page.getByRole('link', { name: 'Groups' }).click();
+  await page.getByRole('link', { name: 'Groups', exact: true }).click();
   await press('Add a group');
   await field('Name').fill('rack,2');
   await press('Add');

@@ -171,7 +171,8 @@ test('security groups, a private network, a guest and a port forward are managed
     const lost = /NIC eth0 of vm has firewall = \["web"\]/;
     await assert.rejects(first.tofu('plan', '-replace=skein_instance.it'), lost);
     await assert.rejects(first.tofu('plan', '-replace=skein_network.it'), /network private has firewall/);
-    declare(first, withNic({ name: 'eth1' }));
+    // The MAC address is unknown during the plan, so no dry run sees this NIC.
+    declare(first, withNic({ name: 'eth1', mac: `aa:00:00:00:00:\${substr(uuid(), 0, 2)}` }));
     await assert.rejects(first.tofu('plan'), lost);
   });
 

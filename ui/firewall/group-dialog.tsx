@@ -3,6 +3,10 @@ import { ActionDialog } from '../actions/action-dialog.tsx';
 import { TextArea, TextField } from '../components/fields.tsx';
 import { addSecurityGroup, editSecurityGroup, type GroupSettings, readRules } from './actions.ts';
 
+/** The cluster's error quotes the rule, or the beginning of a long one. */
+const ruleErrors = (rules: readonly string[]): readonly RegExp[] =>
+  rules.map((rule) => new RegExp(`invalid rule ${JSON.stringify(rule).slice(0, 40).replace(/\W/g, '\\$&')}`));
+
 /** Without `group`, it adds one. */
 export function GroupDialog({ group }: { readonly group?: GroupSettings }) {
   const [name, description] = [useSignal(group?.name ?? ''), useSignal(group?.description ?? '')];
@@ -33,10 +37,16 @@ export function GroupDialog({ group }: { readonly group?: GroupSettings }) {
       <TextArea
         label="Allow"
         value={allow}
+        param={ruleErrors(wanted.allow)}
         rows={5}
         hint="Other incoming connections are dropped. Once a rule allows outgoing connections, the other outgoing ones are dropped too."
       />
-      <TextArea label="Drop" value={drop} hint="These connections are dropped even if a rule allows them." />
+      <TextArea
+        label="Drop"
+        value={drop}
+        param={ruleErrors(wanted.drop)}
+        hint="These connections are dropped even if a rule allows them."
+      />
     </ActionDialog>
   );
 }

@@ -26,7 +26,7 @@ export function GroupsField({ value, hint }: Props) {
   }
   const note = data?.length === 0 ? 'The cluster has none yet.' : hint;
   return (
-    <fieldset class="field group-choice">
+    <fieldset class="group-choice">
       <legend>Security groups</legend>
       <div class="row">
         {names.map((name) => (

@@ -6,10 +6,9 @@ import { dryRun, type JobFailed } from '../../cluster/jobs.ts';
 import { type Context, inTurn, type Session } from '../../cluster/session.ts';
 import { withoutNewGroups } from '../security-group.ts';
 import type { Instance } from './attributes.ts';
-import { diskChanges, refuseLostFilters } from './devices.ts';
+import { diskChanges } from './devices.ts';
 import { dryCreation } from './dry-creation.ts';
 import { changes, creation, hasCloudInitData } from './opcodes.ts';
-import { readInstance } from './read.ts';
 
 const lacksCapacity = (failure: JobFailed | null): boolean => failure?.code === 'insufficient_resources';
 
@@ -69,11 +68,8 @@ async function checkSuccessor(context: Context, wanted: Instance): Promise<void>
 export async function checkCreate(context: Context, wanted: Instance): Promise<void> {
   const { session } = context;
   const checked = withoutPending(session, wanted);
-  if (session.managed.has(`skein_instance/${wanted.name}`)) {
-    const present = await readInstance(session, { field: 'name', value: wanted.name });
-    if (present) refuseLostFilters(present as Instance, wanted);
+  if (session.managed.has(`skein_instance/${wanted.name}`))
     return inTurn(session, () => checkSuccessor(context, checked));
-  }
   const failure = await dryCreation(context, creation(checked));
   if (lacksNics(checked, failure))
     return context.warn(`${wanted.name} could not be checked without NICs: ${failure?.message}`);
@@ -89,7 +85,6 @@ function mayBeResolved(ops: readonly OpInput[], { op, code }: JobFailed): boolea
 }
 
 export async function checkUpdate(context: Context, present: Instance, wanted: Instance): Promise<void> {
-  refuseLostFilters(present, wanted);
   if (!wanted.cloud_init && hasCloudInitData(wanted))
     context.warn(`${wanted.name} needs cloud_init = true to get its SSH keys, user data and name servers`);
   // Terraform shows the blocks by position, so its own plan may seem to delete another disk.

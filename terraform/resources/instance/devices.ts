@@ -2,7 +2,6 @@
 
 import type { Values } from '../../model/attributes.ts';
 import { changedEntries, isEmpty } from '../../model/compare.ts';
-import { refuseLostFilter } from '../lost-filter.ts';
 import type { Device, Disk, Instance, Nic, Slot } from './attributes.ts';
 import { filterChanges } from './filters.ts';
 
@@ -29,9 +28,6 @@ function pairsOf<T extends Device>(
   }));
 }
 
-const unpaired = <T>(pairs: readonly Pair<T>[], wanted: readonly T[]): T[] =>
-  wanted.filter((each) => !pairs.some(({ after }) => after === each));
-
 function changesOf<T extends Device>(
   pairs: readonly Pair<T>[],
   wanted: readonly T[],
@@ -46,7 +42,7 @@ function changesOf<T extends Device>(
     const fields = { ...changed(before, after), ...(needs_name && { name: after.name }) };
     return isEmpty(fields) ? [] : [['modify', slot.uuid, fields]];
   });
-  const fresh = unpaired(pairs, wanted);
+  const fresh = wanted.filter((each) => !pairs.some(({ after }) => after === each));
   return [...changes, ...fresh.map((each): DeviceChange => ['add', -1, added(each)])];
 }
 
@@ -109,12 +105,4 @@ export function nicChanges(present: Instance, wanted: Instance): DeviceChange[] 
     ...changedNic(before, after),
     ...filterChanges(before, after),
   }));
-}
-
-/** @throws Error if a NIC with a filter gives way to a new one whose block does not mention the filter */
-export function refuseLostFilters(present: Instance, wanted: Instance): void {
-  const pairs = pairsOf(present.slots.nic, present.nic, wanted.nic);
-  for (const { before, after } of pairs)
-    for (const successor of after ? [after] : unpaired(pairs, wanted.nic))
-      refuseLostFilter(`NIC ${before.name} of ${present.name}`, before, successor);
 }

@@ -1,6 +1,7 @@
 /** `skein_instance`. */
 
 import { needRight } from '../../cluster/session.ts';
+import { refuseLostNicFilters } from '../lost-filter.ts';
 import { byJobs, type Resource } from '../resource.ts';
 import { attributes, type Instance, status } from './attributes.ts';
 import { checkCreate, checkUpdate } from './checks.ts';
@@ -23,6 +24,7 @@ export const instance: Resource<Instance> = {
     remove: (present) => [removal(present)],
   }),
   remove,
+  refuseLosses: refuseLostNicFilters,
   checkCreate,
   checkUpdate,
   checkRemove: async ({ session }, { name }) => needRight(session, 'instance', 'remove', name),

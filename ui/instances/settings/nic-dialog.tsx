@@ -22,7 +22,7 @@ export function AddressField({
     <TextField
       label="IP address"
       value={value}
-      param={/(?<!MAC )\baddress [\da-f]*[.:]|\bip(=| is | address|v[46] )/i}
+      param={/(?<!MAC )\baddress [\da-f]*[.:]|(?<!extra_sources.*)\bip(=| is | address|v[46] )/i}
       placeholder={network ? 'The next free address' : 'Optional'}
       hint={
         network
@@ -88,7 +88,12 @@ export function NicDialog({ instance, index }: { readonly instance: Instance; re
         </div>
       )}
       {is_admin && (
-        <TextField label="MAC address" value={mac} placeholder="A new address" param={/\bmac\b/i} />
+        <TextField
+          label="MAC address"
+          value={mac}
+          placeholder="A new address"
+          param={/(?<!extra_sources.*)\bmac\b/i}
+        />
       )}
       {is_admin && <FilterFields form={filter} />}
     </ActionDialog>
