@@ -44,7 +44,10 @@ export class NetworkCommands {
     const path = join(this.scratchDir(), `skein-input-${randomUUID()}`);
     try {
       await writeFile(path, text, { flag: 'wx', mode: 0o600 });
-      const { code, stderr } = await runCommand(await this.argv(...argv, path), { timeout_ms, allow_failure: true });
+      const { code, stderr } = await runCommand(await this.argv(...argv, path), {
+        timeout_ms,
+        allow_failure: true,
+      });
       if (code === 0) return;
       // Without the file's random name, a failure that repeats is recognized and reported once.
       const reason = stderr.replaceAll(path, 'input').split('\n', 2).join(': ').slice(0, 300);

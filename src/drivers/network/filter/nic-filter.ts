@@ -64,7 +64,8 @@ export class NicFilter {
   async load(plan: FilterPlan): Promise<void> {
     const family = await trackingFamily();
     const script = filterScript(plan, family);
-    if (this.has('built') && this.has(family) && (await this.namespace.exists())) return this.namespace.nft(script);
+    if (this.has('built') && this.has(family) && (await this.namespace.exists()))
+      return this.namespace.nft(script);
     await this.remove();
     await this.namespace.create();
     await this.namespace.nft(script);

@@ -157,7 +157,10 @@ export function filterScript(plan: FilterPlan, family: TrackingFamily): string {
   const { policy, max_connections } = plan;
   return [
     // Flushing keeps the hooks, so that no packet slips between two versions. It also keeps the count of connections.
-    ...[...new Set(['bridge', family])].flatMap((each) => [`add table ${each} skein`, `flush table ${each} skein`]),
+    ...[...new Set(['bridge', family])].flatMap((each) => [
+      `add table ${each} skein`,
+      `flush table ${each} skein`,
+    ]),
     ...table('bridge', bridgeChains(plan)),
     ...(policy === null
       ? []
