@@ -1,7 +1,7 @@
 /** Computes from the state what this host must enforce and serve. Pure. */
 import { needsFilter, nicFilter } from '../../config/firewall/nic-filter.ts';
 import { memberAddresses, networkOfNic, policyOf } from '../../config/firewall/policy.ts';
-import type { Network } from '../../config/model.ts';
+import type { Instance, Network } from '../../config/model.ts';
 import { parseRange } from '../../config/networks/addresses.ts';
 import { default_dns_domain, default_overlay_mtu } from '../../config/networks/network-schemas.ts';
 import { addressesOf } from '../../config/networks/pool.ts';
@@ -60,27 +60,30 @@ function filterPlan(
   };
 }
 
-function membersOf({ state, node_uuid }: HostView, network: string): readonly NetworkMember[] {
-  return state.find('instances', `network ${network}`).flatMap((instance) => {
-    const { name: instance_name, owner, migration } = instance;
-    const is_local = owner.node === node_uuid || migration?.node === node_uuid;
-    // Of the versions of one NIC, the running guest has the one that was retired first.
-    const nics = [...(instance.retired?.nics ?? []), ...instance.nics].filter(
-      (nic) => nic.network === network,
-    );
-    return nics
-      .filter((nic) => nics.find(({ mac }) => mac === nic.mac) === nic)
-      .map((nic) => ({
-        instance_name,
-        mac: nic.mac,
-        addresses: addressesOf(nic),
-        node: owner.node,
-        is_local,
-      }));
-  });
+/** An instance's entries in the plans of networks, by the network's uuid. */
+type Memberships = ReadonlyMap<string | null, readonly NetworkMember[]>;
+
+function membershipsOf({ name, owner, migration, retired, nics }: Instance, node_uuid: string): Memberships {
+  const common = {
+    instance_name: name,
+    node: owner.node,
+    is_local: [owner.node, migration?.node].includes(node_uuid),
+  };
+  const memberships = new Map<string | null, readonly NetworkMember[]>();
+  // Of the versions of one NIC, the running guest has the one that was retired first.
+  for (const nic of [...(retired?.nics ?? []), ...nics]) {
+    const earlier = memberships.get(nic.network) ?? [];
+    if (earlier.some(({ mac }) => mac === nic.mac)) continue;
+    memberships.set(nic.network, [...earlier, { ...common, mac: nic.mac, addresses: addressesOf(nic) }]);
+  }
+  return memberships;
 }
 
-function networkPlan(host: HostView, uuid: string): NetworkPlan | null {
+function networkPlan(
+  host: HostView,
+  uuid: string,
+  memberships: (instance: Instance) => Memberships,
+): NetworkPlan | null {
   const { state, node_uuid } = host;
   const stored = state.get('networks', uuid);
   if (stored === undefined || (!stored.dhcp && stored.vni === undefined)) return null;
@@ -92,7 +95,9 @@ function networkPlan(host: HostView, uuid: string): NetworkPlan | null {
     mtu: stored.mtu ?? (vni === undefined ? null : default_overlay_mtu),
     mode: String(connection?.mode ?? ''),
     link: String(connection?.link ?? ''),
-    members: membersOf(host, uuid),
+    members: state
+      .find('instances', `network ${uuid}`)
+      .flatMap((instance) => memberships(instance).get(uuid) ?? []),
     ...(stored.dhcp && { dhcp: { dns_servers, dns_domain } }),
     ...(vni !== undefined && { overlay: overlayPlan(host, stored, vni) }),
   };
@@ -110,9 +115,15 @@ export function createPlans(host: HostView): Plans {
     if (!remembered.has(key)) remembered.set(key, memberAddresses(state, group, scope));
     return remembered.get(key)!;
   };
+  /** An unchanged instance yields the same objects, so that plans with thousands of members are compared quickly. */
+  const known = new WeakMap<Instance, Memberships>();
+  const memberships = (instance: Instance): Memberships => {
+    if (!known.has(instance)) known.set(instance, membershipsOf(instance, host.node_uuid));
+    return known.get(instance)!;
+  };
   return {
     filter: (attached) => filterPlan(host, attached, members),
-    network: (uuid) => networkPlan(host, uuid),
+    network: (uuid) => networkPlan(host, uuid, memberships),
     host: () => hostPlan(state, host.node_uuid),
     forwarded: () =>
       host.leader() === host.node_uuid && canTunnel(state, host.node_uuid)

@@ -55,16 +55,17 @@ function exemptions({ dhcp }: FilterPlan): readonly string[] {
     ...byFamily(servers, (ip, set) => `${ip} daddr ${set} udp dport { 67, 547 }`),
   ];
   return [
+    // Most packets need not pass the exemptions.
+    'meta l4proto tcp goto mark_direction',
     `meta protocol { arp, ${rarp} } accept`,
     'meta protocol != { ip, ip6 } drop',
     `${neighbor_discovery} accept`,
     'meta protocol ip6 ip6 daddr ff00::/8 icmpv6 type { 130-132, 143 } accept',
     'meta protocol ip ip daddr 224.0.0.0/4 meta l4proto 2 accept',
     ...sent.map((match) => `iifname "${guest}" ${match} accept`),
-    `iifname "${guest}" meta mark set ${marks.from_guest} accept`,
-    `${dhcp4_answer} accept`,
-    `${dhcp6_answer} udp sport 547 accept`,
-    `meta mark set ${marks.to_guest}`,
+    `iifname "${outside}" ${dhcp4_answer} accept`,
+    `iifname "${outside}" ${dhcp6_answer} udp sport 547 accept`,
+    'goto mark_direction',
   ];
 }
 
@@ -81,6 +82,10 @@ function bridgeChains(plan: FilterPlan): Chains {
       hook('prerouting', -300),
       ...only(sources !== null, `iifname "${guest}" jump sources`),
       ...only(hasServicePort(plan), ...steering),
+    ],
+    mark_direction: [
+      `iifname "${guest}" meta mark set ${marks.from_guest} accept`,
+      `meta mark set ${marks.to_guest}`,
     ],
     classify: [
       hook('forward', -200),
