@@ -59,6 +59,8 @@ export interface OpsPorts {
   verifyNode(node_uuid: string, signal: AbortSignal): Promise<NodeVerifyReport>;
   /** Resolves when the node's agent answers. It retries and rejects like {@link OpsPorts.call}, but needs no step. */
   ping(node_uuid: string, signal: AbortSignal): Promise<void>;
+  /** Waits a few seconds for a node to apply the present filters, and says why it has not. It never rejects. */
+  filterProblems(node_uuid: string): Promise<readonly string[]>;
   /** Where instances go. */
   readonly placement: PlacementQueue;
   /** The number of CPUs that each instance keeps busy, by UUID. Absent in tests. @throws OpError */

@@ -217,6 +217,7 @@ async function survivesFailures() {
   assert.equal(await host_network.run(['conntrack', '-C']), '0\n');
   const nft = await requireProgram('nft');
   await host_network.run(['mount', '--bind', '/bin/false', nft]);
+  await assert.rejects(host.mode(a).check({ ...host.spec(a), filtered: true }), /cannot filter a NIC/);
   host.setGroup('web', ['in any']);
   await host.networks.updateFilters();
   assert.match(host.networks.enforced()[0].problem, /cannot set up the filter of NIC 0 of b/);

@@ -4,6 +4,7 @@ import type { Instance, Network, Nic } from '../model.ts';
 import { parseRange } from '../networks/addresses.ts';
 import { addressesOf, isInNetwork } from '../networks/pool.ts';
 import type { TableReader } from '../store/table-reader.ts';
+import { nicFilter } from './nic-filter.ts';
 import { addressScope, networkOfNic } from './policy.ts';
 
 export interface Endpoint {
@@ -27,15 +28,39 @@ export function nicEndpoints(state: TableReader, instance: Instance): readonly E
   }));
 }
 
+/** Until it restarts, a guest keeps the address of a NIC that was changed or removed. */
+function formerHolder(state: TableReader, instance: Instance, address: string): readonly Endpoint[] {
+  const former = instance.retired?.nics.find((nic) => addressesOf(nic).includes(address));
+  if (former === undefined) return [];
+  const { nicparams } = instance.nics.find(({ uuid }) => uuid === former.uuid) ?? former;
+  const guest = { instance, nic: { ...former, nicparams } };
+  return [{ label: instance.name, guest, network: networkOfNic(state, former), addresses: [address] }];
+}
+
+/** Guests that share an address, as with VRRP, usually share their groups too, so one stands for all in each scope. */
+function extraHolders(state: TableReader, address: string): readonly Endpoint[] {
+  const hasIt = (nic: Nic): boolean => nicFilter(nic, undefined).extra_sources.includes(address);
+  const ends = state
+    .list('instances')
+    .filter(({ nics }) => nics.some(hasIt))
+    .flatMap((instance) => nicEndpoints(state, instance).filter(({ guest }) => hasIt(guest!.nic)));
+  return [...new Map(ends.map((end) => [addressScope(end.network), end])).values()];
+}
+
 /** The NICs that have the address. Private networks may overlap, so there can be several. */
 function holdersOf(state: TableReader, address: string): readonly Endpoint[] {
   const instances = new Set([
     ...state.list('networks').flatMap(({ uuid }) => state.find('instances', `address ${uuid} ${address}`)),
     ...state.find('instances', 'unmanaged'),
   ]);
-  return [...instances]
-    .flatMap((instance) => nicEndpoints(state, instance))
-    .flatMap((end) => (end.addresses.includes(address) ? { ...end, addresses: [address] } : []));
+  const holders = [...instances].flatMap((instance) => {
+    const configured = nicEndpoints(state, instance).filter(({ addresses }) => addresses.includes(address));
+    return configured.length > 0 ? configured : formerHolder(state, instance, address);
+  });
+  return (holders.length > 0 ? holders : extraHolders(state, address)).map((end) => ({
+    ...end,
+    addresses: [address],
+  }));
 }
 
 /** What an address means to someone in the network `seen_from`. */

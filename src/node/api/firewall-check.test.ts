@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { accept, now } from '../../config/testing/fixtures.ts';
 import {
   clusterSet,
   forwardAdd,
@@ -74,4 +75,17 @@ test('a question that has no answer is refused', () => {
     '10.10.0.2 10.10.0.3 icmp': /several NICs/,
   }))
     assert.throws(() => check(line), message);
+});
+
+test('an extra address, and one that a guest keeps until it restarts, are judged by its groups', () => {
+  const own = level4With(
+    groupAdd('web', []),
+    guestAdd('web', nic({ firewall: 'web', extra_sources: '198.51.100.99' }, null, '198.51.100.3')),
+  );
+  const allows = (to: string) => checkConnection(own, { from: '198.51.100.9', to, protocol: 'icmp' }).allowed;
+  assert.deepEqual(['198.51.100.98', '198.51.100.99'].map(allows), [true, false]);
+  const [{ uuid, nics }] = own.list('instances');
+  accept(own, { type: 'devices-retire', time: now, uuid, if_epoch: 1, disks: [], nics: [nics[0].uuid] });
+  accept(own, { type: 'instance-nics', time: now, uuid, nics: [] });
+  assert.equal(allows('198.51.100.3'), false);
 });

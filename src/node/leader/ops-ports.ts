@@ -18,6 +18,9 @@ import { answerJob } from '../query/for-jobs.ts';
 import { surveyOs } from '../query/os-survey.ts';
 import { CommandRefused } from './command-refused.ts';
 
+/** The job holds its locks meanwhile, so this is well below the time until a failover. */
+const filters_timeout_ms = 3_000;
+
 /** Proposes, waits until applied here, and turns a refusal into an error. */
 export async function proposeCommand(
   replica: Pick<ReplicaApi, 'propose'>,
@@ -130,6 +133,17 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       await untilAnswered(node_uuid, 'ping', signal, (member, options) =>
         mesh.call(member, 'member.peers', { index: state.index }, options),
       );
+    },
+    async filterProblems(node_uuid) {
+      const node = state.get('nodes', node_uuid);
+      if (node === undefined) return [];
+      const problems = await mesh
+        .call(node.member, 'firewall.enforced', { index: state.index }, { timeout_ms: filters_timeout_ms })
+        .then(
+          ({ nics }) => nics.flatMap(({ problem }) => problem ?? []),
+          (error: Error) => [error.message],
+        );
+      return problems.map((text) => `node ${node.name}: ${text}`);
     },
     placement: createPlacementQueue({ state, engine: deps.placement, live: deps.live }),
     measuredLoad: () => measuredLoad(deps),

@@ -50,6 +50,8 @@ export interface RunContext extends OpContext {
    * until that step is recorded, and from then on the result is true. Throws as `pause` does.
    */
   probe(node_uuid: string): Promise<boolean>;
+  /** Not recorded: waits a few seconds for a node to apply the present filters, and says why it has not. */
+  filterProblems(node_uuid: string): Promise<readonly string[]>;
   /** This leader's own clock, for time limits; not recorded. */
   now_ms(): number;
   /** Wall clock in seconds for the `time` of commands; not recorded, and no part of what a replay compares. */
@@ -152,6 +154,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     },
     ...cancelableWaits(session, journal, job, op),
     verifyNode: (node) => session.wait(ports.verifyNode(node, session.signal)),
+    filterProblems: (node) => session.wait(ports.filterProblems(node)),
     now_ms: () => ports.now_ms(),
     foretell: () => undefined,
     promised: session.promised,

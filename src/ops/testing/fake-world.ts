@@ -72,6 +72,7 @@ export interface Hooks {
   readonly proposal?: (command: Command, count: number) => ProposalFate;
   /** Before a verb acts; may throw a {@link NodeCallError}, or wait. */
   readonly call?: (call: CallSeen, count: number) => Promise<void> | void;
+  readonly filterProblems?: (node: string) => readonly string[];
   /** Before a node answers a ping; may wait. */
   readonly ping?: (node: string, signal: AbortSignal) => Promise<void> | void;
   /** What the leader has heard of a node, in place of what is so now. */
@@ -166,6 +167,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
         needAlive(uuid);
       },
+      filterProblems: async (uuid) => hooks.filterProblems?.(uuid) ?? [],
       async verifyNode(uuid) {
         needAlive(uuid);
         return act(nodeOf(nodes, uuid), uuid, 'node.verify', {}) as Awaited<

@@ -13,7 +13,7 @@ import { limitInterface } from '../rate-limit.ts';
 import type { NetworkSites } from '../services/sites.ts';
 import { makeTap, tapName } from '../tap.ts';
 import type { NetworkDriver, NicRates, NicSpec } from '../types.ts';
-import { trackingFamily } from './kernel-support.ts';
+import { checkCanFilter } from './kernel-support.ts';
 import { NicFilter } from './nic-filter.ts';
 import { type AttachedNic, type FilterPlan, hasServicePort } from './types.ts';
 
@@ -59,7 +59,7 @@ export class FilteredNics {
       ...mode,
       async check(link) {
         await mode.check(link);
-        if (link.filtered) await Promise.all([trackingFamily(), requireProgram('conntrack')]);
+        if (link.filtered) await checkCanFilter();
         if (link.dhcp) await requireProgram('dnsmasq');
       },
       up: (instance_name, nic, tags) => this.#attach({ instance_name, nic, tags, incoming: false }),

@@ -8,13 +8,13 @@ import type { TrackingFamily } from './ruleset.ts';
 let known: TrackingFamily | undefined;
 
 /** Skein never loads br_netfilter, because that would show all bridged traffic to the host's own firewall. */
-export async function trackingFamily(): Promise<TrackingFamily> {
+async function findFamily(): Promise<TrackingFamily> {
   const nft = await requireProgram('nft');
   const probe = async (family: TrackingFamily): Promise<TrackingFamily> => {
     await run('unshare', '--net', nft, `table ${family} probe { chain probe { ct count over 1 drop; }; }`);
     return family;
   };
-  known ??= await probe('bridge')
+  return probe('bridge')
     .catch((error: Error) => (existsSync('/proc/sys/net/bridge') ? probe('inet') : Promise.reject(error)))
     .catch((error: Error) => {
       throw new DriverError(
@@ -23,5 +23,15 @@ export async function trackingFamily(): Promise<TrackingFamily> {
         'modprobe -a nf_conntrack_bridge nft_ct nft_connlimit',
       );
     });
+}
+
+export async function trackingFamily(): Promise<TrackingFamily> {
+  known ??= await findFamily();
   return known;
+}
+
+/** Tries the host again each time, because it may have changed. @throws DriverError */
+export async function checkCanFilter(): Promise<void> {
+  await requireProgram('conntrack');
+  await findFamily();
 }

@@ -1,4 +1,4 @@
-/** Warns of filters that cannot work as intended, because Skein does not know a NIC's addresses. */
+/** Warns of filters and port forwards that may not work as the user expects. */
 
 import type { StateView } from '../../../config/api.ts';
 import { onlyFilters } from '../../../config/firewall/filter-params.ts';
@@ -9,6 +9,8 @@ import { networkOfNic } from '../../../config/firewall/policy.ts';
 import { parseRule } from '../../../config/firewall/rule.ts';
 import type { Instance, Network, Nic } from '../../../config/model.ts';
 import { addressValue, parseRange } from '../../../config/networks/addresses.ts';
+import { forwardText } from '../../../config/networks/forwards.ts';
+import { addressesOf } from '../../../config/networks/pool.ts';
 
 const max_warnings = 10;
 
@@ -90,5 +92,30 @@ export function replacedNicWarnings(
     );
     const text = lost.map((entry) => entry.join('=')).join();
     return text === '' ? [] : `NIC ${index} had ${text} in the backup, but the NIC that replaces it does not`;
+  });
+}
+
+/** For a clone, or for a backup that is restored under another name. */
+export function copiedSourceWarnings(nics: readonly WithParams[]): readonly string[] {
+  return nics.flatMap(({ nicparams: { extra_sources } }, index) =>
+    extra_sources
+      ? `NIC ${index} of the copy may also send from ${extra_sources}; to prevent that, set extra_sources=none`
+      : [],
+  );
+}
+
+export function lostForwardWarnings(
+  state: StateView,
+  before: readonly Nic[],
+  after: readonly Nic[],
+): readonly string[] {
+  return before.flatMap((nic) => {
+    const kept = after.filter(({ network }) => network === nic.network).flatMap(addressesOf);
+    return (networkOfNic(state, nic)?.forwards ?? [])
+      .filter(({ address }) => addressesOf(nic).includes(address) && !kept.includes(address))
+      .map(
+        (forward) =>
+          `the port forward ${forwardText(forward)} is removed when the instance loses that address`,
+      );
   });
 }

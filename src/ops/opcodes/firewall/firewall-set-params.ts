@@ -1,6 +1,7 @@
-/** Changes the rules or the description of a security group. Hosts follow the state, so no node is called. */
+/** Changes the rules or the description of a security group. */
 
 import { max_rules } from '../../../config/firewall/group-rules.ts';
+import { memberInstances } from '../../../config/firewall/members.ts';
 import type { SecurityGroup } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser, shorten, wrongInput } from '../../params.ts';
@@ -8,6 +9,7 @@ import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { description } from '../common/description.ts';
 import { refuseEarly } from '../common/refusals.ts';
+import { awaitEnforcement, enforcersOf } from './enforcement.ts';
 import { peerWarnings } from './filter-warnings.ts';
 import { firewallHooks, firewallLocks, readRules, rules } from './firewall-spec.ts';
 
@@ -94,10 +96,15 @@ export const firewallSetParams: Opcode<SetGroup> = {
       const changes = { description: given.description ?? group.description, allow, drop };
       refuseEarly(ctx, { ...set, time: ctx.wall(), changes });
       const added = new Set([...allow, ...drop]).difference(new Set([...group.allow, ...group.drop]));
-      return { changes, warnings: peerWarnings(ctx.state, [...added]) };
+      return {
+        changes,
+        warnings: peerWarnings(ctx.state, [...added]),
+        ...enforcersOf(ctx.state, memberInstances(ctx.state, group.name)),
+      };
     });
     for (const warning of plan.warnings) await ctx.log(warning, 'warning');
     await ctx.commit('set', [{ ...set, time: ctx.wall(), changes: plan.changes }]);
+    await awaitEnforcement(ctx, plan);
     return null;
   },
 };

@@ -12,7 +12,7 @@ import {
 import { createFakeWorld } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 
-function start() {
+function start(hooks = {}) {
   const world = createFakeWorld();
   world.addInstance('web', { template: 'file' });
   for (const command of [
@@ -22,7 +22,7 @@ function start() {
     connect('lan'),
   ])
     world.apply(command);
-  lead(world, 1);
+  lead(world, 1, hooks);
   const run = async (id: string, params: object) =>
     String(await runOp(world, { OP_ID: `OP_${id}`, ...params }));
   return {
@@ -118,4 +118,29 @@ test('a private network gives addresses by itself, conflicts with nothing, and f
       expected,
     );
   }
+});
+
+test('a change of filters asks the hosts that it concerns, and warns of one that does not enforce it', async () => {
+  const { run, changeNic, lastLog } = start({ filterProblems: () => ['nft failed'] });
+  const changeRules = () => run('FIREWALL_SET_PARAMS', { firewall_name: 'web', add_allow: ['in icmp'] });
+  for (const [change, warns] of [
+    [changeRules, false],
+    [() => changeNic('add', { network: 'lan', ip: 'pool' }), false],
+    [() => changeNic('modify', { firewall: 'web' }), true],
+    [changeRules, true],
+    [() => run('NETWORK_SET_PARAMS', { network_name: 'lan', skein_source_check: true }), true],
+    [() => run('NETWORK_SET_PARAMS', { network_name: 'lan', skein_mtu: 1400 }), false],
+  ] as const) {
+    await change();
+    assert.equal(lastLog().includes('may not be in force yet: nft failed'), warns, String(change));
+  }
+});
+
+test('removing a NIC warns of the port forward that goes with it', async () => {
+  const { run, changeNic, lastLog } = start();
+  await run('NETWORK_ADD', { network_name: 'inner', network: '10.9.0.0/24', skein_overlay: true });
+  await changeNic('add', { network: 'inner' });
+  await run('NETWORK_SET_PARAMS', { network_name: 'inner', skein_add_forwards: ['tcp:8080:web:80'] });
+  await changeNic('remove', {});
+  assert.match(lastLog(), /port forward tcp:8080:10.9.0.2:80 is removed/);
 });

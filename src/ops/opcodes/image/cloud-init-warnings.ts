@@ -97,6 +97,9 @@ export function* creationWarnings(
 
 /** For an instance whose disks are a copy of another's. */
 export function* copyWarnings(state: StateView, guest: Guest): Iterable<string> {
+  // Skein's own DHCP server knows guests by their MAC addresses.
+  if (guest.nics.every(({ ip, network }) => ip !== null && state.get('networks', network ?? '')?.dhcp))
+    return;
   const { osparams } = guest;
   const nics = linkedNics(state, guest);
   // In the mode `user`, each guest has a DHCP server of its own.

@@ -15,6 +15,7 @@ import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { cluster_shared, needNetwork, networkLock } from '../common/lookup.ts';
 import { refuseEarly } from '../common/refusals.ts';
+import { awaitEnforcement, networkEnforcers } from '../firewall/enforcement.ts';
 import { networkWarnings } from '../firewall/filter-warnings.ts';
 import { gatewayWarnings } from '../image/cloud-init-warnings.ts';
 import { type ForwardChange, forward_params, planForwards, readForwards } from './forward-params.ts';
@@ -83,6 +84,7 @@ export const networkSetParams: Opcode<SetNetwork> = {
     const {
       warnings,
       questions = [],
+      enforcers,
       ...planned
     } = await ctx.learn('plan', () => {
       const network = needNetwork(ctx.state, ref);
@@ -98,6 +100,7 @@ export const networkSetParams: Opcode<SetNetwork> = {
       return {
         ...found,
         ...(asked.length > 0 && { questions: asked }),
+        ...networkEnforcers(ctx.state, network, after),
         warnings: [
           ...withoutEffect(network, reserve, release),
           ...gatewayWarnings(ctx.state, network, after),
@@ -108,6 +111,7 @@ export const networkSetParams: Opcode<SetNetwork> = {
     await checkServiceHosts(ctx, questions);
     await ctx.commit('set', [{ ...set, ...planned, time: ctx.wall() }]);
     for (const warning of warnings) await ctx.log(warning, 'warning');
+    if (enforcers) await awaitEnforcement(ctx, { enforcers });
     return null;
   },
 };

@@ -4,7 +4,7 @@ import { os_image_param, os_iso_param } from '../../../../config/instances/os-pa
 import { ignoredTags } from '../../../planning/ignored-tags.ts';
 import { groupOfNode } from '../../common/lookup.ts';
 import { unusedSubDirectory } from '../../disk/sub-directory.ts';
-import { nicWarnings } from '../../firewall/filter-warnings.ts';
+import { copiedSourceWarnings, nicWarnings } from '../../firewall/filter-warnings.ts';
 import { copyWarnings, creationWarnings } from '../../image/cloud-init-warnings.ts';
 import { unusedNicSettings } from '../unused-nic-settings.ts';
 import type { CreateParams } from './create-params.ts';
@@ -39,6 +39,6 @@ export function unusedSettings(state: StateView, given: CreateParams, plan: Plan
   );
   const is_copy =
     data_source.kind === 'clone' || (data_source.kind === 'backup' && instance.original_uuid === undefined);
-  if (is_copy) found.push(...copyWarnings(state, instance));
+  if (is_copy) found.push(...copyWarnings(state, instance), ...copiedSourceWarnings(instance.nics));
   return found;
 }

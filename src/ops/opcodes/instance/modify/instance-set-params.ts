@@ -55,7 +55,8 @@ import { withAddedSizes } from '../../disk/adoption.ts';
 import { type Conversion, conversionLocks, convertDisks, convertible } from '../../disk/instance-convert.ts';
 import { waitForSync } from '../../disk/secondary-replica.ts';
 import { sub_directory } from '../../disk/sub-directory.ts';
-import { nicWarnings } from '../../firewall/filter-warnings.ts';
+import { awaitEnforcement, nicEnforcers } from '../../firewall/enforcement.ts';
+import { lostForwardWarnings, nicWarnings } from '../../firewall/filter-warnings.ts';
 import { withNetworkDefault } from '../../image/cloud-init-params.ts';
 import { changeWarnings } from '../../image/cloud-init-warnings.ts';
 import { checkMedia } from '../../image/image-use.ts';
@@ -277,6 +278,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       const unused = [
         ...unusedNicSettings(ctx.state, after.nics, instance.nics),
         ...nicWarnings(ctx.state, after, instance.nics),
+        ...lostForwardWarnings(ctx.state, instance.nics, after.nics),
       ];
       const cloud_init = [
         ...changeWarnings(ctx.state, instance, after, { ...given.osparams, ...given.osparams_private }),
@@ -286,6 +288,7 @@ export const instanceSetParams: Opcode<SetParams> = {
         changes,
         ...(cloud_init.length > 0 && { cloud_init }),
         ...(unused.length > 0 && { unused }),
+        ...nicEnforcers(ctx.state, instance, after.nics),
         devices,
         trunk: devices?.links.length
           ? trunkWarning(ctx.state, { ...instance, ...changes }, devices.nics ?? [])
@@ -356,6 +359,7 @@ export const instanceSetParams: Opcode<SetParams> = {
         'warning',
       );
     if (devices !== null) await clearDevices(ctx, devices);
+    await awaitEnforcement(ctx, plan);
     if (plan.resize) await resizeGuest(ctx, plan.resize);
     if (plan.memory && balloon_last) await setMemory(ctx, start.node, plan.memory);
     if (given.wait_for_sync && devices?.made.length) await waitForSync(ctx, devices.facts);

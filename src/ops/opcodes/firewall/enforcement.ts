@@ -1,0 +1,71 @@
+/** Lets a job wait until the hosts enforce its change of filters. They follow the state whether or not anyone waits. */
+
+import type { StateView } from '../../../config/api.ts';
+import { groupsNaming } from '../../../config/firewall/group-rules.ts';
+import { memberInstances } from '../../../config/firewall/members.ts';
+import { type NicFilter, nicFilter } from '../../../config/firewall/nic-filter.ts';
+import { networkOfNic } from '../../../config/firewall/policy.ts';
+import type { Instance, Network, Nic } from '../../../config/model.ts';
+import { sameData } from '../../../config/store/canonical.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { some } from '../cluster/defaults-check.ts';
+import { isLost, needNode } from '../common/lookup.ts';
+
+/** A part of a job's recorded plan. It is empty if no host is concerned, as in the plans of earlier releases. */
+export interface Enforcers {
+  readonly enforcers?: readonly string[];
+}
+
+export function enforcersOf(state: StateView, instances: readonly Instance[]): Enforcers {
+  const owners = instances.filter(({ admin_state }) => admin_state === 'up').map(({ owner }) => owner.node);
+  const enforcers = [...new Set(owners)].filter((uuid) => {
+    const node = needNode(state, uuid);
+    return !node.offline && !isLost(node);
+  });
+  return enforcers.length === 0 ? {} : { enforcers };
+}
+
+/** A change of a group's members also concerns the guests whose rules name that group. */
+function ofChange(
+  state: StateView,
+  instances: readonly Instance[],
+  filters: readonly (readonly NicFilter[])[],
+): Enforcers {
+  const [before = [], after = []] = filters.map((each) =>
+    each.filter(({ groups, source_check }) => source_check || groups.length > 0),
+  );
+  if (sameData(before, after)) return {};
+  const naming = [...before, ...after]
+    .flatMap(({ groups }) => groups)
+    .flatMap((group) => groupsNaming(state.list('security_groups'), group));
+  return enforcersOf(state, [
+    ...instances,
+    ...[...new Set(naming)].flatMap((group) => memberInstances(state, group)),
+  ]);
+}
+
+export function nicEnforcers(state: StateView, before: Instance, after: readonly Nic[]): Enforcers {
+  const filters = [before.nics, after].map((nics) =>
+    nics.map((nic) => nicFilter(nic, networkOfNic(state, nic))),
+  );
+  return ofChange(state, [before], filters);
+}
+
+export function networkEnforcers(state: StateView, before: Network, after: Network): Enforcers {
+  const filters = [before, after].map((network) => [nicFilter({ nicparams: {} }, network)]);
+  return ofChange(state, state.find('instances', `network ${before.uuid}`), filters);
+}
+
+/** Call it after the commit. The change stays in any case, so a host that fails only causes a warning. */
+export async function awaitEnforcement(ctx: RunContext, { enforcers }: Enforcers): Promise<void> {
+  if (enforcers === undefined) return;
+  ctx.pointOfNoReturn();
+  const problems = await ctx.learn('enforced', async () =>
+    some((await Promise.all(enforcers.map(ctx.filterProblems))).flat()),
+  );
+  if (problems !== '')
+    await ctx.log(
+      `the change is saved, but may not be in force yet: ${problems}; see skein firewall status`,
+      'warning',
+    );
+}
