@@ -191,6 +191,17 @@ describe('guests on a private network', { skip, timeout: 600_000 }, () => {
     await waitUntil(async () => (await icmpCount('web', 'InEchos')) > 0, 'the probe');
   });
 
+  test('DHCP and DNS follow a hotplugged address that overtakes a waiting change', async () => {
+    await skein('instance modify --no-hotplug --net 0:modify,ip=10.10.0.66 web');
+    await untilPrints('web', 'udhcpc -fnq -s /bin/true', `lease of ${web.ip}`);
+    await skein(`instance modify --no-hotplug --net 0:modify,ip=${web.ip} web`);
+    for (const ip of ['10.10.0.67', web.ip]) {
+      await skein(`instance modify --net 0:modify,ip=${ip} web`);
+      await untilPrints('web', 'ip link set eth0 up; udhcpc -fnq -s /bin/true', `lease of ${ip}`);
+      await untilPrints('app', 'nslookup web.internal', ip);
+    }
+  });
+
   test('without a quorum, DHCP and DNS are repaired and outlive the agent', async () => {
     const ask = `udhcpc -fnq -s /bin/true 2>&1 | grep "lease of ${app.ip}" && nslookup web.internal | grep ${web.ip}`;
     await background('app', `while sleep 0.5; do ${ask} && echo SER""VED >/dev/ttyS0; done`);

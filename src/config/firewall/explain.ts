@@ -61,7 +61,10 @@ function filterSteps(
   if (rule !== null) why = `${allowed ? 'allows' : 'drops'} it by the rule "${rule.text}" of ${rule.group}`;
   else if (groups.length === 0) why = 'has no security group';
   else if (allowed) why = 'allows it, because no rule restricts this outgoing connection';
-  return [{ at, allowed, rule, reason: `${label} ${why}` }];
+  const pending = guest.instance.retired?.nics.length
+    ? ', but changes of its NICs wait for its next start'
+    : '';
+  return [{ at, allowed, rule, reason: `${label} ${why}${pending}` }];
 }
 
 const special_prefixes = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3'];

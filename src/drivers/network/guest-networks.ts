@@ -11,7 +11,7 @@ import { NetworkProblems } from './problems.ts';
 import { NetworkSites, type RegisteredService } from './services/sites.ts';
 import type { NetworkPlan } from './services/types.ts';
 import { createTapDriver, tapName } from './tap.ts';
-import type { EnforcedNic, NetworkDriver } from './types.ts';
+import type { EnforcedNic, NetworkDriver, NicSpec } from './types.ts';
 
 /** What the configuration asks of this host at the moment of the call. */
 export interface Plans {
@@ -70,7 +70,8 @@ export class GuestNetworks {
       services,
       problems,
       prepareTunnel: () => this.#host.prepareTunnel(),
-      planOf: (uuid) => (this.#neededNetworks().has(uuid) ? this.#plans.network(uuid) : null),
+      planOf: (uuid) => this.#networkPlan(uuid),
+      isInUse: (uuid) => this.#nicsIn(uuid).some((nic) => this.#nics.filterOf(nic.uuid).has('served')),
     });
     this.#nics = new FilteredNics({
       dir: join(run_dir, 'filters'),
@@ -139,6 +140,25 @@ export class GuestNetworks {
 
   addConnections(nic_uuid: string, entries: readonly string[]): Promise<void> {
     return addConnections(this.#nics.filterOf(nic_uuid).namespace, entries);
+  }
+
+  #nicsIn(network: string): readonly NicSpec[] {
+    return this.#nics.list().flatMap(({ nic }) => (nic.network?.uuid === network ? nic : []));
+  }
+
+  /** While changes wait for a guest's next start, only its host knows which addresses it is connected with. */
+  #networkPlan(uuid: string): NetworkPlan | null {
+    const plan = this.#neededNetworks().has(uuid) ? this.#plans.network(uuid) : null;
+    if (plan === null) return null;
+    const running = new Map(
+      this.#nicsIn(uuid).map(({ mac, ip, more_ips }) => [mac, [ip ?? [], more_ips ?? []].flat()]),
+    );
+    const members = plan.members.map((member) =>
+      member.has_pending_change
+        ? { ...member, addresses: running.get(member.mac) ?? member.addresses }
+        : member,
+    );
+    return { ...plan, members };
   }
 
   #neededNetworks(): ReadonlySet<string> {

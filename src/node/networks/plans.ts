@@ -68,9 +68,10 @@ function membershipsOf({ name, owner, migration, retired, nics }: Instance, node
     instance_name: name,
     node: owner.node,
     is_local: [owner.node, migration?.node].includes(node_uuid),
+    ...(retired && { has_pending_change: true as const }),
   };
   const memberships = new Map<string | null, readonly NetworkMember[]>();
-  // Of the versions of one NIC, the running guest has the one that was retired first.
+  // Of the versions of one NIC, the running guest usually has the one that was retired first.
   for (const nic of [...(retired?.nics ?? []), ...nics]) {
     const earlier = memberships.get(nic.network) ?? [];
     if (earlier.some(({ mac }) => mac === nic.mac)) continue;

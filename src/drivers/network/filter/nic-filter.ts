@@ -171,10 +171,11 @@ export class NicFilter {
   async #removePort(...names: readonly string[]): Promise<void> {
     if (!(await this.namespace.exists())) return;
     const present = (await this.namespace.interfaces()).filter((name) => names.includes(name));
-    await this.namespace.batch(
-      'ip',
-      present.map((name) => `link del dev ${name}`),
-    );
+    for (const name of present)
+      await this.namespace.run(['ip', 'link', 'del', 'dev', name]).catch(async (error: Error) => {
+        // It also vanishes with the namespace of its other end.
+        if ((await this.namespace.interfaces()).includes(name)) throw error;
+      });
   }
 }
 

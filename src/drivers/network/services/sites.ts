@@ -23,6 +23,8 @@ export interface SitesDeps {
   prepareTunnel(): Promise<void>;
   /** null if this host does not need the network now. */
   planOf(uuid: string): NetworkPlan | null;
+  /** Whether a NIC's filter is still connected to the network's services. */
+  isInUse(uuid: string): boolean;
 }
 
 export class NetworkSites {
@@ -59,6 +61,8 @@ export class NetworkSites {
 
   /** It never rejects. */
   async repair(): Promise<void> {
+    const unfinished = this.uuids().filter((uuid) => this.#applied.get(uuid) === null);
+    await Promise.allSettled(unfinished.map((uuid) => this.update(uuid)));
     for (const uuid of this.uuids())
       await this.#turns.take(uuid, async () => {
         for (const [service, plan] of this.#applied.get(uuid) ?? []) {
@@ -101,6 +105,8 @@ export class NetworkSites {
   async #remove(uuid: string): Promise<void> {
     if (!this.#applied.has(uuid)) return;
     this.#applied.set(uuid, null);
+    // If DHCP were turned on again at once, that filter would not notice that its connection is gone.
+    if (this.#deps.isInUse(uuid)) return;
     const site = this.site(uuid);
     for (const { name, service } of this.#deps.services.toReversed()) {
       await service.remove(site);

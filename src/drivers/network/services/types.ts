@@ -22,6 +22,8 @@ export interface NetworkMember {
   readonly node: string;
   /** This host owns its instance, or is the target of its migration. */
   readonly is_local: boolean;
+  /** The configuration has several versions of its instance's NICs, and `addresses` are those of the oldest. */
+  readonly has_pending_change?: true;
 }
 
 export interface DhcpPlan {

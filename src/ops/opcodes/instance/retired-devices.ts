@@ -2,7 +2,8 @@
  * Frees the disks and NICs that were taken from an instance for its next start, once no guest uses them
  * (src/config/instances/apply-retired.ts). An instance without any costs no step.
  */
-import type { Nic } from '../../../config/model.ts';
+import type { StateView } from '../../../config/api.ts';
+import type { Instance, Nic } from '../../../config/model.ts';
 import type { NicSpec } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
@@ -39,6 +40,11 @@ export async function releaseUnused(ctx: RunContext, facts: InstanceFacts, node:
     disks.some(({ uuid }) => retired.disks.some(({ spec }) => spec.uuid === uuid)) ||
     nics.some((running) => retired.nics.some((nic) => isRunningAs(nic, running)));
   if (!in_use) await releaseRetired(ctx, facts, 'started-');
+}
+
+/** Whether DNS answers with a retired address. That must end as soon as a hotplug has replaced the NIC. */
+export function servesRetiredNic(state: StateView, { retired }: Instance): boolean {
+  return retired?.nics.some(({ network }) => state.get('networks', network ?? '')?.dhcp) ?? false;
 }
 
 /** Whether a guest's NIC has the addresses that this one reserves. */

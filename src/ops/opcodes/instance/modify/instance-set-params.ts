@@ -76,6 +76,7 @@ import {
 import { openScreenWarning } from '../open-console.ts';
 import { neededOs } from '../os-check.ts';
 import { osImageIn } from '../os-image.ts';
+import { releaseUnused, servesRetiredNic } from '../retired-devices.ts';
 import { trunkWarning } from '../trunk-warning.ts';
 import { unusedNicSettings } from '../unused-nic-settings.ts';
 import { type PlugWish, whenToPlug } from './device-plug.ts';
@@ -289,6 +290,7 @@ export const instanceSetParams: Opcode<SetParams> = {
         ...(cloud_init.length > 0 && { cloud_init }),
         ...(unused.length > 0 && { unused }),
         ...nicEnforcers(ctx.state, instance, after.nics),
+        ...(devices?.when === 'now' && servesRetiredNic(ctx.state, instance) && { releases: true }),
         devices,
         trunk: devices?.links.length
           ? trunkWarning(ctx.state, { ...instance, ...changes }, devices.nics ?? [])
@@ -359,6 +361,7 @@ export const instanceSetParams: Opcode<SetParams> = {
         'warning',
       );
     if (devices !== null) await clearDevices(ctx, devices);
+    if (devices !== null && plan.releases) await releaseUnused(ctx, devices.facts, start.node);
     await awaitEnforcement(ctx, plan);
     if (plan.resize) await resizeGuest(ctx, plan.resize);
     if (plan.memory && balloon_last) await setMemory(ctx, start.node, plan.memory);
