@@ -130,7 +130,9 @@ async function lackedOobPrograms({ state, measures }: ActionWorld): Promise<read
 export async function lacksOf(world: ActionWorld): Promise<NonNullable<NodeVerifyReport['lacks']>> {
   const node = world.state.get('nodes', world.node_uuid);
   const no_switch = await switchProblem(world.drivers, switchOfNode(world.state, world.node_uuid));
+  const guest_networks = world.drivers.guest_networks?.problems.list() ?? [];
   return {
+    ...(guest_networks.length > 0 && { guest_networks }),
     links: [
       ...(no_switch === null ? [] : [`cannot set up its switch: ${no_switch}`]),
       ...(node?.vm_capable ? await lackedLinks(world) : []),

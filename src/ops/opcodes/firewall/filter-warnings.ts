@@ -1,4 +1,4 @@
-/** Warns of filters and port forwards that may not work as the user expects. */
+/** Warns of filters and network services that may not work as the user expects. */
 
 import type { StateView } from '../../../config/api.ts';
 import { onlyFilters } from '../../../config/firewall/filter-params.ts';
@@ -118,4 +118,22 @@ export function lostForwardWarnings(
           `the port forward ${forwardText(forward)} is removed when the instance loses that address`,
       );
   });
+}
+
+/** Hosts apply these settings at once, but a guest learns of them only when it renews its lease. */
+export function runningGuestWarnings(state: StateView, before: Network, after: Network): readonly string[] {
+  if (!state.find('instances', `network ${before.uuid}`).some(({ admin_state }) => admin_state === 'up'))
+    return [];
+  const differs = (...keys: readonly (keyof Network)[]): boolean =>
+    keys.some((key) => (before[key] || null) !== (after[key] || null));
+  const is_private = before.vni !== undefined;
+  const effects = [
+    is_private && differs('mtu') && 'lose large packets',
+    is_private && differs('gateway', 'gateway6') && 'lose their gateway and name server',
+    before.dhcp && differs('dns_domain') && 'fail to resolve short names',
+  ];
+  const until = after.dhcp
+    ? 'they renew their DHCP leases, which can take 30 minutes'
+    : 'you change their settings';
+  return effects.flatMap((effect) => (effect ? `running guests may ${effect} until ${until}` : []));
 }

@@ -16,7 +16,7 @@ import type { Opcode } from '../../types.ts';
 import { cluster_shared, needNetwork, networkLock } from '../common/lookup.ts';
 import { refuseEarly } from '../common/refusals.ts';
 import { awaitEnforcement, networkEnforcers } from '../firewall/enforcement.ts';
-import { networkWarnings } from '../firewall/filter-warnings.ts';
+import { networkWarnings, runningGuestWarnings } from '../firewall/filter-warnings.ts';
 import { gatewayWarnings } from '../image/cloud-init-warnings.ts';
 import { type ForwardChange, forward_params, planForwards, readForwards } from './forward-params.ts';
 import { none, readMacPrefix } from './network-spec.ts';
@@ -104,6 +104,7 @@ export const networkSetParams: Opcode<SetNetwork> = {
         warnings: [
           ...withoutEffect(network, reserve, release),
           ...gatewayWarnings(ctx.state, network, after),
+          ...runningGuestWarnings(ctx.state, network, after),
           ...networkWarnings(ctx.state, after),
         ],
       };

@@ -163,6 +163,7 @@ export function verifyNodes(
         `is the leader but does not hold the master IP ${clusterOf(state).master_ip}: ${report.master_ip_problem}`,
       );
     for (const text of report.lacks?.links ?? []) say('ENODENET', text);
+    for (const text of report.lacks?.guest_networks ?? []) say('ENODENET', text, 'WARNING');
     // Guests run without it; they cannot be installed anew.
     for (const text of report.lacks?.os ?? []) say('ENODEOS', text, 'WARNING');
     for (const path of report.lacks?.oob_programs ?? [])
