@@ -173,6 +173,7 @@ describe('guests on a private network', { skip, timeout: 600_000 }, () => {
     }
     await assertDelivers('web', 'flushed');
     await assertNatAndForward();
+    await waitUntil(async () => (await skein('alert list')).includes('filters or networks'), 'the alert');
     await assertProbeIsDropped();
   });
 

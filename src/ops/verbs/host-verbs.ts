@@ -54,7 +54,10 @@ export interface NodeVerifyReport {
   /** The same of disks that no instance has. Absent: none. */
   readonly missing_detached?: readonly { disk: string; path: string }[];
   /** What the configuration counts on and the host does not have. Absent: it did not look. */
-  readonly lacks?: Readonly<Record<'links' | 'os' | 'oob_programs', readonly string[]>>;
+  readonly lacks?: Readonly<Record<'links' | 'os' | 'oob_programs', readonly string[]>> & {
+    /** Filters and network services that fail, or were just repaired. */
+    readonly guest_networks?: readonly string[];
+  };
   readonly applied_index: number;
   readonly state_hash_at: { index: number; hash: string };
   readonly version: string;

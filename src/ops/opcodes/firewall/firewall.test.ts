@@ -136,11 +136,14 @@ test('a change of filters asks the hosts that it concerns, and warns of one that
   }
 });
 
-test('removing a NIC warns of the port forward that goes with it', async () => {
+test('changes that cost a running guest its packets or its port forward get a warning', async () => {
   const { run, changeNic, lastLog } = start();
   await run('NETWORK_ADD', { network_name: 'inner', network: '10.9.0.0/24', skein_overlay: true });
   await changeNic('add', { network: 'inner' });
   await run('NETWORK_SET_PARAMS', { network_name: 'inner', skein_add_forwards: ['tcp:8080:web:80'] });
+  assert.doesNotMatch(lastLog(), /running guests/);
+  await run('NETWORK_SET_PARAMS', { network_name: 'inner', skein_mtu: 1300, gateway: '10.9.0.254' });
+  assert.match(lastLog(), /lose large packets.*lose their gateway/);
   await changeNic('remove', {});
   assert.match(lastLog(), /port forward tcp:8080:10.9.0.2:80 is removed/);
 });
