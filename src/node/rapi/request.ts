@@ -28,6 +28,8 @@ export interface RapiRequest {
     /** The client's IP address. */
     readonly address: string;
     setHeader(name: string, value: string): void;
+    /** A login route tells the audit trail whom it has logged in. It passes `failed` if it refuses the login without throwing. */
+    noteLogin?(outcome: { readonly user: string } | 'failed'): void;
   };
 }
 
