@@ -107,7 +107,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/node\/access\/(passwords|users-file)\.ts$/,
   /^src\/node\/store\/(image|job-archive)\.ts$/,
   /^src\/node\/(mesh|keeper)\//,
-  /^src\/node\/rapi\/(answer|tls\/(certificates|make-certificate|member-authority)|server)\.ts$/,
+  /^src\/node\/rapi\/(answer|tls\/(acme-certificate|certificates|make-certificate|member-authority)|server)\.ts$/,
   /^src\/node\/rapi\/web-ui\.ts$/,
   /^src\/node\/gate\/(main|control-server|export-session|primary-disk|replica-file|replica-link|replica-server|sockets|tls-identity)\.ts$/,
   /^(cli|scripts|bench|test)\//,

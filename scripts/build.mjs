@@ -103,6 +103,7 @@ const bundles = [
   },
   { entry: 'src/node/keeper/main.ts', out: 'keeper.cjs', ...cjs },
   { entry: 'src/node/skeind-check.ts', out: 'skeind-check.cjs', ...cjs },
+  { entry: 'src/drivers/acme/order-main.ts', out: 'acme-order.cjs', ...cjs },
   { entry: 'src/node/gate/main.ts', out: 'gate.cjs', ...cjs },
   { entry: 'src/drivers/hypervisor/kvm/firmware/tpm-relay.ts', out: 'tpm-relay.cjs', ...cjs },
   {

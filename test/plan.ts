@@ -31,6 +31,7 @@ export const needs = {
   htools: { packages: ['ganeti-htools', 'python3-ganeti-rapi'], seconds: 10 },
   /** The tests unpack Debian's generic kernel. */
   kernel: { packages: ['kmod', 'systemd'], seconds: 30 },
+  pebble: { packages: ['pebble', 'curl'], seconds: 5 },
   prometheus: { packages: ['prometheus', 'curl'], seconds: 15 },
   /** Debian 13's QEMU is unpacked into a cache. */
   qemu10: { packages: ['debian-archive-keyring'], seconds: 20 },
@@ -50,6 +51,7 @@ export const needs = {
 
 /** The paths of each subject, as glob patterns. A pattern that matches a directory covers everything in it. */
 export const subjects = {
+  acme: ['{src,cli}/**/*acme*', 'src/node/rapi/tls'],
   alerts: ['src/node/alerts', 'src/drivers/notify', 'cli/commands/alert'],
   api: ['src/node/{api,rapi,access,query}'],
   backups: ['{src,cli}/**/*backup*', 'src/ops/opcodes/schedule'],
@@ -250,6 +252,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/long/recorder.test.ts': { seconds: 2, covers: [] },
 
   // Features that need more than a plain lab.
+  'test/hosts/acme.test.ts': { seconds: 90, covers: ['acme'], needs: ['pebble'] },
   'test/hosts/alert-formats.test.ts': { seconds: 50, covers: ['alerts'], needs: ['receivers'] },
   'test/hosts/administration.test.ts': { seconds: 30, covers: ['api'] },
   'test/hosts/alerts.test.ts': { seconds: 100, covers: ['alerts'], needs: ['smtp'] },

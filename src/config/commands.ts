@@ -6,6 +6,7 @@
 
 import * as z from 'zod';
 import * as access from './access/commands.ts';
+import * as acme from './acme/commands.ts';
 import * as alerts from './alerts/commands.ts';
 import * as backups from './backups/commands.ts';
 import * as cluster from './cluster/commands.ts';
@@ -30,6 +31,7 @@ export const command_version = 1;
 
 export const subjects = [
   access,
+  acme,
   alerts,
   backups,
   cluster,

@@ -44,7 +44,8 @@ const command_levels = {
     devices-release devices-retire image-add image-remove instance-overwrite node-ballooned node-cpus
     session-add session-remove snapshot-add snapshot-copy snapshot-ready snapshot-remove user-add
     user-remove user-set`,
-  4: `alert-target-set backup-target-set`,
+  4: `acme-disable acme-enable acme-order-begin acme-order-failed acme-order-succeeded acme-renew
+    alert-target-set backup-target-set`,
 };
 
 test('each command keeps its feature level', () => {

@@ -1,6 +1,7 @@
 /** The tables of all subjects. */
 
 import { access_tables } from './access/tables.ts';
+import { acme_tables } from './acme/tables.ts';
 import { alert_tables } from './alerts/tables.ts';
 import { backup_tables } from './backups/tables.ts';
 import { cluster_tables } from './cluster/tables.ts';
@@ -18,6 +19,7 @@ import { mergeUnique } from './store/merge-unique.ts';
 
 const declared = mergeUnique([
   access_tables,
+  acme_tables,
   alert_tables,
   backup_tables,
   cluster_tables,
@@ -58,6 +60,7 @@ export const table_names = [
   'alert_targets',
   'alerts',
   'security_groups',
+  'acme',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

@@ -3,6 +3,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { notify } from '../drivers/notify/notify.ts';
+import { startAcme } from './acme/renewal-loop.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { type Alerting, startAlerting } from './alerts/alerting.ts';
 import { haNotice, startStatusPage } from './api/agent-status.ts';
@@ -60,6 +61,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   let rapi: Rapi | null = null;
   let alerting: Alerting | null = null;
   let monitor: Monitor | null = null;
+  let stopAcme: () => void = () => undefined;
   let endSsconf: () => void = () => undefined;
   /** The membership of a host that stands down: its cluster was recovered without it. */
   let stood: MemberFile | null = null;
@@ -87,6 +89,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       restarting = true;
       endSsconf();
       alerting?.stop();
+      stopAcme();
       await rapi?.close();
       await monitor?.close();
       await stopped?.close(false);
@@ -130,6 +133,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     serveHostReports(member, view);
     alerting = startAlerting(member, notify);
     methods = new Map([...host_handlers, ...memberMethods(member), ...monitor.methods, ...alerting.methods]);
+    stopAcme = startAcme(member);
     endSsconf = keepSsconf(member);
     if (!options.rapi?.ssl) keepAuthority(member, join(options.data_dir, 'rapi'));
     if (options.rapi) rapi = runRapi(member, options.rapi, current, deps.version);
@@ -140,6 +144,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   async function leave(reason: string, tries: number): Promise<void> {
     env.log('warn', 'leaving the cluster', { reason });
     alerting?.stop();
+    stopAcme();
     await member?.retire(reason);
     await endGuests({ env, hypervisors: deps.drivers.hypervisors }, tries);
     await removeMemberFile(host.membership);
@@ -186,6 +191,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       await status_page?.close();
       endSsconf();
       alerting?.stop();
+      stopAcme();
       await rapi?.close();
       await server.close();
       await Promise.all([monitor?.close(), member?.close(true)]);

@@ -20,7 +20,7 @@ interface SecretOptions extends SubmitOptions {
 
 const example = '--cluster-domain-secret FILE, where FILE has the secret of the other cluster';
 
-function readText(option: string, path: string, hint: string): string {
+export function readText(option: string, path: string, hint: string): string {
   try {
     return readTextFileSync(path, input_limits.small_file);
   } catch (error) {

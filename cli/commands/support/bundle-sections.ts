@@ -77,6 +77,7 @@ async function* clusterSections(session: Session, lines: number): AsyncGenerator
     }
   }
   for (const kind of configuration) yield data(`${kind} list`, rows(kind));
+  yield data('ACME', session.call('acme.status', { stale }));
   yield data('recent jobs', rows('job', job_fields).then(recentJobs));
 
   const nodes = rows('node', ['name']).then((found) => found.map(({ name }) => String(name)));

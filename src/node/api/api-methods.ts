@@ -3,6 +3,7 @@
  * request, and the answer comes from this host's own replica once it has applied it.
  */
 
+import { acme_methods } from '../acme/acme-methods.ts';
 import { alert_methods } from '../alerts/alert-methods.ts';
 import { backup_methods } from '../backups/methods.ts';
 import { backup_target_methods } from '../backups/target-methods.ts';
@@ -37,6 +38,7 @@ import { user_methods } from './methods/user-methods.ts';
 /** The subjects whose methods need only the member. */
 const member_methods = {
   ...query_methods,
+  ...acme_methods,
   ...backup_methods,
   ...backup_target_methods,
   ...upload_methods,

@@ -1,5 +1,6 @@
 /** The one definition of what is wrong with a cluster. Alerts, the health route and `skein alert list` all use it. Pure. */
 import { redactSecrets } from '../../text/redact.ts';
+import { acmeProblems } from './acme-problems.ts';
 import { backupProblems } from './backup-problems.ts';
 import { clusterProblems } from './cluster-problems.ts';
 import type { Facts, Finding } from './facts.ts';
@@ -8,7 +9,14 @@ import { instanceProblems } from './instance-problems.ts';
 import { nodeProblems } from './node-problems.ts';
 import { storageProblems } from './storage-problems.ts';
 
-const finders = [clusterProblems, nodeProblems, instanceProblems, storageProblems, backupProblems];
+const finders = [
+  clusterProblems,
+  nodeProblems,
+  instanceProblems,
+  storageProblems,
+  backupProblems,
+  acmeProblems,
+];
 
 const rank = ({ severity }: Finding): number => (severity === 'critical' ? 0 : 1);
 const scope = ({ subject }: Finding): number => ['cluster', 'node', 'instance'].indexOf(subject.type);

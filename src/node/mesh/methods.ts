@@ -124,6 +124,8 @@ export interface PeerMethods {
   'guest.details': { params: None; result: readonly GuestDetails[] };
   /** The deliveries that fail on this node as the leader, by the UUID of the target. */
   'alerts.failures': { params: None; result: readonly (readonly [string, DeliveryFailure])[] };
+  /** Opens the port for the ACME order that is open at this index. Returns why it cannot, or null. */
+  'acme.listen': { params: { index: number }; result: string | null };
   'os.list': { params: None; result: readonly OsDefinition[] };
   /** The results of the node's API methods `status` and `host.check`. */
   'agent.status': { params: None; result: unknown };

@@ -15,6 +15,7 @@ import { keepSweepingUploads } from '../images/uploads.ts';
 import type { Member } from '../member-types.ts';
 import { createClusterApi } from './cluster-api.ts';
 import { type RapiServer, startRapiServer } from './server.ts';
+import { acmeContexts } from './tls/acme-certificate.ts';
 import { certificateReport, createCertificates } from './tls/certificates.ts';
 
 /** Then certificates are looked at again. */
@@ -65,7 +66,7 @@ export function runRapi(
     const pair = await certificates();
     if (closed) return;
     if (server === null) {
-      server = await startRapiServer({ host, port }, pair, deps);
+      server = await startRapiServer({ host, port }, pair, deps, acmeContexts(member));
       if (closed) return server.close();
       env.log('info', 'the remote API is up', { host, port: server.port, ssl });
     } else if (pair && pair.cert !== shown) server.useCertificate(pair);

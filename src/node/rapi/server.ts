@@ -2,6 +2,7 @@
 import { createServer as createPlainServer, type RequestListener, type Server } from 'node:http';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
+import type { SecureContext, TlsOptions } from 'node:tls';
 import { errorBody, HttpError } from '../api/http-error.ts';
 import { sendJson } from './answer.ts';
 import { type ConsoleDeps, serveConsoleSockets, wantsConsole } from './console-socket.ts';
@@ -50,11 +51,15 @@ function limitClients(server: Server | TlsServer): void {
   });
 }
 
-/** @param certificate null: plain HTTP */
+/**
+ * @param certificate null: plain HTTP
+ * @param contextFor may choose another certificate for the name that a client asks for
+ */
 export async function startRapiServer(
   where: { readonly host: string; readonly port: number },
   certificate: PemPair | null,
   deps: ConsoleDeps & ServeDeps,
+  contextFor?: (server_name: string) => SecureContext | undefined,
 ): Promise<RapiServer> {
   let requests = 0;
   const listener: RequestListener = (request, response) => {
@@ -79,7 +84,8 @@ export async function startRapiServer(
     else serve(deps, request, response, release).catch(failed);
   };
   const tls = { minVersion: 'TLSv1.2' as const, handshakeTimeout: 10_000 };
-  const secure = certificate && createTlsServer({ ...limits, ...tls, ...certificate }, listener);
+  const by_name: TlsOptions = { SNICallback: (name, done) => done(null, contextFor?.(name)) };
+  const secure = certificate && createTlsServer({ ...limits, ...tls, ...by_name, ...certificate }, listener);
   const server: Server | TlsServer = secure ?? createPlainServer(limits, listener);
   server.maxConnections = max_connections;
   server.maxHeadersCount = max_headers;
