@@ -62,7 +62,7 @@ test('certificates from ACME', { timeout: 400_000 }, async (t) => {
   });
 
   await t.test('all nodes answer HTTP-01 for a bound account, and serve one certificate', async () => {
-    await assert.rejects(enable('api.test'), /external account binding/i);
+    await assert.rejects(enable('api.test'), /externalAccountBinding/);
     const binding = ['--eab-key-id', 'ops', '--eab-key-file', writeInLab(lab, 'eab', `${secret}\n`)];
     await enable(...Object.keys(records), '--email', 'ops@example.com', ...binding);
     await assertServed('api.test');
@@ -124,6 +124,7 @@ test('certificates from ACME', { timeout: 400_000 }, async (t) => {
     await acme('disable');
     await enable('api.test', '--http-port', '8080');
     const first = (await status()).certificate!;
+    assert.ok(first.ends - first.starts <= 30, JSON.stringify(first));
     const leader = await leaderOf(lab);
     await labPowerOff(lab, leader);
     alive = othersThan(lab, leader);
