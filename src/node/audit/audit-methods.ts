@@ -1,0 +1,40 @@
+/** `audit.list` merges this node's records with those of the holders. It needs no leader. */
+import { administers } from '../access/administration.ts';
+import { ApiFailure } from '../api/api-server.ts';
+import { clusterMethod } from '../api/method.ts';
+import type { Member } from '../member-types.ts';
+import { holdersOf } from './copies.ts';
+import { type AuditPage, cursorOf, filter_schema, newest } from './record.ts';
+
+const timeout_ms = 20_000;
+
+export const audit_methods = {
+  'audit.list': clusterMethod({
+    params: filter_schema,
+    help: 'skein audit --help',
+    access: administers,
+    async run({ state, mesh, file, options }: Member, filter, { signal }): Promise<AuditPage> {
+      const nodes = new Map(holdersOf(state.list('nodes')).map(({ member, name }) => [member, name]));
+      nodes.set(file.member, options.name);
+      // The extra record shows whether there is another page.
+      const limit = filter.limit + 1;
+      const warnings: string[] = [];
+      const answers = await Promise.all(
+        [...nodes].map(async ([member, name]) => {
+          try {
+            const { records, problems } = await mesh.call(member, 'audit.read', { ...filter, limit }, { timeout_ms, signal });
+            warnings.push(...problems.map((problem) => `${name}: ${problem}`));
+            return records;
+          } catch (error) {
+            warnings.push(`cannot read the audit trail on ${name}: ${(error as Error).message}`);
+            return null;
+          }
+        }),
+      );
+      if (answers.every((answer) => answer === null)) throw new ApiFailure('unavailable', warnings.join('; '), 'skein status');
+      const found = newest(answers.flatMap((answer) => answer ?? []), limit);
+      const records = found.slice(0, filter.limit);
+      return { records, cursor: found.length === limit ? cursorOf(records.at(-1)!) : null, warnings };
+    },
+  }),
+};

@@ -1,0 +1,74 @@
+/**
+ * What the audit trail records of each API method. Only the values of the parameters that are named here are stored.
+ * A method that is in neither list is recorded as a change, and a test fails until it is listed.
+ */
+
+export interface MethodRule {
+  readonly kind?: 'console' | 'job';
+  /** The parameters that name objects. */
+  readonly objects?: readonly string[];
+  /** Other parameters that can never hold a secret. */
+  readonly details?: readonly string[];
+}
+
+export const recorded_methods: Readonly<Record<string, MethodRule>> = {
+  submit: { kind: 'job' },
+  'instance.console': { kind: 'console', objects: ['instance'], details: ['attach'] },
+  'instance.console-log': { kind: 'console', objects: ['instance'] },
+  'agent.stop': {},
+  'alert.target-add': { objects: ['name'], details: ['min_severity'] },
+  'alert.target-remove': { objects: ['name'] },
+  'alert.target-set': { objects: ['name'] },
+  'alert.test': { objects: ['names'] },
+  'api-token.add': { objects: ['name'], details: ['rights', 'expires_s'] },
+  'api-token.remove': { objects: ['name'] },
+  'cluster.follow': { objects: ['cluster_name'] },
+  'cluster.init': {},
+  'cluster.join': {},
+  'cluster.leave': { details: ['force'] },
+  'cluster.recover': { objects: ['cluster_name', 'off'] },
+  'filter.delete': { objects: ['uuid'] },
+  'filter.set': { objects: ['uuid'], details: ['priority', 'action'] },
+  'ha.arm': {},
+  'ha.disarm': { details: ['for_s'] },
+  'ha.lift-brake': {},
+  'job.archive': { details: ['jobs'] },
+  'job.autoarchive': { details: ['age_s'] },
+  'job.cancel': {},
+  'job.hold': {},
+  'job.priority': { details: ['priority'] },
+  'node.command': { objects: ['node'] },
+  'node.copy-file': { objects: ['node'], details: ['path'] },
+  'node.vouch': { objects: ['node'] },
+  'queue.drain': { details: ['drained'] },
+  'raft.transfer': { objects: ['to'] },
+  'recover.word': { objects: ['node'] },
+  'test.crash': {},
+  'test.propose': {},
+  'token.create': { objects: ['group'], details: ['expires_s'] },
+  'token.revoke': { objects: ['id'] },
+  'upload.create': { objects: ['name'], details: ['size_bytes'] },
+  'upload.remove': { objects: ['id'] },
+  'user.add': { objects: ['name'], details: ['rights'] },
+  'user.remove': { objects: ['name'] },
+  'user.set': { objects: ['name'], details: ['rights'] },
+};
+
+/** These only read, except for `upload.append`, which continues a recorded `upload.create`. */
+export const unrecorded_methods: ReadonlySet<string> = new Set(
+  `alert.list alert.target-list api-token.list audit.list backup-target.check backup-target.list backup.list
+  balance.plan cluster.capacity cluster.info config.get evacuation.plan events filter.list firewall.check
+  firewall.status ha.history ha.status ha.what-if health host.check instance.choices instance.consoles
+  instance.dry-start instance.why job.watch job.why maintenance.plan metrics.node node.log node.report
+  node.vouch-look placement.cluster query query.fields query2 queue.info raft.status recover.look status
+  storage.pools test.flush token.list upload.append upload.get upload.list usage usage.history user.list
+  user.totp-offer`.split(/\s+/),
+);
+
+/** The rule for the parameters of all opcodes. */
+export const opcode_rule: MethodRule = {
+  objects: `instance_name node_name group_name network_name os_name name new_name instances nodes node_names
+    target_node remote_node pnode snode`.split(/\s+/),
+  details: `dry_run disk_template disk amount offline drained ignore_consistency audit_days audit_size
+    audit_syslog`.split(/\s+/),
+};
