@@ -57,8 +57,8 @@ async function list(session: Session, { details, ...options }: AuditOptions): Pr
   const columns = titles.map((title) => ({ title, align: 'left' as const }));
   const rows = page.records.map((record) => cellsOf(record).slice(0, titles.length));
   for (const line of formatTable(columns, rows, { headers: true, separator: null })) session.print(line);
-  for (const warning of page.warnings) session.note(`Warning: ${warning}`);
-  if (page.cursor) session.note(`For older records, add --cursor ${page.cursor}`);
+  for (const warning of page.warnings) session.terminal.err(`Warning: ${warning}\n`);
+  if (page.cursor) session.terminal.err(`For older records, add --cursor ${page.cursor}\n`);
 }
 
 export const register: Register = (program, wrap) => {

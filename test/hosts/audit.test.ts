@@ -1,0 +1,153 @@
+/** The audit trail of a lab with fake guests. The tests are the steps of one history. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { globSync, readFileSync, rmSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
+import { labWeb } from '../../cli/lab/web.ts';
+import type { AuditFilter } from '../../src/node/audit/record.ts';
+import { Browser as ApiClient } from '../../src/node/rapi/testing/browser.ts';
+import { cli, cliOk, killAgent, suiteLab, waitForVoters, waitUntil } from '../cluster/support.ts';
+import { axeFindings, launchBrowser, logIn, newVisit, no_browser } from './browser.ts';
+
+const password = 'SECRET horse battery';
+
+describe('the audit trail', () => {
+  const theLab = suiteLab({ nodes: 4, namespaces: false, hypervisor: 'fake' });
+  let urls: Readonly<Record<string, string>>;
+  let forwarded = '';
+  let token = '';
+  const syslog = createServer((socket) => socket.unref().on('error', () => undefined).on('data', (bytes) => (forwarded += bytes)));
+
+  const skein = (line: string) => cliOk(theLab(), 'n2', line.split(' '));
+  const list = async (filter: Partial<AuditFilter> = {}) => (await theLab().node('n2').call('audit.list', { limit: 1000, ...filter })).records;
+  const filesOf = (node: string) => globSync(join(theLab().node(node).data_dir, 'audit/*/*'));
+  const stored = (node: string) => filesOf(node).map((path) => readFileSync(path, 'utf8')).join('');
+  const recorded = (pattern: RegExp) =>
+    waitUntil(
+      async () => (await list()).some(({ kind, user, address, action, objects, result }) => pattern.test([kind, user, address, action, ...objects, result].filter(Boolean).join(' '))),
+      `a record that matches ${pattern}`,
+    );
+
+  async function holdsAll(node: string): Promise<void> {
+    const records = await list();
+    await waitUntil(() => records.every(({ id }) => stored(node).includes(id)), `${node} to hold the whole trail`);
+  }
+
+  async function clientOf(node: string, user: string): Promise<ApiClient> {
+    const client = new ApiClient(urls[node]!);
+    await waitUntil(() => client.status('GET /version').catch(() => null), 'the API');
+    assert.equal((await client.logIn(user, password)).status, 200);
+    return client;
+  }
+
+  before(async () => {
+    await once(syslog.listen(0, '127.0.0.1'), 'listening');
+    await waitForVoters(theLab(), 3);
+    await skein(`cluster modify --audit-syslog tcp://127.0.0.1:${(syslog.address() as AddressInfo).port}`);
+    await theLab().node('n1').call('user.add', { name: 'alice', password, rights: ['admin'] });
+    await theLab().node('n4').call('user.add', { name: 'bob', password, rights: ['read-only'] });
+    await skein('instance add -t diskless -o noop --no-nics --ignore-ipolicy -B memory=128 -n n1 web1');
+    urls = await labWeb(theLab());
+  });
+  after(() => void syslog.close());
+
+  test('records jobs, changes, logins, consoles and refusals', async () => {
+    const [alice, bob] = [await clientOf('n1', 'alice'), await clientOf('n4', 'bob')];
+    token = (await theLab().node('n2').call('api-token.add', { name: 'ci', rights: ['admin'], expires_s: null })).token;
+    await alice.ask('PUT /2/instances/web1/tags?tag=a&reason=SECRET', undefined, { authorization: `Bearer ${token}` });
+    const { socket } = alice.console('web1', 'serial');
+    await once(socket, 'open');
+    socket.close();
+    await bob.console('web1', 'serial').closed;
+    assert.equal(await bob.status('PUT /2/instances/web1/shutdown'), 403);
+    assert.equal(await bob.status('GET /skein/v1/audit'), 403);
+    assert.equal(await new ApiClient(urls['n1']!).status('GET /skein/v1/audit'), 401);
+    assert.equal(await alice.status('GET /skein/v1/audit?since=never'), 400);
+    await bob.ask('PUT /skein/v1/session/password', { password, new_password: `${password}!` });
+    await bob.logIn('bob', password);
+    await alice.ask('DELETE /skein/v1/session');
+    await recorded(/^change local root socket cluster.init success/);
+    await recorded(/^change local root socket user.add bob success/);
+    await recorded(/^job local \S+ socket INSTANCE_CREATE web1 n1 submitted/);
+    await recorded(/^job token ci 127\S+ TAGS_SET web1 submitted/);
+    await recorded(/^job token ci TAGS_SET web1 success/);
+    await recorded(/^login user alice 127\S+ login success/);
+    await recorded(/^login user alice 127\S+ logout success/);
+    await recorded(/^change user bob 127\S+ PUT \S+password success/);
+    await recorded(/^refusal user bob 127\S+ INSTANCE_SHUTDOWN web1 forbidden/);
+    await recorded(/^refusal user bob 127\S+ GET \S+audit forbidden/);
+    await recorded(/^refusal user bob 127\S+ console.serial web1 forbidden/);
+    await recorded(/^refusal user bob 127\S+ login unauthorized/);
+    await recorded(/^console user alice 127\S+ console.serial web1 success/);
+  });
+
+  test('the command filters, and refuses bad input', async () => {
+    assert.match(await skein('audit --object bob --since 1h --details'), /^Time .*\n.* n4 +user.add +bob .*rights=.*\s*$/);
+    for (const line of ['audit --since soon', 'audit --kind x', 'cluster modify --audit-syslog nonsense'])
+      assert.match((await cli(theLab(), 'n2', line.split(' '))).stderr, /invalid|expected/i);
+  });
+
+  test('a flood of failed logins makes few records and no Raft entries', async () => {
+    const commit = async () => (await theLab().node('n3').call('raft.status', {})).commit;
+    const first = await commit();
+    const client = new ApiClient(urls['n3']!);
+    for (let at = 0; at < 200; at++) await client.logIn(`SECRET${at}`, password);
+    await recorded(/^refusal 127\S+ login unauthorized/);
+    assert.ok((await list({ kind: 'refusal' })).filter(({ node }) => node === 'n3').length <= 6);
+    // The cluster writes a few entries by itself.
+    assert.ok((await commit()) - first < 10);
+  });
+
+  test('survives the loss of the host that took a request, and records the failover', async () => {
+    const alice = await clientOf('n1', 'alice');
+    assert.equal(await alice.status('DELETE /skein/v1/tokens/ci'), 200);
+    await labPowerOff(theLab(), 'n1');
+    await recorded(/^change user alice 127\S+ api-token.remove ci success/);
+    await recorded(/^job cluster repair \S+ web1 .*success/);
+    for (const node of ['n2', 'n3', 'n4']) await holdsAll(node);
+  });
+
+  test('a node that lost its copy or was away catches up', async () => {
+    for (const path of filesOf('n3')) rmSync(path);
+    await killAgent(theLab(), 'n3');
+    await holdsAll('n3');
+    await theLab().node('n2').call('user.remove', { name: 'bob' });
+    await labPowerOn(theLab(), 'n1');
+    await holdsAll('n1');
+  });
+
+  test('syslog gets each record once, and no secret is stored or sent', async () => {
+    const lines = forwarded.trimEnd().split('\n');
+    for (const line of lines) assert.match(line, /^<109>1 \S+ n\d skein - \w+ - \{.*\}$/);
+    for (const { id } of [...(await list({ user: 'alice' })), ...(await list({ user: 'ci' }))])
+      assert.equal(lines.filter((line) => line.includes(id)).length, 1);
+    const everything = forwarded + theLab().nodes.map(({ name }) => stored(name)).join('');
+    assert.doesNotMatch(everything, /SECRET/);
+    assert.ok(!everything.includes(token));
+  });
+
+  test('the page lists, pages and filters', { skip: no_browser }, async (t) => {
+    for (let at = 0; at < 50; at++) await theLab().node('n2').call('queue.drain', { drained: false });
+    const browser = await launchBrowser();
+    t.after(() => browser.close());
+    const { page, problems } = await newVisit(browser);
+    const row = (name: RegExp) => page.getByRole('row', { name }).first();
+    await logIn(page, `${urls['n2']}/ui/settings/audit`, 'alice', password);
+    await row(/user alice.*via n2 login/).waitFor();
+    await page.getByRole('button', { name: 'Older' }).click();
+    await row(/user.remove bob/).waitFor();
+    assert.deepEqual(await axeFindings(page), []);
+    await page.screenshot({ path: '/tmp/t-shot.png' });
+    await page.getByLabel('User or token').fill('ci');
+    await page.getByRole('button', { name: 'Search', exact: true }).click();
+    await row(/user.remove bob/).waitFor({ state: 'detached' });
+    await row(/token ci.*TAGS_SET/).waitFor();
+    await page.getByLabel('Last day').fill('2001-01-01');
+    await page.getByRole('button', { name: 'Search', exact: true }).click();
+    await page.getByText('No record matches').waitFor();
+    assert.deepEqual(problems, []);
+  });
+});
