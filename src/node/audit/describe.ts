@@ -54,8 +54,8 @@ export function describeCall(method: string, params: unknown, result: unknown): 
 /** It depends only on the job, so every node makes the same record. */
 export function endOfJob(job: Job): AuditRecord {
   const subject = describeOps(job.ops.map(({ input }) => input));
-  const duty = job.reason.find(([source]) => source.startsWith('skein:'))?.[0].replace('skein:', 'cluster ');
-  const user = submitterOf(job.reason) || (duty ?? '');
+  const duty = job.reason.find(([source]) => /^skein(:|$)/.test(source))?.[0];
+  const user = submitterOf(job.reason) || (duty ?? '').replace('skein', 'cluster').replace(':', ' ');
   return makeRecord(
     { ...subject, kind: 'job', user, address: '', job: job.id, result: job.status },
     // A recovered cluster may use a job's number again.
