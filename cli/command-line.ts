@@ -137,6 +137,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/logs.ts')).register,
   },
   {
+    name: 'audit',
+    summary: 'show the log of a node’s agent',
+    load: async () => (await import('./commands/audit.ts')).register,
+  },
+  {
     name: 'support-bundle',
     summary: 'write one file with what is needed to diagnose the cluster',
     load: async () => (await import('./commands/support/support-bundle.ts')).register,

@@ -25,7 +25,10 @@ function parseTime(text: string | undefined, flag: string, now_ms: number): numb
   const [, day, clock = '00:00'] = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d)?)Z?)?$/.exec(text) ?? [];
   const time_ms = day ? Date.parse(`${day}T${clock}Z`) : Number.NaN;
   if (!Number.isNaN(time_ms)) return time_ms / 1000;
-  throw usageError(`${flag}: invalid time "${text}"`, 'an age such as 7d, or a time in UTC such as 2026-01-31T12:00');
+  throw usageError(
+    `${flag}: invalid time "${text}"`,
+    'an age such as 7d, or a time in UTC such as 2026-01-31T12:00',
+  );
 }
 
 function cellsOf(record: Method['result']['records'][number]): readonly string[] {
@@ -39,7 +42,9 @@ function cellsOf(record: Method['result']['records'][number]): readonly string[]
     objects.join(','),
     String(job ?? ''),
     count > 1 ? `${result} (${count} times)` : result,
-    Object.entries(details).map(([name, value]) => `${name}=${JSON.stringify(value)}`).join(' '),
+    Object.entries(details)
+      .map(([name, value]) => `${name}=${JSON.stringify(value)}`)
+      .join(' '),
   ].map((cell) => cell || '-');
 }
 
@@ -53,7 +58,17 @@ async function list(session: Session, { details, ...options }: AuditOptions): Pr
     limit: parseWhole(options.limit, '--limit', 1),
   });
   if (session.globals.json) return session.printJson(page);
-  const titles = ['Time', 'User', 'From', 'Node', 'Action', 'Objects', 'Job', 'Result', ...(details ? ['Details'] : [])];
+  const titles = [
+    'Time',
+    'User',
+    'From',
+    'Node',
+    'Action',
+    'Objects',
+    'Job',
+    'Result',
+    ...(details ? ['Details'] : []),
+  ];
   const columns = titles.map((title) => ({ title, align: 'left' as const }));
   const rows = page.records.map((record) => cellsOf(record).slice(0, titles.length));
   for (const line of formatTable(columns, rows, { headers: true, separator: null })) session.print(line);

@@ -1,4 +1,5 @@
 /** What a running member of a cluster offers to the APIs. It is started in member.ts. */
+
 import type { StateView } from '../config/api.ts';
 import type { ReplicaApi } from '../consensus/api.ts';
 import type { LiveNode } from '../ops/types.ts';
@@ -16,6 +17,7 @@ import type { LeaseLoop } from './lease/lease-loop.ts';
 import type { ReleaseRecord } from './lease/release-record.ts';
 import type { MemberFile } from './membership/member-file.ts';
 import type { Mesh } from './mesh/mesh-types.ts';
+import type { ChangesHandler } from './store/machine.ts';
 import type { SharedArchive } from './store/shared-archive.ts';
 
 export interface Member {
@@ -53,6 +55,7 @@ export interface Member {
   /** When something was last applied or confirmed (own clock). */
   appliedAt(): number;
   onApplied(handler: () => void): () => void;
+  onChanges(handler: ChangesHandler): () => void;
   /** Encrypts a secret so that it can be put into the state. */
   seal(text: string): Promise<string>;
   /** @throws Error while this host lacks the key of the cluster's secrets */

@@ -276,6 +276,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     lags: () => (duties() ? lagsOf(replica.status().commit, replica.progress()) : reads.lags()),
     readBarrier: reads.readBarrier,
     appliedAt: reads.appliedAt,
+    onChanges: (handler) => machine.onChanges(handler),
     onApplied,
     seal: node.secrets.seal,
     unseal: node.secrets.unseal,

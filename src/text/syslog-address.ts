@@ -11,7 +11,8 @@ export const syslog_address_hint = 'expected udp://IP[:PORT] or tcp://IP[:PORT],
 
 /** Returns null if the text is no such address. */
 export function parseSyslogAddress(url: string): SyslogAddress | null {
-  const [, scheme, ipv4, ipv6 = '', digits = '514'] = /^(udp|tcp):\/\/(?:([\d.]+)|\[([\da-fA-F:]+)\])(?::(\d+))?$/.exec(url) ?? [];
+  const [, scheme, ipv4, ipv6 = '', digits = '514'] =
+    /^(udp|tcp):\/\/(?:([\d.]+)|\[([\da-fA-F:]+)\])(?::(\d+))?$/.exec(url) ?? [];
   const [host, port] = [ipv4 ?? ipv6, Number(digits)];
   const is_ip = (ipv4 ? z.regexes.ipv4 : z.regexes.ipv6).test(host);
   return is_ip && port >= 1 && port <= 65_535 ? { tcp: scheme === 'tcp', host, port } : null;

@@ -19,21 +19,40 @@ describe('the audit trail', () => {
   let urls: Readonly<Record<string, string>>;
   let forwarded = '';
   let token = '';
-  const syslog = createServer((socket) => socket.unref().on('error', () => undefined).on('data', (bytes) => (forwarded += bytes)));
+  const syslog = createServer((socket) =>
+    socket
+      .unref()
+      .on('error', () => undefined)
+      .on('data', (bytes) => (forwarded += bytes)),
+  );
 
   const skein = (line: string) => cliOk(theLab(), 'n2', line.split(' '));
-  const list = async (filter: Partial<AuditFilter> = {}) => (await theLab().node('n2').call('audit.list', { limit: 1000, ...filter })).records;
+  const list = async (filter: Partial<AuditFilter> = {}) =>
+    (
+      await theLab()
+        .node('n2')
+        .call('audit.list', { limit: 1000, ...filter })
+    ).records;
   const filesOf = (node: string) => globSync(join(theLab().node(node).data_dir, 'audit/*/*'));
-  const stored = (node: string) => filesOf(node).map((path) => readFileSync(path, 'utf8')).join('');
+  const stored = (node: string) =>
+    filesOf(node)
+      .map((path) => readFileSync(path, 'utf8'))
+      .join('');
   const recorded = (pattern: RegExp) =>
     waitUntil(
-      async () => (await list()).some(({ kind, user, address, action, objects, result }) => pattern.test([kind, user, address, action, ...objects, result].filter(Boolean).join(' '))),
+      async () =>
+        (await list()).some(({ kind, user, address, action, objects, result }) =>
+          pattern.test([kind, user, address, action, ...objects, result].filter(Boolean).join(' ')),
+        ),
       `a record that matches ${pattern}`,
     );
 
   async function holdsAll(node: string): Promise<void> {
     const records = await list();
-    await waitUntil(() => records.every(({ id }) => stored(node).includes(id)), `${node} to hold the whole trail`);
+    await waitUntil(
+      () => records.every(({ id }) => stored(node).includes(id)),
+      `${node} to hold the whole trail`,
+    );
   }
 
   async function clientOf(node: string, user: string): Promise<ApiClient> {
@@ -47,8 +66,12 @@ describe('the audit trail', () => {
     await once(syslog.listen(0, '127.0.0.1'), 'listening');
     await waitForVoters(theLab(), 3);
     await skein(`cluster modify --audit-syslog tcp://127.0.0.1:${(syslog.address() as AddressInfo).port}`);
-    await theLab().node('n1').call('user.add', { name: 'alice', password, rights: ['admin'] });
-    await theLab().node('n4').call('user.add', { name: 'bob', password, rights: ['read-only'] });
+    await theLab()
+      .node('n1')
+      .call('user.add', { name: 'alice', password, rights: ['admin'] });
+    await theLab()
+      .node('n4')
+      .call('user.add', { name: 'bob', password, rights: ['read-only'] });
     await skein('instance add -t diskless -o noop --no-nics --ignore-ipolicy -B memory=128 -n n1 web1');
     urls = await labWeb(theLab());
   });
@@ -56,8 +79,14 @@ describe('the audit trail', () => {
 
   test('records jobs, changes, logins, consoles and refusals', async () => {
     const [alice, bob] = [await clientOf('n1', 'alice'), await clientOf('n4', 'bob')];
-    token = (await theLab().node('n2').call('api-token.add', { name: 'ci', rights: ['admin'], expires_s: null })).token;
-    await alice.ask('PUT /2/instances/web1/tags?tag=a&reason=SECRET', undefined, { authorization: `Bearer ${token}` });
+    token = (
+      await theLab()
+        .node('n2')
+        .call('api-token.add', { name: 'ci', rights: ['admin'], expires_s: null })
+    ).token;
+    await alice.ask('PUT /2/instances/web1/tags?tag=a&reason=SECRET', undefined, {
+      authorization: `Bearer ${token}`,
+    });
     const { socket } = alice.console('web1', 'serial');
     await once(socket, 'open');
     socket.close();
@@ -85,7 +114,10 @@ describe('the audit trail', () => {
   });
 
   test('the command filters, and refuses bad input', async () => {
-    assert.match(await skein('audit --object bob --since 1h --details'), /^Time .*\n.* n4 +user.add +bob .*rights=.*\s*$/);
+    assert.match(
+      await skein('audit --object bob --since 1h --details'),
+      /^Time .*\n.* n4 +user.add +bob .*rights=.*\s*$/,
+    );
     for (const line of ['audit --since soon', 'audit --kind x', 'cluster modify --audit-syslog nonsense'])
       assert.match((await cli(theLab(), 'n2', line.split(' '))).stderr, /invalid|expected/i);
   });
@@ -124,7 +156,11 @@ describe('the audit trail', () => {
     for (const line of lines) assert.match(line, /^<109>1 \S+ n\d skein - \w+ - \{.*\}$/);
     for (const { id } of [...(await list({ user: 'alice' })), ...(await list({ user: 'ci' }))])
       assert.equal(lines.filter((line) => line.includes(id)).length, 1);
-    const everything = forwarded + theLab().nodes.map(({ name }) => stored(name)).join('');
+    const everything =
+      forwarded +
+      theLab()
+        .nodes.map(({ name }) => stored(name))
+        .join('');
     assert.doesNotMatch(everything, /SECRET/);
     assert.ok(!everything.includes(token));
   });

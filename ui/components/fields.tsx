@@ -45,7 +45,7 @@ function useField(props: FieldProps<string>) {
 }
 
 interface TextProps extends FieldProps<string> {
-  readonly type?: 'text' | 'password' | 'number';
+  readonly type?: 'text' | 'password' | 'number' | 'date';
   readonly placeholder?: string;
   readonly autocomplete?: string;
 }
@@ -57,7 +57,7 @@ export function TextField(props: TextProps) {
     <input
       {...attributes}
       // A number field would change its value when the user scrolls over it.
-      {...(type === 'password' ? { type } : { type: 'text' })}
+      {...(type === 'password' ? { type } : type === 'date' ? { type } : { type: 'text' })}
       inputMode={type === 'number' ? 'decimal' : undefined}
       placeholder={placeholder}
       autocomplete={autocomplete}

@@ -28,7 +28,14 @@ const columns: readonly Column<AuditRecord>[] = [
   { title: 'Action', cell: ({ action, job }) => (job === null ? action : `${action} (job ${job})`) },
   { title: 'Objects', cell: ({ objects }) => objects.join(', ') },
   { title: 'Result', cell: ({ result, count }) => (count > 1 ? `${result} (${count} times)` : result) },
-  { title: 'Details', wide: true, cell: ({ details }) => Object.entries(details).map((entry) => entry.join(': ')).join('; ') },
+  {
+    title: 'Details',
+    wide: true,
+    cell: ({ details }) =>
+      Object.entries(details)
+        .map((entry) => entry.join(': '))
+        .join('; '),
+  },
 ];
 
 /** Seconds since 1970 for a day in the browser's time zone, or an empty text for no day. */
@@ -73,18 +80,35 @@ export function AuditTab() {
   }
   const paging = (
     <>
-      <Button disabled={cursors.value.length === 0} onClick={() => (cursors.value = cursors.value.slice(0, -1))}>Newer</Button>
-      <Button disabled={!older} onClick={() => older && (cursors.value = [...cursors.value, older])}>Older</Button>
+      <Button
+        disabled={cursors.value.length === 0}
+        onClick={() => (cursors.value = cursors.value.slice(0, -1))}
+      >
+        Newer
+      </Button>
+      <Button disabled={!older} onClick={() => older && (cursors.value = [...cursors.value, older])}>
+        Older
+      </Button>
     </>
   );
   return (
     <Card title="Audit trail" actions={paging}>
       <Filters onSearch={onSearch} />
       {page.data?.warnings.map((warning) => (
-        <p key={warning}><Badge tone="warn">Warning</Badge> {warning}</p>
+        <p key={warning}>
+          <Badge tone="warn">Warning</Badge> {warning}
+        </p>
       ))}
       <Loaded resource={page}>
-        {({ records }) => <Table label="Audit records" rows={records} columns={columns} rowKey={({ id }) => id} empty={<Empty title="No record matches" />} />}
+        {({ records }) => (
+          <Table
+            label="Audit records"
+            rows={records}
+            columns={columns}
+            rowKey={({ id }) => id}
+            empty={<Empty title="No record matches" />}
+          />
+        )}
       </Loaded>
     </Card>
   );

@@ -4,6 +4,7 @@ import { Page } from '../components/page.tsx';
 import { Tabs } from '../components/tabs.tsx';
 import { href, type PageProps } from '../shell/router.ts';
 import { AlertsTab } from './alerts-tab.tsx';
+import { AuditTab } from './audit-tab.tsx';
 import { TokensTab } from './tokens-tab.tsx';
 import { UsersTab } from './users-tab.tsx';
 
@@ -13,6 +14,7 @@ const all_tabs = [
   { id: 'users', label: 'Users', verb: 'modify', Content: UsersTab },
   { id: 'tokens', label: 'API tokens', verb: 'modify', Content: TokensTab },
   { id: 'alerts', label: 'Alert targets', verb: 'modify', Content: AlertsTab },
+  { id: 'audit', label: 'Audit trail', verb: 'modify', Content: AuditTab },
 ] as const;
 
 export function SettingsPage({ params: { tab } }: PageProps) {

@@ -17,12 +17,16 @@ interface Loggable {
 }
 
 const asciiJson = (value: object): string =>
-  JSON.stringify(value).replace(/[^ -~]|</g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  JSON.stringify(value).replace(
+    /[^ -~]|</g,
+    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
 
 /** The message is JSON in printable ASCII without `<`, so no text in it can end the line or begin another. */
 export function syslogLine(host: string, record: Loggable): string {
   let message = asciiJson(record);
-  if (message.length > max_message_chars) message = asciiJson({ ...record, objects: [], details: { truncated: 'true' } });
+  if (message.length > max_message_chars)
+    message = asciiJson({ ...record, objects: [], details: { truncated: 'true' } });
   return `<${priority}>1 ${new Date(record.time * 1000).toISOString()} ${host} skein - ${record.kind} - ${message}`;
 }
 
@@ -49,7 +53,9 @@ function openTcp({ host, port }: SyslogAddress, onError: OnError): Connection {
 }
 
 function openUdp({ host, port }: SyslogAddress, onError: OnError): Connection {
-  const socket = createSocket(host.includes(':') ? 'udp6' : 'udp4').on('error', onError).unref();
+  const socket = createSocket(host.includes(':') ? 'udp6' : 'udp4')
+    .on('error', onError)
+    .unref();
   return {
     isOpen: () => true,
     write(line) {

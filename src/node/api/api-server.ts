@@ -110,7 +110,7 @@ function parseRequest(line: string): Request {
 /** Serves one connection until it closes or is upgraded to a raw stream. */
 function serveConnection(
   socket: Socket,
-  methods: ReadonlyMap<string, ApiHandler>,
+  methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'>,
   env: Pick<Env, 'log'>,
   notice: () => string,
 ): void {
@@ -214,7 +214,7 @@ function serveConnection(
 /** Listens at `path`, replacing a socket that a former agent left. Refuses a path that is too long for a socket. */
 export async function startApiServer(
   path: string,
-  methods: ReadonlyMap<string, ApiHandler>,
+  methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'>,
   env: Pick<Env, 'log'>,
   /** What whoever types a command should know; '' for nothing. */
   notice: () => string = () => '',

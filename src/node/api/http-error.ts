@@ -19,6 +19,8 @@ const explanations: Readonly<Record<number, string>> = {
 
 /** What an answer has besides the status and the message. */
 interface Extras {
+  /** Who was refused, for the audit trail. It is not sent. */
+  readonly user?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Readonly<Record<string, unknown>>;
 }

@@ -22,7 +22,12 @@ export const audit_methods = {
       const answers = await Promise.all(
         [...nodes].map(async ([member, name]) => {
           try {
-            const { records, problems } = await mesh.call(member, 'audit.read', { ...filter, limit }, { timeout_ms, signal });
+            const { records, problems } = await mesh.call(
+              member,
+              'audit.read',
+              { ...filter, limit },
+              { timeout_ms, signal },
+            );
             warnings.push(...problems.map((problem) => `${name}: ${problem}`));
             return records;
           } catch (error) {
@@ -31,8 +36,12 @@ export const audit_methods = {
           }
         }),
       );
-      if (answers.every((answer) => answer === null)) throw new ApiFailure('unavailable', warnings.join('; '), 'skein status');
-      const found = newest(answers.flatMap((answer) => answer ?? []), limit);
+      if (answers.every((answer) => answer === null))
+        throw new ApiFailure('unavailable', warnings.join('; '), 'skein status');
+      const found = newest(
+        answers.flatMap((answer) => answer ?? []),
+        limit,
+      );
       const records = found.slice(0, filter.limit);
       return { records, cursor: found.length === limit ? cursorOf(records.at(-1)!) : null, warnings };
     },

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
+import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
-import { createSocket } from 'node:dgram';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -20,17 +20,26 @@ import { TrailFiles } from './trail-files.ts';
 
 const event: AuditEvent = { kind: 'job', user: 'user alice', address: '::1', action: 'X', result: 'success' };
 const recordsOf = (count: number, day: number, more: Partial<AuditEvent> = {}) =>
-  Array.from({ length: count }, (_, at) => makeRecord({ ...event, ...more }, `${day} ${at} ${more.kind}`, day * day_s + (at % 7), 'n1'));
+  Array.from({ length: count }, (_, at) =>
+    makeRecord({ ...event, ...more }, `${day} ${at} ${more.kind}`, day * day_s + (at % 7), 'n1'),
+  );
 
 function setUp(t: TestContext, bytes = 1 << 24, spare_bytes = 0) {
   const dir = mkdtempSync(join(tmpdir(), 'audit-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const files = new TrailFiles(dir, () => ({ days: 365, bytes }), spare_bytes);
-  return { dir, files, read: (filter: Partial<AuditFilter> = {}) => files.read({ limit: 1000, ...filter }, t.signal) };
+  return {
+    dir,
+    files,
+    read: (filter: Partial<AuditFilter> = {}) => files.read({ limit: 1000, ...filter }, t.signal),
+  };
 }
 
 test('method-rules.ts lists every API method exactly once', () => {
-  assert.deepEqual([...Object.keys(recorded_methods), ...unrecorded_methods].sort(), Object.keys(api_methods).sort());
+  assert.deepEqual(
+    [...Object.keys(recorded_methods), ...unrecorded_methods].sort(),
+    Object.keys(api_methods).sort(),
+  );
 });
 
 test('only allowed values are recorded, whatever the shape of the parameters', () => {
@@ -43,10 +52,14 @@ test('only allowed values are recorded, whatever the shape of the parameters', (
 
 test('pages yield each record once, and filters select', async (t) => {
   const { files, read } = setUp(t);
-  const all = [...recordsOf(1500, 1), ...recordsOf(30, 2, { kind: 'refusal', user: 'token ci', objects: ['é.example'] })];
+  const all = [
+    ...recordsOf(1500, 1),
+    ...recordsOf(30, 2, { kind: 'refusal', user: 'token ci', objects: ['é.example'] }),
+  ];
   await files.add(all);
   const seen: string[] = [];
-  for (let page = await read(); page.length > 0; page = await read({ cursor: seen.at(-1) })) seen.push(...page.map(cursorOf));
+  for (let page = await read(); page.length > 0; page = await read({ cursor: seen.at(-1) }))
+    seen.push(...page.map(cursorOf));
   assert.deepEqual(seen, all.map(cursorOf).sort().reverse());
   for (const filter of [{ user: 'ci' }, { object: 'é' }, { kind: 'refusal' }, { since: 2 * day_s }] as const)
     assert.equal((await read(filter)).length, 30);
@@ -89,8 +102,17 @@ test('recording returns despite an unusable disk, an older node and a hung node'
     options: { data_dir, name: 'n1' },
     file: { member: 1, cluster_uuid: 'c' },
     onChanges: watch,
-    state: { get: () => undefined, list: (table: string) => (table === 'nodes' ? [1, 2, 3].map((member) => ({ member, health: 'member' })) : []) },
-    mesh: { handle: watch, onPeer: watch, call: (member: number) => (member === 2 ? Promise.reject(new Error('unknown method')) : Promise.withResolvers().promise) },
+    state: {
+      get: () => undefined,
+      list: (table: string) =>
+        table === 'nodes' ? [1, 2, 3].map((member) => ({ member, health: 'member' })) : [],
+    },
+    mesh: {
+      handle: watch,
+      onPeer: watch,
+      call: (member: number) =>
+        member === 2 ? Promise.reject(new Error('unknown method')) : Promise.withResolvers().promise,
+    },
     env: {
       ...{ now_ms: () => 0, wall_s: () => 0, uuid: () => 'u' },
       log: (_level: string, message: string) => logged.push(message),
@@ -107,13 +129,19 @@ test('recording returns despite an unusable disk, an older node and a hung node'
 
 test('a flood of refusals makes few records, loses no count and hides no user', () => {
   const emitted: AuditEvent[] = [];
-  const refusals = aggregateRefusals(() => () => undefined, (each) => emitted.push(each));
+  const refusals = aggregateRefusals(
+    () => () => undefined,
+    (each) => emitted.push(each),
+  );
   for (let at = 0; at < 5000; at++) refusals.add({ ...event, user: '', address: `::${at % 100}` });
   refusals.add(event);
   assert.equal(emitted.at(-1)?.user, event.user);
   refusals.flush();
   assert.equal(emitted.length, 22);
-  assert.equal(emitted.reduce((sum, { count = 1 }) => sum + count, 0), 5001);
+  assert.equal(
+    emitted.reduce((sum, { count = 1 }) => sum + count, 0),
+    5001,
+  );
 });
 
 test('text cannot forge a syslog message', async (t) => {
@@ -143,5 +171,6 @@ test('the queue for a syslog server that does not read is bounded', async (t) =>
 
 test('a syslog address needs a protocol, an IP address and a valid port', () => {
   assert.deepEqual(parseSyslogAddress('tcp://[::1]'), { tcp: true, host: '::1', port: 514 });
-  for (const url of ['127.0.0.1', 'udp://localhost', 'udp://127.0.0.256', 'tcp://127.0.0.1:65536']) assert.equal(parseSyslogAddress(url), null);
+  for (const url of ['127.0.0.1', 'udp://localhost', 'udp://127.0.0.256', 'tcp://127.0.0.1:65536'])
+    assert.equal(parseSyslogAddress(url), null);
 });

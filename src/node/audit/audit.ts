@@ -87,7 +87,10 @@ export class Audit {
 
   #retention(): Retention {
     const cluster = this.#cluster();
-    return { days: clusterParameter(cluster, 'audit_days'), bytes: clusterParameter(cluster, 'audit_size') * bytes_per_mib };
+    return {
+      days: clusterParameter(cluster, 'audit_days'),
+      bytes: clusterParameter(cluster, 'audit_size') * bytes_per_mib,
+    };
   }
 
   /** The outboxes report their own failures. */
@@ -106,7 +109,10 @@ export class Audit {
   #warn(what: string, { message }: Error): void {
     const { env } = this.#member;
     if (env.now_ms() < (this.#problems.get(what)?.until_ms ?? 0)) return;
-    this.#problems.set(what, { text: `${what} (seen in the last hour): ${message}`, until_ms: env.now_ms() + problem_ms });
+    this.#problems.set(what, {
+      text: `${what} (seen in the last hour): ${message}`,
+      until_ms: env.now_ms() + problem_ms,
+    });
     env.log('warn', what, { error: message });
   }
 

@@ -38,14 +38,18 @@ export async function recordCall(
   });
   const outcome = fieldOf(answer, 'canceled') === false ? 'no-effect' : 'success';
   const result = kind === 'job' ? 'submitted' : outcome;
-  await Promise.all(describeCall(method, params, answer).map((subject) => record({ ...actor, ...subject, kind, result })));
+  await Promise.all(
+    describeCall(method, params, answer).map((subject) => record({ ...actor, ...subject, kind, result })),
+  );
   return answer;
 }
 
 /** Only root can open the socket. With a job, the command line also says who has run sudo. */
 function localActor(params: object): Actor {
   const [job] = listOf(fieldOf(params, 'jobs'));
-  const name = listOf(fieldOf(job, 'reason')).map(listOf).find(([source]) => source === local_source)?.[1];
+  const name = listOf(fieldOf(job, 'reason'))
+    .map(listOf)
+    .find(([source]) => source === local_source)?.[1];
   return { user: `local ${typeof name === 'string' ? name : 'root'}`, address: 'socket' };
 }
 
@@ -56,7 +60,11 @@ export function auditedMethods(methods: Methods, record: Recorder): Methods {
   return {
     get(name: string): ApiHandler | undefined {
       const handler = methods.get(name);
-      return handler && ((params, context) => recordCall(record, localActor(params), name, params, () => handler(params, context)));
+      return (
+        handler &&
+        ((params, context) =>
+          recordCall(record, localActor(params), name, params, () => handler(params, context)))
+      );
     },
   };
 }

@@ -89,7 +89,8 @@ export class RemoteCopy {
     if (ours.length === 0) return;
     const theirs = await mesh.call(this.#member, 'audit.files', {}, { timeout_ms });
     const sizes = new Map<string, number>();
-    for (const { file, bytes } of [...ours, ...theirs]) sizes.set(file, Math.max(bytes, sizes.get(file) ?? 0));
+    for (const { file, bytes } of [...ours, ...theirs])
+      sizes.set(file, Math.max(bytes, sizes.get(file) ?? 0));
     const kept = new Set(keptFiles(sizes, retention(), env.wall_s()));
     const digests = new Map(theirs.map(({ file, digest }) => [file, digest]));
     for (const { file, digest } of ours) {

@@ -11,14 +11,18 @@ export class Outbox {
   /** Resolves when everything that was added so far is delivered or given up. */
   settled: Promise<void> = Promise.resolve();
 
-  constructor(deliver: (records: readonly AuditRecord[]) => Promise<unknown>, onError: (error: Error) => void) {
+  constructor(
+    deliver: (records: readonly AuditRecord[]) => Promise<unknown>,
+    onError: (error: Error) => void,
+  ) {
     this.#deliver = deliver;
     this.#onError = onError;
   }
 
   add(record: AuditRecord): Promise<void> {
     if (this.#queued.length >= max_queued) this.#onError(new Error('too many records are waiting'));
-    else if (this.#queued.push(record) === 1) this.settled = this.settled.then(() => this.#drain()).catch(this.#onError);
+    else if (this.#queued.push(record) === 1)
+      this.settled = this.settled.then(() => this.#drain()).catch(this.#onError);
     return this.settled;
   }
 

@@ -9,7 +9,9 @@ export const record_schema = z.object({
   id: z.string().describe('The same on every node.'),
   time: z.number().describe('Seconds since 1970.'),
   kind,
-  user: z.string().describe('Such as "user alice", "token ci", "local root" or "cluster repair". Empty if unknown.'),
+  user: z
+    .string()
+    .describe('Such as "user alice", "token ci", "local root" or "cluster repair". Empty if unknown.'),
   address: z.string().describe('The IP address of the client, or "socket". Empty for the end of a job.'),
   node: z.string().describe('The node that took the request. Empty for the end of a job.'),
   action: z.string(),
@@ -37,7 +39,10 @@ export const filter_schema = z.object({
   job: z.int().positive().optional(),
   since: z.number().optional(),
   until: z.number().optional(),
-  cursor: z.string().regex(/^\d{14}-[0-9a-f]{16}$/, 'expected the cursor of an earlier page').optional(),
+  cursor: z
+    .string()
+    .regex(/^\d{14}-[0-9a-f]{16}$/, 'expected the cursor of an earlier page')
+    .optional(),
   limit: z.int().min(1).max(1000).default(50),
 });
 export type AuditFilter = Readonly<z.infer<typeof filter_schema>>;
@@ -49,7 +54,8 @@ export const page_schema = z.object({
 });
 export type AuditPage = Readonly<z.infer<typeof page_schema>>;
 
-export const shortHash = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 16);
+export const shortHash = (text: string): string =>
+  createHash('sha256').update(text).digest('hex').slice(0, 16);
 
 const clean = (text: string): string => printable(oneLine(text.slice(0, max_text_chars)));
 

@@ -7,7 +7,13 @@ const window_ms = 60_000;
 const max_distinct = 10;
 const max_objects = 4;
 
-const overflow: AuditEvent = { kind: 'refusal', user: '', address: '', action: 'other requests', result: 'refused' };
+const overflow: AuditEvent = {
+  kind: 'refusal',
+  user: '',
+  address: '',
+  action: 'other requests',
+  result: 'refused',
+};
 
 export interface Refusals {
   /** The first of its sort is emitted at once. Its repetitions become one event at the end of the minute. */

@@ -17,17 +17,21 @@ export const startOf = (file: string): number => Date.parse(file.slice(0, 10)) /
 export const holdsRefusals = (file: string): boolean => file.endsWith('.refusals');
 
 /** The bytes that all files of this one's sort may have together. */
-export const budgetOf = (file: string, { bytes }: Retention): number => (bytes * (holdsRefusals(file) ? 1 : 7)) / 8;
+export const budgetOf = (file: string, { bytes }: Retention): number =>
+  (bytes * (holdsRefusals(file) ? 1 : 7)) / 8;
 
 /** The files that are young enough and fit into their budget, with the newest first. */
 export function keptFiles(sizes: ReadonlyMap<string, number>, retention: Retention, now_s: number): string[] {
   const used = { actions: 0, refusals: 0 };
-  return [...sizes.keys()].sort().reverse().filter((file) => {
-    const sort = holdsRefusals(file) ? 'refusals' : 'actions';
-    // Lowering the size must not delete the record of who has lowered it.
-    const is_newest = used[sort] === 0;
-    used[sort] += sizes.get(file) ?? 0;
-    const fits = is_newest || used[sort] <= budgetOf(file, retention);
-    return fits && startOf(file) + day_s > now_s - retention.days * day_s;
-  });
+  return [...sizes.keys()]
+    .sort()
+    .reverse()
+    .filter((file) => {
+      const sort = holdsRefusals(file) ? 'refusals' : 'actions';
+      // Lowering the size must not delete the record of who has lowered it.
+      const is_newest = used[sort] === 0;
+      used[sort] += sizes.get(file) ?? 0;
+      const fits = is_newest || used[sort] <= budgetOf(file, retention);
+      return fits && startOf(file) + day_s > now_s - retention.days * day_s;
+    });
 }

@@ -8,7 +8,16 @@ import { join } from 'node:path';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { unlessGone } from '../store/job-archive.ts';
 import { type AuditFilter, type AuditRecord, matches, newest, shortHash } from './record.ts';
-import { budgetOf, day_s, file_pattern, fileOf, holdsRefusals, keptFiles, type Retention, startOf } from './retention.ts';
+import {
+  budgetOf,
+  day_s,
+  file_pattern,
+  fileOf,
+  holdsRefusals,
+  keptFiles,
+  type Retention,
+  startOf,
+} from './retention.ts';
 
 export interface FileSummary {
   readonly file: string;
@@ -61,7 +70,10 @@ export class TrailFiles {
   /** The newest comes first. */
   async #files(): Promise<readonly string[]> {
     const names = (await this.#io(() => unlessGone(readdir(this.#dir)))) ?? [];
-    return names.filter((name) => file_pattern.test(name)).sort().reverse();
+    return names
+      .filter((name) => file_pattern.test(name))
+      .sort()
+      .reverse();
   }
 
   async #stat(file: string): Promise<{ bytes: number; version: string }> {
@@ -72,7 +84,9 @@ export class TrailFiles {
   async #readPiece(file: string, position: number): Promise<Buffer> {
     const handle = await unlessGone(open(join(this.#dir, file)));
     if (handle === null) return Buffer.alloc(0);
-    const { buffer, bytesRead } = await handle.read({ buffer: Buffer.allocUnsafe(piece_bytes), position }).finally(() => handle.close());
+    const { buffer, bytesRead } = await handle
+      .read({ buffer: Buffer.allocUnsafe(piece_bytes), position })
+      .finally(() => handle.close());
     return buffer.subarray(0, bytesRead);
   }
 
@@ -83,10 +97,13 @@ export class TrailFiles {
       more = piece.length === piece_bytes;
       const end = (more && piece.lastIndexOf('\n') + 1) || piece.length;
       position += end;
-      yield piece.toString('utf8', 0, end).split('\n').flatMap((line) => {
-        const json = line.slice(line.indexOf(' ') + 1);
-        return line.startsWith(shortHash(json)) ? [JSON.parse(json) as AuditRecord] : [];
-      });
+      yield piece
+        .toString('utf8', 0, end)
+        .split('\n')
+        .flatMap((line) => {
+          const json = line.slice(line.indexOf(' ') + 1);
+          return line.startsWith(shortHash(json)) ? [JSON.parse(json) as AuditRecord] : [];
+        });
     }
   }
 
@@ -100,7 +117,9 @@ export class TrailFiles {
     const { bytes, version } = await this.#stat(file);
     const known = this.#known.get(holdsRefusals(file));
     const ids = known?.version === version ? known.ids : await this.#idsIn(file);
-    const added = newest(records, Infinity).filter(({ id }) => !ids.has(id)).reverse();
+    const added = newest(records, Infinity)
+      .filter(({ id }) => !ids.has(id))
+      .reverse();
     const text = added.map(lineOf).join('');
     if (bytes + Buffer.byteLength(text) > budgetOf(file, this.#retention()) && text !== '') {
       // An error would hold up the copying of the other records.
@@ -117,7 +136,8 @@ export class TrailFiles {
   async #write(file: string, text: string, flush: boolean): Promise<void> {
     await mkdir(this.#dir, { recursive: true, mode: 0o700 });
     const { bavail, bsize } = await statfs(this.#dir);
-    if (bavail * bsize < this.#spare_bytes) throw new Error(`less than ${this.#spare_bytes / bytes_per_mib} MiB are free`);
+    if (bavail * bsize < this.#spare_bytes)
+      throw new Error(`less than ${this.#spare_bytes / bytes_per_mib} MiB are free`);
     await appendFile(join(this.#dir, file), text, { mode: 0o600, flush });
   }
 

@@ -75,7 +75,8 @@ async function ofToken(deps: AuthorizeDeps, route: RouteAccess, text: string): P
 
 function ofFileUser(deps: AuthorizeDeps, route: RouteAccess, user: User, login: Caller['login']): Client {
   const { name } = user;
-  if (!route.own_account && !mayAccess(user, route.access)) throw new HttpError(403, 'Forbidden');
+  if (!route.own_account && !mayAccess(user, route.access))
+    throw new HttpError(403, 'Forbidden', { user: `file ${name}` });
   const caller: Caller = { kind: 'file', name, rights: rightsOf(user), login };
   return { ...nobody(deps.cluster.behind(markJobs(name))), caller, name };
 }

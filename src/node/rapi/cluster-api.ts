@@ -19,6 +19,8 @@ import type { Dict, RapiRequest } from './request.ts';
 export interface ClusterApi {
   /** The same cluster, as far as that guard allows. */
   behind(guard: Guard): ClusterApi;
+  /** The same cluster and guard. The observer sees each call before the guard does. */
+  observed(observer: Guard): ClusterApi;
   /** The same cluster, with secrets removed from all results and events. */
   redacted(): ClusterApi;
   /** Rejects as the guard would for `events`: a stream that has begun has no status to say it in. */
@@ -97,6 +99,10 @@ export function createClusterApi(
     version,
     after: env.after,
     behind: (other) => createClusterApi(methods, version, env, other),
+    observed: (observer) =>
+      createClusterApi(methods, version, env, (method, params, pass) =>
+        observer(method, params, (given) => guard(method, given, pass)),
+      ),
     redacted: () => createClusterApi(redactedMethods(methods), version, env, guard),
     call,
     mayFollow: () => guard('events', {}, async () => null),

@@ -2,6 +2,7 @@
  * The serial and graphical consoles as WebSockets. A browser cannot see the status of a failed handshake, so every
  * refusal but that of a foreign Origin is a close code with a reason (docs/reference/remote-api.md).
  */
+
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
@@ -13,9 +14,10 @@ import { type FlowStream, pipeStreams } from '../mesh/flow.ts';
 import { type AuthorizeDeps, authorize, type Client } from './authorize.ts';
 import { refuseForeignOrigin } from './browser-guards.ts';
 import { toHttpError } from './cluster-api.ts';
+import { type AuditDeps, RequestAudit } from './request-audit.ts';
 import { needConsole } from './routes/console-routes.ts';
 
-export interface ConsoleDeps extends AuthorizeDeps, WatchDeps {
+export interface ConsoleDeps extends AuthorizeDeps, AuditDeps, WatchDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'wall_s'>;
   /** Without it the server has no consoles. */
   openConsole?(uuid: string, kind: ConsoleKind): Promise<FlowStream>;
@@ -92,16 +94,25 @@ interface Opened {
   admit(): Promise<unknown>;
 }
 
-async function open(deps: ConsoleDeps, request: IncomingMessage, signal: AbortSignal): Promise<Opened> {
+async function open(
+  deps: ConsoleDeps,
+  request: IncomingMessage,
+  signal: AbortSignal,
+  audit: RequestAudit,
+): Promise<Opened> {
   const [, instance = '', word] = path_pattern.exec(request.url ?? '') ?? [];
   const kind = word as ConsoleKind;
+  audit.route = { method: 'GET', path: '', opens_console: kind };
+  audit.objects = [instance];
   const admit = () => authorize(deps, { access: 'write' }, request);
   const client = await admit();
+  audit.admitted(client);
   const { name, uuid, running, missing } = await client.cluster.call(
     'instance.consoles',
     { instance },
     signal,
   );
+  audit.objects = [name];
   needConsole(client.caller, name);
   const reason = missing[kind];
   if (reason !== null)
@@ -115,6 +126,7 @@ async function open(deps: ConsoleDeps, request: IncomingMessage, signal: AbortSi
     kind,
     address,
   });
+  void audit.succeeded(null);
   return { client, stream, admit };
 }
 
@@ -156,6 +168,7 @@ export function serveConsoleSockets(deps: ConsoleDeps): ConsoleSockets {
   async function upgrade(request: IncomingMessage, connection: Duplex, head: Buffer): Promise<void> {
     refuseForeignOrigin(request);
     const gone = new AbortController();
+    const audit = new RequestAudit(deps, request);
     connections.add(connection);
     connection.once('close', () => {
       connections.delete(connection);
@@ -167,12 +180,13 @@ export function serveConsoleSockets(deps: ConsoleDeps): ConsoleSockets {
     try {
       if (connections.size > max_consoles)
         throw new Refusal(close_codes.try_again, `More than ${max_consoles} consoles are open on this node.`);
-      const opened = await open(deps, request, gone.signal);
+      const opened = await open(deps, request, gone.signal, audit);
       if (gone.signal.aborted) return opened.stream.close();
       // The handshake may still fail.
       connection.once('close', () => opened.stream.close());
       accept((socket) => relay(deps, socket, opened));
     } catch (error) {
+      if (!(error instanceof Refusal)) void audit.failed(error);
       if (!(error instanceof Refusal) && toHttpError(error).status === 500)
         deps.env.log('error', 'cannot open a console', { url: request.url, error: (error as Error).stack });
       accept((socket) => closeFor(socket, error));

@@ -51,7 +51,9 @@ export class RequestAudit {
     };
     return cluster.observed((method, params, pass) => {
       this.#called = true;
-      return recordCall(record, { user: this.#user, address: this.#address }, method, params, () => pass(params));
+      return recordCall(record, { user: this.#user, address: this.#address }, method, params, () =>
+        pass(params),
+      );
     });
   }
 
@@ -66,7 +68,8 @@ export class RequestAudit {
       return this.#record('login', 'success');
     }
     if (route?.opens_console) return this.#record('console', 'success');
-    if (route?.method !== 'GET' && !this.#called) return this.#record(this.#action() === 'logout' ? 'login' : 'change', 'success');
+    if (route?.method !== 'GET' && !this.#called)
+      return this.#record(this.#action() === 'logout' ? 'login' : 'change', 'success');
   }
 
   /** Never rejects. */
@@ -87,7 +90,9 @@ export class RequestAudit {
   /** A name that no user has may be a mistyped password, so it is not recorded. */
   async #claimedUser(): Promise<string> {
     const basic = /^basic +(\S+)/i.exec(this.#message.headers.authorization ?? '')?.[1] ?? '';
-    const name = this.route?.login ? fieldOf(this.body, 'name') : Buffer.from(basic, 'base64').toString().split(':')[0];
+    const name = this.route?.login
+      ? fieldOf(this.body, 'name')
+      : Buffer.from(basic, 'base64').toString().split(':')[0];
     if (typeof name !== 'string' || name === '') return '';
     if (this.#deps.sessions?.deps.state.get('users', name)) return `user ${name}`;
     return (await this.#deps.users()).has(name) ? `file ${name}` : '';
@@ -104,6 +109,13 @@ export class RequestAudit {
 
   async #record(kind: AuditEvent['kind'], result: string): Promise<void> {
     const { objects } = this;
-    await this.#deps.audit?.({ kind, user: this.#user, address: this.#address, action: this.#action(), objects, result });
+    await this.#deps.audit?.({
+      kind,
+      user: this.#user,
+      address: this.#address,
+      action: this.#action(),
+      objects,
+      result,
+    });
   }
 }

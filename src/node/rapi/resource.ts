@@ -24,6 +24,8 @@ export interface Resource extends RouteAccess {
   readonly schema?: () => object;
   /** Its body is not JSON: `request.body` yields the bytes as they arrive. */
   readonly binary?: true;
+  /** The audit trail records it as the opening of this console. */
+  readonly opens_console?: 'serial' | 'vnc' | 'spice';
   /** JSON Schema of its answer. Absent: the number of a job. */
   readonly result?: () => object;
   answer(request: RapiRequest, cluster: ClusterApi): Promise<unknown>;

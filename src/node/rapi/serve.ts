@@ -1,6 +1,7 @@
 /**
  * One request from its first byte to its answer: the rules for everybody (who, how much, how long), then the resource's own.
  */
+
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { checkSize, decodeStream, parseJson, TextError } from '../../text/decode.ts';
@@ -15,10 +16,11 @@ import { type AuthorizeDeps, authorize, type Client } from './authorize.ts';
 import { isFromPage, refuseForeign, refuseForeignOrigin, sessionSecretOf } from './browser-guards.ts';
 import { toHttpError } from './cluster-api.ts';
 import { QueryArgs, type RapiRequest } from './request.ts';
+import { type AuditDeps, RequestAudit } from './request-audit.ts';
 import type { SendEvent } from './resource.ts';
 import { route } from './resources.ts';
 
-export interface ServeDeps extends AuthorizeDeps, WatchDeps {
+export interface ServeDeps extends AuthorizeDeps, AuditDeps, WatchDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'uuid' | 'wall_s'>;
 }
 
@@ -76,16 +78,20 @@ export async function serve(
   const [path = '', ...query] = url.split('?');
   let of_session = sessionSecretOf(message) !== null;
   let streamed = false;
+  const audit = new RequestAudit(deps, message);
   try {
     refuseForeign(message);
     const { resource, params } = route(method, path);
+    audit.route = resource;
+    audit.objects = Object.values(params);
     if (resource.login) refuseForeignOrigin(message);
     of_session ||= resource.own_account === true;
     if (of_session) response.setHeader('cache-control', 'no-store');
     response.setHeader('x-content-type-options', 'nosniff');
     const admit = () => authorize(deps, resource, message);
     const client = await admit();
-    const { name: user, cluster } = client;
+    const user = client.name;
+    const cluster = audit.admitted(client);
     streamed = resource.binary === true;
     const text = streamed ? '' : await readBody(message);
     // The body may have taken long to arrive.
@@ -105,10 +111,15 @@ export async function serve(
         caller: client.caller,
         address: message.socket.remoteAddress ?? '',
         setHeader: (name, value) => response.setHeader(name, value),
+        noteLogin: (outcome) => {
+          audit.login = outcome;
+        },
       },
     };
+    audit.body = request.body;
     if (resource.waits || resource.events) onWait();
     const answer = await resource.answer(request, cluster);
+    await audit.succeeded(answer);
     const { events } = resource;
     if (events) return await stream(deps, (send) => events(request, cluster, send), client, admit, response);
     if (user && resource.opcodes.length > 0)
@@ -116,6 +127,7 @@ export async function serve(
     if (resource.text_type) response.writeHead(200, { 'content-type': resource.text_type }).end(answer);
     else await sendJson(response, 200, answer);
   } catch (error) {
+    if (!response.headersSent) void audit.failed(error);
     if (gone.signal.aborted) return;
     const refusal = of_session ? toSessionError(error) : toHttpError(error);
     if (refusal.status === 500)

@@ -194,7 +194,8 @@ async function eachLine(path: string, take: (line: string) => void): Promise<voi
   if (rest !== '') take(rest);
 }
 
-function unlessGone<T>(act: Promise<T>): Promise<T | null> {
+/** Resolves with null if the file does not exist. */
+export function unlessGone<T>(act: Promise<T>): Promise<T | null> {
   return act.catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return null;
     throw error;

@@ -84,5 +84,6 @@ export const console_resources: readonly Resource[] = [
       { access: 'write', result: () => text },
     ),
     text_type: 'application/x-virt-viewer',
+    opens_console: 'spice',
   },
 ];

@@ -13,6 +13,7 @@ import { namesSwitch } from '../../../config/nodes/node-switch.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import { sameData } from '../../../config/store/canonical.ts';
 import { checkDirectory } from '../../../config/validate.ts';
+import { parseSyslogAddress, syslog_address_hint } from '../../../text/syslog-address.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { clusterHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import {
@@ -121,6 +122,9 @@ const parse = parser({
   master_netdev: nullable(netdev),
   ha: nullable(params),
   admission_loss: nullable(name),
+  audit_syslog: nullable(
+    text.refine((url) => url === '' || parseSyslogAddress(url) !== null, syslog_address_hint),
+  ),
   balancing: nullable(balancingChange),
   ipolicy: nullable(ipolicyChange),
   hidden_os: nullable(osChanges),

@@ -1,9 +1,11 @@
 /** The routes that only administrators may use, even to read. Their methods check what the caller may grant. */
+
 import { HttpError } from '../../../api/http-error.ts';
 import { maySeeSecrets } from '../../redacted-methods.ts';
 import { isDict, type RapiRequest } from '../../request.ts';
 import type { Resource } from '../../resource.ts';
 import { alert_target_resources } from './alert-targets.ts';
+import { audit_resource } from './audit.ts';
 import { join_token_resources } from './join-tokens.ts';
 import { log_resource } from './logs.ts';
 import { token_resources } from './tokens.ts';
@@ -47,4 +49,5 @@ export const admin_resources: readonly Resource[] = [
   ...join_token_resources,
   ...alert_target_resources,
   log_resource,
+  audit_resource,
 ].map(forAdministrators);
