@@ -138,7 +138,7 @@ export const groups: readonly Group[] = [
   },
   {
     name: 'audit',
-    summary: 'show the log of a node’s agent',
+    summary: 'show who did what, newest first',
     load: async () => (await import('./commands/audit.ts')).register,
   },
   {

@@ -86,7 +86,7 @@ export function AuditTab() {
       >
         Newer
       </Button>
-      <Button disabled={!older} onClick={() => older && (cursors.value = [...cursors.value, older])}>
+      <Button disabled={!older} onClick={() => (cursors.value = [...cursors.value, older ?? ''])}>
         Older
       </Button>
     </>

@@ -69,6 +69,17 @@ test('a refusal has a code that says whether to reconnect, and never reaches the
   assert.deepEqual(guests, []);
 });
 
+test('the audit trail learns who opened a console and who was refused', async (t) => {
+  const { world, user, browser } = await start(t);
+  await opened((await user('alice', 'admin')).console('web.shop', 'serial'));
+  const reader = browser();
+  await reader.logIn('reader', 'pw');
+  await reader.console('web.shop', 'vnc').closed;
+  assert.deepEqual(world.audited.map(({ kind, user, action, objects, result }) => [kind, user, action, objects, result].join()), [
+    'login,user alice,login,,success', 'console,user alice,console.serial,web.shop,success',
+    'login,file reader,login,,success', 'refusal,file reader,console.vnc,web.shop,forbidden']);
+});
+
 test('viewers share a serial console, and lose it with their session or with the guest', async (t) => {
   const { guests, user, propose } = await start(t);
   const first = await opened((await user('alice', 'admin')).console('web.shop', 'serial'));

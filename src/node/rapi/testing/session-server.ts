@@ -1,4 +1,5 @@
 /** The remote API with sessions, on a real socket and a real state. The leader, the clock and the guests are the test's. */
+import type { AuditEvent } from '../../audit/record.ts';
 import type { TestContext } from 'node:test';
 import { expandPresets } from '../../../config/access/api-token.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -26,6 +27,7 @@ export async function sessionServer(t: TestContext, openConsole?: () => Promise<
     has_leader: true,
     users_file: 'writer pw write\nreader pw read',
     proposed: 0,
+    audited: [] as AuditEvent[],
     submitted: [] as ApiMethods['submit']['params']['jobs'][number][],
     guest: { running: true, missing: { serial: null, vnc: null, spice: 'no SPICE' }, spice: null } as Omit<
       InstanceConsoles,
@@ -77,6 +79,7 @@ export async function sessionServer(t: TestContext, openConsole?: () => Promise<
   const server = await startRapiServer({ host: '127.0.0.1', port: 0 }, null, {
     ...{ env, users, sessions, require_authentication: false, ...(openConsole && { openConsole }) },
     cluster: createClusterApi(methods, '0', env),
+    audit: async (event) => void world.audited.push(event),
     state: async () => (await sessions.deps.read(false)).state,
     onApplied(watcher) {
       watchers.add(watcher);

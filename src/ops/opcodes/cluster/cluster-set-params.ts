@@ -122,9 +122,6 @@ const parse = parser({
   master_netdev: nullable(netdev),
   ha: nullable(params),
   admission_loss: nullable(name),
-  audit_syslog: nullable(
-    text.refine((url) => url === '' || parseSyslogAddress(url) !== null, syslog_address_hint),
-  ),
   balancing: nullable(balancingChange),
   ipolicy: nullable(ipolicyChange),
   hidden_os: nullable(osChanges),
@@ -161,6 +158,8 @@ export const clusterSetParams: Opcode<ClusterParams> = {
         throw wrongInput(`OP_CLUSTER_SET_PARAMS: parameter ${key} is []: expected at least one`);
     }
     checkHa(given.ha ?? {});
+if (given.audit_syslog && parseSyslogAddress(given.audit_syslog) === null)
+throw wrongInput(`OP_CLUSTER_SET_PARAMS: parameter audit_syslog is invalid: ${syslog_address_hint}`);
     // Its value is not repeated: it may be most of the right one. What is sealed already is longer.
     if (
       given.cluster_domain_secret !== null &&
