@@ -45,8 +45,14 @@ export const cluster_sections: readonly Section[] = [
       parameter('max_running_jobs', 'Concurrent jobs'),
       parameter('enabled_hypervisors', 'Hypervisors', { refusal: /hypervisor/ }),
       parameter('mac_prefix', 'MAC prefix', { refusal: /MAC prefix/ }),
-],},{
-title: 'Audit trail', settings: [parameter('audit_days', 'Days to keep'), parameter('audit_size', 'Size limit in MiB'), parameter('audit_syslog', 'Syslog server'),
+    ],
+  },
+  {
+    title: 'Audit trail',
+    settings: [
+      parameter('audit_days', 'Days to keep'),
+      parameter('audit_size', 'Size limit in MiB'),
+      parameter('audit_syslog', 'Syslog server'),
     ],
   },
   {

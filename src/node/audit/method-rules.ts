@@ -70,5 +70,7 @@ export const opcode_rule: MethodRule = {
   objects: `instance_name node_name group_name network_name os_name name new_name instances nodes node_names
     target_node remote_node pnode snode firewall_name image_name object_name schedule_name snapshot_name
     source_instance_name`.split(/\s+/),
-  details: `dry_run disk_template disk amount offline drained ignore_consistency audit_days audit_size`.split(/\s+/),
+  details: `dry_run disk_template disk amount offline drained ignore_consistency audit_days audit_size`.split(
+    /\s+/,
+  ),
 };

@@ -75,9 +75,17 @@ test('the audit trail learns who opened a console and who was refused', async (t
   const reader = browser();
   await reader.logIn('reader', 'pw');
   await reader.console('web.shop', 'vnc').closed;
-  assert.deepEqual(world.audited.map(({ kind, user, action, objects, result }) => [kind, user, action, objects, result].join()), [
-    'login,user alice,login,,success', 'console,user alice,console.serial,web.shop,success',
-    'login,file reader,login,,success', 'refusal,file reader,console.vnc,web.shop,forbidden']);
+  assert.deepEqual(
+    world.audited.map(({ kind, user, action, objects, result }) =>
+      [kind, user, action, objects, result].join(),
+    ),
+    [
+      'login,user alice,login,,success',
+      'console,user alice,console.serial,web.shop,success',
+      'login,file reader,login,,success',
+      'refusal,file reader,console.vnc,web.shop,forbidden',
+    ],
+  );
 });
 
 test('viewers share a serial console, and lose it with their session or with the guest', async (t) => {

@@ -1,5 +1,5 @@
 /** The remote API with sessions, on a real socket and a real state. The leader, the clock and the guests are the test's. */
-import type { AuditEvent } from '../../audit/record.ts';
+
 import type { TestContext } from 'node:test';
 import { expandPresets } from '../../../config/access/api-token.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -10,6 +10,7 @@ import { parseUsers } from '../../access/users.ts';
 import type { InstanceConsoles } from '../../api/api-data.ts';
 import { ApiFailure, type ApiHandler } from '../../api/api-server.ts';
 import type { ApiMethods } from '../../api/api-types.ts';
+import type { AuditEvent } from '../../audit/record.ts';
 import type { FlowStream } from '../../mesh/flow.ts';
 import { createTestEnv } from '../../testing/env.ts';
 import { createClusterApi } from '../cluster-api.ts';

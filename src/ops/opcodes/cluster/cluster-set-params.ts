@@ -158,8 +158,8 @@ export const clusterSetParams: Opcode<ClusterParams> = {
         throw wrongInput(`OP_CLUSTER_SET_PARAMS: parameter ${key} is []: expected at least one`);
     }
     checkHa(given.ha ?? {});
-if (given.audit_syslog && parseSyslogAddress(given.audit_syslog) === null)
-throw wrongInput(`OP_CLUSTER_SET_PARAMS: parameter audit_syslog is invalid: ${syslog_address_hint}`);
+    if (given.audit_syslog && parseSyslogAddress(given.audit_syslog) === null)
+      throw wrongInput(`OP_CLUSTER_SET_PARAMS: parameter audit_syslog is invalid: ${syslog_address_hint}`);
     // Its value is not repeated: it may be most of the right one. What is sealed already is longer.
     if (
       given.cluster_domain_secret !== null &&
