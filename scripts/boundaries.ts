@@ -106,6 +106,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/node\/secrets\/(identity|sealing)\.ts$/,
   /^src\/node\/access\/(passwords|users-file)\.ts$/,
   /^src\/node\/store\/(image|job-archive)\.ts$/,
+  /^src\/node\/audit\/trail-files\.ts$/,
   /^src\/node\/(mesh|keeper)\//,
   /^src\/node\/rapi\/(answer|tls\/(acme-certificate|certificates|make-certificate|member-authority)|server)\.ts$/,
   /^src\/node\/rapi\/web-ui\.ts$/,

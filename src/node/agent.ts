@@ -13,6 +13,9 @@ import { bindMethods } from './api/method.ts';
 import { host_methods, serveHostReports } from './api/methods/host-methods.ts';
 import { log_methods } from './api/methods/log-methods.ts';
 import { membershipMethods } from './api/methods/membership-methods.ts';
+import { Audit } from './audit/audit.ts';
+import { auditedMethods } from './audit/calls.ts';
+import type { Recorder } from './audit/record.ts';
 import { keepSsconf, removeSsconf } from './hooks/ssconf-files.ts';
 import type { CrashPoint } from './host/crash-point.ts';
 import type { Env } from './host/env.ts';
@@ -61,6 +64,8 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   let rapi: Rapi | null = null;
   let alerting: Alerting | null = null;
   let monitor: Monitor | null = null;
+  let audit: Audit | null = null;
+  const record: Recorder = async (event) => audit?.record(event);
   let stopAcme: () => void = () => undefined;
   let endSsconf: () => void = () => undefined;
   /** The membership of a host that stands down: its cluster was recovered without it. */
@@ -92,6 +97,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       stopAcme();
       await rapi?.close();
       await monitor?.close();
+      await audit?.stop();
       await stopped?.close(false);
     },
     keepCopy: (name) => keepCopy(options.data_dir, name),
@@ -129,6 +135,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       },
     });
     monitor = startMonitor(member);
+    audit = new Audit(member);
     member.mesh.handle('rapi.certificate', async () => rapi?.certificate() ?? null);
     serveHostReports(member, view);
     alerting = startAlerting(member, notify);
@@ -136,7 +143,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     stopAcme = startAcme(member);
     endSsconf = keepSsconf(member);
     if (!options.rapi?.ssl) keepAuthority(member, join(options.data_dir, 'rapi'));
-    if (options.rapi) rapi = runRapi(member, options.rapi, current, deps.version);
+    if (options.rapi) rapi = runRapi(member, options.rapi, current, deps.version, record);
     return member;
   }
 
@@ -175,8 +182,11 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     env.log('error', supersededText(file), { next: superseded_next });
   } else if (file) await begin(file);
   else await removeSsconf(options.run_dir);
-  const server = await startApiServer(join(options.run_dir, 'api.sock'), current, env, () =>
-    member ? haNotice(member) : '',
+  const server = await startApiServer(
+    join(options.run_dir, 'api.sock'),
+    auditedMethods(current, record),
+    env,
+    () => (member ? haNotice(member) : ''),
   );
   const status_page = await startStatusPage(deps, view.member);
   env.log('info', 'agent is up', {
@@ -194,6 +204,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       stopAcme();
       await rapi?.close();
       await server.close();
+      await audit?.stop();
       await Promise.all([monitor?.close(), member?.close(true)]);
     },
   };

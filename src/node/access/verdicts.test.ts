@@ -99,7 +99,7 @@ const methods: Verdicts = {
   'admin reader': 'firewall.check firewall.status query storage.pools',
   'admin cluster': `filter.delete filter.set job.hold upload.append upload.create upload.get upload.list upload.remove
     alert.target-add alert.target-list alert.target-remove alert.target-set alert.test api-token.list node.log
-    token.list token.revoke user.list`,
+    token.list token.revoke user.list audit.list`,
   'admin* reader* info*': 'health',
   'admin* shop* bank* editor* cloner* renamer*': 'instance.choices',
   'admin jobs': 'job.cancel',

@@ -5,6 +5,7 @@
 
 import { acme_methods } from '../acme/acme-methods.ts';
 import { alert_methods } from '../alerts/alert-methods.ts';
+import { audit_methods } from '../audit/audit-methods.ts';
 import { backup_methods } from '../backups/methods.ts';
 import { backup_target_methods } from '../backups/target-methods.ts';
 import { health_methods } from '../health/health-methods.ts';
@@ -38,6 +39,7 @@ import { user_methods } from './methods/user-methods.ts';
 /** The subjects whose methods need only the member. */
 const member_methods = {
   ...query_methods,
+  ...audit_methods,
   ...acme_methods,
   ...backup_methods,
   ...backup_target_methods,

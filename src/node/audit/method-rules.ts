@@ -15,6 +15,9 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   submit: { kind: 'job' },
   'instance.console': { kind: 'console', objects: ['instance'], details: ['attach'] },
   'instance.console-log': { kind: 'console', objects: ['instance'] },
+  'acme.disable': {},
+  'acme.enable': {},
+  'acme.renew': {},
   'agent.stop': {},
   'alert.target-add': { objects: ['name'], details: ['min_severity'] },
   'alert.target-remove': { objects: ['name'] },
@@ -56,7 +59,7 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
 
 /** These only read, except for `upload.append`, which continues a recorded `upload.create`. */
 export const unrecorded_methods: ReadonlySet<string> = new Set(
-  `alert.list alert.target-list api-token.list audit.list backup-target.check backup-target.list backup.list
+  `acme.status alert.list alert.target-list api-token.list audit.list backup-target.check backup-target.list backup.list
   balance.plan cluster.capacity cluster.info config.get evacuation.plan events filter.list firewall.check
   firewall.status ha.history ha.status ha.what-if health host.check instance.choices instance.consoles
   instance.dry-start instance.why job.watch job.why maintenance.plan metrics.node node.log node.report

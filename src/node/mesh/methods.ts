@@ -21,6 +21,8 @@ import type { VerbName } from '../../ops/verbs/node-verbs.ts';
 import type { LoginEvent } from '../access/login-limits.ts';
 import type { DeliveryFailure } from '../alerts/alert-types.ts';
 import type { RaftStatus } from '../api/api-data.ts';
+import type { AuditFilter, AuditRecord } from '../audit/record.ts';
+import type { FileSummary } from '../audit/trail-files.ts';
 import type { LeaseGrant, SentRenewal } from '../ha/ha-types.ts';
 import type { Grid } from '../monitor/history.ts';
 import type { InstanceUsage, LoadPart, NodeUsage, Series } from '../monitor/usage-types.ts';
@@ -140,6 +142,14 @@ export interface PeerMethods {
   'archive.read': {
     params: { ids: readonly number[]; filter: QueryFilter | null };
     result: { jobs: readonly Job[]; more: readonly number[] };
+  };
+
+  // The audit trail.
+  'audit.add': { params: { records: readonly AuditRecord[] }; result: null };
+  'audit.files': { params: Record<string, never>; result: readonly FileSummary[] };
+  'audit.read': {
+    params: AuditFilter;
+    result: { records: readonly AuditRecord[]; problems: readonly string[] };
   };
 
   // Monitoring.

@@ -2,6 +2,7 @@
  * The remote API of a member, from when it has a certificate and its port: both may take a while (another program's
  * server may still have the port), and neither is a reason for the agent not to do its work.
  */
+
 import { join } from 'node:path';
 import type { CertificateReport } from '../../ops/verbs/host-verbs.ts';
 import { accountDeps } from '../access/account-deps.ts';
@@ -11,6 +12,7 @@ import type { RapiOptions } from '../agent-options.ts';
 import type { ApiHandler } from '../api/api-server.ts';
 import { type ConsoleKind, openConsoleStream } from '../api/methods/console-methods.ts';
 import { readState } from '../api/read-state.ts';
+import type { Recorder } from '../audit/record.ts';
 import { keepSweepingUploads } from '../images/uploads.ts';
 import type { Member } from '../member-types.ts';
 import { createClusterApi } from './cluster-api.ts';
@@ -34,6 +36,7 @@ export function runRapi(
   options: RapiOptions,
   methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'>,
   version: string,
+  audit: Recorder,
 ): Rapi {
   const { env } = member;
   const { host, port, ssl, users, certificate, require_authentication } = options;
@@ -43,6 +46,7 @@ export function runRapi(
   const users_file = openUsersFile(users, env);
   const deps = {
     env,
+    audit,
     cluster: createClusterApi(methods, version, env),
     users: users_file.users,
     sessions: new Sessions(accountDeps(member, users_file)),
