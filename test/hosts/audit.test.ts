@@ -175,7 +175,6 @@ describe('the audit trail', () => {
     await page.getByRole('button', { name: 'Older' }).click();
     await row(/user.remove bob/).waitFor();
     assert.deepEqual(await axeFindings(page), []);
-    await page.screenshot({ path: '/tmp/t-shot.png' });
     await page.getByLabel('User or token').fill('ci');
     await page.getByRole('button', { name: 'Search', exact: true }).click();
     await row(/user.remove bob/).waitFor({ state: 'detached' });

@@ -35,3 +35,10 @@ export function keptFiles(sizes: ReadonlyMap<string, number>, retention: Retenti
       return fits && startOf(file) + day_s > now_s - retention.days * day_s;
     });
 }
+
+export interface FileSummary {
+  readonly file: string;
+  readonly bytes: number;
+  /** Equal for equal sets of records, in whatever order. */
+  readonly digest: string;
+}

@@ -11,6 +11,7 @@ import { type AuditFilter, type AuditRecord, matches, newest, shortHash } from '
 import {
   budgetOf,
   day_s,
+  type FileSummary,
   file_pattern,
   fileOf,
   holdsRefusals,
@@ -18,13 +19,6 @@ import {
   type Retention,
   startOf,
 } from './retention.ts';
-
-export interface FileSummary {
-  readonly file: string;
-  readonly bytes: number;
-  /** Equal for equal sets of records, in whatever order. */
-  readonly digest: string;
-}
 
 /** More than the longest record. */
 const piece_bytes = 256 * 1024;

@@ -22,7 +22,7 @@ import type { LoginEvent } from '../access/login-limits.ts';
 import type { DeliveryFailure } from '../alerts/alert-types.ts';
 import type { RaftStatus } from '../api/api-data.ts';
 import type { AuditFilter, AuditRecord } from '../audit/record.ts';
-import type { FileSummary } from '../audit/trail-files.ts';
+import type { FileSummary } from '../audit/retention.ts';
 import type { LeaseGrant, SentRenewal } from '../ha/ha-types.ts';
 import type { Grid } from '../monitor/history.ts';
 import type { InstanceUsage, LoadPart, NodeUsage, Series } from '../monitor/usage-types.ts';
