@@ -80,6 +80,14 @@ async function authorize(client: Client, order: Order, authorization: Authorizat
   }
 }
 
+/** Looks the account up first. The library would otherwise send an empty update for it, which a CA may refuse. */
+async function openAccount(client: Client, email: string | null): Promise<void> {
+  const contact = email === null ? {} : { contact: [`mailto:${email}`] };
+  const existing = await client.createAccount({ onlyReturnExisting: true }).catch(() => null);
+  if (!existing) await client.createAccount({ termsOfServiceAgreed: true, ...contact });
+  else if (email !== null) await client.updateAccount(contact);
+}
+
 async function obtain(order: Order): Promise<string> {
   useOutboundRequests(order.ca ?? undefined);
   const client = new acme.Client({
@@ -90,10 +98,7 @@ async function obtain(order: Order): Promise<string> {
     backoffMax: 15_000,
     backoffAttempts: 20,
   });
-  await client.createAccount({
-    termsOfServiceAgreed: true,
-    ...(order.email !== null && { contact: [`mailto:${order.email}`] }),
-  });
+  await openAccount(client, order.email);
   const placed = await client.createOrder({
     identifiers: order.domains.map((value) => ({ type: 'dns', value })),
   });
