@@ -57,6 +57,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/filter.ts')).register,
   },
   {
+    name: 'realm',
+    summary: 'manage single sign-on with OpenID Connect and LDAP',
+    load: async () => (await import('./commands/realm.ts')).register,
+  },
+  {
     name: 'user',
     summary: 'manage the users of the web interface',
     load: async () => (await import('./commands/user.ts')).register,

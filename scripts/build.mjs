@@ -52,6 +52,7 @@ const rare = [
   'commands/htools',
   'commands/import',
   'lab/command',
+  'commands/realm',
   'commands/sim',
   'commands/top/top',
   'options/user-data-check',
@@ -104,6 +105,7 @@ const bundles = [
   { entry: 'src/node/keeper/main.ts', out: 'keeper.cjs', ...cjs },
   { entry: 'src/node/skeind-check.ts', out: 'skeind-check.cjs', ...cjs },
   { entry: 'src/drivers/acme/order-main.ts', out: 'acme-order.cjs', ...cjs },
+  { entry: 'src/drivers/sign-on/main.ts', out: 'sign-on.cjs', ...cjs },
   { entry: 'src/node/gate/main.ts', out: 'gate.cjs', ...cjs },
   { entry: 'src/drivers/hypervisor/kvm/firmware/tpm-relay.ts', out: 'tpm-relay.cjs', ...cjs },
   {

@@ -6,12 +6,15 @@ import './styles/layout.css';
 import './styles/controls.css';
 import './styles/content.css';
 import { loadSession } from './api/session.ts';
+import { finishSignOn } from './api/sign-on.ts';
 import { pages } from './pages.ts';
 import { App } from './shell/app.tsx';
-import { current_path, matchPath, startRouter } from './shell/router.ts';
+import { current_path, matchPath, navigate, startRouter } from './shell/router.ts';
 
 startRouter();
-void loadSession();
+if (current_path.value === '/sign-on')
+  void finishSignOn((url) => navigate(url, { replace: true })).then(loadSession);
+else void loadSession();
 // The page's code loads while the session is checked. If that fails, the page reports it when it is shown.
 pages
   .find(({ path }) => matchPath(path, current_path.value))

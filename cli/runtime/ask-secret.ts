@@ -49,6 +49,11 @@ export function askCode(terminal: Terminal): Promise<string> {
   return ask(terminal, 'Code from the app: ', (text) => /\S.*/.exec(text)?.[0].trim() ?? null);
 }
 
+/** Reads a secret that another system has issued. */
+export function askSecret(terminal: Terminal): Promise<string> {
+  return ask(terminal, 'Secret: ', passwordLine);
+}
+
 /** On a terminal the password is asked for twice. Otherwise it is the first line of standard input. */
 export async function askNewPassword(terminal: Terminal): Promise<string> {
   const password = await ask(terminal, 'New password: ', passwordLine);

@@ -45,7 +45,8 @@ const command_levels = {
     session-add session-remove snapshot-add snapshot-copy snapshot-ready snapshot-remove user-add
     user-remove user-set`,
   4: `acme-disable acme-enable acme-order-begin acme-order-failed acme-order-succeeded acme-renew
-    alert-target-set backup-target-set`,
+    alert-target-set backup-target-set external-check external-login
+    realm-add realm-grant realm-remove realm-revoke realm-set`,
 };
 
 test('each command keeps its feature level', () => {

@@ -61,6 +61,8 @@ export const table_names = [
   'alerts',
   'security_groups',
   'acme',
+  'realms',
+  'external_users',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

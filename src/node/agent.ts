@@ -39,6 +39,7 @@ import {
   supersededText,
 } from './recovery/recover-api.ts';
 import { completePending } from './recovery/recover-store.ts';
+import { keepConfirmingUsers } from './sign-on/renewals.ts';
 
 export interface AgentDeps {
   readonly options: AgentOptions;
@@ -67,6 +68,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   let audit: Audit | null = null;
   const record: Recorder = async (event) => audit?.record(event);
   let stopAcme: () => void = () => undefined;
+  let endConfirming: () => void = () => undefined;
   let endSsconf: () => void = () => undefined;
   /** The membership of a host that stands down: its cluster was recovered without it. */
   let stood: MemberFile | null = null;
@@ -92,6 +94,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       methods = outside;
       // No other membership may begin here until the agent has restarted.
       restarting = true;
+      endConfirming();
       endSsconf();
       alerting?.stop();
       stopAcme();
@@ -141,6 +144,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     alerting = startAlerting(member, notify);
     methods = new Map([...host_handlers, ...memberMethods(member), ...monitor.methods, ...alerting.methods]);
     stopAcme = startAcme(member);
+    endConfirming = keepConfirmingUsers(member);
     endSsconf = keepSsconf(member);
     if (!options.rapi?.ssl) keepAuthority(member, join(options.data_dir, 'rapi'));
     if (options.rapi) rapi = runRapi(member, options.rapi, current, deps.version, record);
@@ -199,6 +203,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   return {
     async close() {
       await status_page?.close();
+      endConfirming();
       endSsconf();
       alerting?.stop();
       stopAcme();

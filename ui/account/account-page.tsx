@@ -38,7 +38,7 @@ function Security({ totp }: { readonly totp: boolean }) {
 
 export function AccountPage() {
   if (!session.value) return null;
-  const { name, kind, rights, totp, expires } = session.value;
+  const { name, kind, rights, totp, expires, realm } = session.value;
   return (
     <Page title="Account">
       <Grid>
@@ -52,7 +52,9 @@ export function AccountPage() {
           />
         </Card>
         <Card title="Security">
-          {kind === 'user' ? (
+          {realm ? (
+            <p class="muted">This user belongs to the realm {realm}. Change the password at its provider.</p>
+          ) : kind === 'user' ? (
             <Security totp={totp} />
           ) : (
             <p class="muted">This user is defined in the users file. Change the password there.</p>

@@ -2,8 +2,9 @@ import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import type { ApiError } from '../api/client.ts';
 import { logIn, session_error } from '../api/session.ts';
+import { beginSignOn, loadRealms, type Realm, sign_on_error } from '../api/sign-on.ts';
 import { Button } from '../components/button.tsx';
-import { TextField } from '../components/fields.tsx';
+import { SelectField, TextField } from '../components/fields.tsx';
 import { Logo } from '../components/icon.tsx';
 import { Notice } from '../components/states.tsx';
 import './account.css';
@@ -15,6 +16,15 @@ export function LoginPage() {
   const needs_code = useSignal(false);
   const busy = useSignal(false);
   const error = useSignal<string | null>(null);
+  const realms = useSignal<readonly Realm[]>([]);
+  const realm = useSignal('');
+  const namesOf = (type: Realm['type']) =>
+    realms.value.filter((each) => each.type === type).map((each) => each.name);
+  useEffect(() => {
+    void loadRealms().then((found) => {
+      realms.value = found;
+    });
+  }, []);
   const form = useRef<HTMLFormElement>(null);
   useEffect(() => {
     document.title = 'Log in · Skein';
@@ -26,7 +36,7 @@ export function LoginPage() {
     if (busy.value) return;
     busy.value = true;
     error.value = null;
-    await logIn(name.value.trim(), password.value, code.value.replaceAll(' ', '')).catch(
+    await logIn(name.value.trim(), password.value, code.value.replaceAll(' ', ''), realm.value).catch(
       (refusal: ApiError) => {
         const asks_for_code = refusal.body['needs_code'] === true && !needs_code.value;
         if (asks_for_code) needs_code.value = true;
@@ -51,6 +61,9 @@ export function LoginPage() {
             autocomplete="current-password"
             required
           />
+          {namesOf('ldap').length > 0 && (
+            <SelectField label="Realm" value={realm} options={[['', 'Local users'], ...namesOf('ldap')]} />
+          )}
           {needs_code.value && (
             <TextField
               label="One-time code"
@@ -65,6 +78,12 @@ export function LoginPage() {
           <Button submit kind="primary">
             {busy.value ? 'Logging in…' : 'Log in'}
           </Button>
+          {namesOf('oidc').map((each) => (
+            <Button key={each} onClick={() => beginSignOn(each)}>
+              Continue with {each}
+            </Button>
+          ))}
+          {sign_on_error.value && <Notice tone="bad">{sign_on_error.value}</Notice>}
         </form>
         <p class="hint">
           To create a user, run <code>skein user add NAME admin</code> on any node.

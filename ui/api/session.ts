@@ -11,6 +11,8 @@ export interface Session {
   readonly rights: readonly string[];
   readonly csrf_token: string | null;
   readonly cluster_name: string;
+  /** Only a user of a realm has it. */
+  readonly realm?: string;
   readonly totp: boolean;
   readonly expires: number | null;
   /** Whether the user logged in while the cluster had no leader. Such a session can read only the overview. */
@@ -58,8 +60,15 @@ export async function loadSession(): Promise<void> {
   }
 }
 
-export async function logIn(name: string, password: string, code: string): Promise<void> {
-  setSession(await send<Session>('POST', session_url, { name, password, ...(code ? { code } : {}) }));
+export async function logIn(name: string, password: string, code: string, realm = ''): Promise<void> {
+  setSession(
+    await send<Session>('POST', session_url, {
+      name,
+      password,
+      ...(code ? { code } : {}),
+      ...(realm && { realm }),
+    }),
+  );
 }
 
 export async function logOut(): Promise<void> {

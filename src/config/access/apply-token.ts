@@ -9,6 +9,7 @@ import { joinSettings } from '../nodes/node-schemas.ts';
 import { command } from '../store/declare-command.ts';
 import { refuse, shown } from '../store/refused.ts';
 import { checkRights } from './api-token.ts';
+import { mayOwn } from './apply-realm.ts';
 import * as schemas from './token-schemas.ts';
 
 export const token_commands = {
@@ -56,13 +57,16 @@ export const token_commands = {
   }),
   'api-token-add': command({
     level: 2,
-    fields: { token: schemas.apiToken },
-    apply(draft, { token }): void {
+    fields: { token: schemas.apiToken, owner: z.exactOptional(is.secretHash) },
+    apply(draft, { token, owner }): void {
       checkRights(token.rights, draft.cluster().feature_level);
       if (draft.get('api_tokens', token.name) !== undefined)
         refuse('exists', `API token ${token.name} already exists`);
       draft.checkLimit('api_tokens');
-      draft.put('api_tokens', token.name, token);
+      // Below feature level 4 there are no users of realms, so every owner is refused.
+      if (owner && !mayOwn(draft, owner, token.rights))
+        refuse('denied', 'the creator of the token no longer has its rights');
+      draft.put('api_tokens', token.name, owner ? { ...token, owner } : token);
     },
   }),
   'api-token-remove': command({

@@ -17,7 +17,7 @@ function sessionsOf(draft: Draft, name: string): readonly Session[] {
   return [...draft.values('sessions')].filter(({ user }) => user === name);
 }
 
-function endSessions(draft: Draft, sessions: readonly Session[]): void {
+export function endSessions(draft: Draft, sessions: readonly Session[]): void {
   for (const { id } of sessions) draft.delete('sessions', id);
 }
 
@@ -34,6 +34,15 @@ function withProof(user: User, { password_hash, totp_step }: LoginProof): User {
 function makeRoom(draft: Draft, sessions: readonly Session[], limit: number): void {
   const newest_first = sessions.toSorted((a, b) => b.expires - a.expires || (a.id < b.id ? -1 : 1));
   endSessions(draft, newest_first.slice(limit - 1));
+}
+
+/** Also removes the sessions that have expired, or that exceed a limit. */
+export function putSession(draft: Draft, session: Session, time: number): void {
+  const expired = [...draft.values('sessions')].filter(({ expires }) => expires <= time);
+  endSessions(draft, expired);
+  makeRoom(draft, sessionsOf(draft, session.user), limits.sessions_of_user);
+  makeRoom(draft, [...draft.values('sessions')], limits.sessions);
+  draft.put('sessions', session.id, session);
 }
 
 export const user_commands = {
@@ -91,11 +100,7 @@ export const user_commands = {
       const user = draft.get('users', session.user);
       if (user && proof) draft.put('users', user.name, withProof(user, proof));
       else if (user || proof) refuse('denied', `user ${shown(session.user)} was added or removed`);
-      const expired = [...draft.values('sessions')].filter(({ expires }) => expires <= time);
-      endSessions(draft, expired);
-      makeRoom(draft, sessionsOf(draft, session.user), limits.sessions_of_user);
-      makeRoom(draft, [...draft.values('sessions')], limits.sessions);
-      draft.put('sessions', session.id, session);
+      putSession(draft, session, time);
     },
   }),
   'session-remove': command({

@@ -4,10 +4,11 @@ import type { Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { mergeUnique } from '../store/merge-unique.ts';
 import { namesConsole } from './api-token.ts';
+import { realm_commands } from './apply-realm.ts';
 import { token_commands } from './apply-token.ts';
 import { user_commands } from './apply-user.ts';
 
-export const commands = mergeUnique([token_commands, user_commands]);
+export const commands = mergeUnique([token_commands, user_commands, realm_commands]);
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
   for (const { rights } of draft.values('api_tokens'))

@@ -3,6 +3,7 @@
 import type { JoinSettings } from '../nodes/tables.ts';
 import { table } from '../store/declare-table.ts';
 import type { Infer } from '../table-schema.ts';
+import type { ExternalUser, Realm } from './realm-schemas.ts';
 import type * as schemas from './token-schemas.ts';
 import type { Session, User } from './user-schemas.ts';
 
@@ -11,6 +12,9 @@ export const access_tables = {
   api_tokens: table<ApiToken>({ level: 2, what: 'API tokens', limit: 1_000, order: 14 }),
   users: table<User>({ level: 3, limit: 1_000, order: 17 }),
   sessions: table<Session>({ level: 3, disposable: true }),
+  realms: table<Realm>({ level: 4, limit: 8 }),
+  /** The limits on sessions and tokens also bound this table. */
+  external_users: table<ExternalUser>({ level: 4, disposable: true }),
 };
 
 /** A one-time permission to join. Only the SHA-256 of its secret is stored. */
@@ -25,4 +29,7 @@ export interface JoinToken {
   readonly vm_capable: boolean;
   readonly node?: JoinSettings;
 }
-export interface ApiToken extends Infer<typeof schemas.apiToken> {}
+export interface ApiToken extends Infer<typeof schemas.apiToken> {
+  /** The ID of the user of a realm who has created it, directly or through another token. */
+  readonly owner?: string;
+}

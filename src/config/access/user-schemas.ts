@@ -31,5 +31,8 @@ export const session = z.strictObject({
 export const loginProof = z.strictObject({ password_hash: is.text, totp_step: z.nullable(is.count) });
 
 export type User = Infer<typeof user>;
-export type Session = Infer<typeof session>;
+export interface Session extends Infer<typeof session> {
+  /** The ID of its user, if that is a user of a realm. */
+  readonly owner?: string;
+}
 export type LoginProof = Infer<typeof loginProof>;

@@ -25,6 +25,8 @@ function needRightsOf(who: Bearer, other: Holder, action: string): void {
 
 /** Users and nodes never expire. */
 function needLastingRights(who: Bearer, rights: Rights, action: string): void {
+  if (who.token.owner !== undefined)
+    throw forbidden(who, `depends on a realm, and therefore cannot ${action}; log in as a local user`);
   needRightsOf(who, { rights: expandPresets(rights), is_token: false }, action);
   if (typeof who.token.expires === 'number')
     throw forbidden(
@@ -75,7 +77,7 @@ export function addsToken<P extends { readonly rights: Rights }>(
 ): Promise<unknown> {
   return administers(who, params, () => {
     needRightsOf(who, { rights: expandPresets(params.rights), is_token: true }, 'create this token');
-    return pass({ ...params, not_after: who.token.expires ?? null });
+    return pass({ ...params, not_after: who.token.expires ?? null, owner: who.token.owner });
   });
 }
 

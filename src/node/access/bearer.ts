@@ -15,7 +15,7 @@ import { HttpError, shortened } from '../api/http-error.ts';
 
 /** Who asks, and the state that it is judged by. */
 export interface Bearer {
-  readonly token: Pick<ApiToken, 'name' | 'uuid' | 'rights'> & Partial<Pick<ApiToken, 'expires'>>;
+  readonly token: Pick<ApiToken, 'name' | 'uuid' | 'rights'> & Partial<Pick<ApiToken, 'expires' | 'owner'>>;
   /** `token` stands for a user of the cluster who has logged in. */
   readonly is_user?: true;
   readonly state: StateView;

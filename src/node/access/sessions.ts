@@ -2,10 +2,16 @@
  * Sessions are in the replicated state, so every node knows them. A login without a leader cannot be stored: it is kept
  * in this node's memory, is valid only where the local replica will do, and is stored once there is a leader.
  */
+
 import { createHash } from 'node:crypto';
+import { externalName, externalRights, isConfirmed } from '../../config/access/external-users.ts';
+import type { Realm } from '../../config/access/realm-schemas.ts';
 import type { LoginProof, Session, User } from '../../config/access/user-schemas.ts';
 import type { StateView } from '../../config/api.ts';
+import type { Question } from '../../drivers/sign-on/types.ts';
 import { HttpError } from '../api/http-error.ts';
+import { versionOf } from '../sign-on/identities.ts';
+import { RealmLogins } from '../sign-on/realm-logins.ts';
 import type { AccountDeps, Reading } from './account-deps.ts';
 import { type Credentials, codeNeeded, verify } from './credentials.ts';
 import { type User as FileUser, ha1Of } from './users.ts';
@@ -14,9 +20,14 @@ export const session_lifetime_s = 12 * 3600;
 const secret_bytes = 32;
 const max_pending = 200;
 
+/** A local user, or a user of a realm. */
+export interface Account extends Omit<User, 'password_hash'> {
+  readonly realm?: string;
+}
+
 /** A valid session with its user. `pending` means that it was made without a leader, and is not stored yet. */
 export type Login = { readonly secret: string; readonly session: Session; readonly pending: boolean } & (
-  | { readonly user: User; readonly file_user: null }
+  | { readonly user: Account; readonly file_user: null }
   | { readonly user: null; readonly file_user: FileUser }
 );
 
@@ -35,13 +46,27 @@ export const csrfTokenOf = (secret: string): string => digest('csrf', secret);
 
 export const isDenied = (error: unknown): boolean => (error as { code?: string }).code === 'denied';
 
+function externalAccount(state: StateView, id: string, wall_s: number): Account | null {
+  const user = state.get('external_users', id);
+  if (!user || !isConfirmed(state, user, wall_s)) return null;
+  return {
+    name: externalName(user),
+    uuid: id,
+    rights: externalRights(state, user),
+    totp: null,
+    realm: user.realm,
+  };
+}
+
 /** `secret` is always the value of the session's cookie. */
 export class Sessions {
   readonly deps: AccountDeps;
+  readonly realms: RealmLogins;
   readonly #pending = new Map<string, NewSession>();
 
   constructor(deps: AccountDeps) {
     this.deps = deps;
+    this.realms = new RealmLogins(deps);
   }
 
   /** Makes a session. Rejects as {@link verify} does. */
@@ -70,6 +95,24 @@ export class Sessions {
     return { login: { secret, session, pending: stale_ms !== null, ...found }, stale_ms };
   }
 
+  /** Makes a session for a user of a realm. Rejects as {@link RealmLogins.verify} does. */
+  async logInToRealm(realm: Realm, question: Question, address: string): Promise<Login> {
+    const { env } = this.deps;
+    const user = await this.realms.verify(realm, question, address);
+    const secret = Buffer.from(env.secret(secret_bytes)).toString('hex');
+    const time = env.wall_s();
+    const session = { id: idOf(secret), expires: Math.floor(time) + session_lifetime_s };
+    await this.deps
+      .propose({ type: 'external-login', time, version: versionOf(realm), user, session })
+      .catch((error: unknown) => {
+        if (!isDenied(error)) throw error;
+      });
+    const login = this.find(secret, (await this.deps.read(false)).state, new Map());
+    if (!login) throw new HttpError(503, `The realm ${realm.name} has changed during the login: try again`);
+    env.log('info', 'user logged in', { user: login.session.user, address });
+    return login;
+  }
+
   async logOut({ session: { id }, pending }: Login): Promise<void> {
     this.#pending.delete(id);
     if (pending) return;
@@ -93,6 +136,10 @@ export class Sessions {
     const session = stored ?? unstored?.session;
     if (!session || session.expires <= this.deps.env.wall_s()) return null;
     const pending = unstored !== undefined;
+    if (session.owner !== undefined) {
+      const user = externalAccount(state, session.owner, this.deps.env.wall_s());
+      return user && { secret, session, pending, user, file_user: null };
+    }
     if (session.file_entry !== null) {
       const file_user = file_users.get(session.user);
       if (!file_user || entryOf(secret, file_user) !== session.file_entry) return null;

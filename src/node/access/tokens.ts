@@ -1,5 +1,7 @@
 /** Tokens as clients have them, `skein_NAME_SECRET`, and whose one is. Pure. */
+
 import { createHash, timingSafeEqual } from 'node:crypto';
+import { isConfirmed } from '../../config/access/external-users.ts';
 import type { StateView } from '../../config/api.ts';
 import type { ApiToken } from '../../config/model.ts';
 import { HttpError } from '../api/http-error.ts';
@@ -28,5 +30,11 @@ export function needToken(state: StateView, text: string, wall_s: number): ApiTo
     throw new HttpError(401, 'Unauthorized');
   if (token.expires !== null && token.expires <= wall_s)
     throw new HttpError(401, `Unauthorized: the token ${token.name} has expired`);
-  return token;
+  if (token.owner === undefined) return token;
+  const owner = state.get('external_users', token.owner);
+  if (owner && isConfirmed(state, owner, wall_s)) return token;
+  throw new HttpError(
+    401,
+    `Unauthorized: the identity provider has not confirmed the creator of the token ${token.name}, who may have to log in again`,
+  );
 }

@@ -16,6 +16,8 @@ export interface RouteAccess {
   readonly own_account?: true;
   /** Its body holds the credentials, so it needs no others. */
   readonly login?: true;
+  /** The login page uses it, so it needs no credentials. */
+  readonly before_login?: true;
 }
 
 export interface User {

@@ -15,6 +15,7 @@ import type { MemberFile } from '../membership/member-file.ts';
 import { usage_methods } from '../monitor/usage-methods.ts';
 import { query_methods } from '../query/methods.ts';
 import { recover_methods, superseded_next, supersededText } from '../recovery/recover-api.ts';
+import { realm_methods } from '../sign-on/realm-methods.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import { bindMethods } from './method.ts';
 import { api_token_methods } from './methods/api-token-methods.ts';
@@ -51,6 +52,7 @@ const member_methods = {
   ...token_methods,
   ...api_token_methods,
   ...user_methods,
+  ...realm_methods,
   ...console_methods,
   ...firewall_methods,
   ...ha_methods,

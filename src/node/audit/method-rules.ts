@@ -45,6 +45,11 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'node.vouch': { objects: ['node'] },
   'queue.drain': { details: ['drained'] },
   'raft.transfer': { objects: ['to'] },
+  'realm.add': { objects: ['name'], details: ['valid_s'] },
+  'realm.grant': { objects: ['name', 'group'], details: ['rights'] },
+  'realm.remove': { objects: ['name'] },
+  'realm.revoke': { objects: ['name', 'group'], details: ['rights'] },
+  'realm.set': { objects: ['name'], details: ['valid_s'] },
   'recover.word': { objects: ['node'] },
   'test.crash': {},
   'test.propose': {},
@@ -65,7 +70,7 @@ export const unrecorded_methods: ReadonlySet<string> = new Set(
   instance.dry-start instance.why job.watch job.why maintenance.plan metrics.node node.log node.report
   node.vouch-look placement.cluster query query.fields query2 queue.info raft.status recover.look status
   storage.pools test.flush token.list upload.append upload.get upload.list usage usage.history user.list
-  user.totp-offer`.split(/\s+/),
+  user.totp-offer realm.list`.split(/\s+/),
 );
 
 /** The rule for the parameters of all opcodes. */

@@ -95,10 +95,11 @@ async function ofSession(deps: AuthorizeDeps, route: RouteAccess, secret: string
   const login = believe(reading, find);
   if (login.file_user) return { ...ofFileUser(deps, route, login.file_user, login), stale_ms, recheck: find };
   const { name, uuid, rights } = login.user;
+  const { owner } = login.session;
   function bearer(): Bearer {
     if (find().user?.rights.join(' ') !== rights.join(' '))
       throw new HttpError(503, `The rights of ${name} have changed: try again`);
-    return { state, token: { name, uuid, rights }, is_user: true };
+    return { state, token: { name, uuid, rights, ...(owner && { owner }) }, is_user: true };
   }
   return {
     caller: callerOf(login),
@@ -139,7 +140,7 @@ async function ofBasic(
 }
 
 async function clientOf(deps: AuthorizeDeps, route: RouteAccess, request: IncomingMessage): Promise<Client> {
-  if (route.login) return nobody(deps.cluster);
+  if (route.login || route.before_login) return nobody(deps.cluster);
   const header = request.headers.authorization;
   const token = bearerOf(header);
   if (token !== null) return ofToken(deps, route, token);

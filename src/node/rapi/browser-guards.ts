@@ -9,19 +9,24 @@ export type RequestHead = Pick<IncomingMessage, 'method' | 'headers'>;
 /** With this prefix, browsers let no other host of the same domain set the cookie. */
 export const cookie_name = '__Host-skein_session';
 
-/** The value of a `Set-Cookie` header. @param secret null removes the cookie */
-export function sessionCookie(secret: string | null): string {
-  const age_s = secret === null ? 0 : session_lifetime_s;
-  return `${cookie_name}=${secret ?? ''}; Path=/; Max-Age=${age_s}; HttpOnly; Secure; SameSite=Strict`;
+/** It holds an OpenID Connect login that has begun. */
+export const sign_on_cookie = '__Host-skein_sign_on';
+
+/** The value of a `Set-Cookie` header. @param value null removes the cookie */
+export function cookieHeader(name: string, value: string | null, age_s: number): string {
+  return `${name}=${value ?? ''}; Path=/; Max-Age=${value === null ? 0 : age_s}; HttpOnly; Secure; SameSite=Strict`;
 }
 
-/** Returns the value of the session cookie, or null. */
-export function sessionSecretOf({ headers }: RequestHead): string | null {
+export const sessionCookie = (secret: string | null): string =>
+  cookieHeader(cookie_name, secret, session_lifetime_s);
+
+/** Returns the value of a cookie, or null. */
+export function cookieOf(headers: RequestHead['headers'], name: string): string | null {
   const cookies = (headers.cookie ?? '').split(';').map((cookie) => cookie.trim());
-  return (
-    cookies.find((cookie) => cookie.startsWith(`${cookie_name}=`))?.slice(cookie_name.length + 1) || null
-  );
+  return cookies.find((cookie) => cookie.startsWith(`${name}=`))?.slice(name.length + 1) || null;
 }
+
+export const sessionSecretOf = ({ headers }: RequestHead): string | null => cookieOf(headers, cookie_name);
 
 const foreign = () => new HttpError(403, 'Forbidden: the request comes from another site');
 

@@ -35,9 +35,10 @@ function operationOf(resource: Resource) {
     parameters: parametersOf(resource),
     ...(schema && { requestBody: { content: { 'application/json': { schema: schema() } } } }),
     ...(resource.binary && { requestBody: { content: { 'application/octet-stream': {} } } }),
-    security: resource.login
-      ? []
-      : [...(access === 'any' ? [{}] : []), { basic: [] }, { token: [] }, { session: [] }],
+    security:
+      resource.login || resource.before_login
+        ? []
+        : [...(access === 'any' ? [{}] : []), { basic: [] }, { token: [] }, { session: [] }],
     responses: {
       200: {
         description: opcodes.length > 0 ? 'Job ID' : 'Success',

@@ -17,7 +17,7 @@ export interface AuditDeps extends Pick<AuthorizeDeps, 'sessions' | 'users'> {
   readonly audit?: Recorder;
 }
 
-type Route = Pick<Resource, 'method' | 'path' | 'login' | 'opens_console'>;
+type Route = Pick<Resource, 'method' | 'path' | 'login' | 'before_login' | 'opens_console'>;
 
 const denials = ['unauthorized', 'forbidden', 'rate-limited'];
 
@@ -59,6 +59,8 @@ export class RequestAudit {
 
   async succeeded(answer: unknown): Promise<void> {
     const { route, login } = this;
+    // Anybody can begin a login, which changes nothing and must not fill the trail.
+    if (route?.before_login) return;
     if (login === 'failed') return this.#record('refusal', 'unauthorized');
     if (route?.login) {
       // Other routes may be open to everybody in the same way, but only a login answers with a session.
@@ -89,6 +91,8 @@ export class RequestAudit {
 
   /** A name that no user has may be a mistyped password, so it is not recorded. */
   async #claimedUser(): Promise<string> {
+    // A name in a realm has nothing to do with the local user of that name.
+    if (this.route?.login && fieldOf(this.body, 'realm')) return '';
     const basic = /^basic +(\S+)/i.exec(this.#message.headers.authorization ?? '')?.[1] ?? '';
     const name = this.route?.login
       ? fieldOf(this.body, 'name')

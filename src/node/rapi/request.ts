@@ -1,5 +1,6 @@
 /** A request as resources see it, and Ganeti's rules for its arguments. */
 
+import type { IncomingHttpHeaders } from 'node:http';
 import type { Caller } from '../access/caller.ts';
 import type { Sessions } from '../access/sessions.ts';
 import { HttpError, shortened } from '../api/http-error.ts';
@@ -27,6 +28,7 @@ export interface RapiRequest {
     readonly caller: Caller | null;
     /** The client's IP address. */
     readonly address: string;
+    readonly headers?: IncomingHttpHeaders;
     setHeader(name: string, value: string): void;
     /** A login route tells the audit trail whom it has logged in. It passes `failed` if it refuses the login without throwing. */
     noteLogin?(outcome: { readonly user: string } | 'failed'): void;

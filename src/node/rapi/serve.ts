@@ -84,7 +84,7 @@ export async function serve(
     const { resource, params } = route(method, path);
     audit.route = resource;
     audit.objects = Object.values(params);
-    if (resource.login) refuseForeignOrigin(message);
+    if (resource.login || resource.before_login) refuseForeignOrigin(message);
     of_session ||= resource.own_account === true;
     if (of_session) response.setHeader('cache-control', 'no-store');
     response.setHeader('x-content-type-options', 'nosniff');
@@ -110,6 +110,7 @@ export async function serve(
         sessions: deps.sessions,
         caller: client.caller,
         address: message.socket.remoteAddress ?? '',
+        headers: message.headers,
         setHeader: (name, value) => response.setHeader(name, value),
         noteLogin: (outcome) => {
           audit.login = outcome;

@@ -27,6 +27,8 @@ const new_token = z.object({
     .nullish(),
   /** When the caller's own token expires. */
   not_after: z.number().nullable().default(null),
+  /** The user of a realm on whom the caller's rights depend. */
+  owner: z.string().optional(),
   /** A call that is repeated with the same ID returns the same token. */
   request_id: z.string().optional(),
 });
@@ -80,7 +82,12 @@ async function addToken(member: Member, wanted: Wanted): Promise<NewToken> {
   };
   const { text, secret_hash } = await secretFor(member, wanted, uuid);
   try {
-    await propose(member, { type: 'api-token-add', time, token: { ...row, secret_hash } });
+    await propose(member, {
+      type: 'api-token-add',
+      time,
+      token: { ...row, secret_hash },
+      ...(wanted.owner && { owner: wanted.owner }),
+    });
     return { ...row, token: text };
   } catch (error) {
     const repeated = toApiError(error).code === 'exists' && (await findRepeated(member, wanted));

@@ -16,7 +16,7 @@ import { readState } from '../read-state.ts';
 const named = z.object({ name: z.string() });
 
 /** @throws ApiFailure for a word that is neither a preset nor has the form of a right */
-function readRights(words: readonly string[]): readonly string[] {
+export function readRights(words: readonly string[]): readonly string[] {
   const rights = expandPresets(words);
   const unknown = rights.find((right) => !right.includes(':'));
   if (unknown === undefined) return rights;

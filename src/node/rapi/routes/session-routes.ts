@@ -1,14 +1,16 @@
 /** `/skein/v1/session`: logging in and out, and what users may change in their own account. */
+
 import * as z from 'zod';
 import type { User } from '../../../config/access/user-schemas.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import { type Caller, callerOf } from '../../access/caller.ts';
 import { verify } from '../../access/credentials.ts';
 import { hashPassword, max_password_chars } from '../../access/passwords.ts';
-import { csrfTokenOf, isDenied, type Sessions } from '../../access/sessions.ts';
+import { type Account, csrfTokenOf, isDenied, type Login, type Sessions } from '../../access/sessions.ts';
 import { confirmTotp, offerTotp } from '../../access/totp.ts';
 import { HttpError } from '../../api/http-error.ts';
-import { sessionCookie } from '../browser-guards.ts';
+import { beginLogin, finishLogin, flow_lifetime_s } from '../../sign-on/code-flow.ts';
+import { cookieHeader, cookieOf, sessionCookie, sign_on_cookie } from '../browser-guards.ts';
 import type { RapiRequest } from '../request.ts';
 import type { Resource } from '../resource.ts';
 import { typedRoute } from '../typed-route.ts';
@@ -17,6 +19,7 @@ const session_path = '/skein/v1/session';
 
 const password = z.string().max(max_password_chars);
 const code = z.string().max(16).nullish();
+const realm_name = z.string().max(63);
 const session_answer = z.object({
   name: z.string(),
   kind: z.enum(['user', 'file', 'token']),
@@ -27,6 +30,7 @@ const session_answer = z.object({
   expires: z.number().nullable(),
   stale_ms: z.number().nullable(),
   overview_only: z.boolean(),
+  realm: z.string().optional(),
 });
 const offer_answer = z.object({ secret: z.string(), uri: z.string(), qr: z.array(z.array(z.boolean())) });
 
@@ -47,12 +51,24 @@ function describe(
     totp: Boolean(login?.user?.totp),
     expires: login?.session.expires ?? null,
     overview_only: login?.pending ?? false,
+    ...(login?.user?.realm && { realm: login.user.realm }),
   };
 }
 
-function ownUser({ access }: RapiRequest): User {
+function startSession(
+  access: RapiRequest['access'],
+  login: Login,
+  stale_ms: number | null,
+): z.infer<typeof session_answer> {
+  access.setHeader('set-cookie', sessionCookie(login.secret));
+  access.noteLogin?.({ user: login.session.user });
+  return describe(sessionsOf(access), callerOf(login), stale_ms);
+}
+
+function ownUser({ access }: RapiRequest): Account {
   const user = access.caller?.login?.user;
-  if (!user) throw new HttpError(403, 'Forbidden: only a user created with skein user add can do this');
+  if (!user || user.realm)
+    throw new HttpError(403, 'Forbidden: only a user created with skein user add can do this');
   return user;
 }
 
@@ -94,16 +110,72 @@ export const session_resources: readonly Resource[] = [
     ...route(
       `POST ${session_path}`,
       'Logs in and sets the session cookie',
-      { body: z.object({ name: z.string().min(1).max(255), password, code }), result: session_answer },
+      {
+        body: z.object({
+          name: z.string().min(1).max(255),
+          password,
+          code,
+          realm: realm_name.optional().describe('An LDAP realm'),
+        }),
+        result: session_answer,
+      },
       async ({ access }, body) => {
         const sessions = sessionsOf(access);
+        if (body.realm) {
+          const realm = await sessions.realms.find(body.realm, 'ldap');
+          const question = { type: 'password', login: body.name, password: body.password } as const;
+          return startSession(access, await sessions.logInToRealm(realm, question, access.address), null);
+        }
         const { login, stale_ms } = await sessions.logIn({
           ...body,
           code: body.code ?? '',
           address: access.address,
         });
-        access.setHeader('set-cookie', sessionCookie(login.secret));
-        return describe(sessions, callerOf(login), stale_ms);
+        return startSession(access, login, stale_ms);
+      },
+    ),
+    login: true,
+  },
+  {
+    ...route(
+      `GET ${session_path}/realms`,
+      'Lists the realms that the login page offers',
+      { result: z.array(z.object({ name: z.string(), type: z.enum(['oidc', 'ldap']) })) },
+      async ({ access }) =>
+        sessionsOf(access)
+          .deps.state.list('realms')
+          .map(({ name, settings: { type } }) => ({ name, type })),
+    ),
+    before_login: true,
+  },
+  {
+    ...route(
+      `POST ${session_path}/oidc/begin`,
+      'Begins an OpenID Connect login: sets a cookie, and returns the login page of the provider',
+      { body: z.object({ realm: realm_name }), result: z.object({ url: z.string() }) },
+      async ({ access }, { realm }) => {
+        // The server has already refused an origin that is not its own.
+        const origin = access.headers?.origin;
+        if (!origin) throw new HttpError(400, 'The Origin header is missing');
+        const { url, sealed } = await beginLogin(sessionsOf(access), realm, origin);
+        access.setHeader('set-cookie', cookieHeader(sign_on_cookie, sealed, flow_lifetime_s));
+        return { url };
+      },
+    ),
+    before_login: true,
+  },
+  {
+    ...route(
+      `POST ${session_path}/oidc/finish`,
+      'Finishes an OpenID Connect login with the query string from the provider, and sets the session cookie',
+      { body: z.object({ query: z.string().max(16_384) }), result: session_answer },
+      async ({ access }, { query }) => {
+        const sealed = cookieOf(access.headers ?? {}, sign_on_cookie) ?? '';
+        return startSession(
+          access,
+          await finishLogin(sessionsOf(access), sealed, query, access.address),
+          null,
+        );
       },
     ),
     login: true,

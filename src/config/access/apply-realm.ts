@@ -1,0 +1,176 @@
+/** Commands on realms and their users. After each one, no token has a right that its owner lacks. */
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import { limits } from '../limits.ts';
+import { command } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
+import { refuse, shown } from '../store/refused.ts';
+import { checkRights } from './api-token.ts';
+import { endSessions, putSession } from './apply-user.ts';
+import { canonicalGroup, externalName, externalRights } from './external-users.ts';
+import { missingRight } from './grants.ts';
+import {
+  type ExternalUser,
+  externalUser,
+  groupName,
+  max_groups,
+  type Realm,
+  realm,
+} from './realm-schemas.ts';
+import { apiToken } from './token-schemas.ts';
+
+function needRealm(draft: Draft, name: string): Realm {
+  return draft.get('realms', name) ?? refuse('not-found', `there is no realm ${shown(name)}`);
+}
+
+const version = realm.pick({ uuid: true, revision: true });
+
+function needUnchanged(draft: Draft, name: string, { uuid, revision }: z.infer<typeof version>): Realm {
+  const found = needRealm(draft, name);
+  if (found.uuid !== uuid || found.revision !== revision)
+    refuse('denied', `realm ${name} has just changed; try again`);
+  return found;
+}
+
+/** Whether the user with this ID exists, and has all of these rights of a token. */
+export function mayOwn(draft: Draft, owner: string, rights: readonly string[]): boolean {
+  const user = draft.get('external_users', owner);
+  if (!user) return false;
+  return (
+    missingRight({ rights: externalRights(draft, user), is_token: false }, { rights, is_token: true }) ===
+    null
+  );
+}
+
+/** Removes the tokens and sessions that these users may no longer have, and the users who have no rights. */
+function enforceRights(draft: Draft, users: readonly ExternalUser[]): void {
+  for (const user of users)
+    if (externalRights(draft, user).length === 0) draft.delete('external_users', user.id);
+  const ids = new Set(users.map(({ id }) => id));
+  for (const { name, owner, rights } of [...draft.values('api_tokens')])
+    if (owner && ids.has(owner) && !mayOwn(draft, owner, rights)) draft.delete('api_tokens', name);
+  const sessions = [...draft.values('sessions')];
+  endSessions(
+    draft,
+    sessions.filter(({ owner }) => owner && !draft.get('external_users', owner)?.confirmed_at),
+  );
+}
+
+function usersOf(draft: Draft, name: string): readonly ExternalUser[] {
+  return [...draft.values('external_users')].filter((user) => user.realm === name);
+}
+
+/** A user without a session or a token need not be stored, because the next login yields the same ID. */
+function forgetIdleUsers(draft: Draft): void {
+  const owners = new Set(
+    [...draft.values('sessions'), ...draft.values('api_tokens')].map(({ owner }) => owner),
+  );
+  for (const { id } of [...draft.values('external_users')])
+    if (!owners.has(id)) draft.delete('external_users', id);
+}
+
+function changeGrant(
+  draft: Draft,
+  given: { readonly name: string; readonly group: string },
+  change: (rights: readonly string[]) => readonly string[],
+): void {
+  const found = needRealm(draft, given.name);
+  const group = canonicalGroup(found, given.group);
+  const rights = change(found.grants.find((grant) => grant.group === group)?.rights ?? []);
+  const grants = found.grants.filter((grant) => grant.group !== group);
+  if (rights.length > 0) grants.push({ group, rights });
+  if (grants.length > max_groups || rights.length > limits.rights_per_token)
+    refuse(
+      'full',
+      `a realm can have at most ${max_groups} groups with ${limits.rights_per_token} rights each`,
+    );
+  draft.put('realms', found.name, { ...found, grants });
+  enforceRights(draft, usersOf(draft, found.name));
+}
+
+export const realm_commands = {
+  'realm-add': command({
+    level: 4,
+    fields: { realm },
+    apply(draft, { realm }): void {
+      draft.cluster();
+      if (draft.get('realms', realm.name)) refuse('exists', `realm ${realm.name} already exists`);
+      draft.checkLimit('realms');
+      draft.put('realms', realm.name, { ...realm, grants: [] });
+    },
+  }),
+  /** `realm` has the revision that the proposer has read. */
+  'realm-set': command({
+    level: 4,
+    fields: { realm },
+    apply(draft, { realm }): void {
+      const { grants, settings } = needUnchanged(draft, realm.name, realm);
+      const issuerOf = (of: Realm['settings']) => (of.type === 'oidc' ? of.issuer : null);
+      if (issuerOf(settings) !== issuerOf(realm.settings))
+        refuse(
+          'invalid',
+          'the issuer identifies the users of a realm and cannot be changed; add another realm',
+        );
+      draft.put('realms', realm.name, { ...realm, revision: realm.revision + 1, grants });
+    },
+  }),
+  'realm-remove': command({
+    level: 4,
+    fields: { name: is.name },
+    apply(draft, { name }): void {
+      needRealm(draft, name);
+      draft.delete('realms', name);
+      enforceRights(draft, usersOf(draft, name));
+    },
+  }),
+  'realm-grant': command({
+    level: 4,
+    fields: { name: is.name, group: groupName, rights: apiToken.shape.rights },
+    apply(draft, given): void {
+      checkRights(given.rights, draft.cluster().feature_level);
+      changeGrant(draft, given, (old) => [...new Set([...old, ...given.rights])]);
+    },
+  }),
+  /** Null revokes all rights of the group. */
+  'realm-revoke': command({
+    level: 4,
+    fields: { name: is.name, group: groupName, rights: z.nullable(apiToken.shape.rights) },
+    apply(draft, { name, group, rights }): void {
+      changeGrant(draft, { name, group }, (old) => {
+        if (old.length === 0) refuse('not-found', `the group ${shown(group)} has no rights in realm ${name}`);
+        const missing = rights?.find((right) => !old.includes(right));
+        if (missing !== undefined)
+          refuse(
+            'not-found',
+            `the group ${shown(group)} was not granted ${shown(missing)}; it has ${old.join(' ')}`,
+          );
+        return rights ? old.filter((right) => !rights.includes(right)) : [];
+      });
+    },
+  }),
+  'external-login': command({
+    level: 4,
+    fields: { version, user: externalUser, session: z.strictObject({ id: is.secretHash, expires: is.time }) },
+    apply(draft, { version, user, session, time }): void {
+      needUnchanged(draft, user.realm, version);
+      if (externalRights(draft, user).length === 0) refuse('denied', 'none of the groups has rights');
+      // Some providers issue a refresh token only at the first login.
+      const refresh_token = user.refresh_token ?? draft.get('external_users', user.id)?.refresh_token ?? null;
+      draft.put('external_users', user.id, { ...user, refresh_token });
+      putSession(draft, { ...session, user: externalName(user), file_entry: null, owner: user.id }, time);
+      enforceRights(draft, [user]);
+      forgetIdleUsers(draft);
+    },
+  }),
+  /** Records a check. It has no effect if another has replaced the confirmation of the time `replaces`. */
+  'external-check': command({
+    level: 4,
+    fields: { version, user: externalUser, replaces: z.nullable(is.time) },
+    apply(draft, { version, user, replaces }): void {
+      needUnchanged(draft, user.realm, version);
+      if (draft.get('external_users', user.id)?.confirmed_at !== replaces) return;
+      draft.put('external_users', user.id, user);
+      enforceRights(draft, [user]);
+    },
+  }),
+};

@@ -1,0 +1,32 @@
+/** The name and the rights of a user of a realm. Both are computed, never stored. */
+import type { ExternalUser, Realm } from './realm-schemas.ts';
+
+interface Realms {
+  get(table: 'realms', name: string): Realm | undefined;
+}
+
+/** This is the only place where groups become rights. */
+export function externalRights(
+  state: Realms,
+  user: Pick<ExternalUser, 'realm' | 'groups'>,
+): readonly string[] {
+  const grants = state.get('realms', user.realm)?.grants ?? [];
+  return [...new Set(grants.flatMap(({ group, rights }) => (user.groups.includes(group) ? rights : [])))];
+}
+
+/** The user's sessions and tokens work only while this is true. */
+export function isConfirmed(state: Realms, { realm, confirmed_at }: ExternalUser, wall_s: number): boolean {
+  const valid_s = state.get('realms', realm)?.valid_s;
+  return confirmed_at !== null && valid_s !== undefined && wall_s < confirmed_at + valid_s;
+}
+
+/** No local user and no entry of the users file can contain a colon. The suffix tells subjects of the same name apart. */
+export function externalName({ realm, login, id }: ExternalUser): string {
+  return `${realm}:${login.replace(/[^\w.@-]/g, '_').slice(0, 64)}:${id.slice(0, 8)}`;
+}
+
+/** A directory ignores the case of a DN, and the spaces after its commas. */
+export function canonicalGroup({ settings }: Realm, group: string): string {
+  if (settings.type !== 'ldap') return group;
+  return group.replace(/[A-Z]/g, (letter) => letter.toLowerCase()).replace(/(?<!\\), +/g, ',');
+}

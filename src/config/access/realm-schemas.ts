@@ -1,0 +1,67 @@
+/** Realms and their users as the state holds them (docs/guide/single-sign-on.md). */
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import type { Infer } from '../table-schema.ts';
+import { apiToken } from './token-schemas.ts';
+
+export const max_groups = 200;
+export const groupName = z.string().min(1).max(512);
+const filled = is.text.min(1);
+const longText = z.string().max(65_536);
+
+export const oidcSettings = z.strictObject({
+  type: z.literal('oidc'),
+  issuer: filled.regex(/^https:\/\/[^\s@?#]+$/, 'expected an https URL'),
+  client_id: filled,
+  scopes: filled.regex(/(^| )openid( |$)/, 'expected words that include openid'),
+  prompt: is.text,
+  name_claim: filled,
+  groups_claim: filled,
+});
+
+export const ldapSettings = z.strictObject({
+  type: z.literal('ldap'),
+  url: filled.regex(/^ldaps?:\/\/[^\s@?#/]+\/?$/, 'expected ldaps://HOST[:PORT] or ldap://HOST[:PORT]'),
+  /** Empty if the directory allows anonymous searches. */
+  bind_dn: is.text,
+  base_dn: filled,
+  user_filter: filled.regex(/^\(.*\{name\}.*\)$/, 'expected a filter in parentheses that contains {name}'),
+  group_filter: filled.regex(/^\(.*\{dn\}.*\)$/, 'expected a filter in parentheses that contains {dn}'),
+});
+
+export const realm = z.strictObject({
+  name: apiToken.shape.name,
+  uuid: is.id,
+  /** Counts the changes of the settings, so that a check that used older ones is refused. */
+  revision: is.count,
+  settings: z.discriminatedUnion('type', [oidcSettings, ldapSettings]),
+  /** The sealed client secret, or the sealed password of the bind DN. */
+  secret: z.nullable(longText),
+  /** Empty if the host's CAs apply. */
+  ca: longText,
+  /** How long a confirmation of a user's groups is valid. */
+  valid_s: z.int().min(10).max(86_400),
+});
+
+/** It is stored under its ID, in another table than the local users. */
+export const externalUser = z.strictObject({
+  /** The hash of the realm's UUID and the subject. A realm's issuer never changes. */
+  id: is.secretHash,
+  realm: realm.shape.name,
+  /** The provider's subject, or the UUID of the directory's entry. */
+  subject: filled,
+  /** What the provider calls the user. It may change, and need not be unique. */
+  login: is.name,
+  groups: z.array(groupName).max(max_groups),
+  /** When the last successful check began. Null if the provider has withdrawn its confirmation. */
+  confirmed_at: z.nullable(is.time),
+  /** It is sealed. */
+  refresh_token: z.nullable(longText),
+});
+
+export interface Realm extends Infer<typeof realm> {
+  readonly grants: readonly { readonly group: string; readonly rights: readonly string[] }[];
+}
+export type OidcSettings = Infer<typeof oidcSettings>;
+export type LdapSettings = Infer<typeof ldapSettings>;
+export type ExternalUser = Infer<typeof externalUser>;

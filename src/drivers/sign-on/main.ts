@@ -1,0 +1,31 @@
+/** The process that talks to an identity provider. It reads questions from standard input, and prints their answers. */
+import { json } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
+import { askDirectory } from './ldap.ts';
+import { askOpenId } from './oidc.ts';
+import { type Answer, type Provider, provider_timeout_ms, type Question, reasonOf } from './types.ts';
+
+function answer({ settings, ...rest }: Provider, question: Question): Promise<Answer> {
+  const asked =
+    settings.type === 'ldap'
+      ? askDirectory({ settings, ...rest }, question)
+      : askOpenId({ settings, ...rest }, question);
+  return Promise.race([
+    asked.catch((error): Answer => ({ type: 'failed', reason: reasonOf(error) })),
+    delay<Answer>(provider_timeout_ms, {
+      type: 'failed',
+      reason: `there was no answer within ${provider_timeout_ms / 1000} s`,
+    }),
+  ]);
+}
+
+async function main(): Promise<void> {
+  const { provider, questions } = (await json(process.stdin)) as {
+    provider: Provider;
+    questions: Question[];
+  };
+  const answers = await Promise.all(questions.map((question) => answer(provider, question)));
+  process.stdout.write(JSON.stringify(answers), () => process.exit(0));
+}
+
+void main();

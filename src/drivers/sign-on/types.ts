@@ -1,0 +1,46 @@
+/** What the agent asks an identity provider, and what it learns. Secrets are not sealed here. */
+import type { Realm } from '../../config/access/realm-schemas.ts';
+
+export interface Provider<Settings = Realm['settings']> {
+  readonly settings: Settings;
+  readonly secret: string;
+  readonly ca: string;
+}
+
+export interface Identity {
+  readonly subject: string;
+  readonly login: string;
+  readonly groups: readonly string[];
+  readonly refresh_token: string | null;
+}
+
+/** The random values of one OpenID Connect login. */
+export interface Challenge {
+  readonly state: string;
+  readonly nonce: string;
+  readonly verifier: string;
+}
+
+export type Question =
+  | { readonly type: 'discover' }
+  | { readonly type: 'password'; readonly login: string; readonly password: string }
+  | ({ readonly type: 'code'; readonly url: string } & Challenge)
+  | ({ readonly type: 'renew' } & Omit<Identity, 'groups'>);
+
+/** `refused` is the provider's decision. `failed` means that there is none, but the refresh token may have been replaced. */
+export type Answer =
+  | { readonly type: 'endpoint'; readonly url: string }
+  | ({ readonly type: 'identity' } & Identity)
+  | { readonly type: 'refused'; readonly reason: string }
+  | { readonly type: 'failed'; readonly reason: string; readonly refresh_token?: string | null };
+
+export const provider_timeout_ms = 10_000;
+
+/** Libraries put the useful part of an error into its cause, or into the OAuth error code. */
+export function reasonOf(thrown: unknown): string {
+  const { message, cause, error, code } = thrown as NodeJS.ErrnoException & { error?: string };
+  return [message || code, error, cause instanceof Error && cause.message]
+    .filter(Boolean)
+    .join(': ')
+    .slice(0, 400);
+}
