@@ -21,3 +21,9 @@ export function nicLink(
     ...(network?.dhcp && { dhcp: true }),
   };
 }
+
+/** The same for a failover, which a missing DHCP server must not prevent. */
+export function essentialLink(...args: Parameters<typeof nicLink>): ReturnType<typeof nicLink> {
+  const { dhcp: _optional, ...link } = nicLink(...args);
+  return link;
+}

@@ -32,6 +32,5 @@ export async function trackingFamily(): Promise<TrackingFamily> {
 
 /** Tries the host again each time, because it may have changed. @throws DriverError */
 export async function checkCanFilter(): Promise<void> {
-  await requireProgram('conntrack');
   await findFamily();
 }

@@ -11,6 +11,7 @@ import {
 } from '../../../config/testing/guest-networks.ts';
 import { createFakeWorld } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
+import { needsOn } from '../move/target-check.ts';
 
 function start(hooks = {}) {
   const world = createFakeWorld();
@@ -146,4 +147,12 @@ test('changes that cost a running guest its packets or its port forward get a wa
   assert.match(lastLog(), /lose large packets.*lose their gateway/);
   await changeNic('remove', {});
   assert.match(lastLog(), /port forward tcp:8080:10.9.0.2:80 is removed/);
+});
+
+test('the target of a failover must be able to filter, but needs no DHCP server', async () => {
+  const { world, run, changeNic } = start();
+  await run('NETWORK_SET_PARAMS', { network_name: 'lan', skein_dhcp: true });
+  await changeNic('add', { network: 'lan' });
+  const { filtered, dhcp } = needsOn(world.state, 'web', world.state.list('nodes')[1].uuid).check.nics.at(-1);
+  assert.deepEqual([filtered, dhcp], [true, undefined]);
 });

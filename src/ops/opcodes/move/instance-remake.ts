@@ -5,7 +5,7 @@
  */
 
 import type { Command } from '../../../config/commands.ts';
-import { nicLink } from '../../../config/firewall/nic-link.ts';
+import { essentialLink } from '../../../config/firewall/nic-link.ts';
 import { remakeProblem, remakeView } from '../../../config/ha/recreate.ts';
 import type { Evidence, Instance, Owner, Params } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
@@ -159,7 +159,7 @@ function needsOf(
   return {
     memory_mib: instance.admin_state === 'up' ? leastMemory(ctx.state, instance, target) : 0,
     hvparams: fillHvParams(cluster, instance),
-    nics: instance.nics.map((nic) => nicLink(ctx.state, nic, groupOfNode(ctx.state, target))),
+    nics: instance.nics.map((nic) => essentialLink(ctx.state, nic, groupOfNode(ctx.state, target))),
   };
 }
 

@@ -4,7 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import { nicLink } from '../../../config/firewall/nic-link.ts';
+import { essentialLink } from '../../../config/firewall/nic-link.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { leastMemory } from '../../planning/ballooning.ts';
@@ -39,7 +39,7 @@ export function needsOn(state: StateView, instance_uuid: string, node: string, h
   const { hypervisor, disk_template, disks } = instance;
   const hvparams = fillHvParams(cluster, instance);
   const memory_mib = Math.max(0, leastMemory(state, instance, node) - held_mib);
-  const nics = instance.nics.map((nic) => nicLink(state, nic, groupOfNode(state, node)));
+  const nics = instance.nics.map((nic) => essentialLink(state, nic, groupOfNode(state, node)));
   return {
     check: { hypervisor, disk_template, os: '', memory_mib, hvparams, paths_of: hvparams, nics },
     disks,
