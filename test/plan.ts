@@ -253,7 +253,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/long/recorder.test.ts': { seconds: 2, covers: [] },
 
   // Features that need more than a plain lab.
-  'test/hosts/acme.test.ts': { seconds: 90, covers: ['acme'], needs: ['pebble'] },
+  'test/hosts/acme.test.ts': { seconds: 55, covers: ['acme'], needs: ['pebble'] },
   'test/hosts/alert-formats.test.ts': { seconds: 50, covers: ['alerts'], needs: ['receivers'] },
   'test/hosts/administration.test.ts': { seconds: 30, covers: ['api'] },
   'test/hosts/alerts.test.ts': { seconds: 100, covers: ['alerts'], needs: ['smtp'] },
