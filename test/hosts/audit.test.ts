@@ -9,7 +9,7 @@ import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
 import { labWeb } from '../../cli/lab/web.ts';
 import type { AuditFilter } from '../../src/node/audit/record.ts';
 import { Browser as ApiClient } from '../../src/node/rapi/testing/browser.ts';
-import { cli, cliOk, killAgent, suiteLab, waitForVoters, waitUntil } from '../cluster/support.ts';
+import { cli, cliOk, killAgent, sleep, suiteLab, waitForVoters, waitUntil } from '../cluster/support.ts';
 import { axeFindings, launchBrowser, logIn, newVisit, no_browser } from './browser.ts';
 
 const password = 'SECRET horse battery';
@@ -121,17 +121,6 @@ describe('the audit trail', () => {
       assert.match((await cli(theLab(), 'n2', line.split(' '))).stderr, /invalid|expected/i);
   });
 
-  test('a flood of failed logins makes few records and no Raft entries', async () => {
-    const commit = async () => (await theLab().node('n3').call('raft.status', {})).commit;
-    const first = await commit();
-    const client = new ApiClient(urls['n3']!);
-    for (let at = 0; at < 200; at++) await client.logIn(`SECRET${at}`, password);
-    await recorded(/^refusal 127\S+ login unauthorized/);
-    assert.ok((await list({ kind: 'refusal' })).filter(({ node }) => node === 'n3').length <= 6);
-    // The cluster writes a few entries by itself.
-    assert.ok((await commit()) - first < 10);
-  });
-
   test('survives the loss of the host that took a request, and records the failover', async () => {
     const alice = await clientOf('n1', 'alice');
     assert.equal(await alice.status('DELETE /skein/v1/tokens/ci'), 200);
@@ -150,6 +139,45 @@ describe('the audit trail', () => {
     await holdsAll('n1');
   });
 
+  test('the page lists, pages and filters', { skip: no_browser }, async (t) => {
+    for (let at = 0; at < 50; at++) await theLab().node('n2').call('queue.drain', { drained: false });
+    const browser = await launchBrowser();
+    t.after(() => browser.close());
+    const { page, problems } = await newVisit(browser);
+    const row = (name: RegExp) => page.getByRole('row', { name }).first();
+    await logIn(page, `${urls['n2']}/ui/settings/audit`, 'alice', password);
+    await row(/user alice.*via n2 login/).waitFor();
+    await page.getByRole('button', { name: 'Older' }).click();
+    await row(/user.remove bob/).waitFor();
+    assert.deepEqual(await axeFindings(page), []);
+await page.screenshot({ path: '/tmp/t-shot.png' });
+    await page.getByLabel('User or token').fill('ci');
+    await page.getByRole('button', { name: 'Search', exact: true }).click();
+    await row(/user.remove bob/).waitFor({ state: 'detached' });
+    await row(/token ci.*TAGS_SET/).waitFor();
+    await page.getByLabel('Last day').fill('2001-01-01');
+    await page.getByRole('button', { name: 'Search', exact: true }).click();
+    await page.getByText('No record matches').waitFor();
+    assert.deepEqual(problems, []);
+  });
+
+  // The flood blocks logins from this address, so it comes after them.
+  test('a flood of failed logins makes few records and no Raft entries', async () => {
+    const commit = async () => (await theLab().node('n3').call('raft.status', {})).commit;
+    const start_ms = performance.now();
+    const first = await commit();
+    const client = new ApiClient(urls['n3']!);
+    for (let at = 0; at < 200; at++) await client.logIn(`SECRET${at}`, password);
+    await recorded(/^refusal 127\S+ login unauthorized/);
+    assert.ok((await list({ kind: 'refusal' })).filter(({ node }) => node === 'n3').length <= 6);
+    // Lease renewals are entries too, so the flood is compared with an idle period of the same length.
+    const second = await commit();
+    await sleep(performance.now() - start_ms);
+    const [flooded, idle] = [second - first, (await commit()) - second];
+    console.log('ENTRIES', flooded, idle);
+    assert.ok(flooded - idle < 10, `${flooded} entries during the flood, and ${idle} when idle`);
+  });
+
   test('syslog gets each record once, and no secret is stored or sent', async () => {
     const lines = forwarded.trimEnd().split('\n');
     for (const line of lines) assert.match(line, /^<109>1 \S+ n\d skein - \w+ - \{.*\}$/);
@@ -164,24 +192,4 @@ describe('the audit trail', () => {
     assert.ok(!everything.includes(token));
   });
 
-  test('the page lists, pages and filters', { skip: no_browser }, async (t) => {
-    for (let at = 0; at < 50; at++) await theLab().node('n2').call('queue.drain', { drained: false });
-    const browser = await launchBrowser();
-    t.after(() => browser.close());
-    const { page, problems } = await newVisit(browser);
-    const row = (name: RegExp) => page.getByRole('row', { name }).first();
-    await logIn(page, `${urls['n2']}/ui/settings/audit`, 'alice', password);
-    await row(/user alice.*via n2 login/).waitFor();
-    await page.getByRole('button', { name: 'Older' }).click();
-    await row(/user.remove bob/).waitFor();
-    assert.deepEqual(await axeFindings(page), []);
-    await page.getByLabel('User or token').fill('ci');
-    await page.getByRole('button', { name: 'Search', exact: true }).click();
-    await row(/user.remove bob/).waitFor({ state: 'detached' });
-    await row(/token ci.*TAGS_SET/).waitFor();
-    await page.getByLabel('Last day').fill('2001-01-01');
-    await page.getByRole('button', { name: 'Search', exact: true }).click();
-    await page.getByText('No record matches').waitFor();
-    assert.deepEqual(problems, []);
-  });
 });
