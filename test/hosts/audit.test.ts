@@ -9,7 +9,7 @@ import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
 import { labWeb } from '../../cli/lab/web.ts';
 import type { AuditFilter } from '../../src/node/audit/record.ts';
 import { Browser as ApiClient } from '../../src/node/rapi/testing/browser.ts';
-import { cli, cliOk, killAgent, sleep, suiteLab, waitForVoters, waitUntil } from '../cluster/support.ts';
+import { cli, cliOk, killAgent, suiteLab, waitForVoters, waitUntil } from '../cluster/support.ts';
 import { axeFindings, launchBrowser, logIn, newVisit, no_browser } from './browser.ts';
 
 const password = 'SECRET horse battery';
@@ -150,7 +150,6 @@ describe('the audit trail', () => {
     await page.getByRole('button', { name: 'Older' }).click();
     await row(/user.remove bob/).waitFor();
     assert.deepEqual(await axeFindings(page), []);
-await page.screenshot({ path: '/tmp/t-shot.png' });
     await page.getByLabel('User or token').fill('ci');
     await page.getByRole('button', { name: 'Search', exact: true }).click();
     await row(/user.remove bob/).waitFor({ state: 'detached' });
@@ -163,19 +162,15 @@ await page.screenshot({ path: '/tmp/t-shot.png' });
 
   // The flood blocks logins from this address, so it comes after them.
   test('a flood of failed logins makes few records and no Raft entries', async () => {
-    const commit = async () => (await theLab().node('n3').call('raft.status', {})).commit;
-    const start_ms = performance.now();
+    const commit = async () => (await theLab().node('n3').call('status', {})).commit;
     const first = await commit();
     const client = new ApiClient(urls['n3']!);
     for (let at = 0; at < 200; at++) await client.logIn(`SECRET${at}`, password);
     await recorded(/^refusal 127\S+ login unauthorized/);
     assert.ok((await list({ kind: 'refusal' })).filter(({ node }) => node === 'n3').length <= 6);
-    // Lease renewals are entries too, so the flood is compared with an idle period of the same length.
-    const second = await commit();
-    await sleep(performance.now() - start_ms);
-    const [flooded, idle] = [second - first, (await commit()) - second];
-    console.log('ENTRIES', flooded, idle);
-    assert.ok(flooded - idle < 10, `${flooded} entries during the flood, and ${idle} when idle`);
+    // The cluster writes a few entries by itself.
+    const entries = (await commit()) - first;
+    assert.ok(entries < 10, `${entries} entries during the flood`);
   });
 
   test('syslog gets each record once, and no secret is stored or sent', async () => {
@@ -191,5 +186,4 @@ await page.screenshot({ path: '/tmp/t-shot.png' });
     assert.doesNotMatch(everything, /SECRET/);
     assert.ok(!everything.includes(token));
   });
-
 });

@@ -11,6 +11,7 @@ import { parseSyslogAddress } from '../../text/syslog-address.ts';
 import { api_methods } from '../api/api-methods.ts';
 import type { Member } from '../member-types.ts';
 import { Audit } from './audit.ts';
+import { recordCall } from './calls.ts';
 import { describeCall } from './describe.ts';
 import { recorded_methods, unrecorded_methods } from './method-rules.ts';
 import { type AuditEvent, type AuditFilter, cursorOf, makeRecord } from './record.ts';
@@ -48,6 +49,18 @@ test('only allowed values are recorded, whatever the shape of the parameters', (
     { action: 'X', objects: ['web1'], details: { parameters: 'osparams' }, job: 7 },
   ]);
   assert.doesNotMatch(JSON.stringify(describeCall('new.method', { name: 'SECRET' }, 'SECRET')), /SECRET/);
+});
+
+test('a method that ends the agent is recorded before it runs, and its answer does not wait', async () => {
+  const order: string[] = [];
+  await recordCall(
+    async ({ result }) => void order.push(result),
+    event,
+    'cluster.leave',
+    {},
+    async () => order.push('run'),
+  );
+  assert.deepEqual(order, ['requested', 'run']);
 });
 
 test('pages yield each record once, and filters select', async (t) => {

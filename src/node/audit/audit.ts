@@ -62,7 +62,7 @@ export class Audit {
     this.#guarded(() => this.#chooseHolders());
   }
 
-  /** Never rejects. After {@link stop} it still writes to this host's disk, because a recovery ends only then. */
+  /** Never rejects. After {@link stop} it still writes to this host's disk, because a recovery may fail after that. */
   async record(event: AuditEvent): Promise<void> {
     if (event.kind === 'refusal') return this.#refusals.add(event);
     const stored = this.#briefly(this.#publish(event));

@@ -27,7 +27,9 @@ export async function recordCall(
   run: () => Promise<unknown>,
 ): Promise<unknown> {
   if (unrecorded_methods.has(method)) return run();
-  const kind = recorded_methods[method]?.kind ?? 'change';
+  const { kind = 'change', ends_agent } = recorded_methods[method] ?? {};
+  if (ends_agent)
+    await record({ ...actor, ...describeCall(method, params, null)[0]!, kind, result: 'requested' });
   const answer = await run().catch(async (error: unknown) => {
     const result = resultOf(error);
     const [subject = { action: method }] = describeCall(method, params, null);
@@ -36,6 +38,7 @@ export async function recordCall(
     await record({ ...actor, ...known, kind: refusals.has(result) ? 'refusal' : kind, result });
     throw error;
   });
+  if (ends_agent) return answer;
   const outcome = fieldOf(answer, 'canceled') === false ? 'no-effect' : 'success';
   const result = kind === 'job' ? 'submitted' : outcome;
   await Promise.all(

@@ -5,6 +5,8 @@
 
 export interface MethodRule {
   readonly kind?: 'console' | 'job';
+  /** The agent exits just after its answer, which cannot wait for a record. So the request is recorded first. */
+  readonly ends_agent?: true;
   /** The parameters that name objects. */
   readonly objects?: readonly string[];
   /** Other parameters that can never hold a secret. */
@@ -18,18 +20,18 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'acme.disable': {},
   'acme.enable': {},
   'acme.renew': {},
-  'agent.stop': {},
+  'agent.stop': { ends_agent: true },
   'alert.target-add': { objects: ['name'], details: ['min_severity'] },
   'alert.target-remove': { objects: ['name'] },
   'alert.target-set': { objects: ['name'] },
   'alert.test': { objects: ['names'] },
   'api-token.add': { objects: ['name'], details: ['rights', 'expires_s'] },
   'api-token.remove': { objects: ['name'] },
-  'cluster.follow': { objects: ['cluster_name'] },
+  'cluster.follow': { ends_agent: true, objects: ['cluster_name'] },
   'cluster.init': {},
   'cluster.join': {},
-  'cluster.leave': { details: ['force'] },
-  'cluster.recover': { objects: ['cluster_name', 'off'] },
+  'cluster.leave': { ends_agent: true, details: ['force'] },
+  'cluster.recover': { ends_agent: true, objects: ['cluster_name', 'off'] },
   'filter.delete': { objects: ['uuid'] },
   'filter.set': { objects: ['uuid'], details: ['priority', 'action'] },
   'ha.arm': {},

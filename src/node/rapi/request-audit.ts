@@ -60,7 +60,8 @@ export class RequestAudit {
   async succeeded(answer: unknown): Promise<void> {
     const { route, login } = this;
     // Anybody can begin a login, which changes nothing and must not fill the trail.
-    if (route?.before_login) return;
+    // These change nothing, and anybody or any user could fill the trail with them.
+    if (route?.before_login || this.#action() === 'POST /skein/v1/session/totp') return;
     if (login === 'failed') return this.#record('refusal', 'unauthorized');
     if (route?.login) {
       // Other routes may be open to everybody in the same way, but only a login answers with a session.
