@@ -163,7 +163,7 @@ describe('single sign-on', { skip }, () => {
     const { page, problems } = await newVisit(browser);
     await page.goto(`${first}/ui/`);
     await page.getByLabel('Realm').selectOption('staff');
-    await page.getByLabel('User name').fill('alice');
+    await page.getByLabel('User name').fill('ALICE');
     await page.getByLabel('Password').fill(password);
     assert.deepEqual(await axeFindings(page), []);
     await page.getByRole('button', { name: 'Log in' }).click();
@@ -180,6 +180,7 @@ describe('single sign-on', { skip }, () => {
   test('the audit trail names the users of realms, and does not take them for the local user', async () => {
     const trail = await skein('audit --json');
     for (const realm of ['corp', 'staff']) assert.match(trail, new RegExp(`user ${realm}:alice:`));
+    assert.match(await skein('audit --user staff:alice'), /login/);
     assert.doesNotMatch(trail, new RegExp(`user alice|${provider_secret}`));
   });
 
@@ -211,9 +212,11 @@ describe('single sign-on', { skip }, () => {
       }
       assert.equal(await client.status(`PUT ${session}/password`, { password, new_password: password }), 403);
       assert.equal(await client.status(`POST ${session}/totp`), 403);
+      assert.match((await client.ask('DELETE /skein/v1/users/alice')).text, /depends on a realm/);
       await leave();
       await waitUntil(async () => String((await whoIs(client))['rights']) === '*:read', 'the loss of rights');
       assert.deepEqual(await Promise.all([parent, child, reader].map(tokenStatus)), [401, 401, 200]);
+      assert.match(await skein(`audit --object ${name}-child`), /cluster sign-on.*api-token.remove/);
     }
   });
 

@@ -22,7 +22,9 @@ export function isConfirmed(state: Realms, { realm, confirmed_at }: ExternalUser
 
 /** No local user and no entry of the users file can contain a colon. The suffix tells subjects of the same name apart. */
 export function externalName({ realm, login, id }: ExternalUser): string {
-  return `${realm}:${login.replace(/[^\w.@-]/g, '_').slice(0, 64)}:${id.slice(0, 8)}`;
+  // A directory accepts several spellings of one name.
+  const name = login.normalize('NFKC').trim().toLowerCase();
+  return `${realm}:${name.replace(/[^\w.@-]/g, '_').slice(0, 64)}:${id.slice(0, 8)}`;
 }
 
 /** A directory ignores the case of a DN, and the spaces after its commas. */

@@ -23,10 +23,14 @@ function needRightsOf(who: Bearer, other: Holder, action: string): void {
   if (missing !== null) throw forbidden(who, `lacks ${missing}, and therefore cannot ${action}`);
 }
 
-/** Users and nodes never expire. */
-function needLastingRights(who: Bearer, rights: Rights, action: string): void {
+function needLocal(who: Bearer, action: string): void {
   if (who.token.owner !== undefined)
     throw forbidden(who, `depends on a realm, and therefore cannot ${action}; log in as a local user`);
+}
+
+/** Users and nodes never expire. */
+function needLastingRights(who: Bearer, rights: Rights, action: string): void {
+  needLocal(who, action);
   needRightsOf(who, { rights: expandPresets(rights), is_token: false }, action);
   if (typeof who.token.expires === 'number')
     throw forbidden(
@@ -37,6 +41,7 @@ function needLastingRights(who: Bearer, rights: Rights, action: string): void {
 
 /** One's own password needs the old one, and the last administrator must not lock everybody out. */
 function needOtherUser(who: Bearer, name: string, verb: string): void {
+  needLocal(who, `${verb} a local user`);
   const user = who.state.get('users', name);
   if (!user) throw new HttpError(404, `there is no user ${shortened(name)}`);
   if (user.uuid === who.token.uuid)

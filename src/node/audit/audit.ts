@@ -151,12 +151,31 @@ export class Audit {
   #follow(changes: readonly Change[]): void {
     const { state, replica } = this.#member;
     if (changes.some(({ table }) => table === 'nodes')) this.#chooseHolders();
+    this.#recordLostTokens(changes);
     for (const { table, key } of changes) {
       const job = table === 'jobs' ? state.get('jobs', key) : undefined;
       if (!job || job.end_timestamp === null) continue;
       if (this.#is_holder) void this.#local.add(endOfJob(job));
       if (replica.status().role === 'leader') this.#forward(endOfJob(job));
     }
+  }
+
+  /** Tokens are removed without a request when their creator loses rights. Entries that are only replayed do not count. */
+  #recordLostTokens(changes: readonly Change[]): void {
+    if (!changes.some(({ table }) => table === 'external_users' || table === 'realms')) return;
+    const { role, established } = this.#member.replica.status();
+    const objects = changes.flatMap(({ table, key, value }) =>
+      table === 'api_tokens' && value === null ? key : [],
+    );
+    if (role !== 'leader' || !established || objects.length === 0) return;
+    void this.#publish({
+      kind: 'change',
+      user: 'cluster sign-on',
+      address: '',
+      action: 'api-token.remove',
+      objects,
+      result: 'success',
+    });
   }
 
   #chooseHolders(): void {

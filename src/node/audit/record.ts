@@ -95,7 +95,9 @@ export function matches(record: AuditRecord, filter: AuditFilter): boolean {
     record.time < until &&
     (kind === undefined || record.kind === kind) &&
     (job === undefined || record.job === job) &&
-    (user === undefined || record.user === user || record.user.replace(/^\w+ /, '') === user) &&
+    (user === undefined ||
+      record.user === user ||
+      `${record.user.replace(/^\w+ /, '')}:`.startsWith(`${user}:`)) &&
     // Commands accept the first part of a name, so either side may be the short one.
     (object === undefined ||
       record.objects.some((name) => `${name}.`.startsWith(`${object}.`) || object.startsWith(`${name}.`))) &&
