@@ -12,7 +12,7 @@ import { finished } from 'node:stream/promises';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
 import { fileURLToPath } from 'node:url';
-import { parseArgs } from 'node:util';
+import { format, parseArgs } from 'node:util';
 import { installPackages, missingPackages } from './packages.ts';
 import { filesOf, suites } from './suites.ts';
 
@@ -86,7 +86,8 @@ async function runSuite(name: string, only: readonly string[], no_skips: boolean
   });
   events.on('test:fail', ({ name: title, file = '', details: { error } }) => {
     if ((error as { failureType?: string }).failureType === 'subtestsFailed') return;
-    const reason = String(error.cause ?? error).slice(0, 2_000);
+    // An error that could not be serialized arrives without a prototype, on which String throws.
+    const reason = format('%s', error.cause ?? error).slice(0, 2_000);
     failures.push(`\nFailed: ${title} (${relative('.', file)})\n${reason}\n`);
   });
   const report = events.compose(spec());

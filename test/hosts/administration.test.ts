@@ -123,6 +123,7 @@ describe('the administration API', () => {
         const { cursor } = await ok<{ cursor: string }>(who, `GET nodes/${via}/log?lines=0`);
         await manageTokens(who);
         await manageUsers(who);
+        await ok(who, 'GET audit');
         await manageAlerts(who, `${webhook.url}/SECRET`);
         const { lines } = await ok<{ lines: string[] }>(who, `GET nodes/${via}/log?cursor=${cursor}`);
         assert.partialDeepStrictEqual(
