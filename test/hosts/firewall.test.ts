@@ -237,6 +237,18 @@ async function survivesFailures() {
   await onlyWebPasses();
 }
 
+async function followsChangeDuringStart() {
+  await configure({ b: { firewall: 'web' } }, ['in any']);
+  await host.disconnect(b);
+  await b.plug();
+  const started = host.mode(b).up(b.name, host.spec(b), []);
+  // The driver has now read the old rules, and waits for its first program.
+  await new Promise(setImmediate);
+  await configure({ b: { firewall: 'web' } });
+  await started;
+  await onlyWebPasses();
+}
+
 async function limitsConnections() {
   await configure({});
   await configure({ b: { firewall: 'web', max_connections: 512 } });
@@ -278,6 +290,7 @@ await inNamespaces(import.meta.url, ['nft', 'conntrack', 'socat', 'ping'], () =>
     await t.test('tags and extension headers do not hide a packet from the rules', seesBehindHeaders);
     await t.test('connections survive a new agent and a move, until a rule forbids them', keepsConnections);
     await t.test('no flush, failed update or lost namespace leaves a guest unfiltered', survivesFailures);
+    await t.test('a rule that changes while a guest starts is enforced', followsChangeDuringStart);
     await t.test('the tracked connections of a NIC are limited', limitsConnections);
     await t.test('rate limits stay when a filter is added or removed', limitsRates);
     await t.test('nothing is left when the guests have stopped', async () => {

@@ -117,8 +117,9 @@ export class FilteredNics {
     return this.#turns.take(tap, async () => {
       const wanted = this.#deps.planOf(attached);
       const plan = wanted === undefined ? (this.#known.get(tap)?.applied ?? null) : wanted;
-      const is_new = plan !== null && !(await interfaceExists(tap));
+      // No await may come between reading the plan and this, or an update would overlook the NIC.
       this.#known.set(tap, attached);
+      const is_new = plan !== null && !(await interfaceExists(tap));
       try {
         if (plan === null) await this.#connectDirectly(attached);
         else
@@ -159,13 +160,13 @@ export class FilteredNics {
     await filter.remove(connect);
   }
 
-  /** @param anew false keeps the connections of a filter that is in place */
-  async #filter(attached: AttachedNic, plan: FilterPlan, anew: boolean): Promise<void> {
+  /** @param reconnect false keeps the connections of a filter that is in place */
+  async #filter(attached: AttachedNic, plan: FilterPlan, reconnect: boolean): Promise<void> {
     const { nic } = attached;
     const filter = this.filterOf(nic.uuid);
     if (this.#modeOf(nic).connect === undefined)
       throw new DriverError('unsupported', `a NIC in mode ${nic.mode} cannot be filtered`);
-    if (anew) await filter.record('connected', false);
+    if (reconnect) await filter.record('connected', false);
     await filter.load(plan);
     const is_connected = filter.has('connected');
     if (!is_connected) await this.#connectFilter(attached, plan, filter);
