@@ -23,6 +23,7 @@ import { Faults } from './faults.ts';
 import type { Mark } from './mark-names.ts';
 import { RecipeJobs } from './recipe-jobs.ts';
 import type { Registers } from './registers.ts';
+import { repeatRemovals } from './unfinished-removals.ts';
 import type { Turn } from './virtual-time.ts';
 import { drawWork, Workload } from './workload.ts';
 import type { HostHabits } from './world.ts';
@@ -209,6 +210,7 @@ export async function settle(
 ): Promise<void> {
   acts.registers.stop();
   const wrong = () => notConverged(cluster) ?? lostJob(cluster) ?? leftOver(cluster);
+  const repeated = new Set<string>();
   let next_look_ms = cluster.time.now_ms;
   let converged_ms: number | null = null;
   let fewest_open = Number.POSITIVE_INFINITY;
@@ -219,7 +221,10 @@ export async function settle(
       next_look_ms = cluster.time.now_ms + look_every_ms;
       const open = openJobs(cluster) ?? fewest_open;
       if (open < fewest_open) [fewest_open, until_ms] = [open, cluster.time.now_ms + most_ms];
-      return acts.idle && wrong() === null;
+      if (!acts.idle) return false;
+      if (wrong() === null) return true;
+      if (open === 0) repeatRemovals(cluster, acts, repeated);
+      return false;
     });
     if (!held) continue;
     const unexplained = await notExplained(cluster);
