@@ -15,6 +15,7 @@ export type * from './instances/tables.ts';
 export type * from './jobs/tables.ts';
 export type * from './networks/tables.ts';
 export type * from './nodes/tables.ts';
+export type * from './projects/tables.ts';
 export type * from './snapshots/tables.ts';
 export type { TableName, Tables } from './tables.ts';
 export type { Params } from './value-types.ts';

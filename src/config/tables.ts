@@ -13,6 +13,7 @@ import { instance_tables } from './instances/tables.ts';
 import { job_tables } from './jobs/tables.ts';
 import { network_tables } from './networks/tables.ts';
 import { node_tables } from './nodes/tables.ts';
+import { project_tables } from './projects/tables.ts';
 import { snapshot_tables } from './snapshots/tables.ts';
 import type { TableDeclaration } from './store/declare-table.ts';
 import { mergeUnique } from './store/merge-unique.ts';
@@ -31,6 +32,7 @@ const declared = mergeUnique([
   job_tables,
   network_tables,
   node_tables,
+  project_tables,
   snapshot_tables,
 ]);
 
@@ -63,6 +65,7 @@ export const table_names = [
   'acme',
   'realms',
   'external_users',
+  'projects',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

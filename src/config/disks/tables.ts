@@ -37,6 +37,8 @@ export interface Disk extends Infer<typeof schemas.newDisk>, Stamps {
     readonly node: string | null;
     /** The uuid of the last instance that had it, which may no longer exist. */
     readonly from: string;
+    /** The name of the project that owns it. */
+    readonly project?: string;
   };
   readonly mirror?: DiskMirror;
 }

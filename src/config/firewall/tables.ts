@@ -11,6 +11,8 @@ export const firewall_tables = {
 export interface SecurityGroup extends Stamps {
   readonly uuid: string;
   readonly name: string;
+  /** The name of the project that owns it. */
+  readonly project?: string;
   readonly description: string;
   /** Rules as `ruleText` spells them. Their order has no meaning. */
   readonly allow: readonly string[];

@@ -9,6 +9,8 @@ export const image = z.strictObject({
   /** Names its file on the nodes, so that a later image with the same name is not taken for it. */
   uuid: is.id,
   name: is.checked(checkImageName),
+  /** The name of the project that owns it. */
+  project: z.exactOptional(is.name),
   /** The URL or path that it was added from. */
   source: is.text,
   format: z.enum(['raw', 'qcow2', 'vmdk', 'vdi', 'vhd', 'vhdx', 'iso']),

@@ -50,6 +50,8 @@ export const newInstance = z.strictObject({
   uuid: is.id,
   tags: is.tags,
   name: is.instanceName,
+  /** The name of the project that owns it. */
+  project: z.exactOptional(is.name),
   /** Free text of the administrators. */
   description: z.exactOptional(is.text),
   /** The uuid of the node that owns it; always equal to `owner.node`. */

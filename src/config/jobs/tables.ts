@@ -37,6 +37,8 @@ export interface LockRequest extends Infer<typeof schemas.lockRequest> {}
 export interface Job {
   readonly id: number;
   readonly request_id: string;
+  /** The UUID of the project, if the submitter was allowed to submit it by a role there. */
+  readonly project?: string;
   readonly ops: readonly JobOp[];
   readonly status: OpStatus;
   readonly depends: readonly Infer<typeof schemas.dependency>[];

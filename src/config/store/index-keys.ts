@@ -17,19 +17,21 @@ export type Indexed = 'instances' | 'disks' | 'jobs' | 'snapshots';
  * `copy`: the uuid of a node that has a copy of a mirrored disk. `detached`: that of one that has a detached disk.
  * `home`: that of the one an instance is to return to. `unmanaged`: an instance with an address on a NIC that is in no network.
  * `firewall`: a security group that one of an instance's NICs names. `incoming`: the uuid of its migration's target node.
+ * `project`: the name of the one that owns an instance or a detached disk.
  * `claim`: a port or minor number that a DRBD disk uses.
  * `instance`: the uuid of a snapshot's instance. Snapshots also have `copy` and `stale`.
  * `behind`: a mirrored disk with a copy that is not in sync. `open`: a job that has not ended.
  */
 export type Term =
-  | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home' | 'claim' | 'instance' | 'firewall' | 'incoming'} ${string}`
+  | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home' | 'claim' | 'instance' | 'firewall' | 'incoming' | 'project'} ${string}`
   | 'unmanaged'
   | 'behind'
   | 'open';
 
 function instanceTerms(instance: Instance): readonly Term[] {
-  const { name, owner, home, migration } = instance;
+  const { name, owner, home, migration, project } = instance;
   const terms: Term[] = [`name ${name}`, `owner ${owner.node}`];
+  if (project !== undefined) terms.push(`project ${project}`);
   if (home !== undefined) terms.push(`home ${home}`);
   if (migration !== undefined) terms.push(`incoming ${migration.node}`);
   for (const { index } of name.matchAll(/\./g)) terms.push(`short ${name.slice(0, index)}`);
@@ -49,6 +51,7 @@ function instanceTerms(instance: Instance): readonly Term[] {
 function diskTerms({ name, dev_type, logical_id, mirror, detached }: Disk): readonly Term[] {
   const terms: Term[] = usesDrbd(dev_type) ? [...drbdClaims(logical_id)] : [`path ${logical_id[1]}`];
   if (name !== null) terms.push(`name ${name}`);
+  if (detached?.project !== undefined) terms.push(`project ${detached.project}`);
   if (detached?.node != null) terms.push(`detached ${detached.node}`);
   if (mirror !== undefined && mirror.in_sync.length < mirror.nodes.length) terms.push('behind');
   if (isShared(dev_type)) terms.push(`place ${JSON.stringify(logical_id)}`);

@@ -9,6 +9,8 @@ import {
 } from '../../config/access/api-token.ts';
 import type { StateView } from '../../config/api.ts';
 import type { ApiToken } from '../../config/model.ts';
+import type { Role } from '../../config/projects/project-schemas.ts';
+import { includesRole, type Roles } from '../../config/projects/roles.ts';
 import { findNamed, findNamedInstance } from '../../ops/engine/full-names.ts';
 import type { NamedKind } from '../../ops/rights.ts';
 import { HttpError, shortened } from '../api/http-error.ts';
@@ -18,7 +20,14 @@ export interface Bearer {
   readonly token: Pick<ApiToken, 'name' | 'uuid' | 'rights'> & Partial<Pick<ApiToken, 'expires' | 'owner'>>;
   /** `token` stands for a user of the cluster who has logged in. */
   readonly is_user?: true;
+  /** Its roles in projects, which apply in addition to its rights. */
+  readonly roles?: Roles;
   readonly state: StateView;
+}
+
+/** Whether it has at least this role in the project. Nobody has a role for an object that is in no project. */
+export function hasRole({ roles }: Bearer, project: string | undefined, needed: Role): boolean {
+  return project !== undefined && includesRole(roles?.get(project), needed);
 }
 
 /** The refusal that names the right which is lacking. */

@@ -1,0 +1,45 @@
+/** Projects as commands carry them (docs/guide/projects.md). */
+
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import type { Infer } from '../table-schema.ts';
+
+export const projectName = z
+  .string()
+  .regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'expected at most 63 characters: a-z, 0-9 and -');
+
+/** Each role includes those before it. */
+export const role = z.enum(['viewer', 'operator', 'admin']);
+export type Role = Infer<typeof role>;
+
+/** Memory and disk space are in MiB. A resource that is absent has no limit. */
+export const quota = z.strictObject({
+  instances: z.exactOptional(is.count),
+  vcpus: z.exactOptional(is.count),
+  memory: z.exactOptional(is.count),
+  disk: z.exactOptional(is.count),
+  addresses: z.exactOptional(is.count),
+});
+export type Quota = Infer<typeof quota>;
+export type Usage = Required<Quota>;
+
+export const grant = z.strictObject({
+  /** `user:NAME` for a local user, or `group:REALM:NAME` for a group of a realm. */
+  member: z.string().min(1).max(600),
+  role,
+});
+
+export const project = z.strictObject({
+  /** Jobs, backups and audit records outlive a project. They use this, so a later project of that name cannot read them. */
+  uuid: is.id,
+  name: projectName,
+  description: is.text,
+  quota,
+  /** The UUIDs of the networks that its instances may use. */
+  networks: z.array(is.id).max(256),
+  /** The UUIDs of the node groups that its instances may be placed in. Null allows all. */
+  groups: z.nullable(z.array(is.id).max(256)),
+  /** The names of the backup targets that its members may use. */
+  backup_targets: z.array(is.name).max(64),
+  grants: z.array(grant).max(256),
+});

@@ -1,0 +1,13 @@
+/** Projects as the state holds them. */
+
+import type { Stamps } from '../cluster/tables.ts';
+import { table } from '../store/declare-table.ts';
+import type { Infer } from '../table-schema.ts';
+import type * as schemas from './project-schemas.ts';
+
+export const project_tables = {
+  /** The key is the name, which never changes. */
+  projects: table<Project>({ level: 4, limit: 1_000 }),
+};
+
+export interface Project extends Infer<typeof schemas.project>, Stamps {}
