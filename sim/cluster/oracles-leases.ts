@@ -48,14 +48,19 @@ export class LeaseOracles {
   }
 
   /**
-   * A leader's answer to a renewal reached a host's agent.
+   * A leader's answer to a renewal reached a host's agent, which may only be forwarding it.
    * @param latest_term {@link latestTerm} when the renewal was sent
    */
-  granted(host: string, grant: Grant, latest_term: number): void {
+  checkTerm(host: string, grant: Grant, latest_term: number): void {
     if (grant.term < latest_term)
       this.#fail(
         `O1: ${host} is granted a lease in term ${grant.term}, for a renewal sent when a leader of term ${latest_term} was elected`,
       );
+  }
+
+  /** The answer is to the host's own renewal, so its keeper may rely on it. */
+  granted(host: string, grant: Grant, latest_term: number): void {
+    this.checkTerm(host, grant, latest_term);
     const ends = this.#granted.get(host) ?? [];
     ends.push(grant.sent_at_ms + grant.lease_ms);
     if (ends.length > grants_kept) ends.shift();

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha, scaled_ha } from '../../src/config/defaults.ts';
 import type { Job } from '../../src/config/model.ts';
+import { watchMesh } from './host/watched-mesh.ts';
 import { HarmOracle } from './oracles-harm.ts';
 import { doneAgain, jobTwice, notUndone } from './oracles-jobs.ts';
 import { LeaseOracles } from './oracles-leases.ts';
@@ -25,6 +26,25 @@ test('a keeper that is told of another end than was granted; grants of an earlie
   oracle.booted('a');
   oracle.leased('a', 12_000);
   assert.equal(breaches.length, 2);
+});
+
+test('grants that a host forwards are not its own, and do not displace its own', async () => {
+  const { oracle, breaches } = made((fail) => new LeaseOracles(fail));
+  const handlers = new Map();
+  const mesh = {
+    call: async (_member, _method, { renewal }) => ({ term: 1, lease_ms: 10_000, ...renewal }),
+    handle: (method, handler) => handlers.set(method, handler),
+    raft: { send: () => true },
+  };
+  watchMesh(mesh, 'a', () => 1, { leases: oracle, calls: () => undefined });
+  mesh.handle('relay.renew', (_from, params) => mesh.call(1, 'lead.renew', params));
+  await mesh.call(1, 'lead.renew', { renewal: { sent_at_ms: 1_000 } });
+  for (let other = 1; other <= 200; other += 1)
+    await handlers.get('relay.renew')(other, { renewal: { sent_at_ms: other } });
+  oracle.leased('a', 11_000);
+  assert.deepEqual(breaches, []);
+  oracle.leased('a', 10_200);
+  assert.equal(breaches.length, 1);
 });
 
 test('a lease granted by a leader of an earlier term, for a renewal sent when a later one was elected', () => {

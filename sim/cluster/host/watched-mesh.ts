@@ -12,6 +12,14 @@ import type { Watcher } from '../world.ts';
 export function watchMesh(mesh: RawMesh, host: string, generation: () => number, watcher: Watcher): void {
   const call = mesh.call.bind(mesh);
   const { leases } = watcher;
+  const handle = mesh.handle.bind(mesh);
+  /** The renewals that other hosts have asked this one to forward. */
+  const foreign = new WeakSet<object>();
+  mesh.handle = (method, handler) =>
+    handle(method, (from, params, context) => {
+      if (method === 'relay.renew') foreign.add(params as object);
+      return handler(from, params, context);
+    });
   let waiting = 0;
   mesh.call = async (member, method, params, options) => {
     waiting += 1;
@@ -20,7 +28,8 @@ export function watchMesh(mesh: RawMesh, host: string, generation: () => number,
     const latest_term = leases.latestTerm(generation());
     try {
       const answer = await call(member, method, params, options);
-      if (method === 'lead.renew' || method === 'relay.renew')
+      if (foreign.has(params as object)) leases.checkTerm(host, answer as Grant, latest_term);
+      else if (method === 'lead.renew' || method === 'relay.renew')
         leases.granted(host, answer as Grant, latest_term);
       return answer;
     } finally {
