@@ -102,6 +102,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/firewall.ts')).register,
   },
   {
+    name: 'project',
+    summary: 'manage projects, their quotas and their members',
+    load: async () => (await import('./commands/project/project.ts')).register,
+  },
+  {
     name: 'snapshot',
     summary: 'take, roll back and remove snapshots of instances',
     load: async () => (await import('./commands/snapshot.ts')).register,

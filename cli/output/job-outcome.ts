@@ -63,6 +63,15 @@ const descriptions: Readonly<Record<string, Describe>> = {
   OP_FIREWALL_ADD: (op) => `created security group ${op.firewall_name}`,
   OP_FIREWALL_SET_PARAMS: (op) => `modified security group ${op.firewall_name}`,
   OP_FIREWALL_REMOVE: (op) => `removed security group ${op.firewall_name}`,
+  OP_PROJECT_ADD: (op) => `created project ${op.project_name}`,
+  OP_PROJECT_SET_PARAMS: (op) => `modified project ${op.project_name}`,
+  OP_PROJECT_REMOVE: (op) => `removed project ${op.project_name}`,
+  OP_PROJECT_GRANT: (op) =>
+    op.role === 'none'
+      ? `removed ${op.member} from project ${op.project_name}`
+      : `gave ${op.member} the role ${op.role} in project ${op.project_name}`,
+  OP_INSTANCE_SET_PROJECT: (op) =>
+    `moved ${op.instance_name} ${op.project ? `to project ${op.project}` : 'out of its project'}`,
   OP_IMAGE_ADD: (op) => `added image ${op.image_name}`,
   OP_IMAGE_REMOVE: (op) => `removed image ${op.image_name}`,
   OP_NODE_SET_PARAMS: (op) => `modified node ${op.node_name}`,

@@ -19,6 +19,7 @@ import * as instances from './instances/commands.ts';
 import * as jobs from './jobs/commands.ts';
 import * as networks from './networks/commands.ts';
 import * as nodes from './nodes/commands.ts';
+import * as projects from './projects/commands.ts';
 import * as snapshots from './snapshots/commands.ts';
 import { checkShape } from './store/check-shape.ts';
 import { type CommandDeclaration, type CommandWith, command, type Subject } from './store/declare-command.ts';
@@ -43,6 +44,7 @@ export const subjects = [
   jobs,
   networks,
   nodes,
+  projects,
   snapshots,
 ] as const satisfies readonly Subject[];
 

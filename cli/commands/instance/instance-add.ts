@@ -38,6 +38,7 @@ export interface InstanceAddOptions extends SubmitOptions, OsParameterOptions, I
   readonly ignoreIpolicy?: boolean;
   readonly tags?: string;
   readonly description?: string;
+  readonly project?: string;
   readonly forthcoming?: boolean;
   readonly commit?: boolean;
 }
@@ -102,6 +103,7 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   set('pnode', pnode);
   set('snode', snode);
   set('group_name', options.nodeGroup);
+  set('project', options.project);
   set('skein_description', options.description);
   set('os_type', options.osType);
   const os = osParametersWithImage(options);
@@ -210,6 +212,7 @@ export function registerInstanceAdd(parent: Command, wrap: Wrap): void {
     .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
     .option('--file-driver <driver>', 'driver for file-based disks')
     .option('--file-storage-dir <dir>', 'subdirectory for file-based disks')
+    .option('--project <name>', 'the project that will own the instance')
     .option('--description <text>', 'free text about the instance')
     .option('--tags <tags>', 'tags, separated by commas');
   addSubmitOptions(addOsParameterOptions(addImageOptions(command), true)).action(

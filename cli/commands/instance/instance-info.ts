@@ -55,6 +55,7 @@ function summary(row: Row): readonly Fact[] {
   const memory = minmem === maxmem ? size(maxmem) : `${size(minmem)} to ${size(maxmem)}`;
   const group = row['pnode.group'];
   return [
+    ['Project', row.project],
     ['Description', row.description && String(row.description).trimEnd().split(/\r?\n/)],
     ['State', stateOf(row)],
     ['Node', isGiven(group) ? `${row.pnode} (group ${group})` : row.pnode],

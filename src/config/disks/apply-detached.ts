@@ -42,7 +42,11 @@ export function detachDisk(
   if (disk?.instance !== instance.uuid)
     refuse('invalid', `instance ${instance.name} has no disk ${uuid} to detach`);
   checkCopy(draft, instance, copy?.uuid);
-  const detached = { node: isShared(disk.dev_type) ? null : instance.owner.node, from: instance.uuid };
+  const detached = {
+    node: isShared(disk.dev_type) ? null : instance.owner.node,
+    from: instance.uuid,
+    ...(instance.project !== undefined && { project: instance.project }),
+  };
   const { mirror: _ends, ...kept } = { ...disk, name, mode, instance: '', iv_name: '', detached };
   if (copy === undefined) draft.put('disks', uuid, touched(kept, time));
   else

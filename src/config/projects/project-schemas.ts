@@ -23,6 +23,8 @@ export const quota = z.strictObject({
 export type Quota = Infer<typeof quota>;
 export type Usage = Required<Quota>;
 
+export const max_grants = 256;
+
 export const grant = z.strictObject({
   /** `user:NAME` for a local user, or `group:REALM:NAME` for a group of a realm. */
   member: z.string().min(1).max(600),
@@ -41,5 +43,5 @@ export const project = z.strictObject({
   groups: z.nullable(z.array(is.id).max(256)),
   /** The names of the backup targets that its members may use. */
   backup_targets: z.array(is.name).max(64),
-  grants: z.array(grant).max(256),
+  grants: z.array(grant).max(max_grants),
 });

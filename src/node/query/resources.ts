@@ -14,6 +14,7 @@ import { filter_fields, network_fields } from './fields/network-fields.ts';
 import { node_fields } from './fields/node-fields.ts';
 import { os_fields, osRows } from './fields/os-fields.ts';
 import { disk_fields, export_fields, exportRows, tag_fields, tagRows } from './fields/other-fields.ts';
+import { project_fields, projectRow } from './fields/project-fields.ts';
 import { provider_fields, providerRows } from './fields/provider-fields.ts';
 import { schedule_fields } from './fields/schedule-fields.ts';
 import { snapshot_fields, snapshotRows } from './fields/snapshot-fields.ts';
@@ -131,6 +132,13 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
     access: 'everything',
     fields: firewall_fields,
     rows: ({ state }) => state.list('security_groups').map((group) => ({ ...group, state })),
+    names: ({ name, uuid }) => [name, uuid],
+  }),
+  project: createResource({
+    what: 'project',
+    access: 'everything',
+    fields: project_fields,
+    rows: ({ state }) => state.list('projects').map((project) => projectRow(state, project)),
     names: ({ name, uuid }) => [name, uuid],
   }),
   snapshot: createResource({

@@ -26,6 +26,7 @@ export const query_kinds = [
   'snapshot',
   'image',
   'firewall',
+  'project',
   'schedule',
   'tag',
 ] as const;

@@ -98,6 +98,11 @@ import { nodeUndrain } from './node/node-undrain.ts';
 import { nodeQueryVolumes } from './node/node-volumes.ts';
 import { oobCommand } from './node/oob-command.ts';
 import { restrictedCommand } from './node/restricted-command.ts';
+import { instanceSetProject } from './project/instance-set-project.ts';
+import { projectAdd } from './project/project-add.ts';
+import { projectGrant } from './project/project-grant.ts';
+import { projectRemove } from './project/project-remove.ts';
+import { projectSetParams } from './project/project-set-params.ts';
 import { backupPrune } from './schedule/backup-prune.ts';
 import { backupScheduleAdd, backupScheduleRemove, backupScheduleSet } from './schedule/schedule-edit.ts';
 import { backupScheduleRun } from './schedule/schedule-run.ts';
@@ -158,6 +163,11 @@ const all: readonly Opcode<unknown>[] = [
   hooksRun,
   instanceAwaitSync,
   instanceChangeGroup,
+  projectAdd,
+  projectSetParams,
+  projectGrant,
+  projectRemove,
+  instanceSetProject,
   firewallAdd,
   firewallRemove,
   firewallSetParams,

@@ -5,6 +5,7 @@ import { groupsNaming } from '../../../config/firewall/group-rules.ts';
 import { memberInstances } from '../../../config/firewall/members.ts';
 import type { SecurityGroup } from '../../../config/model.ts';
 import { type Field, field, itemFields } from '../field.ts';
+import { projectField } from './project-fields.ts';
 
 export interface FirewallRow extends SecurityGroup {
   readonly state: StateView;
@@ -19,6 +20,7 @@ export const firewall_fields: readonly Field<FirewallRow>[] = [
     ({ name }) => name !== 'tags',
   ),
   field('description', 'Description', 'text', 'Description', ({ description }) => description),
+  projectField(({ project }) => project),
   field('allow', 'Allow', 'other', 'Rules that allow connections', ({ allow }) => allow),
   field('drop', 'Drop', 'other', 'Rules that drop connections', ({ drop }) => drop),
   field('rule_cnt', 'Rules', 'number', 'Number of rules', ({ allow, drop }) => allow.length + drop.length),

@@ -4,6 +4,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { Image } from '../../../config/model.ts';
 import { redactUrls } from '../../../text/redact.ts';
 import { type Field, field } from '../field.ts';
+import { projectField } from './project-fields.ts';
 
 export interface ImageRow extends Image {
   readonly node_names: readonly string[];
@@ -21,6 +22,7 @@ const mib = (bytes: number): number => Math.ceil(bytes / 2 ** 20);
 export const image_fields: readonly Field<ImageRow>[] = [
   field('name', 'Image', 'text', 'Name', ({ name }) => name),
   field('uuid', 'UUID', 'text', 'Image UUID', ({ uuid }) => uuid),
+  projectField(({ project }) => project),
   field('ctime', 'CTime', 'timestamp', 'When it was added', ({ ctime }) => ctime),
   field('format', 'Format', 'text', 'File format', ({ format }) => format),
   field('size', 'Size', 'unit', 'Size of the file, after it was unpacked', ({ file_bytes }) =>

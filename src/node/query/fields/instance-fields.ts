@@ -12,6 +12,7 @@ import { guest_detail_fields } from '../guest-details.ts';
 import type { InstanceRow } from '../instance-row.ts';
 import { device_fields } from './device-fields.ts';
 import { parameterFields } from './parameter-fields.ts';
+import { projectField } from './project-fields.ts';
 
 const status_doc = [
   'Instance status; "running" if instance is set to be running and actually is',
@@ -103,6 +104,7 @@ const identity: readonly Field<InstanceRow>[] = [
     (row) => row.ofGuest(({ assignment }) => assignment?.numa_nodes ?? null),
     live,
   ),
+  projectField(({ instance }) => instance.project),
   field('os', 'OS', 'text', 'Operating system', ({ instance }) => instance.os),
   field(
     'description',

@@ -2,8 +2,10 @@
 import type { StateView } from '../../../config/api.ts';
 import { shownLogicalId } from '../../../config/disks/drbd.ts';
 import type { Disk } from '../../../config/model.ts';
+import { projectOfDisk } from '../../../config/projects/usage.ts';
 import type { QueryContext } from '../context.ts';
 import { type Field, field } from '../field.ts';
+import { projectField } from './project-fields.ts';
 
 export interface DiskRow {
   readonly context: QueryContext;
@@ -13,6 +15,7 @@ export interface DiskRow {
 export const disk_fields: readonly Field<DiskRow>[] = [
   field('uuid', 'UUID', 'text', 'Disk UUID', ({ disk }) => disk.uuid),
   field('name', 'Name', 'text', 'Disk name', ({ disk }) => disk.name),
+  projectField(({ context, disk }) => projectOfDisk(context.state, disk)),
   field(
     'instance',
     'InstanceUUID',

@@ -3,9 +3,11 @@ import type { StateView } from '../../../config/api.ts';
 import type { Snapshot } from '../../../config/model.ts';
 import { isOnSharedStorage, mayBeDamaged, nodesWith } from '../../../config/snapshots/snapshots.ts';
 import { type Field, field } from '../field.ts';
+import { projectField } from './project-fields.ts';
 
 export interface SnapshotRow extends Snapshot {
   readonly instance_name: string;
+  readonly project: string | undefined;
   readonly node_names: readonly string[];
 }
 
@@ -20,7 +22,9 @@ export function snapshotRows(state: Pick<StateView, 'get' | 'list'>): readonly S
         ? []
         : nodesWith(snapshot, snapshot.status === 'removing' ? 'stale' : 'complete');
       const node_names = nodes.flatMap((uuid) => state.get('nodes', uuid)?.name ?? []).sort();
-      return instance ? { ...snapshot, instance_name: instance.name, node_names } : [];
+      return instance
+        ? { ...snapshot, instance_name: instance.name, project: instance.project, node_names }
+        : [];
     });
 }
 
@@ -28,6 +32,7 @@ export const snapshot_fields: readonly Field<SnapshotRow>[] = [
   field('name', 'Snapshot', 'text', 'Name', ({ name }) => name),
   field('instance', 'Instance', 'text', 'Name of its instance', ({ instance_name }) => instance_name),
   field('uuid', 'UUID', 'text', 'Snapshot UUID', ({ uuid }) => uuid),
+  projectField(({ project }) => project),
   field('ctime', 'Created', 'timestamp', 'When it was taken', ({ ctime }) => ctime),
   field('description', 'Description', 'text', 'Description', ({ description }) => description),
   field('status', 'Status', 'text', 'One of creating, ready and removing', ({ status }) => status),

@@ -76,6 +76,7 @@ const parse = parser({
   // In an import no `nics` means those of the backup.
   skein_no_nics: optional(flag, false),
   skein_description: description,
+  project: nullable(name),
   skein_disk_images: nullable(listOf(text, max_disks)),
   osparams_private: nullable(params),
   osparams_secret: nullable(params),
@@ -121,6 +122,7 @@ export interface CreateSettings extends NameChecks, HelperTimeouts {
   readonly identify_defaults: boolean;
   readonly skein_no_nics: boolean;
   readonly skein_description?: string | null;
+  readonly project?: string | null;
   /** It takes the place of a removed instance with this identity. */
   readonly original_uuid?: string;
   readonly pnode: string | null;

@@ -103,6 +103,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   const born = {
     admin_state: 'down',
     admin_state_source: 'admin',
+    ...(given.project && { project: given.project }),
     ...(given.forthcoming && { forthcoming: true as const }),
   } as const;
   const wanted = {

@@ -1,0 +1,70 @@
+/** The options of `skein project add` and `skein project modify`. */
+
+import type { Command } from 'commander';
+import { parseKeyValues, parseWhole } from '../../options/key-values.ts';
+import { parseSize } from '../../options/sizes.ts';
+import { usageError } from '../../runtime/exit-status.ts';
+import { addSubmitOptions, type SubmitOptions } from '../../runtime/submit.ts';
+
+export interface ProjectOptions extends SubmitOptions {
+  readonly description?: string;
+  readonly quota?: string;
+  readonly networks?: string;
+  readonly groups?: string;
+  readonly backupTargets?: string;
+}
+
+const limit_parsers: ReadonlyMap<string, (text: string, what: string) => number> = new Map([
+  ['instances', parseWhole],
+  ['vcpus', parseWhole],
+  ['memory', parseSize],
+  ['disk', parseSize],
+  ['addresses', parseWhole],
+]);
+
+function parseLimit(resource: string, value: unknown): number | null {
+  const parse = limit_parsers.get(resource);
+  if (parse === undefined)
+    throw usageError(`--quota: unknown resource "${resource}"`, [...limit_parsers.keys()].join(', '));
+  if (typeof value !== 'string')
+    throw usageError(`--quota: ${resource} has no value`, `${resource}=LIMIT or ${resource}=none`);
+  return value === 'none' ? null : parse(value, `--quota ${resource}`);
+}
+
+function parseQuota(text: string): Record<string, number | null> {
+  const given = Object.entries(parseKeyValues(text, '--quota'));
+  return Object.fromEntries(given.map(([resource, value]) => [resource, parseLimit(resource, value)]));
+}
+
+const names = (list: string): readonly string[] => (list === '' ? [] : list.split(','));
+
+export function projectParams({
+  description,
+  quota,
+  networks,
+  groups,
+  backupTargets,
+}: ProjectOptions): object {
+  return {
+    ...(description !== undefined && { description }),
+    ...(quota !== undefined && { quota: parseQuota(quota) }),
+    ...(networks !== undefined && { networks: names(networks) }),
+    ...(groups !== undefined && { groups: names(groups) }),
+    ...(backupTargets !== undefined && { backup_targets: names(backupTargets) }),
+  };
+}
+
+export function addProjectOptions(command: Command): Command {
+  return addSubmitOptions(command)
+    .option('--description <text>', 'what the project is for')
+    .option(
+      '--quota <limits>',
+      'limits on instances, vcpus, memory, disk and addresses, such as vcpus=32,memory=64g; the value none removes a limit',
+    )
+    .option('--networks <names>', 'all networks that its instances may use, separated by commas')
+    .option(
+      '--groups <names>',
+      'all node groups that its instances may be placed in; an empty list allows every group',
+    )
+    .option('--backup-targets <names>', 'all backup targets that its members may use');
+}

@@ -1,0 +1,112 @@
+/** Commands on projects. */
+
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import { command } from '../store/declare-command.ts';
+import { born, type Draft, touched } from '../store/draft.ts';
+import { refuse, shown } from '../store/refused.ts';
+import { needProject, parseMember } from './lookup.ts';
+import * as schemas from './project-schemas.ts';
+import type { Project } from './tables.ts';
+
+const { description, quota, networks, groups, backup_targets } = schemas.project.shape;
+
+export const commands = {
+  'project-add': command({
+    level: 4,
+    fields: { project: schemas.project },
+    apply(draft, { project, time }): void {
+      if (draft.get('projects', project.name) !== undefined)
+        refuse('exists', `project ${project.name} already exists`);
+      if (draft.cluster().require_authentication !== true)
+        refuse(
+          'invalid',
+          'a project cannot be created while anyone may read the cluster without logging in; run skein cluster modify --require-authentication yes',
+        );
+      draft.checkLimit('projects');
+      for (const { member } of project.grants) needMember(draft, member);
+      put(draft, { ...project, ...born({ time }, project.uuid) });
+    },
+  }),
+  /** Replaces the fields named. A limit may be set below the usage. */
+  'project-set': command({
+    level: 4,
+    fields: {
+      name: is.name,
+      changes: z.strictObject(is.optional({ description, quota, networks, groups, backup_targets })),
+    },
+    apply(draft, { name, changes, time }): void {
+      put(draft, touched({ ...needProject(draft, name), ...changes }, time));
+    },
+  }),
+  /** Replaces the member's role. Null revokes it. */
+  'project-grant': command({
+    level: 4,
+    fields: { name: is.name, member: schemas.grant.shape.member, role: z.nullable(schemas.role) },
+    apply(draft, { name, member, role, time }): void {
+      const project = needProject(draft, name);
+      const grants = project.grants.filter((grant) => grant.member !== member);
+      if (role !== null) {
+        needMember(draft, member);
+        if (grants.length >= schemas.max_grants)
+          refuse('full', `project ${name} has reached the limit of ${schemas.max_grants} members`);
+        grants.push({ member, role });
+      } else if (grants.length === project.grants.length)
+        refuse('not-found', `${shown(member)} has no role in project ${name}`);
+      draft.put('projects', name, touched({ ...project, grants }, time));
+    },
+  }),
+  'project-remove': command({
+    level: 4,
+    fields: { name: is.name },
+    apply(draft, { name }): void {
+      needProject(draft, name);
+      const owned = ownedBy(draft, name);
+      const more = owned.length > 5 ? ` and ${owned.length - 5} more` : '';
+      if (owned.length > 0)
+        refuse('in-use', `project ${name} still owns ${owned.slice(0, 5).join(', ')}${more}`);
+      draft.delete('projects', name);
+    },
+  }),
+  /** Moves an instance with its disks and snapshots. Null takes it out of its project. */
+  'instance-project': command({
+    level: 4,
+    fields: { uuid: is.id, project: z.nullable(is.name) },
+    apply(draft, { uuid, project, time }): void {
+      const { project: _former, ...instance } = draft.instance(uuid);
+      if (project !== null) needProject(draft, project);
+      draft.put('instances', uuid, touched({ ...instance, ...(project !== null && { project }) }, time));
+    },
+  }),
+};
+
+function put(draft: Draft, project: Project): void {
+  for (const uuid of project.networks) draft.network(uuid);
+  for (const uuid of project.groups ?? []) draft.group(uuid);
+  for (const name of project.backup_targets)
+    if (draft.get('backup_targets', name) === undefined)
+      refuse('not-found', `there is no backup target ${shown(name)}`);
+  draft.put('projects', project.name, project);
+}
+
+function needMember(draft: Draft, member: string): void {
+  const parsed = parseMember(member);
+  if (parsed === null)
+    refuse('invalid', `invalid member ${shown(member)}: expected user:NAME or group:REALM:NAME`);
+  if (parsed.kind === 'user' && draft.get('users', parsed.name) === undefined)
+    refuse('not-found', `there is no user ${shown(parsed.name)}`);
+  if (parsed.kind === 'group' && draft.get('realms', parsed.realm) === undefined)
+    refuse('not-found', `there is no realm ${shown(parsed.realm)}`);
+}
+
+function ownedBy(draft: Draft, project: string): readonly string[] {
+  const named = (kind: string, objects: Iterable<{ name: string; project?: string }>): string[] =>
+    [...objects].filter((each) => each.project === project).map(({ name }) => `${kind} ${name}`);
+  return [
+    ...named('instance', draft.find('instances', `project ${project}`)),
+    ...draft.find('disks', `project ${project}`).map(({ name, uuid }) => `disk ${name ?? uuid}`),
+    ...named('image', draft.values('images')),
+    ...named('security group', draft.values('security_groups')),
+    ...named('token', draft.values('api_tokens')),
+  ];
+}

@@ -1,0 +1,54 @@
+/** What a project owns and uses. Usage is computed from the state and never stored, so it cannot drift. */
+
+import { cluster_key } from '../keys.ts';
+import type { Cluster, Disk, Image, Instance, Snapshot } from '../model.ts';
+import { addressesOf, heldNics } from '../networks/pool.ts';
+import { fillBeParams } from '../params.ts';
+import type { TableReader } from '../store/table-reader.ts';
+import type { Usage } from './project-schemas.ts';
+
+export type UsageView = Pick<TableReader, 'get' | 'find' | 'list'>;
+
+export const quota_resources = ['instances', 'vcpus', 'memory', 'disk', 'addresses'] as const;
+export type QuotaResource = (typeof quota_resources)[number];
+
+export const isSize = (resource: string): boolean => resource === 'memory' || resource === 'disk';
+
+const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
+
+export function projectOfDisk(state: Pick<UsageView, 'get'>, disk: Disk): string | undefined {
+  return disk.detached ? disk.detached.project : state.get('instances', disk.instance)?.project;
+}
+
+export const imageMib = ({ file_bytes }: Pick<Image, 'file_bytes'>): number =>
+  Math.ceil(file_bytes / 2 ** 20);
+
+/** A snapshot that is being removed counts as gone, because it may wait a long time for a node that is down. */
+const snapshotMib = ({ status, volumes }: Snapshot): number =>
+  status === 'removing' ? 0 : sum(volumes.map(({ size }) => size));
+
+export function instanceUsage(state: Pick<UsageView, 'get' | 'find'>, instance: Instance): Usage {
+  const { vcpus, maxmem } = fillBeParams(state.get('cluster', cluster_key) as Cluster, instance);
+  const disks = [...instance.disks, ...(instance.retired?.disks.map(({ uuid }) => uuid) ?? [])];
+  const snapshots = state.find('snapshots', `instance ${instance.uuid}`);
+  const addresses = heldNics(instance).flatMap((nic) => addressesOf(nic).map((ip) => `${nic.network} ${ip}`));
+  return {
+    instances: 1,
+    vcpus,
+    memory: maxmem,
+    disk: sum(disks.map((uuid) => state.get('disks', uuid)?.size ?? 0)) + sum(snapshots.map(snapshotMib)),
+    addresses: new Set(addresses).size,
+  };
+}
+
+export function projectUsage(state: UsageView, project: string): Usage {
+  const detached = state.find('disks', `project ${project}`).map(({ size }) => size);
+  const images = state.list('images').filter((image) => image.project === project);
+  const disk = sum(detached) + sum(images.map(imageMib));
+  const total = { instances: 0, vcpus: 0, memory: 0, disk, addresses: 0 };
+  for (const instance of state.find('instances', `project ${project}`)) {
+    const usage = instanceUsage(state, instance);
+    for (const resource of quota_resources) total[resource] += usage[resource];
+  }
+  return total;
+}

@@ -1,0 +1,41 @@
+/** Gives a user or a group a role in a project, or revokes it. */
+
+import type { StateView } from '../../../config/api.ts';
+import { role } from '../../../config/projects/project-schemas.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { name, oneOf, type Parsed, parser, text, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { commitPlanned, projectLocks } from './project-spec.ts';
+
+const params = { project_name: name, member: text, role: oneOf(...role.options, 'none') };
+
+/** Adds the realm to a group that names none, so that a realm which is added later gains nothing. */
+function withRealm(state: StateView, member: string): string {
+  const group = /^group:([^:]+)$/.exec(member)?.[1];
+  if (group === undefined) return member;
+  const [realm, another] = state.list('realms');
+  if (realm === undefined)
+    throw wrongInput(
+      'groups come from a realm, but the cluster has none; see skein realm add, or use user:NAME',
+    );
+  if (another !== undefined) throw wrongInput('the cluster has several realms; use group:REALM:NAME');
+  return `group:${realm.name}:${group}`;
+}
+
+export const projectGrant: Opcode<Parsed<typeof params>> = {
+  id: 'OP_PROJECT_GRANT',
+  version: 1,
+  rights: 'cluster',
+  parse: parser(params),
+  summary: (given) => summary('OP_PROJECT_GRANT', given.project_name),
+  locks: projectLocks,
+  run: (ctx: RunContext, given) =>
+    commitPlanned(ctx, (time) => ({
+      type: 'project-grant',
+      time,
+      name: given.project_name,
+      member: withRealm(ctx.state, given.member),
+      role: given.role === 'none' ? null : given.role,
+    })),
+};

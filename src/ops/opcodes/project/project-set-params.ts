@@ -1,0 +1,35 @@
+/** Changes a project's description, its quota and what it may use. Its instances keep what they have. */
+
+import type { RunContext } from '../../engine/op-context.ts';
+import { parser, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import {
+  commitPlanned,
+  givenSettings,
+  type ProjectParams,
+  project_params,
+  projectLocks,
+} from './project-spec.ts';
+
+const parse = parser(project_params);
+
+export const projectSetParams: Opcode<ProjectParams> = {
+  id: 'OP_PROJECT_SET_PARAMS',
+  version: 1,
+  rights: 'cluster',
+  parse(input) {
+    const { project_name, ...changes } = parse(input);
+    if (Object.values(changes).every((value) => value === null))
+      throw wrongInput(`no changes were given for project ${project_name}`);
+    return { project_name, ...changes };
+  },
+  summary: (given) => summary('OP_PROJECT_SET_PARAMS', given.project_name),
+  locks: projectLocks,
+  run: (ctx: RunContext, given) =>
+    commitPlanned(ctx, (time) => {
+      const name = given.project_name;
+      const changes = givenSettings(ctx.state, given, ctx.state.get('projects', name)?.quota ?? {});
+      return { type: 'project-set', time, name, changes };
+    }),
+};

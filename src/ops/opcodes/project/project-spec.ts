@@ -1,0 +1,71 @@
+/** What the opcodes on projects share. */
+
+import type { StateView } from '../../../config/api.ts';
+import type { Command } from '../../../config/commands.ts';
+import type { LockRequest, Project } from '../../../config/model.ts';
+import type { Quota } from '../../../config/projects/project-schemas.ts';
+import { type QuotaResource, quota_resources } from '../../../config/projects/usage.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { integer, isObject, listOf, name, nullable, type Param, type Parsed } from '../../params.ts';
+import { description } from '../common/description.ts';
+import { cluster_shared, needGroup, needNetwork } from '../common/lookup.ts';
+import { refuseEarly } from '../common/refusals.ts';
+
+type QuotaChanges = Readonly<Partial<Record<QuotaResource, number | null>>>;
+
+const limit = nullable(integer(0, Number.MAX_SAFE_INTEGER));
+const isLimit = ([key, value]: [string, unknown]): boolean =>
+  quota_resources.some((resource) => resource === key) && limit.read(value) !== undefined;
+
+const quota: Param<QuotaChanges> = {
+  expected: `an object with any of ${quota_resources.join(', ')}, each a whole number (sizes in MiB) or null for no limit`,
+  required: true,
+  schema: {
+    type: 'object',
+    properties: Object.fromEntries(quota_resources.map((resource) => [resource, limit.schema])),
+    additionalProperties: false,
+  },
+  read: (value) => (isObject(value) && Object.entries(value).every(isLimit) ? value : undefined),
+};
+
+export const project_params = {
+  project_name: name,
+  description,
+  quota: nullable(quota),
+  networks: nullable(listOf(name, 256)),
+  groups: nullable(listOf(name, 256)),
+  backup_targets: nullable(listOf(name, 64)),
+};
+export type ProjectParams = Parsed<typeof project_params>;
+
+type Settings = Pick<Project, 'description' | 'quota' | 'networks' | 'groups' | 'backup_targets'>;
+
+const unique = (items: readonly string[]): readonly string[] => [...new Set(items)];
+
+/** The settings that the request names, as they are stored. The limits that it does not name stay as they are. */
+export function givenSettings(state: StateView, given: ProjectParams, present: Quota): Partial<Settings> {
+  const limits = Object.entries({ ...present, ...given.quota }).filter(([, value]) => value !== null);
+  const groups = given.groups?.map((ref) => needGroup(state, ref).uuid);
+  return {
+    ...(given.description !== null && { description: given.description }),
+    ...(given.quota && { quota: Object.fromEntries(limits) }),
+    ...(given.networks && { networks: unique(given.networks.map((ref) => needNetwork(state, ref).uuid)) }),
+    ...(groups && { groups: groups.length === 0 ? null : unique(groups) }),
+    ...(given.backup_targets && { backup_targets: unique(given.backup_targets) }),
+  };
+}
+
+export function projectLocks({ project_name }: { readonly project_name: string }): readonly LockRequest[] {
+  return [cluster_shared, { name: `project/${project_name}`, exclusive: true }];
+}
+
+/** Runs an opcode that consists of one command. A dry run gets the same refusal as a real one. */
+export async function commitPlanned(ctx: RunContext, plan: (time: number) => Command): Promise<null> {
+  const command = await ctx.learn('command', () => {
+    const planned = plan(ctx.wall());
+    refuseEarly(ctx, planned);
+    return planned;
+  });
+  await ctx.commit('commit', [command]);
+  return null;
+}
