@@ -105,6 +105,22 @@ describe('the administration API', () => {
     await refused(/^401/, second, 'GET session');
   }
 
+  async function manageRealms(who: Headers): Promise<void> {
+    const settings = { url: 'ldaps://127.0.0.1:1', base_dn: 'dc=test', bind_dn: 'cn=skein' };
+    const moved = { settings: { url: 'ldaps://127.0.0.1:2' } };
+    await ok(who, 'POST realms', { name: 'staff', settings, secret: password });
+    await ok(who, 'PUT realms/staff', { settings, valid_s: 60 });
+    await refused(/^400 .*password again/, who, 'PUT realms/staff', moved);
+    await ok(who, 'PUT realms/staff', { ...moved, secret: password });
+    await ok(who, 'POST realms/staff/grant', { group: 'CN=Ops', rights: ['read-only', 'node:*'] });
+    await ok(who, 'POST realms/staff/revoke', { group: 'cn=ops', rights: ['node:*'] });
+    const [realm] = await ok<{ grants: unknown }[]>(who, 'GET realms');
+    assert.partialDeepStrictEqual(realm, { ...moved, valid_s: 60 });
+    assert.deepEqual(realm?.grants, [{ group: 'cn=ops', rights: ['*:read'] }]);
+    await ok(who, 'DELETE realms/staff');
+    await refused(/^404/, who, 'DELETE realms/staff');
+  }
+
   async function manageAlerts(who: Headers, url: string): Promise<void> {
     await ok(who, 'POST alert-targets', { name: 'chat', settings: { kind: 'webhook', url } });
     const changes = { min_severity: 'critical', format: 'teams' };
@@ -123,6 +139,7 @@ describe('the administration API', () => {
         const { cursor } = await ok<{ cursor: string }>(who, `GET nodes/${via}/log?lines=0`);
         await manageTokens(who);
         await manageUsers(who);
+        await manageRealms(who);
         await ok(who, 'GET audit');
         await manageAlerts(who, `${webhook.url}/SECRET`);
         const { lines } = await ok<{ lines: string[] }>(who, `GET nodes/${via}/log?cursor=${cursor}`);
@@ -166,6 +183,12 @@ describe('the administration API', () => {
       ['POST tokens', { name: 'x', rights: ['admin'] }],
       ['DELETE tokens/operator'],
       ['POST join-tokens', {}],
+      ['GET realms'],
+      ['POST realms', { name: 'x', settings: {} }],
+      ['PUT realms/x', {}],
+      ['DELETE realms/x'],
+      ['POST realms/x/grant', { group: 'a', rights: ['node:read'] }],
+      ['POST realms/x/revoke', { group: 'a' }],
     ] as const)
       await refused(/^403 .*deputy lacks \S+:\*, and/, deputy, line, body);
   });
@@ -188,6 +211,7 @@ describe('the administration API', () => {
     await refused(/^403 .*expires/, bearer(brief), 'POST users', { ...child, password });
     await refused(/^403 .*expires/, bearer(brief), 'PUT users/weak', { password });
     await refused(/^403 .*expires/, bearer(brief), 'POST join-tokens', {});
+    await refused(/^403 .*expires/, bearer(brief), 'PUT realms/x', {});
     const lasting = bearer(await newToken('lasting', null, 'admin'));
     await ok(lasting, 'POST users', { ...child, password });
     await refused(/^403 .*instance:console/, lasting, 'PUT users/child', { rights: ['operator'] });

@@ -203,6 +203,7 @@ describe('single sign-on', { skip }, () => {
       const child = await addToken(client, `${name}-child`, 'admin', bearer(parent));
       const reader = await addToken(client, `${name}-reader`, 'read-only', bearer(child));
       for (const headers of [{}, bearer(child)]) {
+        assert.match((await client.ask('PUT /skein/v1/realms/corp', {}, headers)).text, /depends on a realm/);
         const user = { name: 'spare', password, rights: ['admin'] };
         assert.match((await client.ask('POST /skein/v1/users', user, headers)).text, /depends on a realm/);
         assert.match(

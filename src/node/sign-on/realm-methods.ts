@@ -1,7 +1,8 @@
-/** API methods for realms. Only root may call them, because whoever controls a realm can log in with any of its rights. */
+/** API methods for realms. */
 import * as z from 'zod';
 import { type Realm, realm as realm_schema } from '../../config/access/realm-schemas.ts';
 import type { Command } from '../../config/commands.ts';
+import { changesRealm, managesRealms } from '../access/administration.ts';
 import { ApiFailure } from '../api/api-server.ts';
 import { propose } from '../api/member-calls.ts';
 import { clusterMethod, no_params } from '../api/method.ts';
@@ -9,7 +10,7 @@ import { readRights } from '../api/methods/user-methods.ts';
 import { readState } from '../api/read-state.ts';
 import type { Member } from '../member-types.ts';
 
-export type RealmRow = Pick<Realm, 'name' | 'settings' | 'valid_s' | 'grants'> & { readonly has_ca: boolean };
+export type RealmRow = Omit<Realm, 'secret' | 'revision'> & { readonly has_ca: boolean };
 type Definition = Omit<Realm, 'grants'>;
 
 const default_valid_s = 900;
@@ -80,7 +81,7 @@ const commit = (member: Member, command: Command): Promise<null> => propose(memb
 export const realm_methods = {
   'realm.add': clusterMethod({
     params: changes,
-    access: 'root',
+    access: managesRealms,
     async run(member, given) {
       if ('issuer' in given.settings === 'url' in given.settings)
         throw invalid('a realm needs either --issuer for OpenID Connect or --url for LDAP');
@@ -99,7 +100,7 @@ export const realm_methods = {
   }),
   'realm.set': clusterMethod({
     params: changes,
-    access: 'root',
+    access: changesRealm,
     async run(member, given) {
       const realm = await withChanges(member, await needRealm(member, given.name), given);
       return commit(member, { type: 'realm-set', time: member.env.wall_s(), realm });
@@ -107,12 +108,12 @@ export const realm_methods = {
   }),
   'realm.remove': clusterMethod({
     params: named,
-    access: 'root',
+    access: managesRealms,
     run: (member, { name }) => commit(member, { type: 'realm-remove', time: member.env.wall_s(), name }),
   }),
   'realm.grant': clusterMethod({
     params: grant,
-    access: 'root',
+    access: managesRealms,
     async run(member, { name, group, rights }) {
       if ((await needRealm(member, name)).settings.type === 'ldap' && !group.includes('='))
         throw new ApiFailure(
@@ -132,7 +133,7 @@ export const realm_methods = {
   /** Without rights, it revokes all of them. */
   'realm.revoke': clusterMethod({
     params: grant,
-    access: 'root',
+    access: managesRealms,
     async run(member, { name, group, rights: words }) {
       const rights = words.length === 0 ? null : readRights(words);
       return commit(member, { type: 'realm-revoke', time: member.env.wall_s(), name, group, rights });
@@ -140,11 +141,13 @@ export const realm_methods = {
   }),
   'realm.list': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: managesRealms,
     async run(member): Promise<{ realms: readonly RealmRow[] }> {
       await readState(member, false);
-      const rowOf = ({ name, settings, valid_s, grants, ca }: Realm): RealmRow => ({
+      const rowOf = ({ name, uuid, settings, valid_s, grants, ca }: Realm): RealmRow => ({
         name,
+        uuid,
+        ca,
         settings,
         valid_s,
         grants,

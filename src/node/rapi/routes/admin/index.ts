@@ -8,6 +8,7 @@ import { alert_target_resources } from './alert-targets.ts';
 import { audit_resource } from './audit.ts';
 import { join_token_resources } from './join-tokens.ts';
 import { log_resource } from './logs.ts';
+import { realm_resources } from './realms.ts';
 import { token_resources } from './tokens.ts';
 import { user_resources } from './users.ts';
 
@@ -46,6 +47,7 @@ function forAdministrators(resource: Resource): Resource {
 export const admin_resources: readonly Resource[] = [
   ...token_resources,
   ...user_resources,
+  ...realm_resources,
   ...join_token_resources,
   ...alert_target_resources,
   log_resource,
