@@ -16,6 +16,8 @@ import { isActive, isFinal, isPending, statusOfOps } from './job-status.ts';
 import { unpackLocks } from './packed-locks.ts';
 import { shownJob } from './secrets.ts';
 
+const open_jobs_per_project = 100;
+
 const job_submit_fields = {
   request_id: is.id,
   jobs: z
@@ -25,6 +27,7 @@ const job_submit_fields = {
         priority: is.priority,
         depends: z.array(schemas.dependency).max(limits.depends_per_job),
         reason: schemas.reasonTrail,
+        project: z.exactOptional(is.id),
       }),
     )
     .min(1)
@@ -200,6 +203,7 @@ export function applyJobSubmit(
   if (known !== undefined) return known.jobs;
 
   refuseFullQueue(draft, command.jobs.length);
+  checkMemberJobs(draft, command.jobs);
   const meta = draft.meta();
   const first = meta.next_job;
   const ids = command.jobs.map((_, at) => first + at);
@@ -220,6 +224,7 @@ export function applyJobSubmit(
       start_timestamp: null,
       end_timestamp: null,
       reason: wanted.reason,
+      ...(wanted.project !== undefined && { project: wanted.project }),
     });
   });
   draft.put('meta', meta_key, { ...meta, next_job: first + command.jobs.length });
@@ -241,6 +246,22 @@ function refuseFullQueue(draft: Draft, more: number): void {
     'full',
     `the job queue is full: it has ${pending} unfinished jobs, and the limit is ${limits.pending_jobs}`,
   );
+}
+
+/** Members cannot fill the queue, which repairs need too. No project exists below feature level 4. */
+function checkMemberJobs(draft: Draft, jobs: readonly Pick<Job, 'project'>[]): void {
+  for (const uuid of new Set(jobs.flatMap(({ project }) => project ?? []))) {
+    const project = [...draft.values('projects')].find((each) => each.uuid === uuid);
+    if (project === undefined) refuse('not-found', `there is no project ${uuid}`);
+    const open = [...draft.find('jobs', 'open'), ...jobs].filter((job) => job.project !== undefined);
+    if (open.filter((job) => job.project === uuid).length > open_jobs_per_project)
+      refuse(
+        'full',
+        `project ${project.name} can have at most ${open_jobs_per_project} unfinished jobs; try again later`,
+      );
+    if (open.length > limits.pending_jobs / 2)
+      refuse('full', 'the job queue is full for projects; try again later');
+  }
 }
 
 function newOp(input: JobOp['input'], priority: number): JobOp {

@@ -12,6 +12,7 @@ import type { ApiToken } from '../../config/model.ts';
 import type { Role } from '../../config/projects/project-schemas.ts';
 import { includesRole, type Roles } from '../../config/projects/roles.ts';
 import { findNamed, findNamedInstance } from '../../ops/engine/full-names.ts';
+import { findVisibleInstance } from '../../ops/members/object-rules.ts';
 import type { NamedKind } from '../../ops/rights.ts';
 import { HttpError, shortened } from '../api/http-error.ts';
 
@@ -55,12 +56,16 @@ const find = ({ state }: Bearer, kind: NamedKind, word: string) =>
 
 /**
  * Answers the UUID of the object that was judged: a word may mean another one by the time the job runs. One that is not
- * there is refused as another's is.
+ * there is refused as another's is. Roles count only for instances.
  */
 export function pinned<W>(who: Bearer, kind: NamedKind, verb: RightVerb, word: W): W | string {
   if (mayAll(who, kind, verb)) return word;
   const found = typeof word === 'string' ? find(who, kind, word) : undefined;
   if (found && isAmong(found.name, namesAllowed(who.token.rights, kind, verb))) return found.uuid;
+  if (kind === 'instance' && verb !== 'move') {
+    const own = findVisibleInstance(who.state, word, ({ project }) => hasRole(who, project, 'viewer'));
+    if (own && hasRole(who, own.project, verb === 'read' ? 'viewer' : 'operator')) return own.uuid;
+  }
   throw lacks(who, kind, verb, shortened(word));
 }
 

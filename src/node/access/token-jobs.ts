@@ -3,11 +3,15 @@
 import { token_source, user_source } from '../../config/jobs/reason-trail.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Job, OpInput } from '../../config/model.ts';
-import { type Bearer, needAll } from './bearer.ts';
+import { projectByUuid } from '../../ops/members/scope.ts';
+import { HttpError } from '../api/http-error.ts';
+import { type Bearer, hasRole, needAll } from './bearer.ts';
+import { permitByRole } from './members/member-jobs.ts';
 import { permitOp } from './token-ops.ts';
 
 interface NewJob {
   readonly ops: readonly OpInput[];
+  readonly project?: string | undefined;
   readonly priority?: number | undefined;
   readonly depends?: readonly { readonly job: number }[] | undefined;
   readonly reason?: Job['reason'] | undefined;
@@ -20,17 +24,29 @@ export const isOwn = (who: Bearer, reason: Job['reason']) =>
 
 export function needJob(who: Bearer, verb: 'read' | 'cancel', id: number): void {
   const job = id > 0 ? who.state.get('jobs', jobKey(id)) : undefined;
+  const project = projectByUuid(who.state, job?.project);
+  if (hasRole(who, project?.name, verb === 'read' ? 'viewer' : 'operator')) return;
   if (!job || !isOwn(who, job.reason)) needAll(who, 'job', verb, `job ${id}`);
+}
+
+/** Either rights or a role must allow the whole job. */
+function permitOps(who: Bearer, ops: readonly OpInput[]): Pick<NewJob, 'ops' | 'project'> {
+  try {
+    return { ops: ops.map((op) => permitOp(who, op)) };
+  } catch (error) {
+    if (!(error instanceof HttpError && who.roles?.size)) throw error;
+    return permitByRole(who, ops);
+  }
 }
 
 /** Checks the jobs, and records in each who has submitted it. @throws HttpError 403 */
 export function permitJobs<P extends { jobs: readonly NewJob[] }>(who: Bearer, params: P): P {
-  const jobs = params.jobs.map((job) => {
+  const jobs = params.jobs.map(({ project: _claimed, ...job }) => {
     const { priority = 0, depends = [], reason = [] } = job;
     if (priority < 0) needAll(who, 'cluster', 'modify', `the priority ${priority}`);
     for (const other of depends) needJob(who, 'read', other.job);
     const mark = [sourceOf(who), markOf(who), reason.at(-1)?.[2] ?? 0] as const;
-    return { ...job, ops: job.ops.map((op) => permitOp(who, op)), reason: [...reason, mark] };
+    return { ...job, ...permitOps(who, job.ops), reason: [...reason, mark] };
   });
   return { ...params, jobs };
 }

@@ -111,8 +111,8 @@ const checksOf = (who: Bearer): RightsCheck => ({
   permitOp: (op) => permitOp(who, op),
 });
 
-/** The opcode as it is to be submitted. @throws HttpError 403 */
-export function permitOp(who: Bearer, op: OpInput): OpInput {
+/** The opcode as it is to be submitted. Roles do not count here, because they allow fewer parameters. @throws HttpError 403 */
+export function permitOp({ roles: _roles, ...who }: Bearer, op: OpInput): OpInput {
   const rights = opcodes.get(op.OP_ID)?.rights ?? 'internal';
   if (rights === 'internal' || rights === 'cluster') {
     needAll(who, 'cluster', 'modify', op.OP_ID);

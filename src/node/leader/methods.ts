@@ -103,8 +103,10 @@ async function submit(
     state,
     jobs.flatMap(({ ops }) => ops),
   );
+  // The names in a member's job were resolved within its project.
+  const named = jobs.map((job) => (job.project === undefined ? { ...job, ops: job.ops.map(inFull) } : job));
   // Encryption comes before the checks: it may need a log entry, and the leader or the queue may change meanwhile.
-  const sealed = await secrets.sealJobs(jobs.map((job) => readJob({ ...job, ops: job.ops.map(inFull) })));
+  const sealed = await secrets.sealJobs(named.map(readJob));
   const is_known = state.get('requests', request_id) !== undefined;
   const is_pause = jobs.every(({ ops }) => ops.every(isPauseOp));
   if (state.get('meta', meta_key)?.queue_drained === true && !is_known && !is_pause)

@@ -10,6 +10,8 @@ import { cluster_key, jobKey } from '../../config/keys.ts';
 import { levelHas } from '../../config/levels.ts';
 import type { Job, LockRequest, Step } from '../../config/model.ts';
 import { runHooked } from '../hooks/run-hooked.ts';
+import { confine } from '../members/member-ops.ts';
+import { projectOfJob } from '../members/scope.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { toPlain } from './args-hash.ts';
 import { DryRunEnds, dryContext } from './dry-run.ts';
@@ -116,6 +118,9 @@ export function runJob(
         `${input.OP_ID} cannot resume: it was started by version ${version} of the operation, and this node has version ${opcode.version}`,
       );
     }
+    // Its objects may have changed hands while it waited. An opcode that has recorded a step has passed this check.
+    const project = run.upcoming() === null ? projectOfJob(run.context) : undefined;
+    if (project) confine(opcode, { state: ports.state, project, op: input });
     const context = input['dry_run'] === true ? dryContext(run.context) : run.context;
     const result = toPlain(
       await runHooked(opcode.hooks, run, context, input, (ctx) => opcode.run(ctx, opcode.parse(input))),

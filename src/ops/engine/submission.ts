@@ -17,6 +17,7 @@ export function gatherJob(job: SubmittedJob): SubmittedJob {
   const priorities = job.ops.flatMap((op) => (typeof op.priority === 'number' ? op.priority : []));
   return {
     ops: job.ops,
+    ...(job.project !== undefined && { project: job.project }),
     // As Ganeti: the most urgent of its ops says how urgent a job is.
     priority: job.priority === 0 && priorities.length > 0 ? Math.min(...priorities) : job.priority,
     depends: [...job.depends, ...job.ops.flatMap(dependsOf)],

@@ -47,6 +47,8 @@ const submit_schema = z.object({
           .max(1000)
           .optional(),
         reason: reason_schema.optional(),
+        /** The UUID of the project that confines the job. The access rule sets it. */
+        project: z.string().optional(),
       }),
     )
     .min(1)
@@ -185,6 +187,7 @@ function prepareJobs(
     priority: job.priority ?? 0,
     depends: job.depends ?? [],
     reason: job.reason ?? [],
+    ...(job.project !== undefined && { project: job.project }),
   }));
   const until_ms = env.now_ms() + look_up_timeout_ms;
   return withLookedUpNames(full, (name) =>

@@ -1,0 +1,173 @@
+/**
+ * The opcodes and parameters that a role in a project allows. Everything else is refused. The same check runs when a job is
+ * submitted, and again under its locks before each opcode. Pure.
+ */
+
+import { os_image_param } from '../../config/instances/os-parameters.ts';
+import type { OpInput } from '../../config/model.ts';
+import type { Role } from '../../config/projects/project-schemas.ts';
+import { isObject, type Param, paramsOf, shorten } from '../params.ts';
+import type { Opcode } from '../types.ts';
+import * as objects from './object-rules.ts';
+import { among, each, fields, type Rule, type Rules, reserved, type Scope, unavailable } from './scope.ts';
+import * as settings from './setting-rules.ts';
+
+const { all, timeout } = settings;
+
+export interface MemberOp {
+  readonly role: Role;
+  /** The first one names the object. It is checked even if it is absent, and before the others. */
+  readonly params: Rules;
+  /** Whether it creates an object, and so gets the parameter `project`. */
+  readonly creates?: (op: OpInput) => boolean;
+}
+
+const onInstance = (params: Rules = {}): MemberOp => ({
+  role: 'operator',
+  params: { instance_name: objects.ownInstance, ...params },
+});
+
+const onBackup = (params: Rules): MemberOp =>
+  onInstance({
+    instance_name: objects.backedUpInstance,
+    target: objects.usableTarget,
+    ...all(['former_name', 'other_instance']),
+    ...params,
+  });
+
+const tagging: MemberOp = {
+  role: 'operator',
+  params: { name: objects.ownInstance, kind: among('instance'), tags: each(settings.tag) },
+};
+
+const os_settings: Rules = {
+  osparams: fields('the OS parameter', settings.os_rules),
+  osparams_private: fields('the private OS parameter', settings.private_os_rules),
+};
+
+const instance_settings: Rules = {
+  ...os_settings,
+  ...all(['skein_description', 'wait_for_sync']),
+  beparams: fields('the backend parameter', settings.be_rules),
+  hvparams: fields('the hypervisor parameter', settings.hv_rules),
+  disk_template: settings.diskTemplate,
+};
+
+const copy_settings: Rules = { disk_template: settings.diskTemplate, ...all(['default_storage']) };
+
+/** The scripts of an OS definition would mount the member's disk on the host. The stored image may be a path, or another's by now. */
+const reinstallable: Rule = (ref, scope, what) => {
+  const { uuid, os, osparams } = objects.needOwn(scope, ref);
+  if (os !== '') throw reserved(`the OS definition ${os}, which reinstalls this instance`);
+  const given = scope.op['osparams'];
+  const image = (isObject(given) ? given[os_image_param] : null) ?? osparams[os_image_param];
+  if (image) objects.usableImage(image, scope, what);
+  return uuid;
+};
+
+const restoresAsNew = (op: OpInput): boolean => typeof op['new_name'] === 'string';
+
+const restorable: Rule = (ref, scope, what) =>
+  (restoresAsNew(scope.op) ? objects.backedUpInstance : objects.ownInstance)(ref, scope, what);
+
+const rule_list = each(objects.firewallRule);
+
+const table: Readonly<Record<string, MemberOp>> = {
+  OP_INSTANCE_CREATE: {
+    ...onInstance({
+      instance_name: objects.newInstanceName,
+      ...instance_settings,
+      ...all(['hypervisor', 'no_install', 'start']),
+      mode: among('create'),
+      disks: each(settings.newDisk),
+      nics: each(settings.newNic),
+      tags: each(settings.tag),
+      group_name: objects.usableNodeGroup,
+    }),
+    creates: () => true,
+  },
+  OP_INSTANCE_SET_PARAMS: onInstance({
+    ...instance_settings,
+    ...all(['runtime_mem', 'hotplug', 'hotplug_if_possible']),
+    disks: settings.diskChanges,
+    nics: settings.nicChanges,
+  }),
+  OP_INSTANCE_CLONE: onInstance({
+    new_name: objects.newInstanceName,
+    disk_template: settings.diskTemplate,
+    ...all(['snapshot_name', 'start', 'freeze', 'wait_for_sync']),
+  }),
+  OP_INSTANCE_RENAME: onInstance({ new_name: objects.newInstanceName }),
+  OP_INSTANCE_REINSTALL: onInstance({ instance_name: reinstallable, ...os_settings }),
+  OP_INSTANCE_STARTUP: onInstance(),
+  OP_INSTANCE_SHUTDOWN: onInstance({ timeout }),
+  OP_INSTANCE_REBOOT: onInstance({ shutdown_timeout: timeout, ...all(['reboot_type']) }),
+  OP_INSTANCE_REMOVE: onInstance({ shutdown_timeout: timeout }),
+  OP_INSTANCE_EJECT: onInstance(),
+  OP_INSTANCE_GROW_DISK: onInstance(all(['disk', 'amount', 'absolute', 'wait_for_sync'])),
+  OP_DISK_REMOVE: { role: 'operator', params: { disk: objects.ownDisk } },
+  OP_TAGS_SET: tagging,
+  OP_TAGS_DEL: tagging,
+  OP_SNAPSHOT_CREATE: onInstance(all(['snapshot_name', 'description', 'freeze'])),
+  OP_SNAPSHOT_ROLLBACK: onInstance(all(['snapshot_name'])),
+  OP_SNAPSHOT_REMOVE: onInstance(all(['snapshot_name'])),
+  OP_BACKUP_CREATE: onInstance({ target: objects.usableTarget, ...all(['full']) }),
+  OP_BACKUP_DELETE: onBackup(all(['ids'])),
+  OP_BACKUP_VERIFY: onBackup({ ...copy_settings, ...all(['id', 'boot']), boot_timeout: timeout }),
+  OP_BACKUP_RESTORE: {
+    ...onBackup({
+      instance_name: restorable,
+      new_name: objects.newInstanceName,
+      ...copy_settings,
+      ...all(['id', 'no_nics']),
+    }),
+    creates: restoresAsNew,
+  },
+  OP_IMAGE_REMOVE: { role: 'admin', params: { image_name: objects.ownImage } },
+  OP_FIREWALL_ADD: {
+    role: 'admin',
+    params: { ...all(['firewall_name', 'description']), allow: rule_list, drop: rule_list },
+    creates: () => true,
+  },
+  OP_FIREWALL_SET_PARAMS: {
+    role: 'admin',
+    params: {
+      firewall_name: objects.ownSecurityGroup,
+      ...all(['description', 'remove_allow', 'remove_drop']),
+      ...all(['allow', 'drop', 'add_allow', 'add_drop'], rule_list),
+    },
+  },
+  OP_FIREWALL_REMOVE: { role: 'admin', params: { firewall_name: objects.ownSecurityGroup } },
+  OP_PROJECT_GRANT: { role: 'admin', params: { project_name: ownProject, ...all(['member', 'role']) } },
+};
+
+export const member_ops: ReadonlyMap<string, MemberOp> = new Map(Object.entries(table));
+
+function ownProject(name: unknown, { project }: Scope): unknown {
+  if (name === project.name) return name;
+  throw unavailable('access to the project', name);
+}
+
+/** Clients send parameters with their defaults, too. */
+function isDefault(param: Param<unknown> | undefined, value: unknown): boolean {
+  if (param === undefined) return false;
+  const is_empty = typeof value === 'object' && Object.keys(value ?? {}).length === 0;
+  return is_empty || (param.fallback !== undefined && param.read(value) === param.fallback);
+}
+
+/** Returns the opcode as it is to be submitted. It does not check the member's role. @throws OpError */
+export function confine(opcode: Opcode<unknown>, scope: Scope): OpInput {
+  const { OP_ID, project, ...given } = scope.op;
+  const allowed = member_ops.get(OP_ID);
+  if (allowed === undefined) throw reserved(OP_ID);
+  ownProject(project ?? scope.project.name, scope);
+  const rules = { ...allowed.params, ...all(['dry_run', 'comment']) };
+  const confined: Record<string, unknown> = {};
+  for (const [at, [key, rule]] of Object.entries(rules).entries())
+    if (at === 0 || given[key] != null) confined[key] = rule(given[key], scope, `the parameter ${key}`);
+  const params = new Map(Object.entries(paramsOf(opcode)));
+  for (const [key, value] of Object.entries(given))
+    if (value !== undefined && !Object.hasOwn(rules, key) && !isDefault(params.get(key), value))
+      throw reserved(`the parameter ${shorten(key)}`);
+  return { OP_ID, ...confined, ...(allowed.creates?.(scope.op) && { project: scope.project.name }) };
+}

@@ -1,0 +1,73 @@
+/** What the rules for the members of a project share. Pure. */
+
+import type { StateView } from '../../config/api.ts';
+import { jobKey } from '../../config/keys.ts';
+import type { OpInput, Project } from '../../config/model.ts';
+import { isObject, shorten } from '../params.ts';
+import { OpError } from '../types.ts';
+
+export interface Scope {
+  readonly state: StateView;
+  readonly project: Project;
+  readonly op: OpInput;
+}
+
+/** Returns the value to submit, which the opcode's parser still has to validate. @throws OpError */
+export type Rule = (value: unknown, scope: Scope, what: string) => unknown;
+export type Rules = Readonly<Record<string, Rule>>;
+
+export const reserved = (what: string): OpError =>
+  new OpError('OpPrereqError', `only a cluster administrator can use ${what}`, 'wrong_input');
+
+/** The one refusal for an object that is missing and for one that belongs to somebody else. */
+export const unavailable = (kind: string, ref: unknown): OpError =>
+  new OpError('OpPrereqError', `your project has no ${kind} ${shorten(ref)}`, 'unknown_entity');
+
+/** For a value that names no object and concerns only the member's own guest. */
+export const harmless: Rule = (value) => value;
+
+export function among(...allowed: readonly unknown[]): Rule {
+  return (value, _scope, what) => {
+    if (allowed.includes(value)) return value;
+    throw reserved(`${what} with the value ${shorten(value)}`);
+  };
+}
+
+/** For an object that may have only these fields. `label` precedes the name of a field in a refusal. */
+export function fields(label: string, rules: Rules): Rule {
+  return (given, scope, what) => {
+    if (!isObject(given)) throw malformed(what, 'an object');
+    const entries = Object.entries(given).map(([key, value]) => {
+      if (!Object.hasOwn(rules, key)) throw reserved(`${label} ${shorten(key)}`);
+      return [key, value === null ? null : rules[key]!(value, scope, `${label} ${key}`)];
+    });
+    return Object.fromEntries(entries);
+  };
+}
+
+export function each(rule: Rule): Rule {
+  return (values, scope, what) => {
+    if (!Array.isArray(values)) throw malformed(what, 'a list');
+    return values.map((value) => rule(value, scope, what));
+  };
+}
+
+export const malformed = (what: string, expected: string): OpError =>
+  new OpError('ParameterError', `${what} is invalid: expected ${expected}`, 'wrong_input');
+
+export const projectByUuid = (state: StateView, uuid: string | undefined): Project | undefined =>
+  uuid === undefined ? undefined : state.list('projects').find((project) => project.uuid === uuid);
+
+/** The project that confines a member's job; undefined for any other job. @throws OpError if it was removed */
+export function projectOfJob({
+  state,
+  job,
+}: {
+  readonly state: StateView;
+  readonly job: number;
+}): Project | undefined {
+  const uuid = state.get('jobs', jobKey(job))?.project;
+  const project = projectByUuid(state, uuid);
+  if (uuid === undefined || project !== undefined) return project;
+  throw new OpError('OpPrereqError', 'the project of this job has been removed', 'wrong_state');
+}

@@ -1,0 +1,131 @@
+/** The settings of an instance that members may choose. None of them reaches a host or another guest. Pure. */
+
+import type { StateView } from '../../config/api.ts';
+import { isTemplateName, templateOf, usesProviders } from '../../config/disk-templates.ts';
+import {
+  cloud_init_params,
+  os_image_param,
+  os_iso_params,
+  user_data_params,
+} from '../../config/instances/os-parameters.ts';
+import type { Nic } from '../../config/model.ts';
+import { namesRates } from '../../config/networks/nic-rates.ts';
+import { clusterOf } from '../opcodes/common/lookup.ts';
+import { disk_changes, nic_changes } from '../opcodes/instance/instance-devices.ts';
+import { isObject, shorten } from '../params.ts';
+import { needOwn, ownDisk, usableImage, usableNetwork, usableSecurityGroup } from './object-rules.ts';
+import { among, fields, harmless, malformed, type Rule, type Rules, reserved } from './scope.ts';
+
+const max_timeout_s = 600;
+
+export const all = (names: readonly string[], rule: Rule = harmless): Rules =>
+  Object.fromEntries(names.map((name) => [name, rule]));
+
+/** A job shares the lock of its node while it waits, and so delays that node's maintenance. */
+export const timeout: Rule = (seconds, _scope, what) => {
+  if (Number(seconds) > max_timeout_s) throw reserved(`${what} with more than ${max_timeout_s} seconds`);
+  return seconds;
+};
+
+/** Whether placement, repair, ballooning or a backup schedule acts on this tag of an instance. */
+export function isControlTag(state: StateView, tag: string): boolean {
+  const prefixes = clusterOf(state).tags.flatMap(
+    (each) => /^htools:(?:iextags|desiredlocation):(.+)/.exec(each)?.[1] ?? [],
+  );
+  return (
+    /^(skein|ganeti|htools):/i.test(tag) ||
+    prefixes.some((prefix) => tag.startsWith(prefix)) ||
+    state.list('backup_schedules').some(({ tags }) => tags.includes(tag))
+  );
+}
+
+export const tag: Rule = (value, { state }) => {
+  if (isControlTag(state, String(value))) throw reserved(`the tag ${shorten(value)}`);
+  return value;
+};
+
+/** The other templates take a device of the host, or run a provider's scripts. */
+export const diskTemplate: Rule = (name) => {
+  if (isTemplateName(name) && (usesProviders(name) || templateOf(name).adoption === 'only'))
+    throw reserved(`the disk template ${name}`);
+  return name;
+};
+
+export const be_rules: Rules = all(['memory', 'maxmem', 'minmem', 'vcpus']);
+
+const choice = (...values: readonly string[]): Rule => among('default', '', ...values);
+
+export const hv_rules: Rules = {
+  ...all(['uefi', 'secure_boot', 'tpm', 'hyperv', 'use_localtime', 'usb_mouse', 'boot_order']),
+  machine_version: choice('pc', 'q35'),
+  // Some other types pass SCSI commands on to the host's device.
+  ...all(['disk_type', 'cdrom_disk_type'], choice('paravirtual', 'sata', 'ide', 'scsi-hd', 'scsi-cd')),
+  nic_type: choice('paravirtual', 'e1000', 'e1000e'),
+  kernel_path: choice(),
+  vnc_bind_address: choice('127.0.0.1'),
+};
+
+const imageOrNone: Rule = (name, scope, what) => {
+  const removes = name === 'default' && scope.op.OP_ID === 'OP_INSTANCE_SET_PARAMS';
+  return name === '' || removes ? name : usableImage(name, scope, what);
+};
+
+/** All other OS parameters are for scripts that run as root on a host. */
+export const os_rules: Rules = {
+  ...all(Object.values(cloud_init_params)),
+  ...all([os_image_param, ...os_iso_params], imageOrNone),
+};
+export const private_os_rules: Rules = all(user_data_params);
+
+/** Ganeti's clients send null for the fields of a new device that they do not set. */
+const withoutNulls = (device: unknown): unknown =>
+  isObject(device)
+    ? Object.fromEntries(Object.entries(device).filter(([, value]) => value !== null))
+    : device;
+
+const diskFields = fields('the disk parameter', all(['size', 'mode', 'name']));
+
+export const newDisk: Rule = (disk, scope, what) => diskFields(withoutNulls(disk), scope, what);
+
+export const diskChanges: Rule = (value, scope, what) => {
+  const changes = disk_changes.read(value);
+  if (changes === undefined) throw malformed(what, disk_changes.expected);
+  return changes.map(({ verb, which, fields: given }) => {
+    if (verb === 'attach')
+      return [verb, which, { uuid: ownDisk(given['uuid'] ?? given['name'], scope, what) }];
+    return [verb, which, (verb === 'add' ? newDisk : diskFields)(given, scope, what)];
+  });
+};
+
+const nicFields = fields('the NIC parameter', {
+  ...all(['name', 'ip']),
+  mac: among('auto', 'generate'),
+  network: usableNetwork,
+  source_check: among(true, 'true', 'yes', 'default'),
+  extra_sources: choice('none'),
+  firewall(groups, scope, what) {
+    if (!/^(none|default|)$/i.test(String(groups)))
+      for (const group of String(groups).split('+')) usableSecurityGroup(group, scope, what);
+    return groups;
+  },
+});
+
+export const newNic: Rule = (nic, scope, what) => {
+  if (isObject(nic) && !nic['network']) throw reserved('a NIC without a network');
+  return nicFields(withoutNulls(nic), scope, what);
+};
+
+const hasLimits = ({ nicparams }: Nic): boolean => namesRates(nicparams) || 'max_connections' in nicparams;
+
+export const nicChanges: Rule = (value, scope, what) => {
+  const changes = nic_changes.read(value);
+  if (changes === undefined) throw malformed(what, nic_changes.expected);
+  // A new NIC would not have the limits that an administrator has set.
+  if (changes.some(({ verb }) => verb !== 'modify') && needOwn(scope).nics.some(hasLimits))
+    throw reserved('the NIC changes add and remove on an instance that has traffic limits');
+  return changes.map(({ verb, which, fields: given }) => [
+    verb,
+    which,
+    (verb === 'add' ? newNic : nicFields)(given, scope, what),
+  ]);
+};
