@@ -23,7 +23,10 @@ export type Leading = 'elected' | 'leads' | 'hands-over';
 /** Told by the hosts what really happens, beside and before whatever agents believe. */
 export interface Watcher {
   /** Of leases and epochs. */
-  readonly leases: Pick<LeaseOracles, 'booted' | 'latestTerm' | 'granted' | 'leased' | 'started'>;
+  readonly leases: Pick<
+    LeaseOracles,
+    'booted' | 'latestTerm' | 'checkTerm' | 'granted' | 'leased' | 'started'
+  >;
   /** The virtual CPUs of an instance run on a host from now on, or no longer. */
   runs(host: string, instance: string, runs: boolean): void;
   /** A guest was paused by its host's agent, or frozen or killed by the keeper, for want of a lease. */
