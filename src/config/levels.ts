@@ -46,6 +46,7 @@ const since = {
   'the format of an alert target': 4,
   'a kept replica': 4,
   'a second ISO': 4,
+  'an exemption from a quota': 4,
   'more than 12 kB of user data or 4 kB of SSH keys': 4,
   'binary user data': 4,
   'the network settings of cloud-init': 4,

@@ -15,9 +15,16 @@ export function addList(parent: Command, wrap: Wrap): void {
   )
     .description('list instances')
     .argument('[instances...]', 'names, patterns with * and ?, or one filter (default: all)')
+    .option('--project <name>', "only the instances of this project, or with '' those of none")
     .action(
-      wrap((session, names: string[], options: ListOptions) =>
-        printList(session, 'instance', names, options),
+      wrap((session, names: string[], { project, ...options }: ListOptions & { readonly project?: string }) =>
+        printList(
+          session,
+          'instance',
+          names,
+          options,
+          project === undefined ? null : ['=', 'project', project],
+        ),
       ),
     );
 }

@@ -30,6 +30,12 @@ export const diskLabel = ({ name, uuid }: Pick<Disk, 'name' | 'uuid'>): string =
 export const detachedInTheWay = (disk: Disk): string =>
   `the detached disk ${diskLabel(disk)}; attach it to an instance, or delete it and its data: skein disk remove ${disk.uuid}`;
 
+export const detachedFrom = (instance: Instance, disk: Disk): NonNullable<Disk['detached']> => ({
+  node: isShared(disk.dev_type) ? null : instance.owner.node,
+  from: instance.uuid,
+  ...(instance.project !== undefined && { project: instance.project }),
+});
+
 /** Changes the disk alone: the instance's list is the caller's. */
 export function detachDisk(
   draft: Draft,
@@ -42,11 +48,7 @@ export function detachDisk(
   if (disk?.instance !== instance.uuid)
     refuse('invalid', `instance ${instance.name} has no disk ${uuid} to detach`);
   checkCopy(draft, instance, copy?.uuid);
-  const detached = {
-    node: isShared(disk.dev_type) ? null : instance.owner.node,
-    from: instance.uuid,
-    ...(instance.project !== undefined && { project: instance.project }),
-  };
+  const detached = detachedFrom(instance, disk);
   const { mirror: _ends, ...kept } = { ...disk, name, mode, instance: '', iv_name: '', detached };
   if (copy === undefined) draft.put('disks', uuid, touched(kept, time));
   else
@@ -94,6 +96,8 @@ type Seen = Pick<Attached, 'uuid' | 'if_serial'>;
 /** As {@link detachDisk}. */
 export function attachDisk(draft: Draft, instance: Instance, seen: Attached): void {
   const { detached, ...disk } = unusedDisk(draft, seen);
+  if (instance.project !== undefined && detached?.project !== instance.project)
+    refuse('denied', `disk ${diskLabel(disk)} does not belong to project ${instance.project}`);
   checkCopy(draft, instance, seen.copy);
   if (disk.dev_type !== detachedTemplate(instance.disk_template))
     refuse(

@@ -6,6 +6,7 @@
 import * as z from 'zod';
 import { usesDrbd } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
+import { checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { DiskMirror } from '../model.ts';
 import { command } from '../store/declare-command.ts';
@@ -23,9 +24,12 @@ export const disk_commands = {
       disk: is.id,
       /** MiB. */
       size: z.int().min(1).max(limits.disk_mib),
+      /** The volume already has this size, so no quota refuses it. */
+      measured: z.exactOptional(z.literal(true)),
     },
     apply(draft, command): void {
       const { if_epoch, size, time } = command;
+      if (command.measured) checkLevel('an exemption from a quota', draft.cluster().feature_level);
       const instance = draft.instance(command.uuid);
       const { name, owner, disks } = instance;
       if (owner.epoch !== if_epoch)

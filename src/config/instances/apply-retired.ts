@@ -4,7 +4,8 @@
  */
 
 import * as z from 'zod';
-import { isReplicated, isShared } from '../disk-templates.ts';
+import { isReplicated } from '../disk-templates.ts';
+import { detachedFrom } from '../disks/apply-detached.ts';
 import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
 import type { Instance } from '../model.ts';
@@ -77,6 +78,6 @@ export const retired_commands = {
 
 export function detachRetired(draft: Draft, instance: Instance, uuid: string, time: number): void {
   const disk = draft.get('disks', uuid)!;
-  const detached = { node: isShared(disk.dev_type) ? null : instance.owner.node, from: instance.uuid };
+  const detached = detachedFrom(instance, disk);
   draft.put('disks', uuid, touched({ ...disk, instance: '', iv_name: '', detached }, time));
 }

@@ -2,11 +2,15 @@
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
+import { opAt } from '../jobs/job-schemas.ts';
 import { command } from '../store/declare-command.ts';
 import { born, type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
+import { checkBoundaries } from './boundaries.ts';
+import { instance_project } from './instance-project.ts';
 import { needProject, parseMember } from './lookup.ts';
 import * as schemas from './project-schemas.ts';
+import { holdQuota } from './quota.ts';
 import type { Project } from './tables.ts';
 
 const { description, quota, networks, groups, backup_targets } = schemas.project.shape;
@@ -68,14 +72,16 @@ export const commands = {
       draft.delete('projects', name);
     },
   }),
-  /** Moves an instance with its disks and snapshots. Null takes it out of its project. */
-  'instance-project': command({
+  'instance-project': instance_project,
+  /** Reserves what `commands` will need of a quota, until the op commits them or ends. It is refused if they would be. */
+  'quota-hold': command({
     level: 4,
-    fields: { uuid: is.id, project: z.nullable(is.name) },
-    apply(draft, { uuid, project, time }): void {
-      const { project: _former, ...instance } = draft.instance(uuid);
-      if (project !== null) needProject(draft, project);
-      draft.put('instances', uuid, touched({ ...instance, ...(project !== null && { project }) }, time));
+    fields: { ...opAt, commands: is.innerCommands },
+    apply(draft, { job, op, commands: planned }, { applyAll }): void {
+      const trial = draft.copy();
+      applyAll(planned, trial);
+      checkBoundaries({ before: draft, after: trial });
+      holdQuota(draft, trial, { job, op });
     },
   }),
 };

@@ -1,5 +1,6 @@
-/** Finds projects, and reads the names of their members. */
+/** Finds projects and what they may use, and reads the names of their members. */
 
+import type { Node } from '../model.ts';
 import { refuse, shown } from '../store/refused.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import type { Project } from './tables.ts';
@@ -7,6 +8,34 @@ import type { Project } from './tables.ts';
 /** @throws Refused */
 export function needProject(state: Pick<TableReader, 'get'>, name: string): Project {
   return state.get('projects', name) ?? refuse('not-found', `there is no project ${shown(name)}`);
+}
+
+/** Refuses an object that is neither shared nor in this project. The refusal does not name its owner. */
+export function needUsable(
+  kind: string,
+  object: { readonly name: string; readonly project?: string } | undefined,
+  project: string | undefined,
+): void {
+  if (object?.project !== undefined && object.project !== project)
+    refuse('denied', `${kind} ${object.name} can only be used within its own project`);
+}
+
+export function allowsNode(
+  state: Pick<TableReader, 'get'>,
+  project: string | undefined,
+  node: Node,
+): boolean {
+  return state.get('projects', project ?? '')?.groups?.includes(node.group) ?? true;
+}
+
+/** @throws Refused */
+export function needAllowedNode(
+  state: Pick<TableReader, 'get'>,
+  project: string | undefined,
+  node: Node,
+): void {
+  if (!allowsNode(state, project, node))
+    refuse('denied', `node ${node.name} is outside the node groups of project ${project}`);
 }
 
 export type Member =

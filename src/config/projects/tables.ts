@@ -10,4 +10,14 @@ export const project_tables = {
   projects: table<Project>({ level: 4, limit: 1_000 }),
 };
 
-export interface Project extends Infer<typeof schemas.project>, Stamps {}
+export interface Project extends Infer<typeof schemas.project>, Stamps {
+  /** Only the holds of ops that are still running count. */
+  readonly holds?: readonly QuotaHold[];
+}
+
+/** The part of a quota that an op has reserved for a change that it will commit. */
+export interface QuotaHold {
+  readonly job: number;
+  readonly op: number;
+  readonly amount: schemas.Usage;
+}

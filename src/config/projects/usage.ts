@@ -12,6 +12,8 @@ export type UsageView = Pick<TableReader, 'get' | 'find' | 'list'>;
 export const quota_resources = ['instances', 'vcpus', 'memory', 'disk', 'addresses'] as const;
 export type QuotaResource = (typeof quota_resources)[number];
 
+export const no_usage: Usage = { instances: 0, vcpus: 0, memory: 0, disk: 0, addresses: 0 };
+
 export const isSize = (resource: string): boolean => resource === 'memory' || resource === 'disk';
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
@@ -24,8 +26,8 @@ export const imageMib = ({ file_bytes }: Pick<Image, 'file_bytes'>): number =>
   Math.ceil(file_bytes / 2 ** 20);
 
 /** A snapshot that is being removed counts as gone, because it may wait a long time for a node that is down. */
-const snapshotMib = ({ status, volumes }: Snapshot): number =>
-  status === 'removing' ? 0 : sum(volumes.map(({ size }) => size));
+const snapshotMib = ({ status, temporary, volumes }: Snapshot): number =>
+  status === 'removing' || temporary ? 0 : sum(volumes.map(({ size }) => size));
 
 export function instanceUsage(state: Pick<UsageView, 'get' | 'find'>, instance: Instance): Usage {
   const { vcpus, maxmem } = fillBeParams(state.get('cluster', cluster_key) as Cluster, instance);
@@ -45,7 +47,7 @@ export function projectUsage(state: UsageView, project: string): Usage {
   const detached = state.find('disks', `project ${project}`).map(({ size }) => size);
   const images = state.list('images').filter((image) => image.project === project);
   const disk = sum(detached) + sum(images.map(imageMib));
-  const total = { instances: 0, vcpus: 0, memory: 0, disk, addresses: 0 };
+  const total = { ...no_usage, disk };
   for (const instance of state.find('instances', `project ${project}`)) {
     const usage = instanceUsage(state, instance);
     for (const resource of quota_resources) total[resource] += usage[resource];

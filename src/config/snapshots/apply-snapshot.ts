@@ -6,7 +6,7 @@
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { checkEpoch } from '../instances/epoch.ts';
-import { levelHas } from '../levels.ts';
+import { checkLevel, levelHas } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Disk, Instance, Node, Snapshot } from '../model.ts';
 import { command } from '../store/declare-command.ts';
@@ -51,6 +51,7 @@ export const snapshot_commands = {
         );
       const copies = { [instance.owner.node]: 'partial' } as const;
       const { feature_level } = draft.cluster();
+      if (snapshot.temporary) checkLevel('an exemption from a quota', feature_level);
       const is_known = levelHas(feature_level, 'a snapshot that is known to be of one instant');
       store(draft, {
         ...snapshot,

@@ -32,6 +32,8 @@ export const newSnapshot = z.strictObject({
   description: is.text,
   /** The uuid of its instance, which may be gone while the snapshot is being removed. */
   instance: is.id,
+  /** The job that takes it also removes it, so it does not count toward a quota. */
+  temporary: z.exactOptional(z.literal(true)),
   /** `native`: the storage's own snapshots. */
   method: z.enum(['native', 'copy']),
   volumes: z.array(snapshotVolume).min(1).max(limits.disks_per_instance),

@@ -11,6 +11,7 @@
 import { type Command, checkCommand, declarations } from '../commands.ts';
 import { requireLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
+import { enforceProjects, hasSeparateParts } from '../projects/enforce.ts';
 import { downgrade } from './downgrade.ts';
 import type { Draft } from './draft.ts';
 import { refuse } from './refused.ts';
@@ -20,13 +21,27 @@ import { refuse } from './refused.ts';
  * when its turn comes. Returns the command's value.
  */
 export function applyCommand(draft: Draft, command: Command, depth = 0): unknown {
+  if (draft.count('projects') > 0 && hasSeparateParts(command))
+    return applyWith(applyCommand, draft, command, depth);
+  const before = draft.copy();
+  const value = applyPart(draft, command, depth);
+  enforceProjects({ before, after: draft }, command);
+  return value;
+}
+
+/** A part of a larger change, which is judged as a whole. */
+function applyPart(draft: Draft, command: Command, depth: number): unknown {
+  return applyWith(applyPart, draft, command, depth);
+}
+
+function applyWith(applyInner: typeof applyPart, draft: Draft, command: Command, depth: number): unknown {
   const { level, without_cluster, apply } = declarations[command.type];
   if (!without_cluster) requireLevel(command.type, level, draft.cluster().feature_level);
-  const applyAll = (commands: readonly object[]): readonly unknown[] =>
+  const applyAll = (commands: readonly object[], to: Draft = draft): readonly unknown[] =>
     commands.map((inner) => {
       if (depth + 1 >= limits.command_depth)
         refuse('invalid', `commands are nested deeper than ${limits.command_depth} levels`);
-      return applyCommand(draft, checkCommand(inner), depth + 1);
+      return applyInner(to, checkCommand(inner), depth + 1);
     });
   return apply(draft, command, { applyAll, downgrade }) ?? null;
 }

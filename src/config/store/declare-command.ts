@@ -11,8 +11,8 @@ export type CommandWith<Fields extends z.ZodRawShape, Type = string> = Immutable
 
 /** Functions that depend on all subjects, so that no subject can import them. */
 export interface ApplyContext {
-  /** Checks and applies nested commands, and returns their results. */
-  readonly applyAll: (commands: readonly object[]) => readonly unknown[];
+  /** Checks and applies nested commands, and returns their results. By default it applies them to the command's own draft. */
+  readonly applyAll: (commands: readonly object[], to?: Draft) => readonly unknown[];
   readonly downgrade: (draft: Draft, level: number) => void;
 }
 

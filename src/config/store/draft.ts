@@ -150,6 +150,17 @@ export class Draft {
     this.#write(table, key, null);
   }
 
+  /** A draft with the same content. Later writes to one do not show in the other. */
+  copy(): Draft {
+    const copy = new Draft(this.index, this.#tables);
+    for (const [table, writes] of this.#writes) copy.#writes.set(table, new Map(writes));
+    return copy;
+  }
+
+  writtenKeys(table: TableName): Iterable<string> {
+    return this.#writes.get(table)?.keys() ?? [];
+  }
+
   /** What was written, each key once. */
   *writes(): IterableIterator<DraftWrite> {
     for (const [table, writes] of this.#writes) {

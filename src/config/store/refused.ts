@@ -5,7 +5,16 @@
 
 /** Why a command changed nothing. The codes follow Ganeti's error classes where it has one. */
 export interface Refusal {
-  readonly code: 'not-found' | 'exists' | 'stale' | 'in-use' | 'invalid' | 'denied' | 'full' | 'no-cluster';
+  readonly code:
+    | 'not-found'
+    | 'exists'
+    | 'stale'
+    | 'in-use'
+    | 'invalid'
+    | 'denied'
+    | 'full'
+    | 'over-quota'
+    | 'no-cluster';
   readonly message: string;
 }
 

@@ -70,6 +70,7 @@ export function toApiError(error: unknown): ApiError {
       return { code: 'invalid', message, next: '' };
     case 'denied':
     case 'in-use':
+    case 'over-quota':
     case 'stale':
     case 'full':
     case 'busy':

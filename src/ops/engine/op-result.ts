@@ -65,6 +65,7 @@ const ecode_of_refusal: Readonly<Record<string, OpError['ecode']>> = {
   invalid: 'wrong_input',
   denied: 'wrong_state',
   full: 'temp_insufficient_resources',
+  'over-quota': 'insufficient_resources',
   'no-cluster': 'wrong_state',
 };
 

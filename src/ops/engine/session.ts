@@ -19,6 +19,7 @@ const refusal_codes: ReadonlySet<string> = new Set([
   'invalid',
   'denied',
   'full',
+  'over-quota',
   'no-cluster',
 ]);
 

@@ -2,11 +2,13 @@
  * An instance that comes from another cluster: its new disks are filled with what that one sends. Whoever moves it is told in
  * the job's log where they are taken, as by Ganeti, and tells the other cluster.
  */
+
 import type { Disk, Instance } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import type { ImportOffer } from '../../verbs/export-verbs.ts';
 import { runRenameScript } from '../instance/instance-rename.ts';
+import { isInProject } from '../project/project-limits.ts';
 
 export interface Sender {
   /** Of the instance there. */
@@ -100,7 +102,15 @@ export async function takeDisks(
     if (size <= disk.size) continue;
     await ctx.log(`disk ${at} had ${size} MiB on the source cluster, not ${disk.size} MiB`);
     await ctx.commit(`grow-${at}`, [
-      { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: 1, disk: disk.uuid, size },
+      {
+        type: 'disk-grow',
+        time: ctx.wall(),
+        uuid,
+        if_epoch: 1,
+        disk: disk.uuid,
+        size,
+        ...(isInProject(ctx, uuid) && { measured: true }),
+      },
     ]);
     for (const node of disk.mirror?.nodes ?? [primary_node])
       await ctx.step(`grow-${at}`, node, 'disk.grow', { disk: disk.uuid }, { tolerate_lost: true });

@@ -8,6 +8,7 @@ import { listOf, name, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { cluster_shared, findInstance, instanceFacts, needInstance } from '../common/lookup.ts';
+import { isInProject } from '../project/project-limits.ts';
 
 const parse = parser({ instances: optional(listOf(name, 10_000), []) });
 
@@ -77,7 +78,17 @@ async function repair(ctx: RunContext, uuid: string): Promise<readonly Change[]>
       await ctx.log(`${differs}: ${why}`, 'warning');
       continue;
     }
-    await ctx.commit(`size-${disk}`, [{ type: 'disk-grow', time: ctx.wall(), uuid, if_epoch, disk, size }]);
+    await ctx.commit(`size-${disk}`, [
+      {
+        type: 'disk-grow',
+        time: ctx.wall(),
+        uuid,
+        if_epoch,
+        disk,
+        size,
+        ...(isInProject(ctx, uuid) && { measured: true }),
+      },
+    ]);
     // A guest that runs could not be migrated to a disk of another size than it knows.
     await ctx.step(`grow-${disk}`, node, 'disk.grow', { disk }, { tolerate_lost: true });
     await ctx.log(`${differs}: recorded`);

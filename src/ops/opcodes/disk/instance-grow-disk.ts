@@ -28,6 +28,7 @@ import {
   needInstance,
   refOf,
 } from '../common/lookup.ts';
+import { holdQuotaFor } from '../project/project-limits.ts';
 import { needLastReplica } from './last-replica.ts';
 import { waitForSync } from './secondary-replica.ts';
 import { fitGrownDisk, hasWholeExtents } from './whole-volumes.ts';
@@ -74,8 +75,10 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
     const { template, spec } = facts.disks[given.disk]!;
     // The size is recorded before the volume grows, so the nodes are asked first whether it can.
     const size = await fitGrownDisk(ctx, nodes, { template, spec: { ...spec, size: plan.size } });
+    const grow = { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk, size } as const;
     // A provider can refuse, and a disk that is smaller than its recorded size would keep the guest from starting.
     if (usesProviders(facts.disk_template) && !facts.forthcoming) {
+      if (size > spec.size) await holdQuotaFor(ctx, uuid, [grow]);
       await ctx.step('extend', owner.node, 'disk.extend', {
         instance: uuid,
         disk: { template, spec: { ...spec, size } },
@@ -85,10 +88,7 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
     // Identical replicas grow alike, and stay in sync.
     if (mirror !== undefined && mirror.even === undefined && !facts.forthcoming)
       await needLastReplica(ctx, facts, owner.node);
-    if (size > spec.size)
-      await ctx.commit('grow', [
-        { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk, size },
-      ]);
+    if (size > spec.size) await ctx.commit('grow', [{ ...grow, time: ctx.wall() }]);
     ctx.pointOfNoReturn();
     for (const [at, node] of nodes.entries())
       await ctx.step(`grow-${at}`, node, 'disk.grow', { disk }, { tolerate_lost: true });

@@ -29,6 +29,7 @@ import {
 } from '../common/lookup.ts';
 import { policyOfMove } from '../move/instance-failover.ts';
 import { isReserved, moveReservation } from '../move/reservation-move.ts';
+import { checkMoveInProject } from '../project/project-limits.ts';
 import { carrySnapshots, snapshotsToCarry } from '../snapshot/snapshot-copies.ts';
 import { nodeName } from '../snapshot/snapshot-lookup.ts';
 import { lastingProblem } from './disk-problems.ts';
@@ -274,6 +275,7 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
       'wrong_state',
     );
   const to = named === null ? await pickNode(ctx, instance, holders, taken) : needUsableNode(named);
+  if (!given.skein_repair) checkMoveInProject(ctx.state, instance, to);
   needLikeSectors(ctx, replicas, to.uuid);
   const ignored = policyOfMove(ctx, facts, to, given.ignore_ipolicy || given.skein_repair);
   const warning = await secondWarning(ctx, instance, to);

@@ -15,10 +15,12 @@ import {
 import { levelHas } from '../../../config/levels.ts';
 import type { Image, Instance } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
+import { needUsable } from '../../../config/projects/lookup.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf } from '../common/lookup.ts';
+import { asOpError } from '../common/refusals.ts';
 import { isImageLocation } from '../instance/os-image.ts';
 import { checkNewerParams } from './cloud-init-params.ts';
 
@@ -34,9 +36,10 @@ export function needImage(state: StateView, name: string): Image {
   );
 }
 
-/** Refuses an image of the catalog that is missing or does not fit. Only the node can check a path or a URL. */
-export function checkDiskImage(state: StateView, image: string, disk_mib: number): void {
+/** Refuses an image of the catalog that is missing, belongs to another project or does not fit. Only the node can check a path or a URL. */
+export function checkDiskImage(state: StateView, image: string, disk_mib: number, project?: string): void {
   if (image === '' || isImageLocation(image)) return;
+  asOpError(() => needUsable('image', needImage(state, image), project));
   const needed_mib = Math.ceil(needImage(state, image).disk_bytes / bytes_per_mib);
   if (needed_mib > disk_mib)
     throw wrongInput(`image ${image} needs a disk of ${needed_mib} MiB, not ${disk_mib} MiB`);

@@ -140,6 +140,7 @@ export function asEntered(instance: Instance): Plan['instance'] {
     ...{ uuid, name, tags, primary_node, os, hypervisor, hvparams, beparams, osparams },
     ...{ admin_state, admin_state_source, disk_template, disks, nics },
     ...(osparams_private && { osparams_private }),
+    ...(instance.project && { project: instance.project }),
     ...(instance.description && { description: instance.description }),
   };
 }
@@ -170,6 +171,7 @@ function refuseOtherwise(
   same('snode', nodeName(given.snode), nodeName(disks[0]?.mirror?.nodes[1] ?? null));
   same('group_name', given.group_name && needGroup(state, given.group_name).name, group?.name);
   same('disk_template', given.disk_template, found.disk_template);
+  same('project', given.project ?? null, found.project);
   same('hypervisor', given.hypervisor, found.hypervisor);
   if (disks.length > 0)
     same('file_storage_dir', given.file_storage_dir, diskHomeOf(state, found).sub_directory);

@@ -43,6 +43,7 @@ import { carriedParams, changeOwnParams, needLevelForParams } from '../disk/own-
 import { inDiskOrder, missingStateDisks, needsStateDisk, stateDiskChanges } from '../disk/state-disks.ts';
 import { diskHomeOf } from '../disk/sub-directory.ts';
 import { fitNewDisks } from '../disk/whole-volumes.ts';
+import { nicInProject } from '../project/project-limits.ts';
 import { refuseSnapshots } from '../snapshot/snapshot-lookup.ts';
 import {
   type DiskRequest,
@@ -200,7 +201,7 @@ export function planDevices(
   };
   if (attach.length + detach.length === 0) return plan;
   const handing = { ...plan, handed: { attach, detach }, loose, sources };
-  for (const command of deviceCommands(ctx, handing)) refuseEarly(ctx, command);
+  refuseEarly(ctx, { type: 'batch', time: ctx.wall(), commands: deviceCommands(ctx, handing) });
   return handing;
 }
 
@@ -330,7 +331,7 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
   const { state, draw } = ctx;
   const drawn = new Set<string>();
   const plan = (fields: Record<string, unknown>, index: number): Nic =>
-    planNics(state, [readNic(fields, index)], drawn, draw)[0]!;
+    planNics(state, [nicInProject(state, instance.project, readNic(fields, index))], drawn, draw)[0]!;
   return changeDevices<Nic>('nic', instance.nics, max_nics, changes, {
     add(fields, index) {
       const device = plan({ ...fields }, index);

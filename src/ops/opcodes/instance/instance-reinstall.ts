@@ -90,7 +90,12 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
       const image = osImageIn({ ...instance.osparams, ...given.osparams });
       if (wanted === '' && image === '')
         throw wrongInput(`instance ${found.name} has no OS; use -o OS (os_type) or -O os-image=IMAGE`);
-      checkDiskImage(ctx.state, image, ctx.state.get('disks', instance.disks[0] ?? '')?.size ?? 0);
+      checkDiskImage(
+        ctx.state,
+        image,
+        ctx.state.get('disks', instance.disks[0] ?? '')?.size ?? 0,
+        instance.project,
+      );
       if (wanted !== had) {
         refuseBlacklisted(clusterOf(ctx.state), wanted);
         checkHvConflicts(clusterOf(ctx.state), { ...instance, os: wanted });

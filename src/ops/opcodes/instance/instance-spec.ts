@@ -287,7 +287,7 @@ function drawMac(state: StateView, prefix: string, drawn: Set<string>, random: (
   );
 }
 
-function eachFamily({ network, network6 }: Network): readonly string[] {
+export function eachFamily({ network, network6 }: Network): readonly string[] {
   return [...(network === null ? [] : ['pool4']), ...(network6 === null ? [] : ['pool6'])];
 }
 

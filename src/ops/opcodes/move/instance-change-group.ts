@@ -26,6 +26,7 @@ import {
   needNode,
   refOf,
 } from '../common/lookup.ts';
+import { nodesOutsideProject } from '../project/project-limits.ts';
 import { firstAble, type Needs, needsOn, type PassedOver, problemsOn, type Target } from './target-check.ts';
 
 const parse = parser({
@@ -108,7 +109,10 @@ export async function planChangeOfGroup(
       'wrong_state',
     );
   const groups = targetGroups(ctx, own, given.target_groups);
-  const [target, second] = await chooseNodes(ctx, instance, groups, mirrored ? 2 : 1, passed);
+  const [target, second] = await chooseNodes(ctx, instance, groups, mirrored ? 2 : 1, [
+    ...nodesOutsideProject(state, instance.project),
+    ...passed,
+  ]);
   const how = given.force_failover ? 'restarts' : howItMoves(clusterOf(state), instance);
   const { check, disks } = needsOn(state, instance.uuid, target.uuid, Number.POSITIVE_INFINITY);
   const is_shared = !mirrored && !isLocal(instance.disk_template);

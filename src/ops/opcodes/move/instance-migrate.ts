@@ -47,6 +47,7 @@ import {
 import { neverCopied } from '../disk/secondary-replica.ts';
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
 import { startGuest } from '../instance/instance-steps.ts';
+import { checkMoveInProject } from '../project/project-limits.ts';
 import { fetchMemory } from './fetch-memory.ts';
 import { instanceFailover, policyOfMove } from './instance-failover.ts';
 import { awaitOldCopies, dropOldCopies, needMovableSnapshots, sendSnapshots } from './local-snapshots.ts';
@@ -258,6 +259,7 @@ async function planMigration(
   const { node: target, warning } = with_disks
     ? await pickTargetWithDisks(ctx, instance, given.target, passed)
     : await pickTarget(ctx, instance, given.target, false, passed);
+  checkMoveInProject(ctx.state, instance, target);
   const hvparams = fillHvParams(cluster, instance);
   return {
     facts,

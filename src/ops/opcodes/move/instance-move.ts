@@ -28,6 +28,7 @@ import {
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
 import { startGuest, stopGuest } from '../instance/instance-steps.ts';
 import { awaitDown } from '../instance/need-down.ts';
+import { checkMoveInProject } from '../project/project-limits.ts';
 import { policyOfMove } from './instance-failover.ts';
 import {
   awaitOldCopies,
@@ -132,6 +133,7 @@ async function makePlan(ctx: RunContext, given: MoveParams): Promise<Plan> {
   needMovableSnapshots(ctx.state, facts);
   const instance = needInstance(ctx.state, facts.uuid);
   const { node: target, warning } = await pickTargetWithDisks(ctx, instance, given.target);
+  checkMoveInProject(ctx.state, instance, target);
   return {
     facts,
     target: { uuid: target.uuid, name: target.name, boot: target.boot },

@@ -2,6 +2,7 @@
  * Gives a forthcoming instance other nodes. No host has anything of it, so it is entered anew, in one entry and under epoch 1
  * again, which its making counts on.
  */
+
 import type { Instance } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
@@ -15,6 +16,7 @@ import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy
 import { clusterOf, findInstance, groupOfNode, needInstance, needNode } from '../common/lookup.ts';
 import { planNewDisks } from '../disk/new-disks.ts';
 import { asEntered, refuseRecovered } from '../instance/instance-commit.ts';
+import { checkMoveInProject } from '../project/project-limits.ts';
 
 interface Move {
   readonly instance: string;
@@ -73,6 +75,7 @@ async function makePlan(ctx: RunContext, given: Move, role: Role) {
   refuseRecovered(found);
   const nodes = await nodesFor(ctx, found, given, role);
   const to = needUsableNode(needNode(state, nodes[role]!));
+  checkMoveInProject(state, found, to);
   const disks = planNewDisks(ctx, found, found.disk_template, nodes.primary, nodes.second);
   await admitReservation(ctx, found, disks, nodes.primary);
   const cluster = clusterOf(state);

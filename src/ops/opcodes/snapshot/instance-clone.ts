@@ -36,6 +36,7 @@ import type { FillTarget } from '../instance/create/data-source.ts';
 import { createInstance, instanceCreate } from '../instance/create/instance-create.ts';
 import { runRenameScript } from '../instance/instance-rename.ts';
 import type { DiskRequest, NicRequest } from '../instance/instance-spec.ts';
+import { isInProject } from '../project/project-limits.ts';
 import { needReadableDisks, takeSnapshot } from './snapshot-create.ts';
 import { findSource, needReadySnapshot, warnIfDamaged } from './snapshot-lookup.ts';
 import { removeSnapshots } from './snapshot-remove.ts';
@@ -92,6 +93,7 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
   const create = recordedSettings({
     ...given.create,
     ...{ hypervisor, hvparams, beparams, osparams, osparams_private, tags, disk_template },
+    project: instance.project ?? null,
     skein_description: instance.description ?? null,
     os_type: os === '' ? null : os,
     file_storage_dir: diskHomeOf(state, instance).sub_directory,
@@ -127,6 +129,7 @@ async function copyDisks(ctx: RunContext, source: Source, plan: FillTarget, free
   const request = {
     name: `clone-job-${ctx.job}`,
     description: `temporary, for the clone ${plan.instance.name}`,
+    temporary: isInProject(ctx, facts.uuid),
     freeze,
   };
   const { uuid } = await takeSnapshot(ctx, facts, request, false);

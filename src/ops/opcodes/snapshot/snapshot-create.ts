@@ -34,6 +34,8 @@ export interface SnapshotRequest {
   readonly name: string | null;
   readonly description: string;
   readonly freeze: boolean;
+  /** It does not count toward a quota. */
+  readonly temporary?: boolean;
 }
 
 /** @throws OpError unless the instance's disks can be read now */
@@ -69,6 +71,7 @@ function planSnapshot(ctx: RunContext, facts: InstanceFacts, request: SnapshotRe
     uuid: ctx.draw.uuid(),
     name: request.name ?? defaultSnapshotName(ctx.wall(), taken),
     description: request.description,
+    ...(request.temporary && { temporary: true as const }),
     instance: facts.uuid,
     volumes: disks.map((disk, index) => planSnapshotVolume(disk, index, ctx.draw.uuid())),
   };

@@ -56,12 +56,12 @@ export async function planAndCheck(
         const nics = withEarlyAddresses(ctx, made.instance.uuid, made.instance.nics);
         const image = isNewSystem(source) ? imageFor(made) : '';
         checkMedia(ctx.state, made.instance);
-        checkDiskImage(ctx.state, image, made.disks[0]?.size ?? 0);
+        checkDiskImage(ctx.state, image, made.disks[0]?.size ?? 0, made.instance.project);
         if (source.kind === 'images' && image !== '' && source.disk_images[0])
           throw wrongInput(`skein_disk_images cannot be combined with the os-image of the reservation`);
         if (source.kind === 'images')
           for (const [at, name] of source.disk_images.entries())
-            checkDiskImage(ctx.state, name, made.disks[at]?.size ?? 0);
+            checkDiskImage(ctx.state, name, made.disks[at]?.size ?? 0, made.instance.project);
         const unused = unusedSettings(ctx.state, given, made);
         return { ...made, instance: { ...made.instance, nics }, image, ...(unused.length > 0 && { unused }) };
       })

@@ -23,6 +23,7 @@ import { clusterOf, findInstance, groupOfNode, needNetwork, refuseBlacklisted } 
 import { checkCpuMask, checkHvConflicts, checkHvParams } from '../../common/param-check.ts';
 import { inDiskOrder, missingStateDisks, withFirmwareDefaults } from '../../disk/state-disks.ts';
 import type { PassedOver } from '../../move/target-check.ts';
+import { nicInProject, nodesOutsideProject } from '../../project/project-limits.ts';
 import { withCommunication } from '../communication.ts';
 import { planDisks, planNics } from '../instance-spec.ts';
 import { checkFilters, checkNics } from '../nic-check.ts';
@@ -56,9 +57,10 @@ export interface Plan {
 /** Checks the request against the cluster and chooses the nodes. Call it inside `learn`. */
 export async function makePlan(ctx: RunContext, asked: CreateParams, passed: PassedOver = []): Promise<Plan> {
   const { state } = ctx;
-  const given = asked.instance_communication
-    ? { ...asked, nics: withCommunication(state, asked.name, asked.nics) }
-    : asked;
+  const all_nics = asked.instance_communication
+    ? withCommunication(state, asked.name, asked.nics)
+    : asked.nics;
+  const given = { ...asked, nics: all_nics.map((nic) => nicInProject(state, asked.project, nic)) };
   const cluster = clusterOf(state);
   if (findInstance(state, given.name))
     throw new OpError('OpPrereqError', `instance ${given.name} already exists`, 'already_exists');
@@ -125,14 +127,10 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   const { node, second, warning } =
     given.pnode !== null
       ? await pickNamed(ctx, wanted, given.pnode, given.snode)
-      : await pickNode(
-          ctx,
-          wanted,
-          group?.uuid ?? null,
-          given.ignore_ipolicy ? null : subject,
-          locked,
-          passed,
-        );
+      : await pickNode(ctx, wanted, group?.uuid ?? null, given.ignore_ipolicy ? null : subject, locked, [
+          ...nodesOutsideProject(state, given.project),
+          ...passed,
+        ]);
   checkExclusive(ctx, node.uuid, wanted.instance);
   const violations = violationsIn(cluster, groupOfNode(state, node.uuid), subject);
   const ignored = obeyPolicy(given.name, violations, given.ignore_ipolicy);

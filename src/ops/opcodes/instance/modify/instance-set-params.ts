@@ -61,6 +61,7 @@ import { withNetworkDefault } from '../../image/cloud-init-params.ts';
 import { changeWarnings } from '../../image/cloud-init-warnings.ts';
 import { checkMedia } from '../../image/image-use.ts';
 import { changePrimary } from '../../move/new-primary.ts';
+import { holdQuotaFor } from '../../project/project-limits.ts';
 import { communicationChanges } from '../communication.ts';
 import {
   clearDevices,
@@ -329,6 +330,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     ctx.foretell({ changed: { beparams: plan.changes.beparams, nics: devices?.nics ?? undefined } });
     const asks = Object.keys(start.hvparams).length + start.nics.length > 0 || start.os !== '';
     if (asks) await checkStart(ctx, start);
+    if (devices !== null || plan.memory) await holdQuotaFor(ctx, plan.uuid, setCommands(ctx, plan, devices));
     if (devices !== null) await prepareDevices(ctx, devices);
     // The balloon can only give the guest memory that is plugged in.
     const balloon_last = plan.resize?.args.memory !== undefined;
@@ -338,15 +340,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     if (plan.trunk) await ctx.log(plan.trunk, 'warning');
     const open_screen = openScreenWarning(start.hvparams, given.hvparams);
     if (open_screen) await ctx.log(open_screen, 'warning');
-    const { uuid, changes } = plan;
-    // A guest that has let go of something may have been given up meanwhile, and started elsewhere with all of it.
-    const if_epoch = devices?.when === 'now' ? devices.facts.owner.epoch : null;
-    await ctx.commit('set', [
-      ...(Object.keys(changes).length === 0 && if_epoch === null
-        ? []
-        : [{ type: 'instance-set', time: ctx.wall(), uuid, if_epoch, changes } as const]),
-      ...(devices === null ? [] : deviceCommands(ctx, devices)),
-    ]);
+    await ctx.commit('set', setCommands(ctx, plan, devices));
     ctx.pointOfNoReturn();
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     for (const warning of plan.cloud_init ?? []) await ctx.log(warning, 'warning');
@@ -379,6 +373,21 @@ export const instanceSetParams: Opcode<SetParams> = {
     ];
   },
 };
+
+function setCommands(
+  ctx: RunContext,
+  { uuid, changes }: { readonly uuid: string; readonly changes: Changes },
+  devices: DevicePlan | null,
+): readonly Command[] {
+  // A guest that has let go of something may have been given up meanwhile, and started elsewhere with all of it.
+  const if_epoch = devices?.when === 'now' ? devices.facts.owner.epoch : null;
+  return [
+    ...(Object.keys(changes).length === 0 && if_epoch === null
+      ? []
+      : [{ type: 'instance-set', time: ctx.wall(), uuid, if_epoch, changes } as const]),
+    ...(devices === null ? [] : deviceCommands(ctx, devices)),
+  ];
+}
 
 /** `instance_communication` is one more change of NICs. */
 async function withNicChanges(ctx: RunContext, asked: SetParams): Promise<SetParams> {

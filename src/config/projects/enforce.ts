@@ -1,0 +1,30 @@
+/** The one place where the rules of projects are enforced: after a command has been applied to its draft. */
+
+import type { Command } from '../commands.ts';
+import { checkBoundaries } from './boundaries.ts';
+import type { Transition } from './changes.ts';
+import { checkQuotas } from './quota.ts';
+import { dropRemovedReferences } from './references.ts';
+
+/** It records disks that are converted, repaired or measured. Storage may have rounded their sizes up. */
+function isExempt(command: Command): boolean {
+  if (command.type === 'batch' || command.type === 'step-end') return command.commands.some(isExempt);
+  return command.type === 'instance-disks' || (command.type === 'disk-grow' && command.measured === true);
+}
+
+/** @throws Refused */
+export function enforceProjects(change: Transition, command: Command): void {
+  const has_projects = change.after.count('projects') > 0;
+  if (has_projects) dropRemovedReferences(change, command.time);
+  const step = command.type === 'step-end' ? command : null;
+  if (step?.status === 'undone') return;
+  checkBoundaries(change);
+  if (has_projects && !isExempt(command)) checkQuotas(change, step);
+}
+
+/** Steps of different jobs may share a batch. Each is judged alone, so that none gets another's hold or exemption. */
+export function hasSeparateParts(command: Command): boolean {
+  return (
+    command.type === 'batch' && command.commands.some(({ type }) => type === 'step-end' || type === 'batch')
+  );
+}

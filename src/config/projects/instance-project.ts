@@ -1,0 +1,47 @@
+/** Moves an instance between projects. Its disks and snapshots follow it, and enforce.ts checks that it fits. */
+
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import { checkNicFilters } from '../firewall/check-filters.ts';
+import { nicFilter } from '../firewall/nic-filter.ts';
+import { networkOfNic } from '../firewall/policy.ts';
+import type { Instance } from '../model.ts';
+import { command } from '../store/declare-command.ts';
+import { type Draft, touched } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+import { withSourceCheck } from './boundaries.ts';
+
+/** Null takes the instance out of its project. Its NICs then keep their source checks. */
+export const instance_project = command({
+  level: 4,
+  fields: { uuid: is.id, project: z.nullable(is.name) },
+  apply(draft, { uuid, project, time }): void {
+    const { project: former = null, ...instance } = draft.instance(uuid);
+    if (project === former) return;
+    if (instance.retired !== undefined)
+      refuse(
+        'in-use',
+        `instance ${instance.name} still uses disks or NICs that were changed; restart it first: skein instance reboot ${instance.name}`,
+      );
+    draft.put(
+      'instances',
+      uuid,
+      touched(project === null ? instance : joined(draft, instance, project), time),
+    );
+  },
+});
+
+function joined(draft: Draft, instance: Instance, project: string): Instance {
+  for (const [index, nic] of instance.nics.entries()) {
+    const network = networkOfNic(draft, nic);
+    const gains_check = !('source_check' in nic.nicparams) && !nicFilter(nic, network).source_check;
+    if (network !== undefined && gains_check && nic.ip === null)
+      refuse(
+        'invalid',
+        `NIC ${index} of instance ${instance.name} has no address, so the source check of a project would block its traffic; set its ip or its source_check first`,
+      );
+  }
+  const after = { ...instance, project, nics: instance.nics.map(withSourceCheck) };
+  checkNicFilters(draft, after);
+  return after;
+}

@@ -1,0 +1,72 @@
+/** What the opcodes on instances do differently for an instance of a project. */
+
+import type { StateView } from '../../../config/api.ts';
+import type { Command } from '../../../config/commands.ts';
+import { withoutTraffic } from '../../../config/firewall/filter-params.ts';
+import type { Instance, Node } from '../../../config/model.ts';
+import { withSourceCheck } from '../../../config/projects/boundaries.ts';
+import { allowsNode, needAllowedNode, needProject } from '../../../config/projects/lookup.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { wrongInput } from '../../params.ts';
+import { needNetwork, needNode } from '../common/lookup.ts';
+import { asOpError } from '../common/refusals.ts';
+import { eachFamily, type NicRequest } from '../instance/instance-spec.ts';
+
+/** It need not be recorded, because it cannot change while the job has the instance's lock. */
+export const isInProject = ({ state }: RunContext, instance_uuid: string): boolean =>
+  state.get('instances', instance_uuid)?.project !== undefined;
+
+/** For a job that works before it commits: reserves the quota for these commands now, so that no other job can take it. */
+export async function holdQuotaFor(
+  ctx: RunContext,
+  instance_uuid: string,
+  commands: readonly Command[],
+): Promise<void> {
+  if (!isInProject(ctx, instance_uuid)) return;
+  // A replay compares nested commands with their times.
+  const timeless = commands.map((command) => ({ ...command, time: 0 }));
+  await ctx.commit('hold-quota', [
+    { type: 'quota-hold', time: ctx.wall(), job: ctx.job, op: ctx.op, commands: timeless },
+  ]);
+}
+
+/** Gives a NIC a source check and the addresses that this needs. One that names no connection gets the project's first network. */
+export function nicInProject(
+  state: StateView,
+  name: string | null | undefined,
+  request: NicRequest,
+): NicRequest {
+  if (!name) return request;
+  const project = asOpError(() => needProject(state, name));
+  const network = request.network ?? project.networks[0];
+  if (network === undefined)
+    throw wrongInput(`project ${name} has no network, so its instances cannot have NICs`);
+  if (Object.keys(withoutTraffic(request.nicparams)).length > 0)
+    throw wrongInput(
+      `a NIC in project ${name} cannot set mode, link or vlan; choose a network of the project`,
+    );
+  const from_pool = request.default_ips ?? (request.network === null && request.ips.length === 0);
+  return withSourceCheck({
+    ...request,
+    network,
+    ips: from_pool ? eachFamily(needNetwork(state, network)) : request.ips,
+  });
+}
+
+/** The nodes that placement must leave out, each with the reason. */
+export function nodesOutsideProject(
+  state: StateView,
+  project: string | null | undefined,
+): readonly (readonly [string, string])[] {
+  if (!project) return [];
+  return state
+    .list('nodes')
+    .filter((node) => !allowsNode(state, project, node))
+    .map(({ uuid }) => [uuid, `is outside the node groups of project ${project}`]);
+}
+
+/** An instance may always move within its present group, so that its node can be evacuated. @throws OpError */
+export function checkMoveInProject(state: StateView, instance: Instance, target: Node): void {
+  if (target.group !== needNode(state, instance.owner.node).group)
+    asOpError(() => needAllowedNode(state, instance.project, target));
+}
