@@ -19,13 +19,14 @@ interface GroupOptions extends SubmitOptions {
   readonly removeAllow?: readonly string[];
   readonly removeDrop?: readonly string[];
   readonly description?: string;
+  readonly project?: string;
 }
 
 const onlyGiven = (params: object): object =>
   Object.fromEntries(Object.entries(params).filter(([, value]) => value !== undefined));
 
-function addOp(firewall_name: string, { allow, drop, description }: GroupOptions): OpInput {
-  return { OP_ID: 'OP_FIREWALL_ADD', firewall_name, ...onlyGiven({ allow, drop, description }) };
+function addOp(firewall_name: string, { allow, drop, description, project }: GroupOptions): OpInput {
+  return { OP_ID: 'OP_FIREWALL_ADD', firewall_name, ...onlyGiven({ allow, drop, description, project }) };
 }
 
 function modifyOp(firewall_name: string, options: GroupOptions): OpInput {
@@ -78,7 +79,7 @@ function addRuleOptions(command: Command): Command {
 function registerChanges(firewall: Command, wrap: Wrap): void {
   addRuleOptions(
     addExamples(
-      firewall.command('add').alias('create'),
+      firewall.command('add').alias('create').option('--project <name>', 'the project that will own it'),
       "skein firewall add web --allow 'in tcp 80,443' --allow 'in icmp'",
     ),
   )

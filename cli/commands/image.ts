@@ -17,6 +17,7 @@ interface AddOptions {
   readonly checksum?: string;
   readonly node?: string;
   readonly copies?: string;
+  readonly project?: string;
 }
 
 /** @param given a checksum, or the path of a file of checksums */
@@ -42,7 +43,7 @@ export async function imageAddOp(
   given: string,
   options: AddOptions,
 ): Promise<OpInput> {
-  const { checksum, copies } = options;
+  const { checksum, copies, project } = options;
   if (copies !== undefined && !/^\d+$/.test(copies))
     throw usageError(`--copies: invalid number "${copies}"`, '--copies 3');
   const is_url = /^[a-z]+:\/\//i.test(given);
@@ -54,6 +55,7 @@ export async function imageAddOp(
     node_name,
     ...(checksum !== undefined && { checksum: readChecksum(checksum, given, session.terminal.cwd) }),
     ...(copies !== undefined && { copies: Number(copies) }),
+    ...(project !== undefined && { project }),
   };
 }
 
@@ -72,6 +74,7 @@ export const register: Register = (program, wrap) => {
     .option('--checksum <checksum>', 'the published checksum, or a file such as SHA256SUMS')
     .option('-n, --node <node>', 'node that downloads the URL or has the file (default: this one)')
     .option('--copies <count>', 'number of nodes that store it from the start (default: 2)')
+    .option('--project <name>', 'the project that will own it (default: all projects may use it)')
     .action(
       wrap(async (session, name: string, source: string, options: AddOptions & SubmitOptions) =>
         submitJobs(session, [[await imageAddOp(session, name, source, options)]], options),

@@ -143,7 +143,12 @@ async function restore(
   session: Session,
   name: string,
   wanted: string | undefined,
-  options: CopyOptions & { readonly as?: string; readonly nics: boolean; readonly ignoreIpolicy?: boolean },
+  options: CopyOptions & {
+    readonly as?: string;
+    readonly project?: string;
+    readonly nics: boolean;
+    readonly ignoreIpolicy?: boolean;
+  },
 ): Promise<ExitStatus> {
   const backup = await findBackup(session, name, wanted, options);
   const { instance, id, time, other_instance } = backup;
@@ -165,6 +170,7 @@ async function restore(
   await confirm(session.terminal, loss, options.force === true || new_name !== undefined);
   const more = defined({
     new_name,
+    project: options.project,
     no_nics: options.nics ? undefined : true,
     ignore_ipolicy: options.ignoreIpolicy,
   });
@@ -255,6 +261,7 @@ export function addJobCommands(backup: Command, wrap: Wrap): void {
   )
     .description('restore a backup over the disks of its stopped instance, or as a new instance')
     .option('--as <new-name>', 'create a new, stopped instance with this name')
+    .option('--project <name>', `the project of the new instance, or '' for none (default: the original's)`)
     .option('--no-nics', 'give the new instance no NICs')
     .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
     .option('-f, --force', 'do not ask for confirmation')

@@ -18,7 +18,14 @@ const group_fields = { description: is.text, allow: rules, drop: rules };
 export const commands = {
   'security-group-add': command({
     level: 4,
-    fields: { group: z.strictObject({ uuid: is.id, name: is.checked(checkGroupName), ...group_fields }) },
+    fields: {
+      group: z.strictObject({
+        uuid: is.id,
+        name: is.checked(checkGroupName),
+        project: z.exactOptional(is.name),
+        ...group_fields,
+      }),
+    },
     apply(draft, { group, time }): void {
       if (draft.get('security_groups', group.name) !== undefined)
         refuse('exists', `security group ${group.name} already exists`);

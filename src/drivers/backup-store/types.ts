@@ -11,6 +11,8 @@ export interface BackupEntry {
   readonly instance_uuid: string;
   /** The uuid that the instance had first, if it had been re-created from a backup. */
   readonly original_uuid?: string;
+  /** The UUID of the project that the instance belonged to. */
+  readonly project?: string;
   readonly time: number;
   readonly kind: 'full' | 'incremental';
   /** Of its own files, without those that it builds on. */

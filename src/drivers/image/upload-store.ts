@@ -11,6 +11,8 @@ export interface Upload {
   readonly id: string;
   /** The name that the image is to get. */
   readonly name: string;
+  /** The project that is to own the image. */
+  readonly project_uuid?: string;
   readonly size_bytes: number;
   readonly checksum: string | null;
   /** Any text by which the client recognizes its file. */
@@ -31,6 +33,7 @@ export class UploadError extends Error {
 
 const piece_bytes = 1 << 20;
 const max_uploads = 8;
+const max_project_uploads = 2;
 /** After this many bytes, the file is synced and the free space is checked again. */
 const checkpoint_bytes = 32 << 20;
 const gib = 2 ** 30;
@@ -94,6 +97,15 @@ export class UploadStore {
     return this.#turns.take('', async () => {
       await this.#files.mkdir(this.#dir, { recursive: true, mode: 0o700 });
       const others = await this.list();
+      const { project_uuid } = upload;
+      if (
+        project_uuid &&
+        others.filter((each) => each.project_uuid === project_uuid).length >= max_project_uploads
+      )
+        throw new UploadError(
+          'conflict',
+          `the project already has ${max_project_uploads} uploads on this node; finish or cancel one`,
+        );
       if (others.length >= max_uploads)
         throw new UploadError(
           'conflict',

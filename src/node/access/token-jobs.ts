@@ -3,6 +3,7 @@
 import { token_source, user_source } from '../../config/jobs/reason-trail.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Job, OpInput } from '../../config/model.ts';
+import type { Role } from '../../config/projects/project-schemas.ts';
 import { projectByUuid } from '../../ops/members/scope.ts';
 import { HttpError } from '../api/http-error.ts';
 import { type Bearer, hasRole, needAll } from './bearer.ts';
@@ -22,10 +23,15 @@ const sourceOf = ({ is_user }: Bearer) => (is_user ? user_source : token_source)
 export const isOwn = (who: Bearer, reason: Job['reason']) =>
   reason.some(([from, text]) => from === sourceOf(who) && text === markOf(who));
 
+const findJob = ({ state }: Bearer, id: number): Job | undefined =>
+  id > 0 ? state.get('jobs', jobKey(id)) : undefined;
+
+export const hasJobRole = (who: Bearer, id: number, role: Role): boolean =>
+  who.roles !== undefined && hasRole(who, projectByUuid(who.state, findJob(who, id)?.project)?.name, role);
+
 export function needJob(who: Bearer, verb: 'read' | 'cancel', id: number): void {
-  const job = id > 0 ? who.state.get('jobs', jobKey(id)) : undefined;
-  const project = projectByUuid(who.state, job?.project);
-  if (hasRole(who, project?.name, verb === 'read' ? 'viewer' : 'operator')) return;
+  if (hasJobRole(who, id, verb === 'read' ? 'viewer' : 'operator')) return;
+  const job = findJob(who, id);
   if (!job || !isOwn(who, job.reason)) needAll(who, 'job', verb, `job ${id}`);
 }
 

@@ -69,13 +69,14 @@ function entryOf(
     } as const;
     return { ...known, ...unknown, time: timeOfId(id), problem: `its manifest is not valid (${manifest})` };
   }
-  const { instance_uuid, original_uuid, time, full_reason, consistency } = manifest;
+  const { instance_uuid, original_uuid, project, time, full_reason, consistency } = manifest;
   const kind = full_reason === null ? 'incremental' : 'full';
   const problem = chainProblem(files, manifest);
   return {
     ...known,
     instance_uuid,
     ...(original_uuid && { original_uuid }),
+    ...(project && { project }),
     time,
     kind,
     size_bytes: ownBytes(manifest),
@@ -91,6 +92,10 @@ export function entriesOf(catalog: Catalog): readonly BackupEntry[] {
     .map(([id, manifest]) => entryOf(catalog, id, manifest))
     .sort((a, b) => a.time - b.time || a.id.localeCompare(b.id));
 }
+
+/** @param project a UUID; undefined for the backups of any project and of none */
+export const entriesOfProject = (catalog: Catalog, project: string | undefined): readonly BackupEntry[] =>
+  entriesOf(catalog).filter((entry) => project === undefined || entry.project === project);
 
 const idsOf = ({ chains }: Manifest): readonly string[] => chains.flat().map(({ name }) => idOfFile(name)!);
 
@@ -140,8 +145,8 @@ export function garbageOf({ files, manifests }: Catalog, before_s: number): read
  * @param id null: the newest that `owner` has
  * @throws Error unless the backup exists, is not another instance's, and has all of its files
  */
-export function needBackup(catalog: Catalog, id: string | null, owner?: string): Manifest {
-  const matching = entriesOf(catalog).filter((each) => id === null || each.id === id);
+export function needBackup(catalog: Catalog, id: string | null, owner?: string, project?: string): Manifest {
+  const matching = entriesOfProject(catalog, project).filter((each) => id === null || each.id === id);
   const entry = matching.findLast((each) => !isOfAnother(each, owner));
   if (entry === undefined && matching.length > 0)
     throw new Error(otherInstanceRefusal(matching.at(-1)!.id, catalog.folder));

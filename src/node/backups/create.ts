@@ -83,6 +83,7 @@ function capture(
       throw new Error(`instance ${instance.name} was restarted with other disks; repeat the backup`);
     const pending_disks = configured.disks.filter((uuid) => !instance.disks.includes(uuid));
     const full_reason = typeof base === 'string' ? base : captured.untracked;
+    const project = instance.project && world.state.get('projects', instance.project)?.uuid;
     return {
       format: 'skein-backup-1',
       id,
@@ -92,6 +93,7 @@ function capture(
       cluster_uuid: world.state.get('cluster', cluster_key)!.uuid,
       instance_uuid: instance.uuid,
       ...(instance.original_uuid && { original_uuid: instance.original_uuid }),
+      ...(project && { project }),
       ...(pending_disks.length > 0 && { pending_disks }),
       inherited_params: inheritedParams(world, instance),
       instance: backupOf(world.state, instance, time),

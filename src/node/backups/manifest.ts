@@ -93,6 +93,8 @@ const manifest = z
     cluster_uuid: is.id,
     instance_uuid: is.id,
     original_uuid: z.exactOptional(is.id),
+    /** The UUID of the instance's project. Earlier releases ignore it. */
+    project: z.exactOptional(is.id),
     /** StoredBackup describes these two. */
     pending_disks: z.exactOptional(z.array(is.id).max(64)),
     inherited_params: z.exactOptional(z.array(z.array(is.name).max(64)).max(64)),

@@ -8,14 +8,17 @@ import type { Instance } from '../../config/model.ts';
 import { checkInstanceName } from '../../config/validate.ts';
 import type { BackupEntry, BackupStore } from '../../drivers/backup-store/types.ts';
 import { findNamedInstance } from '../../ops/engine/full-names.ts';
+import { findVisibleInstance } from '../../ops/members/object-rules.ts';
+import { projectByUuid } from '../../ops/members/scope.ts';
 import { findInstance } from '../../ops/opcodes/common/lookup.ts';
-import { mayAll, needAll, pinned } from '../access/bearer.ts';
+import { type Bearer, mayAll, mayRead, needAll, pinned } from '../access/bearer.ts';
 import { ApiFailure } from '../api/api-server.ts';
 import { clusterMethod } from '../api/method.ts';
 import { readState } from '../api/read-state.ts';
 import type { Member } from '../member-types.ts';
 import { entriesOf, readCatalog } from './catalog.ts';
 import { needMounted } from './marker.ts';
+import { hiddenLocation, type ListingScope, listingScope } from './member-listing.ts';
 import { openStore, type StoreWorld } from './stores.ts';
 
 /** Somebody is waiting for a listing, so a dead target gets less time than during a backup. */
@@ -44,7 +47,9 @@ export async function listTarget(
   return entries;
 }
 
-interface ListedBackup extends Omit<BackupEntry, 'original_uuid'> {
+interface ListedBackup extends Omit<BackupEntry, 'original_uuid' | 'project'> {
+  /** The name of its project, if that still exists. */
+  readonly project: string | null;
   readonly target: string;
   /** It does not belong to the instance that has this name now. */
   readonly other_instance: boolean;
@@ -63,12 +68,25 @@ function listed(
   entry: BackupEntry,
   asked: Instance | undefined,
   lists_all: boolean,
+  scope: ListingScope,
 ): ListedBackup[] {
+  if (!scope.showsBackup(target, entry)) return [];
+  const visible = (instance?: Instance): Instance | undefined =>
+    instance && scope.showsInstance(instance) ? instance : undefined;
+  const project = projectByUuid(state, entry.project)?.name ?? null;
   const { original_uuid: _original, ...shown } = entry;
-  const namesake = findInstance(state, entry.instance);
-  const owner = ownerOf(entry) === '' ? namesake : findByIdentity(state, ownerOf(entry));
+  const namesake = visible(findInstance(state, entry.instance));
+  const owner = ownerOf(entry) === '' ? namesake : visible(findByIdentity(state, ownerOf(entry)));
   const removed = owner === undefined;
-  const own = { ...shown, target, removed, other_instance: false, renamed_to: null, former_name: null };
+  const own = {
+    ...shown,
+    project,
+    target,
+    removed,
+    other_instance: false,
+    renamed_to: null,
+    former_name: null,
+  };
   if (asked !== undefined && asked.name !== entry.instance)
     return ownerOf(entry) === identityOf(asked)
       ? [{ ...own, instance: asked.name, former_name: entry.instance }]
@@ -93,6 +111,11 @@ export function worldOf({ state, drivers, node_uuid, unseal, mesh }: Member): St
   return { state, drivers, node_uuid, unseal, ask };
 }
 
+function hasRightToList(who: Bearer, instance: string | undefined): boolean {
+  const found = instance === undefined ? undefined : findNamedInstance(who.state, instance);
+  return mayAll(who, 'instance', 'read') || (found !== undefined && mayRead(who, 'instance')(found.name));
+}
+
 export const backup_methods = {
   /** Lists backups by instance, oldest first. With `targets_only`, no target is read. */
   'backup.list': clusterMethod({
@@ -102,26 +125,31 @@ export const backup_methods = {
       targets_only: z.boolean().optional(),
       /** Leaves out the backups that have `other_instance`. */
       own_only: z.boolean().optional(),
+      /** Shows only what the members of these projects may see. */
+      projects: z.array(z.string()).optional(),
       stale: z.boolean().optional(),
     }),
     access: (who, params, pass) => {
+      if (who.roles?.size && !hasRightToList(who, params.instance))
+        return pass({ ...params, projects: [...who.roles.keys()] });
       const own_only = !mayAll(who, 'cluster', 'modify');
       if (params.instance !== undefined)
         return pass({ instance: pinned(who, 'instance', 'read', params.instance), own_only });
       needAll(who, 'instance', 'read', 'the backups of all instances');
       return pass({ ...params, own_only });
     },
-    async run(member, { instance, target: wanted, targets_only, own_only, stale = false }) {
+    async run(member, { instance, target: wanted, targets_only, own_only, projects, stale = false }) {
       const { state } = member;
       await readState(member, stale);
-      const asked = instance === undefined ? undefined : findNamedInstance(state, instance);
+      const scope = listingScope(state, projects);
+      const asked = findVisibleInstance(state, instance, scope.showsInstance);
       const name = asked?.name ?? instance;
       const names = name === undefined ? undefined : [name, ...(asked?.former_names ?? [])];
       const wrong = name === undefined ? null : checkInstanceName(name);
       if (wrong !== null) throw new ApiFailure('invalid', wrong);
       const targets = state
         .list('backup_targets')
-        .filter((each) => wanted === undefined || each.name === wanted);
+        .filter((each) => scope.showsTarget(each.name) && (wanted === undefined || each.name === wanted));
       if (wanted !== undefined && targets.length === 0)
         throw new ApiFailure(
           'not-found',
@@ -136,7 +164,7 @@ export const backup_methods = {
           .flatMap((listing, at) =>
             listing.status === 'fulfilled'
               ? listing.value.flatMap((entry) =>
-                  listed(state, targets[at]!.name, entry, asked, name === undefined),
+                  listed(state, targets[at]!.name, entry, asked, name === undefined, scope),
                 )
               : [],
           )
@@ -147,6 +175,7 @@ export const backup_methods = {
           node: node === null ? null : (state.get('nodes', node)?.name ?? node),
           warning: warningOf(state, targets[at]!),
           error: listings[at]!.status === 'rejected' ? (listings[at]!.reason as Error).message : null,
+          ...(projects && hiddenLocation(listings[at]!.status === 'rejected')),
         })),
       };
     },

@@ -13,7 +13,7 @@ import { withActiveDisks } from '../guests/disk-activation.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { fenceProgram } from '../steps/fence-program.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../steps/types.ts';
-import { needBackup, readCatalog } from './catalog.ts';
+import { entriesOf, needBackup, readCatalog } from './catalog.ts';
 import { disksOf, verificationName } from './manifest.ts';
 import { type OpenSeries, openSeries } from './series.ts';
 import { storeDriver } from './stores.ts';
@@ -22,13 +22,17 @@ import { needWritable } from './target-owner.ts';
 const boot_poll_ms = 1_000;
 
 export const findBackup: Actions['backup.find'] = async (world, args, ctx) => {
-  const manifest = needBackup(await readCatalog(await openSeries(world, args, ctx)), args.id, args.owner);
-  const { id, instance, cluster_uuid, pending_disks, inherited_params } = manifest;
+  const catalog = await readCatalog(await openSeries(world, args, ctx));
+  const manifest = needBackup(catalog, args.id, args.owner, args.project);
+  const { id, instance, cluster_uuid, pending_disks, inherited_params, project } = manifest;
+  const newest = entriesOf(catalog).findLast((entry) => ownerOf(entry) === ownerOf(manifest));
   return {
     id,
     settings: instance,
     same_cluster: cluster_uuid === world.state.get('cluster', cluster_key)?.uuid,
     owner: ownerOf(manifest),
+    ...(project && { project }),
+    ...(project && newest?.project !== project && { left_project: true }),
     ...(pending_disks && { pending_disks }),
     ...(inherited_params && { inherited_params }),
   };
@@ -48,7 +52,7 @@ async function record(
 
 export const verifyBackup: Actions['backup.verify'] = async (world, args, ctx) => {
   const series = await openSeries(world, args, ctx);
-  const manifest = needBackup(await readCatalog(series), args.id, args.owner);
+  const manifest = needBackup(await readCatalog(series), args.id, args.owner, args.project);
   // A target that is mounted read-only can still be verified.
   const note = (error: string | null) =>
     record(world, series, args.id, { time: world.env.wall_s(), booted: false, error }).then(
@@ -68,7 +72,7 @@ export const verifyBackup: Actions['backup.verify'] = async (world, args, ctx) =
 /** A repeated call starts from the beginning. */
 export const loadBackup: Actions['backup.load'] = async (world, args, ctx) => {
   const series = await openSeries(world, args, ctx);
-  const manifest = needBackup(await readCatalog(series), args.id, args.owner);
+  const manifest = needBackup(await readCatalog(series), args.id, args.owner, args.project);
   const saved = disksOf(manifest);
   const instance = instanceOf(world, args.instance);
   const indexes = matchDisks(

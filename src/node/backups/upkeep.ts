@@ -4,14 +4,14 @@ import { isOfAnother, otherInstanceRefusal, ownerOf } from '../../config/backups
 import { duplicateWarning } from '../../config/backups/backups.ts';
 import type { BackupEntry } from '../../drivers/backup-store/types.ts';
 import type { Actions } from '../steps/types.ts';
-import { entriesOf, garbageOf, readCatalog } from './catalog.ts';
+import { entriesOf, entriesOfProject, garbageOf, readCatalog } from './catalog.ts';
 import { findDuplicate } from './duplicates.ts';
 import { manifestName } from './manifest.ts';
 import { openSeries } from './series.ts';
 import { needWritable } from './target-owner.ts';
 
 export const listBackups: Actions['backup.list'] = async (world, args, ctx) =>
-  entriesOf(await readCatalog(await openSeries(world, args, ctx)));
+  entriesOfProject(await readCatalog(await openSeries(world, args, ctx)), args.project);
 
 const isGood = ({ problem, verified }: BackupEntry): boolean => problem === null && !verified?.error;
 

@@ -50,10 +50,24 @@ export async function cachedImage(world: ActionWorld, name: string, task: ImageT
   );
 }
 
-export const fetchImage: Actions['image.fetch'] = ({ drivers }, { image, source, checksum }, ctx) =>
-  imageDriver(drivers)
-    .cache.add(image, source, checksum, imageTask(ctx))
+/** An incomplete upload could still change after it was checked. */
+async function needUpload({ uploads }: ImageDriver, path: string, project_uuid: string): Promise<void> {
+  const upload = (await uploads.list()).find(({ id }) => uploads.pathOf(id) === path);
+  if (upload?.project_uuid !== project_uuid || upload.offset < upload.size_bytes)
+    throw new Error('the source is not a complete upload of this project');
+}
+
+export const fetchImage: Actions['image.fetch'] = async (
+  { drivers },
+  { image, source, checksum, upload_of },
+  ctx,
+) => {
+  const driver = imageDriver(drivers);
+  if (upload_of !== undefined) await needUpload(driver, source, upload_of);
+  return driver.cache
+    .add(image, source, checksum, imageTask(ctx))
     .catch((error: unknown) => Promise.reject(imageError(source, error)));
+};
 
 export const copyImage: Actions['image.copy'] = async (world, { name }, ctx) => {
   await cachedImage(world, name, imageTask(ctx));

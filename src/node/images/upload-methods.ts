@@ -1,13 +1,14 @@
 /** The API methods behind `/skein/v1/uploads`. They concern only the node that answers. */
 
 import * as z from 'zod';
+import { imageMib, projectUsage } from '../../config/projects/usage.ts';
 import { checkImageName } from '../../config/validate.ts';
-import { UploadError, type UploadStore } from '../../drivers/image/upload-store.ts';
+import { type Upload, UploadError, type UploadStore } from '../../drivers/image/upload-store.ts';
 import { checksumFor } from '../../text/checksum.ts';
-import { needs } from '../access/bearer.ts';
+import { createsUpload, usesUploads } from '../access/members/member-uploads.ts';
 import { ApiFailure } from '../api/api-server.ts';
 import { HttpError } from '../api/http-error.ts';
-import { clusterMethod, no_params } from '../api/method.ts';
+import { clusterMethod } from '../api/method.ts';
 import { readState } from '../api/read-state.ts';
 import type { Member } from '../member-types.ts';
 import { imageDriver } from './images.ts';
@@ -18,10 +19,13 @@ export const new_upload = z.strictObject({
   size_bytes: z.int().min(1),
   checksum: z.string().max(1024).nullable().default(null).describe('The checksum of the whole file'),
   fingerprint: z.string().max(1024).nullable().default(null).describe('Any text that identifies the file'),
+  project: z.string().nullable().default(null).describe('The project that will own the image'),
 });
 
-const access = needs(['cluster'], 'modify', 'uploads');
-const by_id = z.object({ id: z.string() });
+const access = usesUploads;
+/** With `projects`, a list of UUIDs, only their uploads exist for the call. */
+const scoped = z.object({ projects: z.array(z.string()).optional() });
+const by_id = scoped.extend({ id: z.string() });
 const http_statuses = { conflict: 409, 'too-long': 413, 'no-space': 507 } as const;
 
 async function withStore<T>(member: Member, use: (store: UploadStore) => Promise<T>): Promise<T> {
@@ -46,35 +50,68 @@ function readChecksum(text: string | null): string | null {
   }
 }
 
-async function statusOf(member: Member, { id }: { readonly id: string }): Promise<UploadStatus> {
+const isVisible = ({ project_uuid = '' }: Upload, projects: readonly string[] | undefined): boolean =>
+  projects?.includes(project_uuid) ?? true;
+
+function visibleUpload(member: Member, { id, projects }: z.infer<typeof by_id>): Promise<Upload> {
+  return withStore(member, async (store) => {
+    const upload = await store.get(id);
+    if (isVisible(upload, projects)) return upload;
+    throw new UploadError('unknown', 'there is no such upload');
+  });
+}
+
+/** Returns the project's UUID. The quota is checked again when the image is added. */
+function projectWithSpace({ state }: Member, name: string, file_bytes: number): string {
+  const project = state.get('projects', name);
+  if (project === undefined) throw new ApiFailure('invalid', `there is no project ${JSON.stringify(name)}`);
+  const [used, asked, limit] = [projectUsage(state, name).disk, imageMib({ file_bytes }), project.quota.disk];
+  if (limit === undefined || used + asked <= limit) return project.uuid;
+  throw new HttpError(
+    507,
+    `the upload exceeds the disk quota of project ${name}: ${used} MiB are used, it needs ${asked} MiB, and the limit is ${limit} MiB`,
+  );
+}
+
+async function statusOf(member: Member, ref: z.infer<typeof by_id>): Promise<UploadStatus> {
   await readState(member, false);
-  return describeUpload(member, await withStore(member, (store) => store.get(id)));
+  return describeUpload(member, await visibleUpload(member, ref));
 }
 
 export const upload_methods = {
   /** Checks the name and the checksum now, so that nobody sends gigabytes in vain. */
   'upload.create': clusterMethod({
     params: new_upload,
-    access,
-    async run(member, given): Promise<UploadStatus> {
+    access: createsUpload,
+    async run(member, { project, ...given }): Promise<UploadStatus> {
       const wrong = checkImageName(given.name);
       if (wrong !== null) throw new ApiFailure('invalid', wrong);
       const checksum = readChecksum(given.checksum);
       await readState(member, false);
       if (member.state.get('images', given.name))
         throw new ApiFailure('exists', `image ${given.name} already exists`);
+      const owner = project !== null && { project_uuid: projectWithSpace(member, project, given.size_bytes) };
       await sweepUploads(member);
-      const upload = { ...given, checksum, id: member.env.uuid(), offset: 0, mtime: member.env.wall_s() };
+      const upload = {
+        ...given,
+        ...owner,
+        checksum,
+        id: member.env.uuid(),
+        offset: 0,
+        mtime: member.env.wall_s(),
+      };
       await withStore(member, (store) => store.create(upload));
       return describeUpload(member, upload);
     },
   }),
   'upload.list': clusterMethod({
-    params: no_params,
+    params: scoped,
     access,
-    async run(member): Promise<readonly UploadStatus[]> {
+    async run(member, { projects }): Promise<readonly UploadStatus[]> {
       const uploads = await withStore(member, (store) => store.list());
-      return uploads.map((upload) => describeUpload(member, upload));
+      return uploads
+        .filter((upload) => isVisible(upload, projects))
+        .map((upload) => describeUpload(member, upload));
     },
   }),
   'upload.get': clusterMethod({ params: by_id, access, run: statusOf }),
@@ -85,7 +122,8 @@ export const upload_methods = {
       chunks: z.custom<AsyncIterable<Uint8Array>>((value) => Symbol.asyncIterator in Object(value)),
     }),
     access,
-    async run(member, { id, offset, chunks }): Promise<UploadStatus> {
+    async run(member, { id, offset, chunks, projects }): Promise<UploadStatus> {
+      await visibleUpload(member, { id, projects });
       const upload = await withStore(member, (store) =>
         store.append(id, offset, chunks, member.env.wall_s()),
       );
@@ -95,8 +133,8 @@ export const upload_methods = {
   'upload.remove': clusterMethod({
     params: by_id,
     access,
-    async run(member, { id }): Promise<null> {
-      const { status, job } = await statusOf(member, { id });
+    async run(member, { id, projects }): Promise<null> {
+      const { status, job } = await statusOf(member, { id, projects });
       if (status === 'adding')
         throw new HttpError(409, `job ${job} is adding this upload; cancel the job first`);
       await withStore(member, (store) => store.remove(id));

@@ -2,6 +2,7 @@
 
 import type { Job } from '../../config/model.ts';
 import type { Upload } from '../../drivers/image/upload-store.ts';
+import { projectByUuid } from '../../ops/members/scope.ts';
 import type { Member } from '../member-types.ts';
 import { imageDriver } from './images.ts';
 
@@ -9,7 +10,9 @@ type World = Pick<Member, 'state' | 'drivers' | 'env' | 'node_uuid'>;
 
 export const upload_statuses = ['incomplete', 'complete', 'adding', 'added', 'failed'] as const;
 
-export interface UploadStatus extends Omit<Upload, 'mtime'> {
+export interface UploadStatus extends Omit<Upload, 'mtime' | 'project_uuid'> {
+  /** The name of the project; its UUID if it was removed, so that the image cannot become a shared one. */
+  readonly project: string | null;
   readonly node: string;
   readonly path: string;
   readonly status: (typeof upload_statuses)[number];
@@ -24,8 +27,12 @@ const sweep_ms = 60_000;
 export const ownName = ({ state, node_uuid }: World): string =>
   state.get('nodes', node_uuid)?.name ?? node_uuid;
 
-function lastJob({ state }: World, path: string): Job | undefined {
-  const jobs = state.list('jobs').filter(({ ops }) => ops[0]?.input['source'] === path);
+function lastJob({ state }: World, path: string, project_uuid: string | undefined): Job | undefined {
+  const jobs = state
+    .list('jobs')
+    .filter(
+      ({ ops, project = project_uuid }) => ops[0]?.input['source'] === path && project === project_uuid,
+    );
   return jobs.sort((a, b) => a.id - b.id).at(-1);
 }
 
@@ -35,11 +42,12 @@ function statusAfter(job: Job | undefined): UploadStatus['status'] {
   return job.status === 'error' || job.status === 'canceled' ? 'failed' : 'adding';
 }
 
-export function describeUpload(world: World, { mtime, ...upload }: Upload): UploadStatus {
+export function describeUpload(world: World, { mtime, project_uuid, ...upload }: Upload): UploadStatus {
   const path = imageDriver(world.drivers).uploads.pathOf(upload.id);
-  const described = { ...upload, node: ownName(world), path, expires: mtime + lifetime_s };
+  const project = projectByUuid(world.state, project_uuid)?.name ?? project_uuid ?? null;
+  const described = { ...upload, project, node: ownName(world), path, expires: mtime + lifetime_s };
   if (upload.offset < upload.size_bytes) return { ...described, status: 'incomplete', job: null };
-  const job = lastJob(world, path);
+  const job = lastJob(world, path, project_uuid);
   return { ...described, status: statusAfter(job), job: job?.id ?? null };
 }
 

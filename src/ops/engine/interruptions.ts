@@ -2,10 +2,12 @@
  * Takes running jobs out of the way of urgent repairs (docs/reference/repair.md). An interruption is an ordinary
  * cancellation, so the job is rolled back with all of its fencing, or finishes if it is past its point of no return.
  */
+
 import type { StateView } from '../../config/api.ts';
 import { type Command, levelHasCommand } from '../../config/commands.ts';
 import { cluster_key, jobKey } from '../../config/keys.ts';
 import type { Job } from '../../config/model.ts';
+import { memberText } from '../members/member-text.ts';
 import { diskLocks, findInstance } from '../opcodes/common/lookup.ts';
 import {
   effectOf,
@@ -73,7 +75,7 @@ export function createInterruptions(
     const op = holder.ops.findIndex(({ status }) => status === 'running');
     const text = `this job is interrupted, because repair job ${repair.id} must start instance ${instanceName(repair)}`;
     const commands: readonly Command[] = [
-      { type: 'op-log', time, job: holder.id, op, kind: 'warning', text },
+      { type: 'op-log', time, job: holder.id, op, kind: 'warning', text: memberText(state, holder.id, text) },
       { type: 'job-cancel', time, job: holder.id, or_ended: true },
     ];
     return session.propose({ type: 'batch', time, commands });

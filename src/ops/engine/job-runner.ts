@@ -4,6 +4,7 @@
  *
  * Costs two entries for a job whose op records nothing: begin (job and op) and end (op and job).
  */
+
 import type { Command } from '../../config/commands.ts';
 import { packLocks } from '../../config/jobs/packed-locks.ts';
 import { cluster_key, jobKey } from '../../config/keys.ts';
@@ -11,6 +12,7 @@ import { levelHas } from '../../config/levels.ts';
 import type { Job, LockRequest, Step } from '../../config/model.ts';
 import { runHooked } from '../hooks/run-hooked.ts';
 import { confine } from '../members/member-ops.ts';
+import { memberFailure } from '../members/member-text.ts';
 import { projectOfJob } from '../members/scope.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { toPlain } from './args-hash.ts';
@@ -99,7 +101,9 @@ export function runJob(
         if (!(error instanceof OpError || error instanceof OpCanceled)) {
           ports.log('error', `job ${id} op ${op}: ${error instanceof Error ? error.stack : String(error)}`);
         }
-        failure = failureOf(error);
+        const whole = failureOf(error);
+        failure = memberFailure(ports.state, id, whole);
+        if (failure !== whole) ports.log('info', `job ${id} of a project failed: ${String(error)}`);
         await session.wait(run.settle());
       } finally {
         current = null;

@@ -7,11 +7,13 @@
  * After the point of no return every step carries the undo `keep`, which tells a leader that never saw this run that
  * nothing of this op is to be undone.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from '../../config/commands.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Step } from '../../config/model.ts';
 import type { Foretold } from '../hooks/hook-spec.ts';
+import { memberText } from '../members/member-text.ts';
 import { NodeCallError, type OpContext, OpError, type Progress } from '../types.ts';
 import type { NodeVerifyReport } from '../verbs/host-verbs.ts';
 import { toPlain } from './args-hash.ts';
@@ -143,7 +145,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     pointOfNoReturn: journal.pointOfNoReturn,
     time: () => context.learn('time', () => ports.wall_s()),
     uuid: (name) => context.learn(name, () => ports.uuid()),
-    log: (text, kind = 'message') => tell(kind, text),
+    log: (text, kind = 'message') => tell(kind, memberText(ports.state, job, text)),
     logImport: (offer) => tell('remote-import', offer),
     progress: (progress) => session.progress({ job, op, step: '', progress }),
     sleep: async (name, ms) => {

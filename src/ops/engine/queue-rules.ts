@@ -6,8 +6,10 @@
  * Repairs pass: to keep the guests of lost hosts where they are is not the queue's affair (docs/internals/fencing.md, "Disarming").
  * Nor are jobs limited that wait for jobs of their own, which might be counted with them.
  */
+
 import type { StateView } from '../../config/api.ts';
 import { compileJobFilter } from '../../config/jobs/job-filter.ts';
+import { cluster_key } from '../../config/keys.ts';
 import type { Job, JobFilter } from '../../config/model.ts';
 
 export type Passage =
@@ -44,6 +46,19 @@ export function byPriority(a: JobFilter, b: JobFilter): number {
   return a.priority - b.priority || a.watermark - b.watermark || (a.uuid < b.uuid ? -1 : 1);
 }
 
+/** A project gets a quarter of the job slots. Its reasons count for nothing, or it could fill the limits of others. */
+function ownLimits(state: StateView, { project, reason }: Job): readonly Limit[] {
+  if (project !== undefined) {
+    const slots = state.get('cluster', cluster_key)?.max_running_jobs ?? 1;
+    return [{ bucket: project, most: Math.ceil(slots / 4), what: 'its project' }];
+  }
+  return reason.flatMap(([, text]): readonly Limit[] => {
+    const [, most] = rate_limit.exec(text) ?? [];
+    if (most === undefined || Number(most) === 0) return [];
+    return [{ bucket: text, most: Number(most), what: `its reason ${text}` }];
+  });
+}
+
 /** @param isFree whom neither rules nor limits hold up */
 export function createQueueRules(state: StateView, isFree: (job: Job) => boolean): QueueRules {
   let known: readonly JobFilter[] | null = null;
@@ -56,13 +71,9 @@ export function createQueueRules(state: StateView, isFree: (job: Job) => boolean
     rules.find(({ filter, isAbout }) => filter.action !== 'CONTINUE' && isAbout(job))?.filter;
 
   function limitsOf(job: Job, rule: JobFilter | undefined): readonly Limit[] {
-    const by_reason = job.reason.flatMap(([, text]): readonly Limit[] => {
-      const [, most] = rate_limit.exec(text) ?? [];
-      if (most === undefined || Number(most) === 0) return [];
-      return [{ bucket: text, most: Number(most), what: `its reason ${text}` }];
-    });
-    if (rule === undefined || typeof rule.action === 'string') return by_reason;
-    return [...by_reason, { bucket: rule.uuid, most: rule.action[1], what: `job filter ${rule.uuid}` }];
+    const own = ownLimits(state, job);
+    if (rule === undefined || typeof rule.action === 'string') return own;
+    return [...own, { bucket: rule.uuid, most: rule.action[1], what: `job filter ${rule.uuid}` }];
   }
 
   function enter(id: number, limits: readonly Limit[]): void {

@@ -97,6 +97,8 @@ export function createScheduler(
       const job = waiting.jobs.get(id);
       if (!job) return null;
       if (job.place === 'gate') return job.why;
+      // The locks and the other jobs may be those of another project.
+      if (job.job.project !== undefined) return 'waits for other jobs to end';
       const blockers = locks.blockers(id);
       if (blockers.length === 0)
         return `waits for a free job slot: ${running.runners.size} running (max_running_jobs)`;

@@ -6,8 +6,10 @@
  * op again. What cannot be undone (its node is lost and no other can do it, or it fails again and again) is skipped with
  * a warning in the op's log: a job must end.
  */
+
 import type { Command } from '../../config/commands.ts';
 import type { Step } from '../../config/model.ts';
+import { memberText } from '../members/member-text.ts';
 import { canUndoElsewhere, removeElsewhere } from '../opcodes/disk/remove-elsewhere.ts';
 import type { VerbName } from '../verbs/node-verbs.ts';
 import { argsHash, toPlain } from './args-hash.ts';
@@ -55,7 +57,7 @@ async function giveUp(session: Session, step: Step, problem: string): Promise<vo
   session.ports.log('warn', text, { job, op, step: step.step });
   const time = session.ports.wall_s();
   await proposeAll(session, [
-    { type: 'op-log', time, job, op, kind: 'warning', text },
+    { type: 'op-log', time, job, op, kind: 'warning', text: memberText(session.ports.state, job, text) },
     undoneCommand(session, step, { warning: problem }, []),
   ]);
 }

@@ -6,6 +6,7 @@
 import { os_image_param } from '../../config/instances/os-parameters.ts';
 import type { OpInput } from '../../config/model.ts';
 import type { Role } from '../../config/projects/project-schemas.ts';
+import { instanceCreate } from '../opcodes/instance/create/instance-create.ts';
 import { isObject, type Param, paramsOf, shorten } from '../params.ts';
 import type { Opcode } from '../types.ts';
 import * as objects from './object-rules.ts';
@@ -16,7 +17,7 @@ const { all, timeout } = settings;
 
 export interface MemberOp {
   readonly role: Role;
-  /** The first one names the object. It is checked even if it is absent, and before the others. */
+  /** The first one usually names the object. It is checked even if it is absent, and before the others. */
   readonly params: Rules;
   /** Whether it creates an object, and so gets the parameter `project`. */
   readonly creates?: (op: OpInput) => boolean;
@@ -70,6 +71,15 @@ const restoresAsNew = (op: OpInput): boolean => typeof op['new_name'] === 'strin
 const restorable: Rule = (ref, scope, what) =>
   (restoresAsNew(scope.op) ? objects.backedUpInstance : objects.ownInstance)(ref, scope, what);
 
+const newInstance: Rule = (params, scope) =>
+  confine(instanceCreate, { ...scope, op: { ...Object(params), OP_ID: instanceCreate.id } });
+
+/** The node that reads the file checks that it is an upload of the project. */
+const uploadPath: Rule = (path) => {
+  if (typeof path === 'string' && /^\/.*\/uploads\/[\w-]+\.data$/.test(path)) return path;
+  throw reserved('a URL or a path as the source of an image; upload the file instead');
+};
+
 const rule_list = each(objects.firewallRule);
 
 const table: Readonly<Record<string, MemberOp>> = {
@@ -85,6 +95,11 @@ const table: Readonly<Record<string, MemberOp>> = {
       group_name: objects.usableNodeGroup,
     }),
     creates: () => true,
+  },
+  // Terraform plans with a dry run. A real run would submit jobs that no project confines.
+  OP_INSTANCE_MULTI_ALLOC: {
+    role: 'operator',
+    params: { dry_run: among(true), instances: each(newInstance) },
   },
   OP_INSTANCE_SET_PARAMS: onInstance({
     ...instance_settings,
@@ -122,6 +137,11 @@ const table: Readonly<Record<string, MemberOp>> = {
       ...all(['id', 'no_nics']),
     }),
     creates: restoresAsNew,
+  },
+  OP_IMAGE_ADD: {
+    role: 'admin',
+    params: { source: uploadPath, ...all(['image_name', 'node_name', 'checksum']) },
+    creates: () => true,
   },
   OP_IMAGE_REMOVE: { role: 'admin', params: { image_name: objects.ownImage } },
   OP_FIREWALL_ADD: {
@@ -161,7 +181,10 @@ export function confine(opcode: Opcode<unknown>, scope: Scope): OpInput {
   const allowed = member_ops.get(OP_ID);
   if (allowed === undefined) throw reserved(OP_ID);
   ownProject(project ?? scope.project.name, scope);
-  const rules = { ...allowed.params, ...all(['dry_run', 'comment']) };
+  const rules = {
+    ...allowed.params,
+    ...all(['dry_run', 'comment'].filter((key) => !(key in allowed.params))),
+  };
   const confined: Record<string, unknown> = {};
   for (const [at, [key, rule]] of Object.entries(rules).entries())
     if (at === 0 || given[key] != null) confined[key] = rule(given[key], scope, `the parameter ${key}`);

@@ -12,6 +12,8 @@ export interface SeriesRef {
   readonly name: string;
   /** The identity of the instance whose backups may be read or deleted (config/backups/backup-owner.ts). Absent: those of any. */
   readonly owner?: string;
+  /** In a member's job: the UUID of the project. No other backups are listed or found. */
+  readonly project?: string;
   /** Retention chooses what is deleted, and not a person. */
   readonly pruning?: true;
   /** When pruning: the other names under which the instance has backups. */
@@ -35,6 +37,10 @@ export interface StoredBackup {
   readonly same_cluster: boolean;
   /** The identity of its instance. Agents of earlier releases do not report it. */
   readonly owner?: string;
+  /** The UUID of the project that its instance belonged to. */
+  readonly project?: string;
+  /** The instance has a later backup that is not that project's. */
+  readonly left_project?: true;
   /** The uuids of the disks that are not in it, because the guest would only get them at its next start. */
   readonly pending_disks?: readonly string[];
   /** For each disk, the names of the parameters that it had only inherited from its cluster or node group. */

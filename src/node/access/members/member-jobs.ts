@@ -43,6 +43,7 @@ export function chosenProject(who: Bearer, named: unknown): Project {
 }
 
 function projectOf(who: Bearer, op: OpInput): Project {
+  if (Array.isArray(op['instances'])) return chosenProject(who, op['instances'][0]?.project);
   const { params, creates } = member_ops.get(op.OP_ID)!;
   const named = op['project'] ?? op['project_name'] ?? ownerOfObject(who, op);
   if (

@@ -7,8 +7,8 @@ import { checkId } from '../../../config/validate.ts';
 import { withLookedUpNames } from '../../../ops/engine/looked-up-names.ts';
 import { maintenance_id } from '../../../ops/opcodes/node/maintenance-run.ts';
 import { redactUrls } from '../../../text/redact.ts';
-import { needs } from '../../access/bearer.ts';
-import { needJob, permitJobs } from '../../access/token-jobs.ts';
+import { needAll, needs } from '../../access/bearer.ts';
+import { hasJobRole, needJob, permitJobs } from '../../access/token-jobs.ts';
 import { within } from '../../host/within.ts';
 import type { Member } from '../../member-types.ts';
 import type { PeerParams } from '../../mesh/methods.ts';
@@ -154,10 +154,13 @@ export const job_methods = {
       return { archived: jobs.length };
     },
   }),
-  /** The answer may name other jobs and the objects that they have locked. */
+  /** Unless the job is a member's, the answer may name other jobs and the objects that they have locked. */
   'job.why': clusterMethod({
     params: job_schema,
-    access: needs(['job'], 'read', 'the reason why a job waits'),
+    access: (who, params, pass) => {
+      if (!hasJobRole(who, params.job, 'viewer')) needAll(who, 'job', 'read', 'the reason why a job waits');
+      return pass(params);
+    },
     async run(member, { job }) {
       await readState(member, false);
       jobOf(member, job);

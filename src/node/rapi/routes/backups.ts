@@ -17,6 +17,7 @@ const backup: Schemas<Listing['backups'][number]> = {
   id: text,
   instance: text,
   instance_uuid: text,
+  project: text_or_null,
   other_instance: { type: 'boolean' },
   removed: { type: 'boolean' },
   renamed_to: text_or_null,

@@ -5,7 +5,7 @@ import { identityOf, otherInstanceRefusal } from '../../../config/backups/backup
 import type { Instance } from '../../../config/model.ts';
 import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import { flag, name, nullable, optional, parser, wrongInput } from '../../params.ts';
+import { flag, name, nullable, optional, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { diskLocks, findInstance, instanceFacts, needInstance } from '../common/lookup.ts';
@@ -30,6 +30,8 @@ const parse = parser({
   other_instance,
   former_name,
   new_name: nullable(name),
+  /** Of the new instance; '' means none. */
+  project: nullable(text),
   ...copy_params,
   no_nics: optional(flag, false),
   ignore_ipolicy: optional(flag, false),
@@ -98,12 +100,14 @@ export const backupRestore: Opcode<RestoreParams> = {
   rights: { kind: 'instance', verb: 'modify', params: ['target', 'id', 'former_name'] },
   parse(input) {
     const given = parse(input);
-    const { new_name, no_nics, ignore_ipolicy } = given;
-    if (new_name !== null)
-      return { ...given, request: copyRequest(new_name, given, { skein_no_nics: no_nics, ignore_ipolicy }) };
-    const stray = (['pnode', 'snode', 'disk_template', 'no_nics', 'default_storage'] as const).find(
-      (key) => given[key],
-    );
+    const { new_name, no_nics, ignore_ipolicy, project } = given;
+    if (new_name !== null) {
+      const request = copyRequest(new_name, given, { skein_no_nics: no_nics, ignore_ipolicy });
+      return { ...given, request: { ...request, project } };
+    }
+    const stray = (
+      ['pnode', 'snode', 'disk_template', 'no_nics', 'default_storage', 'project'] as const
+    ).find((key) => given[key]);
     if (stray)
       throw wrongInput(
         `${stray} is only valid with new_name, because a restore in place changes no settings`,

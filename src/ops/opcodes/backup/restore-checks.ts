@@ -54,7 +54,10 @@ const unconfined = /^(sandbox=false|use_chroot=false|use_bootloader=true|securit
  * write to the target can set them.
  * @param trusted those of the instance that was backed up, if it still exists
  */
-export function hostSettings({ hypervisor, hvparams }: InstanceBackup, trusted: Params): readonly string[] {
+export function hostSettings(
+  { hypervisor, hvparams }: Pick<InstanceBackup, 'hypervisor' | 'hvparams'>,
+  trusted: Params,
+): readonly string[] {
   const table = hypervisorTraits(hypervisor)?.params ?? {};
   return Object.keys(hvparams).filter((name) => {
     const value = hvparams[name];

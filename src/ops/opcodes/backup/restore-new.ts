@@ -8,6 +8,8 @@ import { levelHas } from '../../../config/levels.ts';
 import type { Instance, OpInput } from '../../../config/model.ts';
 import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { memberCopy } from '../../members/member-copy.ts';
+import { projectByUuid, projectOfJob } from '../../members/scope.ts';
 import { flag, name, nullable, oneOf, optional, type Parsed, shorten, wrongInput } from '../../params.ts';
 import type { InstanceBackup } from '../../verbs/export-verbs.ts';
 import { clusterOf, findInstance } from '../common/lookup.ts';
@@ -84,8 +86,24 @@ function unavailableMedia(state: StateView, settings: InstanceBackup, trust: Tru
 }
 
 /** Whether the new instance takes the place of a removed one. Under another name, or beside the original, it is a copy. */
-function isRecreation(state: StateView, { backup, owner }: LocatedBackup, { name }: CreateParams): boolean {
+function isRecreation(
+  state: StateView,
+  { backup, owner, left_project }: LocatedBackup,
+  { name }: CreateParams,
+): boolean {
+  // Its retention would otherwise prune the backups of the instance's later owner.
+  if (left_project) return false;
   return name === backup.name && (owner === undefined || findByIdentity(state, owner) === undefined);
+}
+
+/** The requested project, where '' means none; or that of the original; or that of the backup, if it still exists. */
+function projectOfCopy(
+  state: StateView,
+  { owner, project }: LocatedBackup,
+  request: CreateParams,
+): string | undefined {
+  const original = findByIdentity(state, owner ?? '');
+  return request.project ?? (original ? original.project : projectByUuid(state, project)?.name);
 }
 
 function planRestore(
@@ -96,7 +114,11 @@ function planRestore(
 ): CreateSettings {
   const { state } = ctx;
   const { backup, node, owner, same_cluster } = located;
-  const original = findByIdentity(state, owner ?? '') ?? findInstance(state, backup.name);
+  const confined = projectOfJob(ctx);
+  const project = confined?.name ?? projectOfCopy(state, located, request);
+  const original = [findByIdentity(state, owner ?? ''), findInstance(state, backup.name)].find(
+    (instance) => instance && (!confined || instance.project === project),
+  );
   const ejected = withoutMedia(located.settings, unavailableMedia(state, located.settings, trust));
   const settings = trust.trust_settings ? ejected : withoutLocalVnc(ejected, original?.hvparams ?? {});
   if (!trust.trust_settings) refuseHostSettings(settings, original);
@@ -112,10 +134,11 @@ function planRestore(
   const inherits =
     isRecreation(state, located, request) &&
     levelHas(clusterOf(state).feature_level, 'the original UUID of an instance');
-  return {
+  return memberCopy(ctx, {
     ...recordedSettings(withBackupDefaults(ctx, { ...request, disks }, { node, backup: saved })),
+    ...(project && { project }),
     ...(inherits && owner !== undefined && { original_uuid: owner }),
-  };
+  });
 }
 
 /** Resolves to the uuid of the new instance. A failure of the job removes it again. */

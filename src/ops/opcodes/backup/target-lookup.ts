@@ -7,6 +7,7 @@ import { jobKey } from '../../../config/keys.ts';
 import type { LockRequest, Node } from '../../../config/model.ts';
 import { checkInstanceName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { projectOfJob } from '../../members/scope.ts';
 import { flag, name, nullable, optional, type Param, shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import type { BackupRef, SeriesRef, StoredBackup } from '../../verbs/backup-verbs.ts';
@@ -122,7 +123,10 @@ export interface SeriesRequest extends Pick<SeriesRef, 'pruning'> {
 export function placeSeries(ctx: RunContext, step: string, request: SeriesRequest): Promise<PlacedSeries> {
   const { instance_name, target, pruning, former_name = null } = request;
   return ctx.learn(step, () => {
-    const instance = findInstance(ctx.state, instance_name);
+    const project = projectOfJob(ctx);
+    const named = findInstance(ctx.state, instance_name);
+    // For a member, an instance of somebody else is like one that was removed.
+    const instance = project === undefined || named?.project === project.name ? named : undefined;
     const former_names = instance?.former_names ?? [];
     if (former_name !== null && !former_names.includes(former_name))
       throw wrongInput(
@@ -139,6 +143,7 @@ export function placeSeries(ctx: RunContext, step: string, request: SeriesReques
         target,
         name,
         ...limit,
+        ...(project && { project: project.uuid }),
         ...(pruning && { pruning }),
         ...(other_names.length > 0 && { other_names }),
       },

@@ -2,13 +2,16 @@
 
 import { levelHasCommand } from '../../../config/commands.ts';
 import type { Node } from '../../../config/model.ts';
+import { needProject } from '../../../config/projects/lookup.ts';
 import { checkImageName } from '../../../config/validate.ts';
 import { checksumFor } from '../../../text/checksum.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { projectOfJob } from '../../members/scope.ts';
 import { integer, name, nullable, optional, type Param, parser, shorten, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, clusterOf, needNode, unavailableText } from '../common/lookup.ts';
+import { asOpError } from '../common/refusals.ts';
 import { isImageLocation } from '../instance/os-image.ts';
 
 const checksum: Param<string> = {
@@ -31,6 +34,7 @@ const parse = parser({
   checksum: nullable(checksum),
   node_name: nullable(name),
   copies: optional(integer(1, 16), 2),
+  project: nullable(name),
 });
 
 type AddParams = ReturnType<typeof parse>;
@@ -39,7 +43,8 @@ const isUsable = (node: Node): boolean => !node.offline && node.health === 'memb
 
 /** The node that fetches the image, and then those that copy it. Nodes with few images come first, then older members. */
 function chooseNodes({ state }: RunContext, given: AddParams): readonly string[] {
-  const { image_name, node_name, copies } = given;
+  const { image_name, node_name, copies, project } = given;
+  if (project !== null) asOpError(() => needProject(state, project));
   if (!levelHasCommand(clusterOf(state).feature_level, 'image-add'))
     throw wrongInput('the image catalog needs feature level 3; run skein cluster upgrade');
   if (state.get('images', image_name) !== undefined)
@@ -88,15 +93,25 @@ export const imageAdd: Opcode<AddParams> = {
   async run(ctx: RunContext, given) {
     const [first, ...others] = await ctx.learn('nodes', () => chooseNodes(ctx, given));
     const uuid = await ctx.uuid('uuid');
-    const { image_name, source, checksum } = given;
+    const { image_name, source, checksum, project } = given;
+    const upload_of = projectOfJob(ctx)?.uuid;
     const undo = { verb: 'image.prune', args: { image: uuid } } as const;
-    await ctx.log(`reading ${source} on node ${needNode(ctx.state, first!).name}`);
-    const facts = await ctx.step('fetch', first!, 'image.fetch', { image: uuid, source, checksum }, { undo });
+    if (upload_of === undefined)
+      await ctx.log(`reading ${source} on node ${needNode(ctx.state, first!).name}`);
+    const file = { image: uuid, source, checksum, ...(upload_of && { upload_of }) };
+    const facts = await ctx.step('fetch', first!, 'image.fetch', file, { undo });
     if (checksum === null && !source.startsWith('/'))
       await ctx.log(`no checksum was given, so the download was not verified`, 'warning');
     if (/^(md5|sha1):/.test(checksum ?? ''))
       await ctx.log('MD5 and SHA-1 detect a damaged file, but not a forged one', 'warning');
-    const image = { uuid, name: image_name, source, ...facts, nodes: [first!, ...others] };
+    const image = {
+      uuid,
+      name: image_name,
+      source,
+      ...facts,
+      nodes: [first!, ...others],
+      ...(project && { project }),
+    };
     const time = ctx.wall();
     await ctx.commit(
       'add',

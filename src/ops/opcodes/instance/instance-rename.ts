@@ -81,6 +81,11 @@ export function runRenameScript(
   node: string,
   old_name: string,
 ): Promise<void> {
+  // The script would mount, as root on the host, a file system that the project's members control.
+  if (ctx.state.get('instances', uuid)?.project !== undefined)
+    return ctx.log(
+      'the OS rename script does not run for an instance of a project; set the host name in the guest',
+    );
   return orWarn(ctx, 'the OS rename script failed', () =>
     ctx.step('tell-os', node, 'os.rename', { instance: uuid, old_name }),
   );

@@ -15,6 +15,7 @@ const text_or_null = { type: ['string', 'null'] };
 const fields: Readonly<Record<keyof UploadStatus, object>> = {
   id: text,
   name: text,
+  project: text_or_null,
   size_bytes: { type: 'integer' },
   checksum: text_or_null,
   fingerprint: text_or_null,
@@ -36,11 +37,16 @@ function append(request: RapiRequest, cluster: ClusterApi): Promise<UploadStatus
 
 async function finish(request: RapiRequest, cluster: ClusterApi): Promise<number> {
   const upload = await cluster.call('upload.get', idOf(request), request.signal);
-  const { id, status, job, checksum } = upload;
+  const { id, status, job, checksum, project } = upload;
   if (status === 'incomplete')
     throw new HttpError(409, `the upload has only ${upload.offset} of ${upload.size_bytes} bytes`);
   if (job !== null && status !== 'failed') return job;
-  const fixed = { image_name: upload.name, source: upload.path, node_name: upload.node };
+  const fixed = {
+    image_name: upload.name,
+    source: upload.path,
+    node_name: upload.node,
+    ...(project && { project }),
+  };
   const op = fillOpcode('OP_IMAGE_ADD', { checksum, ...dictBody(request.body) }, fixed);
   // Requests that overlap get the same job.
   return cluster.submit({ ...request, request_id: `upload-${id}-${job ?? 0}` }, 'uploads', [op]);

@@ -3,9 +3,11 @@
  * named. As with Ganeti's `hail`, one that fits nowhere fails them all, and one that does not fit in the group that it asks for is
  * left out.
  */
+
 import type { OpInput } from '../../../../config/model.ts';
 import { submitChildren } from '../../../engine/child-jobs.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
+import { projectOfJob } from '../../../members/scope.ts';
 import { flag, nullable, optional, parser, wrongInput } from '../../../params.ts';
 import { plan_step } from '../../../planning/choices.ts';
 import { candidateLocks, checkOpportunistic } from '../../../planning/opportunistic.ts';
@@ -74,7 +76,9 @@ async function place(ctx: RunContext, given: CreateParams, opportunistic_locking
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
     const problem = `instance ${given.name}: ${error.message}`;
-    if (error.ecode === 'insufficient_resources' && given.group_name !== null) return { problem };
+    // The warning would show the capacity of nodes to a project's members.
+    if (error.ecode === 'insufficient_resources' && given.group_name !== null && !projectOfJob(ctx))
+      return { problem };
     throw new OpError(error.kind, problem, error.ecode);
   }
 }

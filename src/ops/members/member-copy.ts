@@ -1,0 +1,68 @@
+/** What an administrator has allowed for one instance does not pass to the clones and restored copies that a member makes. Pure. */
+
+import type { StateView } from '../../config/api.ts';
+import type { Params } from '../../config/model.ts';
+import { hostSettings } from '../opcodes/backup/restore-checks.ts';
+import type { CreateSettings } from '../opcodes/instance/create/create-params.ts';
+import type { NicRequest } from '../opcodes/instance/instance-spec.ts';
+import { OpError } from '../types.ts';
+import { projectOfJob, type Rules, reserved, type Scope } from './scope.ts';
+import {
+  be_rules,
+  diskTemplate,
+  hv_rules,
+  isControlTag,
+  newNic,
+  os_rules,
+  private_os_rules,
+} from './setting-rules.ts';
+
+function onlyAllowed(params: Params, rules: Rules, scope: Scope): Params {
+  const allowed = Object.entries(params).filter(([key, value]) => {
+    try {
+      return Object.hasOwn(rules, key) && rules[key]!(value, scope, key) === value;
+    } catch (error) {
+      if (error instanceof OpError) return false;
+      throw error;
+    }
+  });
+  return Object.fromEntries(allowed);
+}
+
+/** They are refused and not dropped, because the guest may not boot without them, or may be less confined. */
+function refuseHostParams({ hypervisor, hvparams }: CreateSettings, scope: Scope): void {
+  const [found] = [
+    ...hostSettings({ hypervisor: hypervisor ?? '', hvparams }, onlyAllowed(hvparams, hv_rules, scope)),
+    ...((hvparams['cpu_mask'] ?? 'all') === 'all' ? [] : ['cpu_mask']),
+    ...(/^scsi-(block|generic)$/.test(String(hvparams['disk_type'])) ? ['disk_type'] : []),
+  ];
+  if (found !== undefined) throw reserved(`the hypervisor parameter ${found}, which the copy would get`);
+}
+
+function copiedNic(nic: NicRequest, scope: Scope): NicRequest {
+  const { source_check: _check, extra_sources: _sources, ...nicparams } = nic.nicparams;
+  newNic({ network: nic.network, firewall: nicparams['firewall'] ?? null }, scope, 'a NIC');
+  return { ...nic, nicparams };
+}
+
+/** Leaves the settings unchanged unless this is a member's job. @throws OpError */
+export function memberCopy(
+  ctx: { readonly state: StateView; readonly job: number },
+  settings: CreateSettings,
+): CreateSettings {
+  const project = projectOfJob(ctx);
+  if (project === undefined) return settings;
+  const scope = { state: ctx.state, project, op: { OP_ID: 'OP_INSTANCE_CREATE' } };
+  refuseHostParams(settings, scope);
+  diskTemplate(settings.disk_template, scope, 'the disk template');
+  return {
+    ...settings,
+    project: project.name,
+    beparams: onlyAllowed(settings.beparams, be_rules, scope),
+    osparams: onlyAllowed(settings.osparams, os_rules, scope),
+    osparams_private:
+      settings.osparams_private && onlyAllowed(settings.osparams_private, private_os_rules, scope),
+    tags: settings.tags.filter((tag) => !isControlTag(ctx.state, tag)),
+    nics: settings.nics.map((nic) => copiedNic(nic, scope)),
+  };
+}
