@@ -35,7 +35,7 @@ async function list(session: Session): Promise<void> {
 }
 
 async function modify(session: Session, name: string, rights: string[]): Promise<void> {
-  await session.call('user.set', { name, rights });
+  await session.call('user.set', { name, rights: rights.join() === 'none' ? [] : rights });
   done(session, `Changed the rights of ${name}`);
 }
 
@@ -82,6 +82,7 @@ export const register: Register = (program, wrap) => {
   addExamples(
     user.command('add').alias('create'),
     { note: 'Add an administrator', line: 'skein user add alice admin' },
+    { note: 'Add a user who will only have roles in projects', line: 'skein user add carol' },
     {
       note: 'Allow reading everything, and using the consoles of some instances',
       line: "skein user add bob read-only 'instance:power,console:*.shop.example.com'",
@@ -89,7 +90,7 @@ export const register: Register = (program, wrap) => {
   )
     .description('add a user; the password is read from the terminal or from standard input')
     .argument('<name>')
-    .argument('<rights...>', rights_help)
+    .argument('[rights...]', rights_help)
     .action(wrap(add));
   addExamples(user.command('list'), 'skein user list')
     .description('list users with their rights')
@@ -97,7 +98,7 @@ export const register: Register = (program, wrap) => {
   addExamples(user.command('modify'), 'skein user modify bob operator')
     .description('replace the rights of a user')
     .argument('<name>')
-    .argument('<rights...>', rights_help)
+    .argument('<rights...>', `${rights_help}; the word none removes all rights`)
     .action(wrap(modify));
   addExamples(user.command('passwd'), 'skein user passwd alice')
     .description('set the password of a user and end their sessions')

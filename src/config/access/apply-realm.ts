@@ -6,9 +6,9 @@ import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import { checkRights } from './api-token.ts';
-import { endSessions, putSession } from './apply-user.ts';
-import { canonicalGroup, externalName, externalRights } from './external-users.ts';
-import { missingRight } from './grants.ts';
+import { putSession } from './apply-user.ts';
+import { canonicalGroup, externalName } from './external-users.ts';
+import { dropGrants, enforceRights, mayLogIn } from './ownership.ts';
 import {
   type ExternalUser,
   externalUser,
@@ -30,30 +30,6 @@ function needUnchanged(draft: Draft, name: string, { uuid, revision }: z.infer<t
   if (found.uuid !== uuid || found.revision !== revision)
     refuse('denied', `realm ${name} has just changed; try again`);
   return found;
-}
-
-/** Whether the user with this ID exists, and has all of these rights of a token. */
-export function mayOwn(draft: Draft, owner: string, rights: readonly string[]): boolean {
-  const user = draft.get('external_users', owner);
-  if (!user) return false;
-  return (
-    missingRight({ rights: externalRights(draft, user), is_token: false }, { rights, is_token: true }) ===
-    null
-  );
-}
-
-/** Removes the tokens and sessions that these users may no longer have, and the users who have no rights. */
-function enforceRights(draft: Draft, users: readonly ExternalUser[]): void {
-  for (const user of users)
-    if (externalRights(draft, user).length === 0) draft.delete('external_users', user.id);
-  const ids = new Set(users.map(({ id }) => id));
-  for (const { name, owner, rights } of [...draft.values('api_tokens')])
-    if (owner && ids.has(owner) && !mayOwn(draft, owner, rights)) draft.delete('api_tokens', name);
-  const sessions = [...draft.values('sessions')];
-  endSessions(
-    draft,
-    sessions.filter(({ owner }) => owner && !draft.get('external_users', owner)?.confirmed_at),
-  );
 }
 
 function usersOf(draft: Draft, name: string): readonly ExternalUser[] {
@@ -117,10 +93,10 @@ export const realm_commands = {
   'realm-remove': command({
     level: 4,
     fields: { name: is.name },
-    apply(draft, { name }): void {
+    apply(draft, { name, time }): void {
       needRealm(draft, name);
       draft.delete('realms', name);
-      enforceRights(draft, usersOf(draft, name));
+      dropGrants(draft, time, (member) => member.startsWith(`group:${name}:`));
     },
   }),
   'realm-grant': command({
@@ -153,7 +129,7 @@ export const realm_commands = {
     fields: { version, user: externalUser, session: z.strictObject({ id: is.secretHash, expires: is.time }) },
     apply(draft, { version, user, session, time }): void {
       needUnchanged(draft, user.realm, version);
-      if (externalRights(draft, user).length === 0) refuse('denied', 'none of the groups has rights');
+      if (!mayLogIn(draft, user)) refuse('denied', 'none of the groups has rights');
       // Some providers issue a refresh token only at the first login.
       const refresh_token = user.refresh_token ?? draft.get('external_users', user.id)?.refresh_token ?? null;
       draft.put('external_users', user.id, { ...user, refresh_token });

@@ -6,11 +6,27 @@ import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
 import { joinSettings } from '../nodes/node-schemas.ts';
+import { needProject } from '../projects/lookup.ts';
 import { command } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import { checkRights } from './api-token.ts';
-import { mayOwn } from './apply-realm.ts';
+import { mayExist } from './ownership.ts';
+import type { ApiToken } from './tables.ts';
 import * as schemas from './token-schemas.ts';
+
+const max_tokens_of_project = 20;
+/** The rest of the table is kept for the administrators of the cluster. */
+const max_tokens_of_all_projects = 800;
+
+function addApiToken(draft: Draft, token: ApiToken): void {
+  if (draft.get('api_tokens', token.name) !== undefined)
+    refuse('exists', `API token ${token.name} already exists`);
+  draft.checkLimit('api_tokens');
+  // Below feature level 4 there are no users of realms, so every owner is refused.
+  if (!mayExist(draft, token)) refuse('denied', 'the creator of the token no longer has its rights');
+  draft.put('api_tokens', token.name, token);
+}
 
 export const token_commands = {
   /** Forgets tokens that expired more than a day ago. */
@@ -60,13 +76,24 @@ export const token_commands = {
     fields: { token: schemas.apiToken, owner: z.exactOptional(is.secretHash) },
     apply(draft, { token, owner }): void {
       checkRights(token.rights, draft.cluster().feature_level);
-      if (draft.get('api_tokens', token.name) !== undefined)
-        refuse('exists', `API token ${token.name} already exists`);
-      draft.checkLimit('api_tokens');
-      // Below feature level 4 there are no users of realms, so every owner is refused.
-      if (owner && !mayOwn(draft, owner, token.rights))
-        refuse('denied', 'the creator of the token no longer has its rights');
-      draft.put('api_tokens', token.name, owner ? { ...token, owner } : token);
+      addApiToken(draft, owner ? { ...token, owner } : token);
+    },
+  }),
+  'project-token-add': command({
+    level: 4,
+    fields: {
+      token: schemas.projectToken,
+      owner: z.exactOptional(is.secretHash),
+      maker: z.exactOptional(is.name),
+    },
+    apply(draft, { token, owner, maker }): void {
+      needProject(draft, token.project);
+      addApiToken(draft, { ...token, rights: [], ...(owner && { owner }), ...(maker && { maker }) });
+      const all = [...draft.values('api_tokens')].filter(({ project }) => project !== undefined);
+      if (all.filter(({ project }) => project === token.project).length > max_tokens_of_project)
+        refuse('full', `a project can have at most ${max_tokens_of_project} tokens; remove some first`);
+      if (all.length > max_tokens_of_all_projects)
+        refuse('full', `all projects together can have at most ${max_tokens_of_all_projects} tokens`);
     },
   }),
   'api-token-remove': command({

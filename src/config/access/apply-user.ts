@@ -2,22 +2,30 @@
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
+import { requireLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import { checkRights } from './api-token.ts';
+import { dropGrants } from './ownership.ts';
 import { type LoginProof, loginProof, type Session, session, type User, user } from './user-schemas.ts';
 
 function needUser(draft: Draft, name: string): User {
   return draft.get('users', name) ?? refuse('not-found', `there is no user ${shown(name)}`);
 }
 
+function checkUserRights(draft: Draft, rights: readonly string[]): void {
+  const { feature_level } = draft.cluster();
+  if (rights.length === 0) requireLevel('a user without rights', 4, feature_level);
+  checkRights(rights, feature_level);
+}
+
 function sessionsOf(draft: Draft, name: string): readonly Session[] {
   return [...draft.values('sessions')].filter(({ user }) => user === name);
 }
 
-export function endSessions(draft: Draft, sessions: readonly Session[]): void {
+function endSessions(draft: Draft, sessions: readonly Session[]): void {
   for (const { id } of sessions) draft.delete('sessions', id);
 }
 
@@ -50,7 +58,7 @@ export const user_commands = {
     level: 3,
     fields: { user },
     apply(draft, { user }): void {
-      checkRights(user.rights, draft.cluster().feature_level);
+      checkUserRights(draft, user.rights);
       if (draft.get('users', user.name) !== undefined) refuse('exists', `user ${user.name} already exists`);
       draft.checkLimit('users');
       // The new user hides an entry of the users file with the same name.
@@ -72,7 +80,7 @@ export const user_commands = {
     },
     apply(draft, { name, changes, proof }): void {
       const user = needUser(draft, name);
-      if (changes.rights) checkRights(changes.rights, draft.cluster().feature_level);
+      if (changes.rights) checkUserRights(draft, changes.rights);
       // Only a change of the second factor needs a code.
       if (proof) withProof('totp' in changes ? user : { ...user, totp: null }, proof);
       draft.put('users', name, { ...user, ...changes });
@@ -82,10 +90,11 @@ export const user_commands = {
   'user-remove': command({
     level: 3,
     fields: { name: is.name },
-    apply(draft, { name }): void {
+    apply(draft, { name, time }): void {
       needUser(draft, name);
       endSessions(draft, sessionsOf(draft, name));
       draft.delete('users', name);
+      dropGrants(draft, time, (member) => member === `user:${name}`);
     },
   }),
   /** `proof` is null for a user of the users file. Also removes the sessions that have expired. */

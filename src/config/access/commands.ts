@@ -11,6 +11,8 @@ import { user_commands } from './apply-user.ts';
 export const commands = mergeUnique([token_commands, user_commands, realm_commands]);
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  for (const { rights } of draft.values('users'))
+    if (level < 4 && rights.length === 0) yield [4, 'users without rights; remove them first'];
   for (const { rights } of draft.values('api_tokens'))
     if (level < 3 && namesConsole(rights))
       yield [3, 'API tokens with the right instance:console; change them first'];

@@ -1,6 +1,7 @@
 /** Tokens, users and sessions as the state holds them. */
 
 import type { JoinSettings } from '../nodes/tables.ts';
+import type { Role } from '../projects/project-schemas.ts';
 import { table } from '../store/declare-table.ts';
 import type { Infer } from '../table-schema.ts';
 import type { ExternalUser, Realm } from './realm-schemas.ts';
@@ -32,4 +33,9 @@ export interface JoinToken {
 export interface ApiToken extends Infer<typeof schemas.apiToken> {
   /** The ID of the user of a realm who has created it, directly or through another token. */
   readonly owner?: string;
+  /** A token of a project has both of these, and no rights. */
+  readonly project?: string;
+  readonly role?: Role;
+  /** The name of the local user on whose role it depends. */
+  readonly maker?: string;
 }

@@ -3,6 +3,9 @@
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
+import { projectName, role } from '../projects/project-schemas.ts';
+
+export const rightList = z.array(z.string().max(512)).max(limits.rights_per_token);
 
 /** Lets its bearer use the remote API. It is stored under its name. */
 export const apiToken = z.strictObject({
@@ -11,7 +14,10 @@ export const apiToken = z.strictObject({
   uuid: is.id,
   secret_hash: is.secretHash,
   /** Each is `KIND:VERB,…[:NAME]` (api-token.ts). */
-  rights: z.array(z.string().max(512)).min(1).max(limits.rights_per_token),
+  rights: rightList.min(1),
   /** null: it never expires. */
   expires: z.nullable(is.time),
 });
+
+/** It has a role in one project in place of rights. */
+export const projectToken = apiToken.omit({ rights: true }).extend({ project: projectName, role });

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import type { Infer } from '../table-schema.ts';
-import { apiToken } from './token-schemas.ts';
+import { rightList } from './token-schemas.ts';
 
 /** It is stored under its name. */
 export const user = z.strictObject({
@@ -12,7 +12,7 @@ export const user = z.strictObject({
   /** Distinguishes its jobs from those of an earlier user with the same name. */
   uuid: is.id,
   password_hash: is.text,
-  rights: apiToken.shape.rights,
+  rights: rightList,
   /** The sealed TOTP secret, and the last time step whose code was accepted. Null if TOTP is off. */
   totp: z.nullable(z.strictObject({ secret: is.text, step: is.count })),
 });

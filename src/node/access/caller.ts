@@ -1,5 +1,6 @@
 /** Who has made a request, as routes see it. */
 
+import type { Roles } from '../../config/projects/roles.ts';
 import type { Login } from './sessions.ts';
 import { rightsOf } from './users.ts';
 
@@ -7,6 +8,7 @@ export interface Caller {
   readonly kind: 'token' | 'user' | 'file';
   readonly name: string;
   readonly rights: readonly string[];
+  readonly roles?: Roles;
   /** Null unless the session cookie authenticated the request. */
   readonly login: Login | null;
 }
@@ -14,6 +16,6 @@ export interface Caller {
 export function callerOf(login: Login): Caller {
   const name = login.session.user;
   return login.user
-    ? { kind: 'user', name, rights: login.user.rights, login }
+    ? { kind: 'user', name, rights: login.user.rights, roles: login.user.roles, login }
     : { kind: 'file', name, rights: rightsOf(login.file_user), login };
 }

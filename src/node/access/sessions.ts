@@ -5,9 +5,11 @@
 
 import { createHash } from 'node:crypto';
 import { externalName, externalRights, isConfirmed } from '../../config/access/external-users.ts';
+import { externalRoles, localRoles } from '../../config/access/member-roles.ts';
 import type { Realm } from '../../config/access/realm-schemas.ts';
 import type { LoginProof, Session, User } from '../../config/access/user-schemas.ts';
 import type { StateView } from '../../config/api.ts';
+import type { Roles } from '../../config/projects/roles.ts';
 import type { Question } from '../../drivers/sign-on/types.ts';
 import { HttpError } from '../api/http-error.ts';
 import { versionOf } from '../sign-on/identities.ts';
@@ -23,6 +25,7 @@ const max_pending = 200;
 /** A local user, or a user of a realm. */
 export interface Account extends Omit<User, 'password_hash'> {
   readonly realm?: string;
+  readonly roles: Roles;
 }
 
 /** A valid session with its user. `pending` means that it was made without a leader, and is not stored yet. */
@@ -46,6 +49,10 @@ export const csrfTokenOf = (secret: string): string => digest('csrf', secret);
 
 export const isDenied = (error: unknown): boolean => (error as { code?: string }).code === 'denied';
 
+function localAccount(state: StateView, user: User): Account {
+  return { ...user, roles: localRoles(state.list('projects'), user.name) };
+}
+
 function externalAccount(state: StateView, id: string, wall_s: number): Account | null {
   const user = state.get('external_users', id);
   if (!user || !isConfirmed(state, user, wall_s)) return null;
@@ -53,6 +60,7 @@ function externalAccount(state: StateView, id: string, wall_s: number): Account 
     name: externalName(user),
     uuid: id,
     rights: externalRights(state, user),
+    roles: externalRoles(state.list('projects'), user),
     totp: null,
     realm: user.realm,
   };
@@ -90,7 +98,9 @@ export class Sessions {
         ? codeNeeded('The code is wrong or was already used')
         : new HttpError(401, 'Wrong user name or password');
     env.log('info', 'user logged in', { user: given.name, address: given.address });
-    const found = file_user ? { user: null, file_user } : { user: user!, file_user };
+    const found = file_user
+      ? { user: null, file_user }
+      : { user: localAccount(reading.state, user!), file_user };
     const { stale_ms } = reading;
     return { login: { secret, session, pending: stale_ms !== null, ...found }, stale_ms };
   }
@@ -147,7 +157,7 @@ export class Sessions {
     }
     const user = state.get('users', session.user);
     if (!user || (unstored && unstored.proof?.password_hash !== user.password_hash)) return null;
-    return { secret, session, pending, user, file_user: null };
+    return { secret, session, pending, user: localAccount(state, user), file_user: null };
   }
 
   /** Returns false if the credentials are no longer valid. */

@@ -1,10 +1,18 @@
 /** Limits a query to the rows that a token may read, as the resource's `access` declares. Pure. */
-import { isAmong, namesAllowed } from '../../config/access/api-token.ts';
+import { isAmong, namesAllowed, right_kinds } from '../../config/access/api-token.ts';
 import type { Job } from '../../config/model.ts';
+import type { Resource } from '../query/resource.ts';
 import { resources } from '../query/resources.ts';
 import type { QueryAnswer, QueryKind } from '../query/types.ts';
 import { type Bearer, lacks, mayAll, needs, type Pass } from './bearer.ts';
+import { query_scopes } from './members/query-scopes.ts';
+import { isMember, readerOf } from './members/reader.ts';
 import { isOwn } from './token-jobs.ts';
+
+function readsAll(who: Bearer, access: Resource['access']): boolean {
+  if (access === 'everything') return right_kinds.every((kind) => mayAll(who, kind, 'read'));
+  return mayAll(who, access === 'cluster' ? access : access.kind, 'read');
+}
 
 export async function guardRows<P extends { what: QueryKind; fields?: readonly string[] | undefined }>(
   who: Bearer,
@@ -18,6 +26,8 @@ export async function guardRows<P extends { what: QueryKind; fields?: readonly s
     return { ...found, fields: found.fields.slice(1), data };
   }
   const access = Object.hasOwn(resources, what) ? resources[what].access : 'everything';
+  if (isMember(who) && query_scopes.has(what) && !readsAll(who, access))
+    return pass({ ...params, reader: readerOf(who) });
   if (access === 'cluster' || access === 'everything')
     return needs(access === 'cluster' ? [access] : '*', 'read', `a query of ${what}`)(who, params, pass);
   const { kind, field } = access;

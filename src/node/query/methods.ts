@@ -4,6 +4,9 @@ import * as z from 'zod';
 import { cluster_key } from '../../config/keys.ts';
 import type { Present } from '../../ganeti/trial.ts';
 import { needs } from '../access/bearer.ts';
+import { query_scopes } from '../access/members/query-scopes.ts';
+import { asBearer, reader_schema } from '../access/members/reader.ts';
+import { seesJob, visibleState } from '../access/members/visible-state.ts';
 import { guardRows } from '../access/token-rows.ts';
 import { ApiFailure } from '../api/api-server.ts';
 import { clusterMethod, no_params } from '../api/method.ts';
@@ -44,6 +47,7 @@ const cells_schema = z.object({
   filter_redacted: z.boolean().optional(),
   /** Includes the jobs in this node's archive. */
   archived: z.boolean().optional(),
+  reader: reader_schema.optional(),
 });
 
 /** The query's own errors, as clients are told of them. */
@@ -78,6 +82,8 @@ async function answer(member: Member, question: z.output<typeof cells_schema>): 
     ganeti = false,
     archived = false,
   } = question;
+  const who = question.reader && asBearer(question.reader, state);
+  const scope = query_scopes.get(what);
   try {
     const wanted = typeof filter === 'string' ? parseFilter(filter) : filter;
     const query = prepareQuery(
@@ -86,6 +92,7 @@ async function answer(member: Member, question: z.output<typeof cells_schema>): 
       wanted,
       names,
       question.filter_redacted,
+      who && scope?.hidden?.(who),
     );
     const { stale_ms } = await readState(member, stale, query.live);
     const jobs =
@@ -94,7 +101,7 @@ async function answer(member: Member, question: z.output<typeof cells_schema>): 
         : null;
     const { leader, configuration } = member.replica.status();
     const world = {
-      state,
+      state: who && scope ? visibleState(who, scope.tables) : state,
       live: member.liveNodes(),
       lags: member.lags(),
       stale,
@@ -102,7 +109,7 @@ async function answer(member: Member, question: z.output<typeof cells_schema>): 
       voters: configuration.voters,
       wall_s: env.wall_s(),
       ganeti,
-      jobs,
+      jobs: who && jobs ? jobs.filter(seesJob(who)) : jobs,
     };
     const more = what === 'os' && !stale ? { definitions: await surveyOs(member, world) } : {};
     const providers = what === 'extstorage' && !stale && { providers: await surveyProviders(member, world) };

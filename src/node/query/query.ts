@@ -1,7 +1,7 @@
 /**
  * Queries: what Ganeti's clients ask for with field names and a filter, and what Skein's own do with names.
  */
-import { type PreparedQuery, unknownField } from './resource.ts';
+import { type HiddenCell, type PreparedQuery, unknownField } from './resource.ts';
 import { resources } from './resources.ts';
 import type { FieldDefinition, QueryAnswer, QueryFilter, QueryKind, QueryWorld } from './types.ts';
 
@@ -16,8 +16,9 @@ export function prepareQuery(
   filter: QueryFilter | null,
   names: readonly string[] = [],
   filter_redacted = false,
+  hidden?: HiddenCell,
 ): PreparedQuery {
-  return resources[what].prepare(fields, filter, names, filter_redacted);
+  return resources[what].prepare(fields, filter, names, filter_redacted, hidden);
 }
 
 /** @throws QueryError when the filter means nothing */

@@ -41,6 +41,9 @@ interface ResourceTable<Row> {
   readonly ordered?: true;
 }
 
+/** Whether the caller may not see this field of a row. It then has no value, for the filter too. */
+export type HiddenCell = (field: string, row_name: string) => boolean;
+
 /** A query that was checked, and needs a world to run in. */
 export interface PreparedQuery {
   /** Whether it needs what the nodes reported last. */
@@ -65,6 +68,7 @@ export interface Resource {
     filter: QueryFilter | null,
     names: readonly string[],
     filter_redacted?: boolean,
+    hidden?: HiddenCell,
   ): PreparedQuery;
 }
 
@@ -129,6 +133,20 @@ function redactedFields<Row>(fields: ReadonlyMap<string, Field<Row>>): ReadonlyM
   );
 }
 
+function maskedFields<Row>(
+  table: ResourceTable<Row>,
+  fields: ReadonlyMap<string, Field<Row>>,
+  hidden: HiddenCell | undefined,
+): ReadonlyMap<string, Field<Row>> {
+  if (!hidden) return fields;
+  return new Map(
+    [...fields].map(([name, field]) => [
+      name,
+      { ...field, get: (row: Row) => (hidden(name, table.names(row)[0]!) ? null : field.get(row)) },
+    ]),
+  );
+}
+
 export function createResource<Row>(table: ResourceTable<Row>): Resource {
   const fields = new Map(
     naturalOrder(table.fields, ({ name }) => name).map((field) => [field.name, field] as const),
@@ -143,10 +161,14 @@ export function createResource<Row>(table: ResourceTable<Row>): Resource {
     access: table.access,
     fields: new Map([...fields.keys()].map((name) => [name, definition(name)])),
     whole: [...fields.values()].filter(({ part }) => part !== true).map(({ name }) => name),
-    prepare(wanted, filter, names, filter_redacted = false) {
-      const compiled = filter === null ? null : compileFilter(filter, filter_redacted ? redacted() : fields);
+    prepare(wanted, filter, names, filter_redacted, hidden) {
+      const compiled =
+        filter === null
+          ? null
+          : compileFilter(filter, maskedFields(table, filter_redacted ? redacted() : fields, hidden));
       const select = names.length === 0 ? null : selector(table, names);
-      const columns = wanted.map((name) => fields.get(name));
+      const shown = maskedFields(table, fields, hidden);
+      const columns = wanted.map((name) => shown.get(name));
       return {
         live: compiled?.live === true || columns.some((column) => column?.live === true),
         run(world) {

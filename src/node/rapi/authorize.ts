@@ -1,7 +1,10 @@
 /** Who a request is from: the bearer of a token, the owner of a session, a user of the users file, or nobody. */
 import type { IncomingMessage } from 'node:http';
+import { isDeepStrictEqual } from 'node:util';
 import type { StateView } from '../../config/api.ts';
 import { cluster_key } from '../../config/keys.ts';
+import type { ApiToken } from '../../config/model.ts';
+import type { Roles } from '../../config/projects/roles.ts';
 import type { Reading } from '../access/account-deps.ts';
 import { verifyBasic } from '../access/basic-auth.ts';
 import type { Bearer } from '../access/bearer.ts';
@@ -62,10 +65,12 @@ async function ofToken(deps: AuthorizeDeps, route: RouteAccess, text: string): P
       ? await deps.sessions.deps.read(true)
       : { state: await deps.state(), stale_ms: null };
   const { state, stale_ms } = reading;
-  const bearer = (): Bearer => ({ state, token: needToken(state, text, deps.env.wall_s()) });
-  const { name, uuid, rights } = believe(reading, bearer).token;
+  const find = (): ApiToken => needToken(state, text, deps.env.wall_s());
+  const { name, uuid, rights, project, role } = believe(reading, find);
+  const roles: Roles = new Map(project && role ? [[project, role]] : []);
+  const bearer = (): Bearer => ({ state, token: find(), roles });
   return {
-    caller: { kind: 'token', name, rights, login: null },
+    caller: { kind: 'token', name, rights, roles, login: null },
     name: `token ${name} ${uuid}`,
     cluster: deps.cluster.behind(tokenGuard(bearer)),
     stale_ms,
@@ -94,12 +99,13 @@ async function ofSession(deps: AuthorizeDeps, route: RouteAccess, secret: string
   }
   const login = believe(reading, find);
   if (login.file_user) return { ...ofFileUser(deps, route, login.file_user, login), stale_ms, recheck: find };
-  const { name, uuid, rights } = login.user;
+  const { name, uuid, rights, roles } = login.user;
   const { owner } = login.session;
   function bearer(): Bearer {
-    if (find().user?.rights.join(' ') !== rights.join(' '))
+    const { user } = find();
+    if (!isDeepStrictEqual([user?.rights, user?.roles], [rights, roles]))
       throw new HttpError(503, `The rights of ${name} have changed: try again`);
-    return { state, token: { name, uuid, rights, ...(owner && { owner }) }, is_user: true };
+    return { state, token: { name, uuid, rights, ...(owner && { owner }) }, is_user: true, roles };
   }
   return {
     caller: callerOf(login),

@@ -1,12 +1,12 @@
 /** Checks logins with the provider of a realm, within the limits on failed logins. */
-import { externalName, externalRights } from '../../config/access/external-users.ts';
+import { externalName } from '../../config/access/external-users.ts';
 import type { ExternalUser, Realm } from '../../config/access/realm-schemas.ts';
 import { askProvider } from '../../drivers/sign-on/ask-provider.ts';
 import type { Answer, Question } from '../../drivers/sign-on/types.ts';
 import type { AccountDeps } from '../access/account-deps.ts';
 import { refuseIfWaiting } from '../access/credentials.ts';
 import { HttpError, shortened } from '../api/http-error.ts';
-import { providerOf, userOf, versionOf } from './identities.ts';
+import { hasAccess, providerOf, userOf, versionOf } from './identities.ts';
 
 const max_calls_of_realm = 4;
 const discovery_lifetime_s = 10;
@@ -68,7 +68,7 @@ export class RealmLogins {
     }
     await noteLogin({ type: 'success', name, address });
     const user = await userOf(this.#deps, realm, answer, time);
-    if (externalRights(state, user).length > 0) return user;
+    if (hasAccess(state, user)) return user;
     env.log('warn', 'login failed: no group has rights', {
       user: externalName(user),
       groups: user.groups,

@@ -1,14 +1,16 @@
 /** API methods for the tokens of the remote API. */
 import * as z from 'zod';
 import { expandPresets } from '../../../config/access/api-token.ts';
+import type { Command } from '../../../config/commands.ts';
 import type { ApiToken } from '../../../config/model.ts';
-import { addsToken, administers, removesToken } from '../../access/administration.ts';
+import { role } from '../../../config/projects/project-schemas.ts';
+import { addsToken, listsTokens, removesToken } from '../../access/administration.ts';
 import { makeToken } from '../../access/tokens.ts';
 import type { Member } from '../../member-types.ts';
 import { ApiFailure, toApiError } from '../api-server.ts';
 import { HttpError } from '../http-error.ts';
 import { propose } from '../member-calls.ts';
-import { clusterMethod, no_params } from '../method.ts';
+import { clusterMethod } from '../method.ts';
 import { readState } from '../read-state.ts';
 
 export type TokenRow = Omit<ApiToken, 'secret_hash'>;
@@ -18,7 +20,9 @@ const default_lifetime_s = 90 * 86_400;
 
 const new_token = z.object({
   name: z.string(),
-  rights: z.array(z.string()),
+  rights: z.array(z.string()).default([]),
+  project: z.string().optional(),
+  role: role.optional(),
   /** Null means never. */
   expires_s: z
     .int()
@@ -29,12 +33,38 @@ const new_token = z.object({
   not_after: z.number().nullable().default(null),
   /** The user of a realm on whom the caller's rights depend. */
   owner: z.string().optional(),
+  /** The local user on whose role the caller depends. */
+  maker: z.string().optional(),
   /** A call that is repeated with the same ID returns the same token. */
   request_id: z.string().optional(),
 });
 type Wanted = z.output<typeof new_token>;
 
-const rowOf = ({ name, uuid, rights, expires }: ApiToken): TokenRow => ({ name, uuid, rights, expires });
+function rowOf({ name, uuid, rights, expires, project, role }: ApiToken): TokenRow {
+  return { name, uuid, rights, expires, ...(project && role && { project, role }) };
+}
+
+function scopeOf({ rights, project, role }: Wanted): Pick<ApiToken, 'rights' | 'project' | 'role'> {
+  if (rights.length > 0 && project === undefined && role === undefined)
+    return { rights: expandPresets(rights) };
+  if (rights.length === 0 && project && role) return { rights, project, role };
+  throw new ApiFailure(
+    'invalid',
+    'a token needs either rights, or a project and a role',
+    'skein token add --help',
+  );
+}
+
+function commandFor(
+  { rights, project, role, ...token }: ApiToken,
+  { owner, maker }: Wanted,
+  time: number,
+): Command {
+  const common = { time, ...(owner && { owner }) };
+  return project && role
+    ? { type: 'project-token-add', ...common, token: { ...token, project, role }, ...(maker && { maker }) }
+    : { type: 'api-token-add', ...common, token: { ...token, rights } };
+}
 
 function expiryOf({ expires_s, not_after }: Wanted, now_s: number): number | null {
   if (expires_s === undefined) return Math.min(now_s + default_lifetime_s, not_after ?? Infinity);
@@ -77,17 +107,12 @@ async function addToken(member: Member, wanted: Wanted): Promise<NewToken> {
   const row = {
     name: wanted.name,
     uuid,
-    rights: expandPresets(wanted.rights),
+    ...scopeOf(wanted),
     expires: expiryOf(wanted, time),
   };
   const { text, secret_hash } = await secretFor(member, wanted, uuid);
   try {
-    await propose(member, {
-      type: 'api-token-add',
-      time,
-      token: { ...row, secret_hash },
-      ...(wanted.owner && { owner: wanted.owner }),
-    });
+    await propose(member, commandFor({ ...row, secret_hash }, wanted, time));
     return { ...row, token: text };
   } catch (error) {
     const repeated = toApiError(error).code === 'exists' && (await findRepeated(member, wanted));
@@ -100,11 +125,14 @@ export const api_token_methods = {
   /** `rights` may contain the names of presets. */
   'api-token.add': clusterMethod({ params: new_token, access: addsToken, run: addToken }),
   'api-token.list': clusterMethod({
-    params: no_params,
-    access: administers,
-    async run(member): Promise<{ tokens: readonly TokenRow[] }> {
+    params: z.object({ projects: z.array(z.string()).optional() }),
+    access: listsTokens,
+    async run(member, { projects }): Promise<{ tokens: readonly TokenRow[] }> {
       await readState(member, false);
-      return { tokens: member.state.list('api_tokens').map(rowOf) };
+      const tokens = member.state
+        .list('api_tokens')
+        .filter(({ project = '' }) => projects?.includes(project) ?? true);
+      return { tokens: tokens.map(rowOf) };
     },
   }),
   'api-token.remove': clusterMethod({

@@ -4,12 +4,15 @@ import { isAmong, namesAllowed } from '../../../config/access/api-token.ts';
 import type { StateView } from '../../../config/api.ts';
 import { fillIPolicy } from '../../../config/cluster/ipolicy.ts';
 import { isReplicated, templateOf, usesProviders } from '../../../config/disk-templates.ts';
+import type { Project } from '../../../config/model.ts';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import { whyUnusable } from '../../../ops/planning/pick-node.ts';
-import { lacks } from '../../access/bearer.ts';
+import { hasRole, lacks, mayAll, needAll } from '../../access/bearer.ts';
 import { query_methods } from '../../query/methods.ts';
 import { installableOs } from '../../query/os-survey.ts';
+import { ApiFailure } from '../api-server.ts';
 import type { InstanceChoices } from '../choice-types.ts';
+import { HttpError } from '../http-error.ts';
 import { clusterMethod } from '../method.ts';
 
 /** Those that need nothing but a size, in the groups whose policy allows them and that have enough nodes. */
@@ -48,25 +51,54 @@ function networkChoices(state: StateView, allowed: readonly string[]): InstanceC
     .sort((a, b) => a.name.localeCompare(b.name));
 }
 
+function withinProject(state: StateView, project: Project, choices: InstanceChoices): InstanceChoices {
+  const groups = project.groups?.map((uuid) => state.get('groups', uuid)?.name);
+  const networks = project.networks.map((uuid) => state.get('networks', uuid)?.name);
+  const inGroups = <T extends { groups: string[] }>(all: readonly T[]): T[] =>
+    all
+      .map((each) => ({ ...each, groups: each.groups.filter((name) => groups?.includes(name) ?? true) }))
+      .filter((each) => each.groups.length > 0);
+  return {
+    ...choices,
+    disk_templates: inGroups(choices.disk_templates),
+    networks: inGroups(choices.networks.filter(({ name }) => networks.includes(name))),
+  };
+}
+
 export const choice_methods = {
   /** `os` asks every node for its OS definitions. `networks` has the patterns of the networks that may be used. */
   'instance.choices': clusterMethod({
-    params: z.object({ os: z.boolean().optional(), networks: z.array(z.string()).optional() }),
+    params: z.object({
+      os: z.boolean().optional(),
+      project: z.string().optional(),
+      /** Members cannot use OS definitions or storage providers. */
+      as_member: z.boolean().optional(),
+      networks: z.array(z.string()).optional(),
+    }),
     access(who, params, pass) {
       const { rights } = who.token;
-      if (
-        (['create', 'modify'] as const).every((verb) => namesAllowed(rights, 'instance', verb).length === 0)
-      )
-        throw lacks(who, 'instance', 'create', 'any instance');
+      const by_right = (['create', 'modify'] as const).some(
+        (verb) => namesAllowed(rights, 'instance', verb).length > 0,
+      );
+      const [first, ...others] = by_right ? [] : (who.roles?.keys() ?? []);
+      if (params.project === undefined && others.length > 0)
+        throw new HttpError(400, 'You have several projects: choose one with project=NAME');
+      const { project = first } = params;
+      if (hasRole(who, project, 'viewer') && !mayAll(who, 'cluster', 'modify'))
+        return pass({ project, as_member: true });
+      if (!by_right) throw lacks(who, 'instance', 'create', 'any instance');
+      if (project !== undefined) needAll(who, 'instance', 'read', 'the choices of that project');
       return pass({ ...params, networks: namesAllowed(rights, 'network', 'use') });
     },
-    async run(member, { os, networks = ['*'] }, ctx): Promise<InstanceChoices> {
+    async run(member, { os, project, as_member, networks = ['*'] }, ctx): Promise<InstanceChoices> {
       const rows = async (resource: 'image' | 'os', fields: string[]) =>
         (await query_methods.query.run(member, { resource, fields }, ctx)).rows;
-      const images = await rows('image', ['name', 'format', 'disk_size']);
+      const images = (await rows('image', ['name', 'format', 'disk_size', 'project'])).flatMap(
+        ({ project: owner, ...image }) => (!owner || owner === project ? image : []),
+      );
       const cluster = clusterOf(member.state);
       const { uefi, secure_boot, tpm, boot_order = 'disk' } = cluster.hvparams['kvm'] ?? {};
-      return {
+      const choices: InstanceChoices = {
         hypervisor: cluster.enabled_hypervisors[0]!,
         boot: {
           uefi: Boolean(uefi),
@@ -76,9 +108,19 @@ export const choice_methods = {
         },
         images: images as InstanceChoices['images'],
         os: os ? installableOs(cluster, await rows('os', ['name', 'valid', 'variants'])) : [],
-        disk_templates: templateChoices(member.state),
+        disk_templates: templateChoices(member.state).filter(
+          ({ name }) => !as_member || !usesProviders(name),
+        ),
         networks: networkChoices(member.state, networks),
       };
+      if (project === undefined) return choices;
+      const found = member.state.get('projects', project);
+      if (found) return withinProject(member.state, found, choices);
+      throw new ApiFailure(
+        'not-found',
+        `there is no project ${JSON.stringify(project)}`,
+        'skein project list',
+      );
     },
   }),
 };

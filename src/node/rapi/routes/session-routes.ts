@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import type { User } from '../../../config/access/user-schemas.ts';
 import { cluster_key } from '../../../config/keys.ts';
+import { role } from '../../../config/projects/project-schemas.ts';
 import { type Caller, callerOf } from '../../access/caller.ts';
 import { verify } from '../../access/credentials.ts';
 import { hashPassword, max_password_chars } from '../../access/passwords.ts';
@@ -24,6 +25,7 @@ const session_answer = z.object({
   name: z.string(),
   kind: z.enum(['user', 'file', 'token']),
   rights: z.array(z.string()).readonly(),
+  projects: z.array(z.object({ name: z.string(), role })),
   csrf_token: z.string().nullable(),
   cluster_name: z.string(),
   totp: z.boolean(),
@@ -41,11 +43,12 @@ function sessionsOf({ sessions }: RapiRequest['access']): Sessions {
 
 function describe(
   { deps: { state } }: Sessions,
-  { kind, name, rights, login }: Caller,
+  { kind, name, rights, roles, login }: Caller,
   stale_ms: number | null,
 ): z.infer<typeof session_answer> {
   return {
     ...{ name, kind, rights, stale_ms },
+    projects: [...(roles ?? [])].map(([name, role]) => ({ name, role })),
     csrf_token: login && csrfTokenOf(login.secret),
     cluster_name: state.get('cluster', cluster_key)?.cluster_name ?? '',
     totp: Boolean(login?.user?.totp),
@@ -183,7 +186,7 @@ export const session_resources: readonly Resource[] = [
   {
     ...route(
       `GET ${session_path}`,
-      'Returns the name and the rights of the caller, and the CSRF token of the session',
+      'Returns the name, the rights and the projects of the caller, and the CSRF token of the session',
       { result: session_answer },
       async ({ access, stale_ms }) => describe(sessionsOf(access), access.caller!, stale_ms),
     ),

@@ -44,8 +44,13 @@ export const own_resources: readonly Resource[] = [
   get(
     `${base}/instance-choices`,
     'Lists the images, OS definitions, disk templates and networks that the caller can give an instance',
-    ({ query, signal }, cluster) => cluster.call('instance.choices', { os: query.flag('os') }, signal),
-    { access: 'read', query: ['os'], result: () => z.toJSONSchema(instance_choices) },
+    ({ query, signal }, cluster) =>
+      cluster.call(
+        'instance.choices',
+        { os: query.flag('os'), project: query.text('project') || undefined },
+        signal,
+      ),
+    { access: 'read', query: ['os', 'project'], result: () => z.toJSONSchema(instance_choices) },
   ),
   {
     ...get(

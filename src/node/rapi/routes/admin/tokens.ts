@@ -1,6 +1,6 @@
 /** `/skein/v1/tokens`: the tokens of the remote API. */
 import * as z from 'zod';
-import { apiToken } from '../../../../config/access/token-schemas.ts';
+import { apiToken, projectToken, rightList } from '../../../../config/access/token-schemas.ts';
 import { HttpError } from '../../../api/http-error.ts';
 import { api_token_methods } from '../../../api/methods/api-token-methods.ts';
 import type { Resource } from '../../resource.ts';
@@ -8,14 +8,16 @@ import { typedRoute } from '../../typed-route.ts';
 
 const base = '/skein/v1/tokens';
 
-export const given_rights = apiToken.shape.rights.describe(
+export const given_rights = rightList.describe(
   'Each is KIND:VERB,...[:NAME], or admin, operator or read-only',
 );
 
-const row = apiToken.omit({ secret_hash: true });
+const of_project = projectToken.pick({ project: true, role: true }).partial().shape;
+const row = apiToken.omit({ secret_hash: true }).extend({ rights: rightList, ...of_project });
 const new_token = z.strictObject({
   name: row.shape.name,
-  rights: given_rights,
+  rights: given_rights.optional(),
+  ...of_project,
   expires_s: api_token_methods['api-token.add'].params.shape.expires_s.describe(
     'The lifetime in seconds, or null for no expiry. The default is 90 days, or less if the calling token expires earlier.',
   ),
