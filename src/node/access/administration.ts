@@ -143,9 +143,10 @@ export const managesRealms = rule<object>((who) => needLastingRights(who, ['*:*'
 /** A stored password must not reach another server, where the caller could read it. */
 export const changesRealm = rule<
   Named & { readonly settings: Readonly<Record<string, string>>; readonly secret?: string | undefined }
->((who, { name, settings: { url }, secret }) => {
+>((who, { name, settings, secret }) => {
   needLastingRights(who, ['*:*'], 'manage realms');
   const old = who.state.get('realms', name);
+  const { url } = settings;
   const moves = old?.settings.type === 'ldap' && url !== undefined && url !== old.settings.url;
   if (moves && old.secret !== null && secret === undefined)
     throw new HttpError(400, 'secret: a new server needs the password again');
