@@ -5,14 +5,23 @@
  */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before } from 'node:test';
 import { labDown } from '../../cli/lab/down.ts';
 import { hostEnvironment, hostProcesses, logFile, packageRoot } from '../../cli/lab/host.ts';
 import { type Lab, type LabOptions, labUp } from '../../cli/lab/lab.ts';
-import { cgroupDirs, type NodeLayout, namespaceFile } from '../../cli/lab/layout.ts';
+import { cgroupDirs, type NodeLayout, namespaceFile, nodeLayout } from '../../cli/lab/layout.ts';
 import { labNamespaces } from '../../cli/lab/network.ts';
 import { isAlive, type ProcessId, statOf } from '../../cli/lab/proc.ts';
 import { loadState } from '../../cli/lab/record.ts';
@@ -70,8 +79,16 @@ export function suiteLab(options: Omit<LabOptions, 'dir'> = {}): () => Lab {
   };
 }
 
+/** A lab's loopback addresses follow from its directory, and must differ from those of the other tests' labs. */
 function newScratch(): string {
-  return realpathSync(mkdtempSync(join(tmpdir(), 'skt-')));
+  const parent = realpathSync(tmpdir());
+  const addressOf = (scratch: string): string => nodeLayout(join(scratch, 'l'), 1, false).address;
+  const taken = new Set(globSync(join(parent, 'skt-*')).map(addressOf));
+  for (let attempt = 1; ; attempt += 1) {
+    const scratch = mkdtempSync(join(parent, 'skt-'));
+    if (!taken.has(addressOf(scratch)) || attempt === 20) return scratch;
+    rmSync(scratch, { recursive: true });
+  }
 }
 
 async function bringUp(scratch: string, options: Omit<LabOptions, 'dir'>): Promise<Lab> {
