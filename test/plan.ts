@@ -318,7 +318,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/snapshots.test.ts': { seconds: 100, covers: ['snapshots', 'capture'] },
   'test/hosts/vcpu-removal.test.ts': { seconds: 70, covers: ['kvm'], needs: ['kernel'], alone: true },
   'test/hosts/web-ui.test.ts': { seconds: 120, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
-  'test/hosts/audit.test.ts': { seconds: 70, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
+  'test/hosts/audit.test.ts': { seconds: 85, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-administration.test.ts': { seconds: 80, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-cluster.test.ts': { seconds: 150, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-firewall.test.ts': { seconds: 35, covers: ['ui', 'api'], needs: ['chromium'] },

@@ -10,7 +10,7 @@ import type { Session } from '../runtime/session.ts';
 
 type Method = ApiMethods['audit.list'];
 
-interface AuditOptions extends Pick<Method['params'], 'object' | 'user' | 'kind' | 'cursor'> {
+interface AuditOptions extends Pick<Method['params'], 'object' | 'user' | 'project' | 'kind' | 'cursor'> {
   readonly job?: string;
   readonly since?: string;
   readonly until?: string;
@@ -84,6 +84,7 @@ export const register: Register = (program, wrap) => {
     .description('show who did what, newest first')
     .option('--object <name>', 'only records about this instance, node, user or other object')
     .option('--user <name>', 'only what this user or token did')
+    .option('--project <name>', 'only records about this project and its objects')
     .option('--kind <kind>', 'job, change, login, console or refusal')
     .option('--job <id>', 'only records about this job')
     .option('--since <time>', 'an age such as 7d, or a time in UTC such as 2026-01-31T12:00')

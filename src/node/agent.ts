@@ -147,7 +147,11 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     endConfirming = keepConfirmingUsers(member);
     endSsconf = keepSsconf(member);
     if (!options.rapi?.ssl) keepAuthority(member, join(options.data_dir, 'rapi'));
-    if (options.rapi) rapi = runRapi(member, options.rapi, current, deps.version, record);
+    if (options.rapi)
+      rapi = runRapi(member, options.rapi, current, deps.version, {
+        audit: record,
+        hasUsedAllowance: (actor) => audit?.hasUsedAllowance(actor) ?? false,
+      });
     return member;
   }
 

@@ -160,6 +160,55 @@ describe('the audit trail', () => {
     assert.deepEqual(problems, []);
   });
 
+  test("a project's admin reads only its records, and not those of an earlier project with its name", async () => {
+    await skein('cluster modify --require-authentication yes');
+    await theLab().node('n2').call('user.add', { name: 'carol', password, rights: [] });
+    for (const project of ['shop', 'blog']) {
+      await skein(`project add ${project}`);
+      await skein(
+        `instance add --project ${project} -t diskless -o noop --no-nics --ignore-ipolicy -B memory=128 --no-start ${project}1`,
+      );
+    }
+    await skein('project grant shop user:carol admin');
+    const carol = await clientOf('n4', 'carol');
+    const seen = async () =>
+      JSON.stringify((await carol.ask('GET /skein/v1/audit?project=shop')).body.records);
+    await skein('instance remove --force shop1');
+    await recorded(/INSTANCE_REMOVE shop1 success/);
+    assert.match(await skein('audit --project shop'), /INSTANCE_REMOVE +shop1 +\d+ +success/);
+    assert.match(await seen(), /shop1/);
+    assert.doesNotMatch(await seen(), /blog|web1|alice/);
+    for (const query of ['', '?project=blog', '?project=none'])
+      assert.equal(await carol.status(`GET /skein/v1/audit${query}`), 403);
+    assert.equal(await carol.status('PUT /2/instances/blog1/startup'), 403);
+    await recorded(/^refusal user carol \S+ INSTANCE_STARTUP blog1/);
+    assert.doesNotMatch(await skein('audit --project blog'), /carol/);
+
+    for (const line of ['remove shop', 'add shop', 'grant shop user:carol admin'])
+      await skein(`project ${line}`);
+    assert.doesNotMatch(await seen(), /shop1/);
+    assert.match(await skein('audit --project shop'), /shop1/);
+  });
+
+  test('a member who floods the trail is refused on every node, and can still read', async () => {
+    await skein('cluster modify --audit-size 16');
+    const [carol, elsewhere] = [await clientOf('n4', 'carol'), await clientOf('n2', 'carol')];
+    const create = async (client) =>
+      (await client.ask('POST /skein/v1/tokens', { name: 'flood', project: 'shop', role: 'viewer' })).status;
+    let rounds = 0;
+    while (
+      rounds < 1000 &&
+      (await create(carol)) === 200 &&
+      (await carol.status('DELETE /skein/v1/tokens/flood')) === 200
+    )
+      rounds += 1;
+    assert.ok(rounds > 100 && rounds < 1000, `${rounds} rounds`);
+    assert.deepEqual([await create(carol), await create(elsewhere)], [429, 429]);
+    assert.equal(await carol.status('GET /2/instances'), 200);
+    await skein('cluster modify --audit-size 256');
+    assert.notEqual(await create(carol), 429);
+  });
+
   // The flood blocks logins from this address, so it comes after them.
   test('a flood of failed logins makes few records and no Raft entries', async () => {
     const commit = async () => (await theLab().node('n3').call('status', {})).commit;

@@ -217,7 +217,7 @@ describe('single sign-on', { skip }, () => {
       await leave();
       await waitUntil(async () => String((await whoIs(client))['rights']) === '*:read', 'the loss of rights');
       assert.deepEqual(await Promise.all([parent, child, reader].map(tokenStatus)), [401, 401, 200]);
-      assert.match(await skein(`audit --object ${name}-child`), /cluster sign-on.*api-token.remove/);
+      assert.match(await skein(`audit --object ${name}-child`), /cluster access.*api-token.remove/);
     }
   });
 

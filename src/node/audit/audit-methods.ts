@@ -1,5 +1,6 @@
 /** `audit.list` merges this node's records with those of the holders. It needs no leader. */
 import { administers } from '../access/administration.ts';
+import { hasRole, mayAll } from '../access/bearer.ts';
 import { ApiFailure } from '../api/api-server.ts';
 import { clusterMethod } from '../api/method.ts';
 import type { Member } from '../member-types.ts';
@@ -8,11 +9,21 @@ import { type AuditPage, cursorOf, filter_schema, newest } from './record.ts';
 
 const timeout_ms = 20_000;
 
+/** The warnings name nodes and their faults, which members do not see. */
+function withoutNodes(page: AuditPage): AuditPage {
+  return { ...page, warnings: page.warnings.length > 0 ? ['some records may be missing'] : [] };
+}
+
 export const audit_methods = {
   'audit.list': clusterMethod({
     params: filter_schema,
     help: 'skein audit --help',
-    access: administers,
+    access(who, filter, pass) {
+      const project = who.state.get('projects', String(filter.project));
+      if (project && !mayAll(who, 'cluster', 'modify') && hasRole(who, project.name, 'admin'))
+        return pass({ ...filter, project: project.uuid }).then((page) => withoutNodes(page as AuditPage));
+      return administers(who, filter, pass);
+    },
     async run({ state, mesh, file, options }: Member, filter, { signal }): Promise<AuditPage> {
       const nodes = new Map(holdersOf(state.list('nodes')).map(({ member, name }) => [member, name]));
       nodes.set(file.member, options.name);

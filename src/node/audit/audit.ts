@@ -3,15 +3,18 @@ import { join } from 'node:path';
 import type { Change } from '../../config/api.ts';
 import { clusterParameter } from '../../config/cluster/cluster-parameters.ts';
 import { cluster_key } from '../../config/keys.ts';
-import type { Cluster } from '../../config/model.ts';
+import type { Cluster, Project } from '../../config/model.ts';
 import { SyslogSender, syslogLine } from '../../drivers/syslog/syslog.ts';
+import { projectByUuid } from '../../ops/members/scope.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { within } from '../host/within.ts';
 import type { Member } from '../member-types.ts';
+import { Allowances, accountOf, type Spent } from './allowance.ts';
+import { eventProject, jobProject } from './attribution.ts';
 import { holdersOf, RemoteCopy } from './copies.ts';
 import { endOfJob } from './describe.ts';
 import { Outbox } from './outbox.ts';
-import { type AuditEvent, type AuditRecord, makeRecord } from './record.ts';
+import { type Actor, type AuditEvent, type AuditRecord, makeRecord } from './record.ts';
 import { aggregateRefusals, type Refusals } from './refusals.ts';
 import type { Retention } from './retention.ts';
 import { TrailFiles } from './trail-files.ts';
@@ -27,6 +30,9 @@ export class Audit {
   readonly #member: Member;
   readonly #files: TrailFiles;
   readonly #refusals: Refusals;
+  readonly #allowances = new Allowances();
+  /** The projects of the open jobs, because a job may remove the instance that leads to its project. */
+  readonly #job_projects = new Map<string, Project>();
   readonly #copies = new Map<number, RemoteCopy>();
   readonly #problems = new Map<string, { readonly text: string; readonly until_ms: number }>();
   readonly #syslog = new SyslogSender((error) => this.#warn('cannot forward audit records to syslog', error));
@@ -63,11 +69,20 @@ export class Audit {
   }
 
   /** Never rejects. After {@link stop} it still writes to this host's disk, because a recovery may fail after that. */
-  async record(event: AuditEvent): Promise<void> {
-    if (event.kind === 'refusal') return this.#refusals.add(event);
+  async record(given: AuditEvent): Promise<void> {
+    const project = eventProject(this.#member.state, given);
+    const event = { ...given, sources: [], project: project && { name: project.name, uuid: project.uuid } };
+    // Users can always log in and change their own account, so a flood of that is counted like refusals.
+    const is_flood = given.sources === undefined && this.hasUsedAllowance(given);
+    if (event.kind === 'refusal' || is_flood) return this.#refusals.add(event);
     const stored = this.#briefly(this.#publish(event));
     // The holders learn of a job from the Raft log, even if this host dies now.
     if (event.kind !== 'job') await stored;
+  }
+
+  hasUsedAllowance({ user, member_of }: Actor): boolean {
+    const account = accountOf({ user, project: member_of?.[0], time: this.#member.env.wall_s() });
+    return this.#allowances.isUsedUp(account, this.#retention());
   }
 
   async stop(): Promise<void> {
@@ -130,11 +145,10 @@ export class Audit {
     else this.#syslog.send(url, syslogLine(this.#member.options.name, record));
   }
 
-  async #write(records: readonly AuditRecord[]): Promise<null> {
+  async #write(records: readonly AuditRecord[]): Promise<Spent> {
     this.#unpruned += records.length;
     if (this.#unpruned >= prune_every_records) this.#prune();
-    await this.#files.add(records);
-    return null;
+    return this.#allowances.count(await this.#files.add(records));
   }
 
   #prune(): void {
@@ -153,16 +167,20 @@ export class Audit {
     if (changes.some(({ table }) => table === 'nodes')) this.#chooseHolders();
     this.#recordLostTokens(changes);
     for (const { table, key } of changes) {
-      const job = table === 'jobs' ? state.get('jobs', key) : undefined;
+      if (table !== 'jobs') continue;
+      const job = state.get('jobs', key);
+      const project = this.#job_projects.get(key) ?? (job && jobProject(state, job));
+      if (project && job?.end_timestamp === null) this.#job_projects.set(key, project);
+      else this.#job_projects.delete(key);
       if (!job || job.end_timestamp === null) continue;
-      if (this.#is_holder) void this.#local.add(endOfJob(job));
-      if (replica.status().role === 'leader') this.#forward(endOfJob(job));
+      if (this.#is_holder) void this.#local.add(endOfJob(job, project));
+      if (replica.status().role === 'leader') this.#forward(endOfJob(job, project));
     }
   }
 
   /** Tokens are removed without a request when their creator loses rights. Entries that are only replayed do not count. */
   #recordLostTokens(changes: readonly Change[]): void {
-    if (!changes.some(({ table }) => table === 'external_users' || table === 'realms')) return;
+    if (!changes.some(({ table }) => ['external_users', 'realms', 'projects'].includes(table))) return;
     const { role, established } = this.#member.replica.status();
     const objects = changes.flatMap(({ table, key, value }) =>
       table === 'api_tokens' && value === null ? key : [],
@@ -170,7 +188,7 @@ export class Audit {
     if (role !== 'leader' || !established || objects.length === 0) return;
     void this.#publish({
       kind: 'change',
-      user: 'cluster sign-on',
+      user: 'cluster access',
       address: '',
       action: 'api-token.remove',
       objects,
@@ -188,9 +206,17 @@ export class Audit {
       copy.stop();
       this.#copies.delete(member);
     }
-    const deps = { env, mesh, files: this.#files, retention: () => this.#retention() };
+    const deps = {
+      env,
+      mesh,
+      files: this.#files,
+      allowances: this.#allowances,
+      retention: () => this.#retention(),
+    };
     for (const member of others) this.#copies.set(member, new RemoteCopy(deps, member));
     if (was_holder || !this.#is_holder) return;
-    for (const job of state.list('jobs')) if (job.end_timestamp !== null) void this.#local.add(endOfJob(job));
+    // The names in an old job may mean other objects by now, so only the job's own project counts.
+    for (const job of state.list('jobs'))
+      if (job.end_timestamp !== null) void this.#local.add(endOfJob(job, projectByUuid(state, job.project)));
   }
 }

@@ -28,6 +28,8 @@ export async function recordCall(
 ): Promise<unknown> {
   if (unrecorded_methods.has(method)) return run();
   const { kind = 'change', ends_agent } = recorded_methods[method] ?? {};
+  const sourcesOf = (job: number): readonly unknown[] =>
+    method === 'submit' ? listOf(fieldOf(listOf(fieldOf(params, 'jobs'))[job], 'ops')) : [params];
   if (ends_agent)
     await record({ ...actor, ...describeCall(method, params, null)[0]!, kind, result: 'requested' });
   const answer = await run().catch(async (error: unknown) => {
@@ -35,14 +37,22 @@ export async function recordCall(
     const [subject = { action: method }] = describeCall(method, params, null);
     // A secret that was pasted in place of a name ends in one of these errors.
     const known = result === 'invalid' || result === 'not-found' ? { action: subject.action } : subject;
-    await record({ ...actor, ...known, kind: refusals.has(result) ? 'refusal' : kind, result });
+    await record({
+      ...actor,
+      ...known,
+      sources: sourcesOf(0),
+      kind: refusals.has(result) ? 'refusal' : kind,
+      result,
+    });
     throw error;
   });
   if (ends_agent) return answer;
   const outcome = fieldOf(answer, 'canceled') === false ? 'no-effect' : 'success';
   const result = kind === 'job' ? 'submitted' : outcome;
   await Promise.all(
-    describeCall(method, params, answer).map((subject) => record({ ...actor, ...subject, kind, result })),
+    describeCall(method, params, answer).map((subject, job) =>
+      record({ ...actor, ...subject, sources: sourcesOf(job), kind, result }),
+    ),
   );
   return answer;
 }

@@ -4,6 +4,7 @@
  */
 import type { Node } from '../../config/model.ts';
 import type { Member } from '../member-types.ts';
+import type { Allowances } from './allowance.ts';
 import { Outbox } from './outbox.ts';
 import type { AuditRecord } from './record.ts';
 import { keptFiles, type Retention } from './retention.ts';
@@ -25,6 +26,7 @@ export function holdersOf(nodes: readonly Node[]): readonly Node[] {
 
 interface Deps extends Pick<Member, 'env' | 'mesh'> {
   readonly files: TrailFiles;
+  readonly allowances: Allowances;
   retention(): Retention;
 }
 
@@ -50,8 +52,9 @@ export class RemoteCopy {
     this.compareIn();
   }
 
-  #send(records: readonly AuditRecord[]): Promise<null> {
-    return this.#deps.mesh.call(this.#member, 'audit.add', { records }, { timeout_ms });
+  async #send(records: readonly AuditRecord[]): Promise<void> {
+    const { mesh, allowances } = this.#deps;
+    allowances.learn(await mesh.call(this.#member, 'audit.add', { records }, { timeout_ms }));
   }
 
   /** Schedules a comparison, unless an earlier one is due. */

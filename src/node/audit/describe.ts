@@ -2,7 +2,7 @@
 import { submitterOf } from '../../config/jobs/reason-trail.ts';
 import type { Job } from '../../config/model.ts';
 import { type MethodRule, opcode_rule, recorded_methods } from './method-rules.ts';
-import { type AuditRecord, makeRecord, type Subject } from './record.ts';
+import { type AuditEvent, type AuditRecord, makeRecord, type Subject } from './record.ts';
 
 /** The parameters of a refused call were never validated, so they may have any shape. */
 export const fieldOf = (value: unknown, name: string): unknown =>
@@ -51,13 +51,13 @@ export function describeCall(method: string, params: unknown, result: unknown): 
   }));
 }
 
-/** It depends only on the job, so every node makes the same record. */
-export function endOfJob(job: Job): AuditRecord {
+/** Its ID depends only on the job, so the records of all nodes count as one. */
+export function endOfJob(job: Job, project: AuditEvent['project']): AuditRecord {
   const subject = describeOps(job.ops.map(({ input }) => input));
   const duty = job.reason.find(([source]) => /^skein(:|$)/.test(source))?.[0];
   const user = submitterOf(job.reason) || (duty ?? '').replace('skein', 'cluster').replace(':', ' ');
   return makeRecord(
-    { ...subject, kind: 'job', user, address: '', job: job.id, result: job.status },
+    { ...subject, project, kind: 'job', user, address: '', job: job.id, result: job.status },
     // A recovered cluster may use a job's number again.
     `job ${job.id} ${job.request_id} ${job.end_timestamp}`,
     job.end_timestamp ?? job.received_timestamp,

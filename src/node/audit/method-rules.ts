@@ -25,7 +25,7 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'alert.target-remove': { objects: ['name'] },
   'alert.target-set': { objects: ['name'] },
   'alert.test': { objects: ['names'] },
-  'api-token.add': { objects: ['name'], details: ['rights', 'expires_s'] },
+  'api-token.add': { objects: ['name'], details: ['rights', 'role', 'expires_s'] },
   'api-token.remove': { objects: ['name'] },
   'cluster.follow': { ends_agent: true, objects: ['cluster_name'] },
   'cluster.init': {},
@@ -79,8 +79,9 @@ export const unrecorded_methods: ReadonlySet<string> = new Set(
 export const opcode_rule: MethodRule = {
   objects: `instance_name node_name group_name network_name os_name name new_name instances nodes node_names
     target_node remote_node pnode snode firewall_name image_name object_name schedule_name snapshot_name
-    source_instance_name`.split(/\s+/),
-  details: `dry_run disk_template disk amount offline drained ignore_consistency audit_days audit_size`.split(
-    /\s+/,
-  ),
+    source_instance_name project_name member`.split(/\s+/),
+  details:
+    `dry_run disk_template disk amount offline drained ignore_consistency audit_days audit_size role`.split(
+      /\s+/,
+    ),
 };

@@ -16,6 +16,8 @@ export const record_schema = z.object({
   node: z.string().describe('The node that took the request. Empty for the end of a job.'),
   action: z.string(),
   objects: z.array(z.string()).readonly(),
+  project: z.string().optional().describe('The name of the project that the objects belong to.'),
+  project_uuid: z.string().optional(),
   details: z.record(z.string(), z.string()),
   result: z.string(),
   job: z.number().nullable(),
@@ -23,9 +25,19 @@ export const record_schema = z.object({
 });
 export type AuditRecord = Readonly<z.infer<typeof record_schema>>;
 
-export type Actor = Pick<AuditRecord, 'user' | 'address'>;
-export type Subject = Pick<AuditRecord, 'action'> & Partial<Pick<AuditRecord, 'objects' | 'details' | 'job'>>;
-export type AuditEvent = Actor & Subject & Pick<AuditRecord, 'kind' | 'result'> & { readonly count?: number };
+export interface Actor extends Pick<AuditRecord, 'user' | 'address'> {
+  /** Set for a caller without rights: the names of the projects in which they have a role. */
+  readonly member_of?: readonly string[];
+}
+export interface Subject extends Partial<Pick<AuditRecord, 'objects' | 'details' | 'job'>> {
+  readonly action: string;
+}
+export interface AuditEvent extends Actor, Subject, Pick<AuditRecord, 'kind' | 'result'> {
+  readonly count?: number;
+  /** The opcodes or parameters from which the project is found. They are never stored. */
+  readonly sources?: readonly unknown[];
+  readonly project?: { readonly name: string; readonly uuid: string } | undefined;
+}
 /** Resolves when the event is stored, or after a short time. Never rejects. */
 export type Recorder = (event: AuditEvent) => Promise<void>;
 
@@ -35,6 +47,8 @@ const max_objects = 100;
 export const filter_schema = z.object({
   object: z.string().max(max_text_chars).optional(),
   user: z.string().max(max_text_chars).optional(),
+  /** A name also finds earlier projects with that name, and a UUID does not. */
+  project: z.string().max(max_text_chars).optional(),
   kind: kind.optional(),
   job: z.int().positive().optional(),
   since: z.number().optional(),
@@ -61,7 +75,7 @@ const clean = (text: string): string => printable(oneLine(text.slice(0, max_text
 
 /** @param key identifies the event, so that nodes which record the same event make only one record */
 export function makeRecord(event: AuditEvent, key: string, time_s: number, node: string): AuditRecord {
-  const { kind, objects = [], details = {}, job = null, count = 1 } = event;
+  const { kind, project, objects = [], details = {}, job = null, count = 1 } = event;
   return {
     id: shortHash(key),
     time: Math.round(time_s * 1000) / 1000,
@@ -71,6 +85,7 @@ export function makeRecord(event: AuditEvent, key: string, time_s: number, node:
     node,
     action: clean(event.action),
     objects: [...new Set(objects)].slice(0, max_objects).map(clean),
+    ...(project && { project: project.name, project_uuid: project.uuid }),
     details: Object.fromEntries(Object.entries(details).map(([name, value]) => [name, clean(value)])),
     result: event.result,
     job,
@@ -89,11 +104,12 @@ export function newest(records: readonly AuditRecord[], limit: number): AuditRec
 }
 
 export function matches(record: AuditRecord, filter: AuditFilter): boolean {
-  const { object, user, kind, job, since = 0, until = Infinity, cursor } = filter;
+  const { object, user, project, kind, job, since = 0, until = Infinity, cursor } = filter;
   return (
     record.time >= since &&
     record.time < until &&
     (kind === undefined || record.kind === kind) &&
+    (project === undefined || record.project === project || record.project_uuid === project) &&
     (job === undefined || record.job === job) &&
     (user === undefined ||
       record.user === user ||

@@ -107,7 +107,7 @@ export class TrailFiles {
     return ids;
   }
 
-  async #append(file: string, records: readonly AuditRecord[]): Promise<void> {
+  async #append(file: string, records: readonly AuditRecord[]): Promise<readonly AuditRecord[]> {
     const { bytes, version } = await this.#stat(file);
     const known = this.#known.get(holdsRefusals(file));
     const ids = known?.version === version ? known.ids : await this.#idsIn(file);
@@ -117,7 +117,7 @@ export class TrailFiles {
     const text = added.map(lineOf).join('');
     if (bytes + Buffer.byteLength(text) > budgetOf(file, this.#retention()) && text !== '') {
       // An error would hold up the copying of the other records.
-      if (holdsRefusals(file)) return;
+      if (holdsRefusals(file)) return [];
       throw new Error('the records of one day exceed the cluster parameter audit_size');
     }
     // Jobs are safe in the Raft log, whose own syncs should not have to wait.
@@ -125,6 +125,7 @@ export class TrailFiles {
     if (text !== '') await this.#io(() => this.#write(file, text, flush));
     for (const { id } of added) ids.add(id);
     this.#known.set(holdsRefusals(file), { ids, version: (await this.#stat(file)).version });
+    return added;
   }
 
   async #write(file: string, text: string, flush: boolean): Promise<void> {
@@ -135,9 +136,13 @@ export class TrailFiles {
     await appendFile(join(this.#dir, file), text, { mode: 0o600, flush });
   }
 
-  add(records: readonly AuditRecord[]): Promise<void> {
+  /** Returns the records that were new. */
+  add(records: readonly AuditRecord[]): Promise<readonly AuditRecord[]> {
     return this.#writes(async () => {
-      for (const [file, group] of Map.groupBy(records, fileOf)) await this.#append(file, group);
+      const added: AuditRecord[] = [];
+      for (const [file, group] of Map.groupBy(records, fileOf))
+        added.push(...(await this.#append(file, group)));
+      return added;
     });
   }
 

@@ -21,6 +21,7 @@ import type { VerbName } from '../../ops/verbs/node-verbs.ts';
 import type { LoginEvent } from '../access/login-limits.ts';
 import type { DeliveryFailure } from '../alerts/alert-types.ts';
 import type { RaftStatus } from '../api/api-data.ts';
+import type { Spent } from '../audit/allowance.ts';
 import type { AuditFilter, AuditRecord } from '../audit/record.ts';
 import type { FileSummary } from '../audit/retention.ts';
 import type { LeaseGrant, SentRenewal } from '../ha/ha-types.ts';
@@ -145,7 +146,7 @@ export interface PeerMethods {
   };
 
   // The audit trail.
-  'audit.add': { params: { records: readonly AuditRecord[] }; result: null };
+  'audit.add': { params: { records: readonly AuditRecord[] }; result: Spent };
   'audit.files': { params: Record<string, never>; result: readonly FileSummary[] };
   'audit.read': {
     params: AuditFilter;

@@ -12,10 +12,10 @@ import type { RapiOptions } from '../agent-options.ts';
 import type { ApiHandler } from '../api/api-server.ts';
 import { type ConsoleKind, openConsoleStream } from '../api/methods/console-methods.ts';
 import { readState } from '../api/read-state.ts';
-import type { Recorder } from '../audit/record.ts';
 import { keepSweepingUploads } from '../images/uploads.ts';
 import type { Member } from '../member-types.ts';
 import { createClusterApi } from './cluster-api.ts';
+import type { AuditDeps } from './request-audit.ts';
 import { type RapiServer, startRapiServer } from './server.ts';
 import { acmeContexts } from './tls/acme-certificate.ts';
 import { certificateReport, createCertificates } from './tls/certificates.ts';
@@ -36,7 +36,7 @@ export function runRapi(
   options: RapiOptions,
   methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'>,
   version: string,
-  audit: Recorder,
+  audit: Pick<AuditDeps, 'audit' | 'hasUsedAllowance'>,
 ): Rapi {
   const { env } = member;
   const { host, port, ssl, users, certificate, require_authentication } = options;
@@ -46,7 +46,7 @@ export function runRapi(
   const users_file = openUsersFile(users, env);
   const deps = {
     env,
-    audit,
+    ...audit,
     cluster: createClusterApi(methods, version, env),
     users: users_file.users,
     sessions: new Sessions(accountDeps(member, users_file)),

@@ -6,7 +6,8 @@ import type { IncomingMessage } from 'node:http';
 import { HttpError } from '../api/http-error.ts';
 import { recordCall, resultOf } from '../audit/calls.ts';
 import { fieldOf } from '../audit/describe.ts';
-import type { AuditEvent, Recorder } from '../audit/record.ts';
+import { unrecorded_methods } from '../audit/method-rules.ts';
+import type { Actor, AuditEvent, Recorder } from '../audit/record.ts';
 import type { AuthorizeDeps, Client } from './authorize.ts';
 import { sessionSecretOf } from './browser-guards.ts';
 import type { ClusterApi } from './cluster-api.ts';
@@ -15,6 +16,7 @@ import type { Resource } from './resource.ts';
 export interface AuditDeps extends Pick<AuthorizeDeps, 'sessions' | 'users'> {
   /** Without it nothing is recorded. */
   readonly audit?: Recorder;
+  readonly hasUsedAllowance?: (actor: Actor) => boolean;
 }
 
 type Route = Pick<Resource, 'method' | 'path' | 'login' | 'before_login' | 'opens_console'>;
@@ -26,6 +28,7 @@ export class RequestAudit {
   readonly #message: IncomingMessage;
   readonly #address: string;
   #user = '';
+  #member_of: readonly string[] | null = null;
   #called = false;
   #recorded = false;
   /** The server fills in these fields as it learns them. */
@@ -43,6 +46,8 @@ export class RequestAudit {
   /** Returns the client's cluster, with its calls recorded. */
   admitted({ caller, cluster }: Client): ClusterApi {
     this.#user = caller ? `${caller.kind} ${caller.name}` : '';
+    if (caller?.roles && caller.rights.length === 0) this.#member_of = [...caller.roles.keys()];
+    if (this.route?.opens_console) this.#needAllowance();
     const { audit } = this.#deps;
     if (!audit) return cluster;
     const record: Recorder = (event) => {
@@ -51,15 +56,31 @@ export class RequestAudit {
     };
     return cluster.observed((method, params, pass) => {
       this.#called = true;
-      return recordCall(record, { user: this.#user, address: this.#address }, method, params, () =>
-        pass(params),
-      );
+      return recordCall(record, this.#actor(), method, params, async () => {
+        if (!unrecorded_methods.has(method)) this.#needAllowance();
+        return pass(params);
+      });
     });
+  }
+
+  #actor(): Actor {
+    return {
+      user: this.#user,
+      address: this.#address,
+      ...(this.#member_of && { member_of: this.#member_of }),
+    };
+  }
+
+  #needAllowance(): void {
+    if (!this.#member_of || !this.#deps.hasUsedAllowance?.(this.#actor())) return;
+    throw new HttpError(
+      429,
+      `The ${this.#user} has made too many changes today. Try again after midnight UTC, or ask an administrator to raise audit_size.`,
+    );
   }
 
   async succeeded(answer: unknown): Promise<void> {
     const { route, login } = this;
-    // Anybody can begin a login, which changes nothing and must not fill the trail.
     // These change nothing, and anybody or any user could fill the trail with them.
     if (route?.before_login || this.#action() === 'POST /skein/v1/session/totp') return;
     if (login === 'failed') return this.#record('refusal', 'unauthorized');
@@ -116,8 +137,8 @@ export class RequestAudit {
     const { objects } = this;
     await this.#deps.audit?.({
       kind,
-      user: this.#user,
-      address: this.#address,
+      ...this.#actor(),
+      ...(this.route?.opens_console && { sources: [{ instance: objects[0] }] }),
       action: this.#action(),
       objects,
       result,

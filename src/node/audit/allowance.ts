@@ -1,0 +1,46 @@
+/**
+ * How much of the trail each member of a project has filled today. Without a limit, one of them could push out all older
+ * records and then act unrecorded. The holders count what they store, and tell the nodes that send them records.
+ */
+import type { AuditRecord } from './record.ts';
+import { day_s, type Retention } from './retention.ts';
+
+/** The part of the trail's size that one account may fill in a day. */
+const daily_share = 1 / 128;
+const max_accounts = 20_000;
+
+/** Bytes by account. */
+export type Spent = readonly (readonly [account: string, bytes: number])[];
+
+/** A project's tokens share one account, because its admins can create any number of them. */
+export function accountOf({ user, project, time }: Pick<AuditRecord, 'user' | 'project' | 'time'>): string {
+  const payer = project !== undefined && user.startsWith('token ') ? `project ${project}` : user;
+  return `${Math.floor(time / day_s)} ${payer}`;
+}
+
+export class Allowances {
+  readonly #bytes = new Map<string, number>();
+
+  /** Counts records that this node has stored for the first time, and returns the totals of their accounts. */
+  count(records: readonly AuditRecord[]): Spent {
+    const totals = new Map<string, number>();
+    for (const record of records.filter(({ kind }) => kind !== 'refusal')) {
+      const account = accountOf(record);
+      const before = totals.get(account) ?? this.#bytes.get(account) ?? 0;
+      totals.set(account, before + Buffer.byteLength(JSON.stringify(record)));
+    }
+    this.learn([...totals]);
+    return [...totals];
+  }
+
+  learn(spent: Spent): void {
+    for (const [account, bytes] of spent) {
+      this.#bytes.set(account, Math.max(bytes, this.#bytes.get(account) ?? 0));
+      if (this.#bytes.size > max_accounts) this.#bytes.delete(this.#bytes.keys().next().value!);
+    }
+  }
+
+  isUsedUp(account: string, { bytes }: Retention): boolean {
+    return (this.#bytes.get(account) ?? 0) > bytes * daily_share;
+  }
+}
