@@ -183,12 +183,16 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     random: env.random,
   });
   const nodeName = (uuid: string) => state.get('nodes', uuid)?.name ?? uuid;
-  const events = createEventLog(nodeName, {
-    nodes: state.list('nodes'),
-    instances: state.list('instances'),
-    disks: state.list('disks'),
-    jobs: state.list('jobs'),
-  });
+  const events = createEventLog(
+    nodeName,
+    {
+      nodes: state.list('nodes'),
+      instances: state.list('instances'),
+      disks: state.list('disks'),
+      jobs: state.list('jobs'),
+    },
+    (name) => state.get('projects', name)?.uuid,
+  );
   const applied_handlers = new Set<() => void>();
   const onApplied: Member['onApplied'] = (handler) => {
     applied_handlers.add(handler);

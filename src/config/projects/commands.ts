@@ -1,6 +1,7 @@
 /** Commands on projects. */
 
 import * as z from 'zod';
+import { enforceRoles } from '../access/ownership.ts';
 import * as is from '../field-schemas.ts';
 import { opAt } from '../jobs/job-schemas.ts';
 import { command } from '../store/declare-command.ts';
@@ -58,6 +59,7 @@ export const commands = {
       } else if (grants.length === project.grants.length)
         refuse('not-found', `${shown(member)} has no role in project ${name}`);
       draft.put('projects', name, touched({ ...project, grants }, time));
+      enforceRoles(draft);
     },
   }),
   'project-remove': command({
@@ -70,6 +72,7 @@ export const commands = {
       if (owned.length > 0)
         refuse('in-use', `project ${name} still owns ${owned.slice(0, 5).join(', ')}${more}`);
       draft.delete('projects', name);
+      enforceRoles(draft);
     },
   }),
   'instance-project': instance_project,

@@ -26,7 +26,9 @@ export async function guardRows<P extends { what: QueryKind; fields?: readonly s
     return { ...found, fields: found.fields.slice(1), data };
   }
   const access = Object.hasOwn(resources, what) ? resources[what].access : 'everything';
-  if (isMember(who) && query_scopes.has(what) && !readsAll(who, access))
+  // A former member no longer sees the jobs that they submitted for the project.
+  const by_roles = isMember(who) || (what === 'job' && who.state.count('projects') > 0);
+  if (by_roles && query_scopes.has(what) && !readsAll(who, access))
     return pass({ ...params, reader: readerOf(who) });
   if (access === 'cluster' || access === 'everything')
     return needs(access === 'cluster' ? [access] : '*', 'read', `a query of ${what}`)(who, params, pass);

@@ -4,19 +4,21 @@ import { namesAllowed } from '../../config/access/api-token.ts';
 import type { NamedKind } from '../../ops/rights.ts';
 import type { NodeFacts } from '../monitor/prometheus/fact-types.ts';
 import type { History, Usage } from '../monitor/usage-types.ts';
-import { type Bearer, lacks, mayRead, type Pass, pinned } from './bearer.ts';
+import { type Bearer, hasRole, lacks, mayRead, type Pass, pinned } from './bearer.ts';
+import { isMember } from './members/reader.ts';
+import { seesInstanceNamed } from './members/visible-state.ts';
 
 /** @throws HttpError 403 if the token may read neither a node nor an instance */
 function needSomething(who: Bearer): void {
   const kinds = ['node', 'instance'] as const;
-  if (kinds.every((kind) => namesAllowed(who.token.rights, kind, 'read').length === 0))
+  if (!isMember(who) && kinds.every((kind) => namesAllowed(who.token.rights, kind, 'read').length === 0))
     throw lacks(who, 'instance', 'read', 'any of them');
 }
 
 export async function guardNodeFacts<P>(who: Bearer, params: P, pass: Pass<P>): Promise<NodeFacts> {
   needSomething(who);
   const facts = (await pass(params)) as NodeFacts;
-  const isInstance = mayRead(who, 'instance');
+  const isInstance = seesInstanceNamed(who);
   return {
     ...facts,
     host: mayRead(who, 'node')(facts.node) ? facts.host : null,
@@ -32,7 +34,11 @@ export async function guardUsage<P>(who: Bearer, params: P, pass: Pass<P>): Prom
     time,
     unreachable: unreachable.filter(isNode),
     nodes: nodes.filter(({ name }) => isNode(name)),
-    instances: instances.filter(({ name }) => isInstance(name)),
+    instances: instances.filter(
+      ({ name, uuid }) =>
+        isInstance(name) ||
+        (isMember(who) && hasRole(who, who.state.get('instances', uuid)?.project, 'viewer')),
+    ),
   };
 }
 

@@ -1,28 +1,21 @@
-/** Limits the event stream to the objects and jobs that a token or a user may read. Pure. */
-import * as z from 'zod';
 import { namesAllowed, right_kinds } from '../../config/access/api-token.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Job } from '../../config/model.ts';
 import { findNamedInstance } from '../../ops/engine/full-names.ts';
 import type { ClusterEvent } from '../api/api-data.ts';
 import { type Bearer, lacks, mayAll, mayRead, type Pass } from './bearer.ts';
-import { isOwn } from './token-jobs.ts';
-
-/** The reader of a limited stream. The stream ends when their rights change. */
-export const reader_schema = z.object({
-  token: z.object({ name: z.string(), uuid: z.string(), rights: z.array(z.string()) }),
-  is_user: z.exactOptional(z.literal(true)),
-});
+import { isMember, readerOf } from './members/reader.ts';
+import { projectsOf, seesInstanceNamed, seesJob } from './members/visible-state.ts';
 
 export function guardEvents<P>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> {
   if (right_kinds.every((kind) => mayAll(who, kind, 'read'))) return pass(params);
-  const { name, uuid, rights } = who.token;
-  if ((['instance', 'node', 'job'] as const).every((kind) => namesAllowed(rights, kind, 'read').length === 0))
+  const { rights } = who.token;
+  if (
+    !isMember(who) &&
+    (['instance', 'node', 'job'] as const).every((kind) => namesAllowed(rights, kind, 'read').length === 0)
+  )
     throw lacks(who, 'instance', 'read', 'events');
-  return pass({
-    ...params,
-    reader: { token: { name, uuid, rights }, ...(who.is_user && { is_user: true }) },
-  });
+  return pass({ ...params, reader: readerOf(who) });
 }
 
 function instancesOf({ state }: Bearer, { ops }: Job): readonly string[] {
@@ -37,19 +30,20 @@ function instancesOf({ state }: Bearer, { ops }: Job): readonly string[] {
 /** Many changes have no event but that of their job. The reader learns of the change, and nothing about the job. */
 function jobEvents(who: Bearer, event: ClusterEvent): readonly ClusterEvent[] {
   const job = who.state.get('jobs', jobKey(Number(event.name)));
-  if (mayAll(who, 'job', 'read') || (job && isOwn(who, job.reason))) return [event];
+  if (mayAll(who, 'job', 'read') || (job && seesJob(who)(job))) return [event];
   if (!job || !event.text.startsWith('success ')) return [];
   return instancesOf(who, job)
-    .filter(mayRead(who, 'instance'))
+    .filter(seesInstanceNamed(who))
     .map((name) => ({ ...event, kind: 'instance', name, text: 'a job has finished' }));
 }
 
 /** What the reader gets for an event. Kinds that are not listed here need the right to read everything. */
-export function visibleEvents(who: Bearer, event: ClusterEvent): readonly ClusterEvent[] {
+export function visibleEvents(who: Bearer, event: ClusterEvent, project?: string): readonly ClusterEvent[] {
   const { kind, name, text } = event;
   if (kind === 'job') return jobEvents(who, event);
   if (kind === 'node' || kind === 'leader') return mayRead(who, 'node')(name) ? [event] : [];
-  if (kind !== 'instance' || !mayRead(who, 'instance')(name)) return [];
+  const by_role = projectsOf(who).some(({ uuid }) => uuid === project);
+  if (kind !== 'instance' || !(by_role || mayRead(who, 'instance')(name))) return [];
   // The reason for ballooning or for a move may name another instance or its job.
   return [{ ...event, text: text.replace(/^(ballooned [^:]+|assigned to \S+, epoch \d+).*/s, '$1') }];
 }

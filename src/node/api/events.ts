@@ -9,12 +9,15 @@ import type { ClusterEvent } from './api-data.ts';
 
 const kept_events = 5000;
 
+/** `project` is the UUID of the project that owned the instance at that time. Its name may now be another's. */
+type Follower = (event: ClusterEvent, project?: string) => void;
+
 export interface EventLog {
   /** @param before the object that the change replaced, if it is known. */
   add(index: number, time: number, change: Change): void;
   note(index: number, time: number, kind: string, name: string, text: string): void;
   /** Events after `index`, oldest first; then `handler` for each new one until the returned function is called. */
-  follow(since: number, handler: (event: ClusterEvent) => void): () => void;
+  follow(since: number, handler: Follower): () => void;
 }
 
 function describeNode(node: Node, before: Node | undefined): string | null {
@@ -130,9 +133,13 @@ export interface KnownObjects {
   readonly jobs: readonly Job[];
 }
 
-export function createEventLog(nodeName: (uuid: string) => string, known: KnownObjects): EventLog {
-  const events: ClusterEvent[] = [];
-  const followers = new Set<(event: ClusterEvent) => void>();
+export function createEventLog(
+  nodeName: (uuid: string) => string,
+  known: KnownObjects,
+  projectUuid: (name: string) => string | undefined = () => undefined,
+): EventLog {
+  const events: (readonly [ClusterEvent, project: string | undefined])[] = [];
+  const followers = new Set<Follower>();
   const last = {
     nodes: new Map(known.nodes.map((node) => [node.uuid, node])),
     instances: new Map(known.instances.map((instance) => [instance.uuid, instance])),
@@ -140,11 +147,25 @@ export function createEventLog(nodeName: (uuid: string) => string, known: KnownO
     jobs: new Map(known.jobs.map((job) => [jobKey(job.id), job])),
   };
 
-  function note(index: number, time: number, kind: string, name: string, text: string): void {
+  function note(
+    index: number,
+    time: number,
+    kind: string,
+    name: string,
+    text: string,
+    instance?: Instance,
+  ): void {
     const event = { index, time, kind, name, text };
-    events.push(event);
+    const project = instance?.project && projectUuid(instance.project);
+    events.push([event, project]);
     if (events.length > kept_events) events.splice(0, events.length - kept_events);
-    for (const follower of followers) follower(event);
+    for (const follower of followers) follower(event, project);
+  }
+
+  /** Each project learns only of its own half. */
+  function noteMove(index: number, time: number, before: Instance, after: Instance): void {
+    if (before.project) note(index, time, 'instance', before.name, `left project ${before.project}`, before);
+    if (after.project) note(index, time, 'instance', after.name, `joined project ${after.project}`, after);
   }
 
   function remember<T>(known: Map<string, T>, key: string, value: T | null): T | undefined {
@@ -170,6 +191,7 @@ export function createEventLog(nodeName: (uuid: string) => string, known: KnownO
               'instance',
               name,
               `ballooned from ${from_mib} to ${to_mib} MiB on ${node.name}: ${why}`,
+              [...last.instances.values()].find((instance) => instance.name === name),
             );
         if (node?.noted && node.noted.condition !== before?.noted?.condition)
           note(index, time, 'node', node.name, `${node.noted.condition}: ${node.noted.reason}`);
@@ -177,13 +199,23 @@ export function createEventLog(nodeName: (uuid: string) => string, known: KnownO
         const instance = change.value as Instance | null;
         const before = remember(last.instances, change.key, instance);
         const text = instance ? describeInstance(instance, before, nodeName) : 'removed';
-        if (text) note(index, time, 'instance', (instance ?? before)?.name ?? change.key, text);
+        if (text)
+          note(index, time, 'instance', (instance ?? before)?.name ?? change.key, text, instance ?? before);
+        if (instance && before && instance.project !== before.project)
+          noteMove(index, time, before, instance);
       } else if (change.table === 'disks') {
         const disk = change.value as Disk | null;
         const before = remember(last.disks, change.key, disk);
         const text = disk && describeCopies(disk, before, nodeName);
         if (text)
-          note(index, time, 'instance', last.instances.get(disk.instance)?.name ?? disk.instance, text);
+          note(
+            index,
+            time,
+            'instance',
+            last.instances.get(disk.instance)?.name ?? disk.instance,
+            text,
+            last.instances.get(disk.instance),
+          );
       } else if (change.table === 'jobs') {
         const job = change.value as Job | null;
         const before = remember(last.jobs, change.key, job);
@@ -192,7 +224,7 @@ export function createEventLog(nodeName: (uuid: string) => string, known: KnownO
       }
     },
     follow(since, handler) {
-      if (since > 0) for (const event of events) if (event.index > since) handler(event);
+      if (since > 0) for (const [event, project] of events) if (event.index > since) handler(event, project);
       followers.add(handler);
       return () => followers.delete(handler);
     },

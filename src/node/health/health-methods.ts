@@ -2,7 +2,8 @@
 import * as z from 'zod';
 import { namesAllowed } from '../../config/access/api-token.ts';
 import type { NamedKind } from '../../ops/rights.ts';
-import { needAll } from '../access/bearer.ts';
+import { mayAll, needAll } from '../access/bearer.ts';
+import { isMember } from '../access/members/reader.ts';
 import { clusterMethod } from '../api/method.ts';
 import type { Member } from '../member-types.ts';
 import type { FactCollector } from './collect-facts.ts';
@@ -29,11 +30,24 @@ export interface HealthDeps {
 export const health_methods = {
   /** Needs no leader. Without `readable`, it covers all nodes and instances. */
   health: clusterMethod({
-    params: z.object({ readable: z.object({ node: patterns, instance: patterns }).optional() }),
+    params: z.object({
+      readable: z
+        .object({
+          node: patterns,
+          instance: patterns,
+          projects: z.exactOptional(patterns),
+          without_cluster: z.exactOptional(z.boolean()),
+        })
+        .optional(),
+    }),
     access: (who, _params, pass) => {
-      needAll(who, 'cluster', 'read', 'the health of the cluster');
+      if (!isMember(who)) needAll(who, 'cluster', 'read', 'the health of the cluster');
       const names = (kind: NamedKind) => namesAllowed(who.token.rights, kind, 'read');
-      return pass({ readable: { node: names('node'), instance: names('instance') } });
+      const by_role = isMember(who) && {
+        projects: [...who.roles!.keys()],
+        without_cluster: !mayAll(who, 'cluster', 'read'),
+      };
+      return pass({ readable: { node: names('node'), instance: names('instance'), ...by_role } });
     },
     run: ({ member, collector }: HealthDeps, { readable }): Promise<Health> =>
       readHealth(member, collector, readable),

@@ -82,4 +82,8 @@ export interface Health {
 export interface Readable {
   readonly node: readonly string[];
   readonly instance: readonly string[];
+  /** The instances of these projects are readable too. */
+  readonly projects?: readonly string[];
+  /** Leaves out the problems and the redundancy of the cluster as a whole. */
+  readonly without_cluster?: boolean;
 }

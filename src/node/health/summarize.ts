@@ -10,6 +10,8 @@ import { poolsOf } from './pools.ts';
 const most_problems = 500;
 export const everything: Readable = { node: ['*'], instance: ['*'] };
 
+const unknown_redundancy: Health['redundancy'] = { survives: null, failing: [], time: null };
+
 const sum = <T>(items: readonly T[], value: (item: T) => number): number =>
   items.reduce((total, item) => total + value(item), 0);
 
@@ -41,8 +43,7 @@ function capacityOf(facts: Facts, nodes: readonly Node[]): Health['capacity'] {
 }
 
 function redundancyOf(facts: Facts, isShown: (name: string) => boolean): Health['redundancy'] {
-  if (facts.leader === null || facts.state.count('nodes') < 2)
-    return { survives: null, failing: [], time: null };
+  if (facts.leader === null || facts.state.count('nodes') < 2) return unknown_redundancy;
   const failing = new Set([
     ...essentialVoters(facts).map(({ name }) => name),
     ...(facts.stranded?.nodes ?? []).map(({ node_name }) => node_name),
@@ -58,7 +59,15 @@ function redundancyOf(facts: Facts, isShown: (name: string) => boolean): Health[
 /** @param stale_s the age of the local replica if no leader answered */
 export function summarize(facts: Facts, readable: Readable, stale_s: number | null): Health {
   const { state, leader } = facts;
-  const mayRead = ({ type, name }: Subject): boolean => type === 'cluster' || isAmong(name, readable[type]);
+  const owned = new Set(
+    readable.projects?.flatMap((project) =>
+      state.find('instances', `project ${project}`).map(({ name }) => name),
+    ),
+  );
+  const mayRead = ({ type, name }: Subject): boolean =>
+    type === 'cluster'
+      ? !readable.without_cluster
+      : isAmong(name, readable[type]) || (type === 'instance' && owned.has(name));
   const mayReadNode = (name: string): boolean => mayRead({ type: 'node', name });
   const reads_all = readable.node.includes('*') && readable.instance.includes('*');
   const findings = findProblems(facts).filter(({ subject }) => mayRead(subject));
@@ -90,6 +99,6 @@ export function summarize(facts: Facts, readable: Readable, stale_s: number | nu
     nodes,
     instances,
     capacity: capacityOf(facts, shown_nodes),
-    redundancy: redundancyOf(facts, mayReadNode),
+    redundancy: readable.without_cluster ? unknown_redundancy : redundancyOf(facts, mayReadNode),
   };
 }

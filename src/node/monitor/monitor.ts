@@ -78,19 +78,12 @@ export function startMonitor(member: Member): Monitor {
     },
   });
   const collectors = new MondCollectors(member, sampler);
-  const isMondClosed = (): boolean =>
-    options.mond_by_default === true &&
-    member.state.get('cluster', 'cluster')?.require_authentication === true;
   const stopMond =
     options.mond &&
-    startMondServer(env, options.mond, async (url) =>
-      isMondClosed()
-        ? {
-            status: 403,
-            body: 'The cluster requires authentication: set SKEIN_MOND_LISTEN to use this interface',
-          }
-        : answerMond(url, collectors.active(), env.wall_s),
-    );
+    startMondServer(env, options.mond, async (url) => {
+      const body = whyMondIsClosed(member, options.mond_by_default === true);
+      return body === null ? answerMond(url, collectors.active(), env.wall_s) : { status: 403, body };
+    });
   const pools = watchPools(member);
   servePeers(member, sampler, histories, pools);
 
@@ -107,4 +100,12 @@ export function startMonitor(member: Member): Monitor {
       await within(env.after, save(), 1_000, 'saving the history').catch(() => undefined);
     },
   };
+}
+
+function whyMondIsClosed({ state }: Member, by_default: boolean): string | null {
+  if (state.count('projects') > 0)
+    return 'This interface has no authentication, so it is closed while the cluster has projects';
+  return by_default && state.get('cluster', 'cluster')?.require_authentication
+    ? 'The cluster requires authentication: set SKEIN_MOND_LISTEN to use this interface'
+    : null;
 }

@@ -4,6 +4,7 @@ import * as z from 'zod';
 import { cluster_key } from '../../config/keys.ts';
 import type { Present } from '../../ganeti/trial.ts';
 import { needs } from '../access/bearer.ts';
+import { archiveFilter } from '../access/members/archive-filter.ts';
 import { query_scopes } from '../access/members/query-scopes.ts';
 import { asBearer, reader_schema } from '../access/members/reader.ts';
 import { seesJob, visibleState } from '../access/members/visible-state.ts';
@@ -97,7 +98,12 @@ async function answer(member: Member, question: z.output<typeof cells_schema>): 
     const { stale_ms } = await readState(member, stale, query.live);
     const jobs =
       what === 'job' && member.archive
-        ? await withArchived(state, member.archive, { names, filter: wanted, all: archived })
+        ? await withArchived(
+            state,
+            member.archive,
+            { names, filter: wanted, all: archived },
+            who && archiveFilter(who, wanted),
+          )
         : null;
     const { leader, configuration } = member.replica.status();
     const world = {

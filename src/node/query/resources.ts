@@ -9,7 +9,7 @@ import { firewall_fields } from './fields/firewall-fields.ts';
 import { group_fields } from './fields/group-fields.ts';
 import { image_fields, imageRows } from './fields/image-fields.ts';
 import { instance_fields } from './fields/instance-fields.ts';
-import { job_fields, lock_fields } from './fields/job-fields.ts';
+import { type JobRow, job_fields, lock_fields, withProjectName } from './fields/job-fields.ts';
 import { filter_fields, network_fields } from './fields/network-fields.ts';
 import { node_fields } from './fields/node-fields.ts';
 import { os_fields, osRows } from './fields/os-fields.ts';
@@ -26,8 +26,10 @@ import type { QueryKind } from './types.ts';
 
 const most_namesakes = 10;
 
-const jobOf = (state: StateView, id: string) =>
-  /^\d{1,12}$/.test(id) ? state.get('jobs', jobKey(Number(id))) : undefined;
+function jobOf(state: StateView, id: string): JobRow | undefined {
+  const job = /^\d{1,12}$/.test(id) ? state.get('jobs', jobKey(Number(id))) : undefined;
+  return job && withProjectName(state, job);
+}
 
 export const resources: Readonly<Record<QueryKind, Resource>> = {
   cluster: createResource({
@@ -88,7 +90,7 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
     what: 'job',
     access: { kind: 'job', field: 'reason' },
     fields: job_fields,
-    rows: ({ state, jobs }) => jobs ?? state.list('jobs'),
+    rows: ({ state, jobs }) => (jobs ?? state.list('jobs')).map((job) => withProjectName(state, job)),
     names: ({ id }) => [String(id)],
     one: ({ state }, name) => jobOf(state, name),
     equal({ state, jobs }, field, value) {

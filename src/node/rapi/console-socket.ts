@@ -15,7 +15,7 @@ import { type AuthorizeDeps, authorize, type Client } from './authorize.ts';
 import { refuseForeignOrigin } from './browser-guards.ts';
 import { toHttpError } from './cluster-api.ts';
 import { type AuditDeps, RequestAudit } from './request-audit.ts';
-import { needConsole } from './routes/console-routes.ts';
+import { needConsole, operates } from './routes/console-routes.ts';
 
 export interface ConsoleDeps extends AuthorizeDeps, AuditDeps, WatchDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'wall_s'>;
@@ -89,7 +89,7 @@ function asStream(socket: WebSocket): FlowStream {
 }
 
 interface Opened {
-  readonly client: Client;
+  readonly client: Pick<Client, 'recheck'>;
   readonly stream: FlowStream;
   admit(): Promise<unknown>;
 }
@@ -113,7 +113,11 @@ async function open(
     signal,
   );
   audit.objects = [name];
-  needConsole(client.caller, name);
+  function recheck(): void {
+    client.recheck();
+    if (!operates(client.caller, deps.sessions, uuid)) needConsole(client.caller, name);
+  }
+  recheck();
   const reason = missing[kind];
   if (reason !== null)
     throw new Refusal(running ? close_codes.no_such_console : close_codes.not_running, reason);
@@ -127,7 +131,7 @@ async function open(
     address,
   });
   void audit.succeeded(null);
-  return { client, stream, admit };
+  return { client: { recheck }, stream, admit };
 }
 
 function relay(deps: ConsoleDeps, socket: WebSocket, { client, stream, admit }: Opened): void {
@@ -184,6 +188,8 @@ export function serveConsoleSockets(deps: ConsoleDeps): ConsoleSockets {
       if (gone.signal.aborted) return opened.stream.close();
       // The handshake may still fail.
       connection.once('close', () => opened.stream.close());
+      // The right may have ended while the guest's node was being reached.
+      opened.client.recheck();
       accept((socket) => relay(deps, socket, opened));
     } catch (error) {
       if (!(error instanceof Refusal)) void audit.failed(error);

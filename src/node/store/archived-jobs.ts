@@ -34,11 +34,13 @@ const asksForArchived = (part: unknown): boolean =>
 /**
  * The jobs that a query is about, by number; null: those of the state. As in Ganeti archived ones are among them where they are
  * named, or the filter has the field `archived`; and with `all`.
+ * @param search what the archive is searched with
  */
 export async function withArchived(
   state: StateView,
   archive: SharedArchive,
   { names, filter, all }: { names: readonly string[]; filter: QueryFilter | null; all: boolean },
+  search: QueryFilter | null = filter,
 ): Promise<readonly JobRow[] | null> {
   const gone = names
     .filter((name) => /^\d{1,12}$/.test(name))
@@ -48,7 +50,7 @@ export async function withArchived(
   if (by_name ? gone.length === 0 : !all && !asksForArchived(filter)) return null;
   // Before the archive is read: one that leaves meanwhile is in one of the two.
   const queued = state.list('jobs');
-  const found = await (by_name ? archive.read(gone, null) : archive.read(null, filter));
+  const found = await (by_name ? archive.read(gone, null) : archive.read(null, search));
   const rows = new Map<number, JobRow>(found.map((job) => [job.id, { ...job, archived: true }]));
   for (const job of queued) rows.set(job.id, job);
   return [...rows.values()].sort((a, b) => a.id - b.id);

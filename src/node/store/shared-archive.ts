@@ -9,7 +9,7 @@ import { ApiFailure } from '../api/api-server.ts';
 import type { Env } from '../host/env.ts';
 import { type Mesh, RpcError } from '../mesh/mesh-types.ts';
 import type { PeerParams, PeerResult } from '../mesh/methods.ts';
-import { job_fields } from '../query/fields/job-fields.ts';
+import { job_fields, withProjectName } from '../query/fields/job-fields.ts';
 import { compileFilter } from '../query/filter.ts';
 import type { QueryFilter } from '../query/types.ts';
 import type { JobArchive } from './job-archive.ts';
@@ -37,10 +37,10 @@ const timeout_ms = 10_000;
 
 const fields = new Map(job_fields.map((field) => [field.name, field]));
 
-function matcher(filter: QueryFilter | null): (job: Job) => boolean {
+function matcher(state: StateView, filter: QueryFilter | null): (job: Job) => boolean {
   if (filter === null) return () => true;
   const { holds } = compileFilter(filter, fields);
-  return (job) => holds({ ...job, archived: true });
+  return (job) => holds({ ...withProjectName(state, job), archived: true });
 }
 
 function firstPage(found: readonly Job[]): PeerResult<typeof method> {
@@ -57,7 +57,9 @@ export function shareArchive(
   own: Pick<JobArchive, 'read'>,
   { state, mesh, env, member }: Deps,
 ): SharedArchive {
-  mesh.handle(method, async (_from, { ids, filter }) => firstPage(await own.read(ids, matcher(filter))));
+  mesh.handle(method, async (_from, { ids, filter }) =>
+    firstPage(await own.read(ids, matcher(state, filter))),
+  );
 
   /** Who has been a member longest has most. */
   const others = (): readonly number[] =>
@@ -96,7 +98,7 @@ export function shareArchive(
       const lacking = new Set(
         asked.filter((id) => id <= last && state.get('jobs', jobKey(id)) === undefined),
       );
-      const matches = matcher(filter);
+      const matches = matcher(state, filter);
       let found = await own.read(ids, (job) => {
         lacking.delete(job.id);
         return matches(job);

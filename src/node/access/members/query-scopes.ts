@@ -2,7 +2,7 @@
 import type { TableName } from '../../../config/model.ts';
 import type { HiddenCell } from '../../query/resource.ts';
 import type { QueryKind } from '../../query/types.ts';
-import { type Bearer, mayRead } from '../bearer.ts';
+import { type Bearer, hasRole, mayRead } from '../bearer.ts';
 
 interface Scope {
   /** The tables that the query sees only in part. */
@@ -15,6 +15,19 @@ function allBut(fields: readonly string[], kind?: 'network' | 'group'): (who: Be
   return (who) => {
     const byRight = kind && mayRead(who, kind);
     return (field, row_name) => !fields.includes(field) && !byRight?.(row_name);
+  };
+}
+
+/** An administrator may have named another project's group in the rules of a shared one. */
+function foreignRules(who: Bearer): HiddenCell {
+  const isForeign = ([, name = '']: RegExpMatchArray): boolean => {
+    const project = who.state.get('security_groups', name)?.project;
+    return project !== undefined && !hasRole(who, project, 'viewer');
+  };
+  return (field, name) => {
+    const rules =
+      field === 'allow' || field === 'drop' ? who.state.get('security_groups', name)?.[field] : [];
+    return (rules ?? []).some((rule) => [...rule.matchAll(/group:([^\s,]+)/g)].some(isForeign));
   };
 }
 
@@ -35,12 +48,14 @@ const image_fields = ['name', 'uuid', 'project', 'ctime', 'format', 'size', 'dis
 
 export const query_scopes: ReadonlyMap<QueryKind, Scope> = new Map<QueryKind, Scope>([
   ['project', { tables: ['projects'] }],
+  // A role shows no node. An empty list lets members use the routes that also ask for nodes, such as the metrics.
+  ['node', { tables: ['nodes'] }],
   ['instance', { tables: ['instances'] }],
   ['disk', { tables: ['disks'], hidden: () => (field) => field === 'logical_id' }],
   ['snapshot', { tables: ['snapshots'] }],
   ['job', { tables: ['jobs'] }],
   ['image', { tables: ['images'], hidden: allBut(image_fields) }],
-  ['firewall', { tables: ['security_groups', 'instances', 'networks'] }],
+  ['firewall', { tables: ['security_groups', 'instances', 'networks'], hidden: foreignRules }],
   ['network', { tables: ['networks'], hidden: allBut(network_fields, 'network') }],
   ['group', { tables: ['groups'], hidden: allBut(['name', 'uuid', 'alloc_policy', 'ipolicy'], 'group') }],
 ]);

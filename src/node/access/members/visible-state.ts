@@ -4,6 +4,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { Instance, Job, Project, TableName, Tables } from '../../../config/model.ts';
 import { type Bearer, hasRole, mayAll, mayRead } from '../bearer.ts';
 import { isOwn } from '../token-jobs.ts';
+import { isMember } from './reader.ts';
 
 type Tests = { readonly [T in TableName]?: (object: Tables[T]) => boolean };
 
@@ -11,10 +12,17 @@ export function projectsOf({ state, roles }: Bearer): readonly Project[] {
   return [...(roles?.keys() ?? [])].flatMap((name) => state.get('projects', name) ?? []);
 }
 
-export function seesInstance(who: Bearer): (instance: Instance | undefined) => boolean {
+function seesInstance(who: Bearer): (instance: Instance | undefined) => boolean {
   const byRight = mayRead(who, 'instance');
   return (instance) =>
     instance !== undefined && (hasRole(who, instance.project, 'viewer') || byRight(instance.name));
+}
+
+export function seesInstanceNamed(who: Bearer): (name: string) => boolean {
+  const byRight = mayRead(who, 'instance');
+  return (name) =>
+    byRight(name) ||
+    (isMember(who) && hasRole(who, who.state.find('instances', `name ${name}`)[0]?.project, 'viewer'));
 }
 
 /** A project's job stays with the project when its submitter leaves. */
@@ -36,6 +44,7 @@ function testsFor(who: Bearer): Tests {
     project === undefined || isOwned(project);
   return {
     projects: ({ name }) => isOwned(name),
+    nodes: ({ name }) => mayRead(who, 'node')(name),
     instances: isInstance,
     disks: ({ detached, instance }) => isOwned((detached ?? who.state.get('instances', instance))?.project),
     snapshots: ({ instance }) => isInstance(who.state.get('instances', instance)),

@@ -1,7 +1,10 @@
 /** API methods about security groups that need no job. */
 import * as z from 'zod';
+import { right_kinds } from '../../../config/access/api-token.ts';
 import type { Node } from '../../../config/model.ts';
-import { needs } from '../../access/bearer.ts';
+import { mayAll, needs, pinned } from '../../access/bearer.ts';
+import { asBearer, isMember, reader_schema, readerOf } from '../../access/members/reader.ts';
+import { visibleState } from '../../access/members/visible-state.ts';
 import type { Member } from '../../member-types.ts';
 import { ApiFailure } from '../api-server.ts';
 import { checkConnection } from '../firewall-check.ts';
@@ -40,12 +43,32 @@ export const firewall_methods = {
   }),
   /** `from` and `to` are each an instance, `INSTANCE:NIC` or an address. */
   'firewall.check': clusterMethod({
-    params: z.object({ from: word, to: word, protocol: word, port: z.int().optional() }),
-    access: needs('*', 'read', 'a check of security groups'),
-    async run(member, question): Promise<FirewallCheck> {
+    params: z.object({
+      from: word,
+      to: word,
+      protocol: word,
+      port: z.int().optional(),
+      reader: reader_schema.optional(),
+    }),
+    access(who, params, pass) {
+      if (!isMember(who) || right_kinds.every((kind) => mayAll(who, kind, 'read')))
+        return needs('*', 'read', 'a check of security groups')(who, params, pass);
+      // The way to an address would reveal the addresses of nodes and the port forwards of others.
+      const [name, ...nic] = params.to.split(':');
+      return pass({
+        ...params,
+        to: [pinned(who, 'instance', 'read', name), ...nic].join(':'),
+        reader: readerOf(who),
+      });
+    },
+    async run(member, { reader, ...question }): Promise<FirewallCheck> {
       await readState(member, false);
       try {
-        return checkConnection(member.state, question);
+        const { state } = member;
+        return checkConnection(
+          reader ? visibleState(asBearer(reader, state), ['instances']) : state,
+          question,
+        );
       } catch (error) {
         if (!(error instanceof RangeError)) throw error;
         throw new ApiFailure('invalid', error.message, 'skein firewall check --help');

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import type { Instance, Node } from '../../../config/model.ts';
 import { findNamedInstance } from '../../../ops/engine/full-names.ts';
 import { diskProblems } from '../../../ops/opcodes/disk/disk-problems.ts';
-import { readsInstance } from '../../access/bearer.ts';
+import { mayRead, pinned } from '../../access/bearer.ts';
 import { checkLocalConsole, localConsoleLog, openLocalConsole } from '../../guests/console.ts';
 import { dryStartHere } from '../../guests/dry-start.ts';
 import { hypervisorOf } from '../../host/drivers.ts';
@@ -80,9 +80,14 @@ export const instance_methods = {
     },
   }),
   'instance.why': clusterMethod({
-    params: one_instance,
-    access: readsInstance,
-    async run(member, { instance: name }) {
+    /** `brief` leaves out the reasons, which may name any node, instance or job. */
+    params: one_instance.extend({ brief: z.boolean().optional() }),
+    access(who, params, pass) {
+      const instance = pinned(who, 'instance', 'read', params.instance);
+      const name = who.state.get('instances', instance)?.name ?? instance;
+      return pass(mayRead(who, 'instance')(name) ? { instance } : { instance, brief: true });
+    },
+    async run(member, { instance: name, brief }) {
       const { state } = member;
       await readState(member, false, true);
       const instance = findNamedInstance(state, name);
@@ -98,9 +103,10 @@ export const instance_methods = {
         epoch: change.epoch,
         from: nodeName(change.from?.node),
         to: nodeName(change.node),
-        evidence: change.evidence,
+        evidence: brief ? { kind: change.evidence.kind, text: '' } : change.evidence,
       }));
       const [first = '', ...others] = whyLines(state, instance, member.env.wall_s());
+      if (brief) return { lines: [first], log };
       const unknown = unknownLines(
         { state, live: member.liveNodes(), wall_s: member.env.wall_s() },
         instance,

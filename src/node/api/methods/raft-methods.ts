@@ -1,7 +1,8 @@
 /** API methods on the Raft group and on the events that its log produces. */
 import * as z from 'zod';
 import type { Node } from '../../../config/model.ts';
-import { guardEvents, reader_schema, visibleEvents } from '../../access/visible-events.ts';
+import { asBearer, reader_schema } from '../../access/members/reader.ts';
+import { guardEvents, visibleEvents } from '../../access/visible-events.ts';
 import type { Member } from '../../member-types.ts';
 import type { RaftStatus } from '../api-data.ts';
 import { ApiFailure } from '../api-server.ts';
@@ -38,8 +39,8 @@ export const raft_methods = {
     access: guardEvents,
     run(member, { since, reader }, ctx) {
       return new Promise<null>((resolve) => {
-        const stop = member.events.follow(since ?? 0, (event) => {
-          const shown = reader ? visibleEvents({ ...reader, state: member.state }, event) : [event];
+        const stop = member.events.follow(since ?? 0, (event, project) => {
+          const shown = reader ? visibleEvents(asBearer(reader, member.state), event, project) : [event];
           for (const each of shown) ctx.event(each);
         });
         ctx.signal.addEventListener('abort', () => {

@@ -1,11 +1,14 @@
 /** Fields of jobs, and of the locks that they hold. */
 
+import type { StateView } from '../../../config/api.ts';
 import { opcodeReasons, submitterOf } from '../../../config/jobs/reason-trail.ts';
 import { withoutSecrets } from '../../../config/jobs/secrets.ts';
 import type { Job, JobOp, OpInput } from '../../../config/model.ts';
+import { projectByUuid } from '../../../ops/members/scope.ts';
 import { redactUrls } from '../../../text/redact.ts';
 import { opSummary } from '../../api/events.ts';
 import { type Field, field } from '../field.ts';
+import { projectField } from './project-fields.ts';
 
 /** Ganeti's summaries of these name no object, and clients compare them whole. */
 const unnamed: ReadonlySet<string> = new Set([
@@ -51,7 +54,11 @@ function inputs(job: Job): unknown {
 }
 
 /** A job of the state, or of an archive. */
-export type JobRow = Job & { readonly archived?: true };
+export type JobRow = Job & { readonly archived?: true; readonly project_name?: string | undefined };
+
+export function withProjectName(state: StateView, job: JobRow): JobRow {
+  return job.project === undefined ? job : { ...job, project_name: projectByUuid(state, job.project)?.name };
+}
 
 export const job_fields: readonly Field<JobRow>[] = [
   field('id', 'ID', 'number', 'Job ID', ({ id }) => id),
@@ -126,6 +133,7 @@ export const job_fields: readonly Field<JobRow>[] = [
   field('start_ts', 'Start', 'other', times('job start'), (job) => moment(job.start_timestamp), compared),
   field('end_ts', 'End', 'other', times('job end'), (job) => moment(job.end_timestamp), compared),
   // Not Ganeti's.
+  projectField(({ project_name }) => project_name),
   field(
     'cancel_requested',
     'Canceling',

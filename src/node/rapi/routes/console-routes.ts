@@ -1,7 +1,9 @@
 /** Which consoles an instance has, and the file for a SPICE client. The WebSockets are in console-socket.ts. */
 import { isAmong } from '../../../config/access/api-token.ts';
 import { consolesAllowed } from '../../../config/access/grants.ts';
+import { includesRole } from '../../../config/projects/roles.ts';
 import type { Caller } from '../../access/caller.ts';
+import type { Sessions } from '../../access/sessions.ts';
 import type { InstanceConsoles } from '../../api/api-data.ts';
 import { HttpError } from '../../api/http-error.ts';
 import { having, text } from '../answer-schema.ts';
@@ -15,6 +17,15 @@ export function mayUseConsole(caller: Pick<Caller, 'kind' | 'rights'> | null, in
   if (caller === null) return false;
   return isAmong(instance, consolesAllowed({ rights: caller.rights, is_token: caller.kind === 'token' }));
 }
+
+/** Whether the caller is an operator of the project that owns the instance now. */
+export function operates(caller: Caller | null, sessions: Sessions | undefined, uuid: string): boolean {
+  const project = sessions?.deps.state.get('instances', uuid)?.project;
+  return project !== undefined && includesRole(caller?.roles?.get(project), 'operator');
+}
+
+/** A SPICE client connects to the host itself, so its session could not be ended with the role. */
+const spice_needs_right = 'SPICE needs the right instance:console. Use the graphical console instead.';
 
 /** @throws HttpError 403 */
 export function needConsole(caller: Caller | null, instance: string): void {
@@ -48,14 +59,16 @@ export const console_resources: readonly Resource[] = [
     `${base}/console`,
     'Returns which consoles the instance has, and whether the caller may open them',
     async (request, cluster) => {
-      const { name, running, missing } = await consolesOf(request, cluster);
-      const allowed = mayUseConsole(request.access.caller, name);
+      const { name, uuid, running, missing } = await consolesOf(request, cluster);
+      const { caller, sessions } = request.access;
+      const by_right = mayUseConsole(caller, name);
+      const by_role = !by_right && operates(caller, sessions, uuid);
       return {
         running,
-        allowed,
+        allowed: by_right || by_role,
         serial: stateOf(missing.serial),
         vnc: stateOf(missing.vnc),
-        spice: stateOf(missing.spice),
+        spice: stateOf(by_role ? spice_needs_right : missing.spice),
       };
     },
     {
