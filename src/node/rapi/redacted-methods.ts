@@ -27,7 +27,8 @@ export function redactedMethods(methods: Methods): Methods {
   return {
     get(name: string): ApiHandler | undefined {
       const handler = methods.get(name);
-      if (handler === undefined) return undefined;
+      // The admin of a project must get the secret of the token that they create.
+      if (handler === undefined || name === 'api-token.add') return handler;
       return async (params, context) => {
         if (name === 'submit') refusePlaceholders(params as ApiMethods['submit']['params']);
         // A filter on the real values would reveal them by the rows that it selects.

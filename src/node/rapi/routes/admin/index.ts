@@ -24,14 +24,19 @@ function logChange({ method, path }: Resource, request: RapiRequest): void {
   });
 }
 
+/** Their methods limit the admin of a project to that project. */
+const of_projects: readonly Resource[] = [...token_resources, audit_resource];
+
 function forAdministrators(resource: Resource): Resource {
+  const by_role = of_projects.includes(resource);
   return {
     ...resource,
     access: 'write',
-    about: `${resource.about} (needs \`cluster:modify\`)`,
+    about: `${resource.about} (needs \`cluster:modify\`${by_role ? ', or the role admin in a project' : ''})`,
     async answer(request, cluster) {
       const { caller, setHeader } = request.access;
-      if (!maySeeSecrets(caller?.rights ?? []))
+      const has_role = by_role && [...(caller?.roles?.values() ?? [])].includes('admin');
+      if (!has_role && !maySeeSecrets(caller?.rights ?? []))
         throw new HttpError(
           403,
           `Forbidden: the ${caller?.kind} ${caller?.name} lacks cluster:modify for administration`,
