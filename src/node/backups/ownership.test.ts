@@ -12,7 +12,7 @@ import { probeTarget } from './probe.ts';
 import { findBackup } from './restore.ts';
 import { openSeries } from './series.ts';
 import { claimTarget, takeOverTarget } from './target-owner.ts';
-import { deleteBackups } from './upkeep.ts';
+import { deleteBackups, listBackups } from './upkeep.ts';
 
 const ctx = { signal: new AbortController().signal } as ActionContext;
 const series = { target: 'vault', name: 'web' };
@@ -91,6 +91,26 @@ test('a job finds and deletes only the backups of its own instance', async (t) =
     /another instance/,
   );
   assert.deepEqual(filesIn(vault), before);
+});
+
+test("a member's job finds only the backups of its project, and takes the others for missing", async (t) => {
+  const vault = await newVault(t);
+  const world = clusterWith('first', vault);
+  const own = { ...series, project: 'shop' };
+  writeBackup(vault, 1, { project: 'shop' });
+  assert.equal((await findBackup(world, { ...own, id: null }, ctx)).left_project, undefined);
+  writeBackup(vault, 2, {});
+  writeBackup(vault, 3, { project: 'blog' });
+  assert.deepEqual(
+    (await listBackups(world, own, ctx)).map((entry) => entry.id),
+    [id(1)],
+  );
+  assert.partialDeepStrictEqual(await findBackup(world, { ...own, id: null }, ctx), {
+    id: id(1),
+    left_project: true,
+  });
+  for (const n of [2, 3, 4])
+    await assert.rejects(findBackup(world, { ...own, id: id(n) }, ctx), /the target has no backup/);
 });
 
 test('pruning keeps the last good backup if the newer one was damaged after the listing', async (t) => {

@@ -43,8 +43,7 @@ export const writeOsImage: Actions['os.image'] = async (world, { instance: uuid,
   const source = isImageLocation(image) ? image : await cachedImage(world, image, task);
   // The job does not lock the image, so another project may have taken its name since the job began.
   const owner = typeof source === 'string' ? undefined : source.project;
-  if (owner !== undefined && instance.project !== undefined && owner !== instance.project)
-    throw new Error(`there is no image ${image}`);
+  if (owner !== undefined && owner !== instance.project) throw new Error(`there is no image ${image}`);
   if (disk === undefined && hasClients(instance)) await evictClients(world, instance, ctx.signal);
   await imageDriver(world.drivers).open(source, spec.size * bytes_per_mib, task, (opened) =>
     withActiveDisks(world, [placed], async () => {

@@ -7,6 +7,8 @@ import { disk, setUp, task } from '../../drivers/image/testing/fixtures.ts';
 import { type Upload, UploadStore } from '../../drivers/image/upload-store.ts';
 import { filesIn } from '../../drivers/storage/storage-files.ts';
 import type { Member } from '../member-types.ts';
+import type { ActionContext, ActionWorld } from '../steps/types.ts';
+import { fetchImage } from './images.ts';
 import { sweepUploads } from './uploads.ts';
 
 const mib = 1 << 20;
@@ -35,6 +37,33 @@ test('a broken connection keeps what has arrived, and the catalog takes the file
   assert.equal(statSync(cache.pathOf('image')).ino, statSync(uploads.pathOf('a')).ino);
   await uploads.remove('a');
   assert.ok(readFileSync(cache.pathOf('image')).equals(disk));
+});
+
+test("a member's job reads nothing but a complete upload of its project", async (t) => {
+  const { driver } = await setUp(t);
+  const { uploads } = driver;
+  for (const [id, project_uuid] of Object.entries({
+    own: 'shop',
+    partial: 'shop',
+    other: 'blog',
+    shared: '',
+  })) {
+    await uploads.create({ ...upload(id, disk.length), ...(project_uuid && { project_uuid }) });
+    if (id !== 'partial') await uploads.append(id, 0, Readable.from([disk]), 0);
+  }
+  await assert.rejects(
+    uploads.create({ ...upload('third', 1), project_uuid: 'shop' }),
+    /already has 2 uploads/,
+  );
+  const add = (id: string) =>
+    fetchImage(
+      { drivers: { images: driver } } as ActionWorld,
+      { image: id, source: uploads.pathOf(id), checksum: null, upload_of: 'shop' },
+      task as unknown as ActionContext,
+    );
+  for (const id of ['partial', 'other', 'shared', 'missing'])
+    await assert.rejects(add(id), /not a complete upload of this project/);
+  assert.equal((await add('own')).file_bytes, disk.length);
 });
 
 test('uploads leave a reserve, also together, and also when something else fills the disk', async (t) => {

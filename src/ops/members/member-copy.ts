@@ -40,6 +40,7 @@ function refuseHostParams({ hypervisor, hvparams }: CreateSettings, scope: Scope
 }
 
 function copiedNic(nic: NicRequest, scope: Scope): NicRequest {
+  if (nic.network === null) throw reserved('a NIC without a network, which the copy would get');
   const { source_check: _check, extra_sources: _sources, ...nicparams } = nic.nicparams;
   newNic({ network: nic.network, firewall: nicparams['firewall'] ?? null }, scope, 'a NIC');
   return { ...nic, nicparams };

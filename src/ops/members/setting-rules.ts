@@ -110,16 +110,22 @@ const nicFields = fields('the NIC parameter', {
   },
 });
 
-export const newNic: Rule = (nic, scope, what) => {
-  if (isObject(nic) && !nic['network']) throw reserved('a NIC without a network');
-  return nicFields(withoutNulls(nic), scope, what);
-};
+export const newNic: Rule = (nic, scope, what) => nicFields(withoutNulls(nic), scope, what);
 
 const hasLimits = ({ nicparams }: Nic): boolean => namesRates(nicparams) || 'max_connections' in nicparams;
+
+const isExempt = ({ nicparams }: Nic): boolean =>
+  nicparams['source_check'] === false || 'extra_sources' in nicparams;
 
 export const nicChanges: Rule = (value, scope, what) => {
   const changes = nic_changes.read(value);
   if (changes === undefined) throw malformed(what, nic_changes.expected);
+  // The exemption would move to a network for which no administrator has granted it.
+  if (
+    changes.some((change) => change.verb === 'modify' && 'network' in change.fields) &&
+    needOwn(scope).nics.some(isExempt)
+  )
+    throw reserved('the NIC parameter network on an instance that is exempt from source checks');
   // A new NIC would not have the limits that an administrator has set.
   if (changes.some(({ verb }) => verb !== 'modify') && needOwn(scope).nics.some(hasLimits))
     throw reserved('the NIC changes add and remove on an instance that has traffic limits');

@@ -12,6 +12,7 @@ import { findNamedInstance } from '../../engine/full-names.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks } from '../../hooks/declare-hooks.ts';
 import { instance as instanceSubject } from '../../hooks/hook-subjects.ts';
+import { memberCopy } from '../../members/member-copy.ts';
 import { flag, name, nullable, oneOf, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
@@ -101,7 +102,7 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
     disks: sized.map(({ disk, size }) => diskLike(state.get('disks', disk)!, size, disk_template)),
   });
   const dropped = instance.nics.flatMap((nic) => (nic.network === null ? addressesOf(nic) : []));
-  return { facts, snapshot: snapshot?.uuid ?? null, create, dropped };
+  return { facts, snapshot: snapshot?.uuid ?? null, create: memberCopy(ctx, create), dropped };
 }
 
 /** The clone's disk for each one that is copied. It may have a further state disk, which the source got after the snapshot. */
