@@ -32,7 +32,8 @@ export const hasJobRole = (who: Bearer, id: number, role: Role): boolean =>
 export function needJob(who: Bearer, verb: 'read' | 'cancel', id: number): void {
   if (hasJobRole(who, id, verb === 'read' ? 'viewer' : 'operator')) return;
   const job = findJob(who, id);
-  if (!job || !isOwn(who, job.reason)) needAll(who, 'job', verb, `job ${id}`);
+  // Whoever has lost the role has also lost the jobs that they submitted with it.
+  if (!job || job.project !== undefined || !isOwn(who, job.reason)) needAll(who, 'job', verb, `job ${id}`);
 }
 
 /** Either rights or a role must allow the whole job. */

@@ -88,17 +88,20 @@ test('every opcode, and every parameter that a role allows, has a case', () => {
 });
 
 test('all other opcodes and parameters are refused, whatever they name', async () => {
-  const ops = [...closed_opcodes.map((OP_ID) => ({ OP_ID })), ...member_cases.map(([op]) => op)];
+  // Only a route submits the opcodes that query several objects, and it always passes a list.
+  const lists = { instances: ['own-vm'], nodes: ['n1'] };
+  const ops = [...closed_opcodes.map((OP_ID) => ({ OP_ID, ...lists })), ...member_cases.map(([op]) => op)];
   for (const op of ops) {
     const allowed = member_ops.get(op.OP_ID)?.params;
     for (const [key, param] of Object.entries(paramsOf(opcodes.get(op.OP_ID)!))) {
       if (allowed && (key in allowed || ['dry_run', 'comment', 'project'].includes(key))) continue;
       const values = ['missing', 'own-vm', ...foreign_words].flatMap((word) => [word, [word]]);
       const valid = [...values, true, false, 7, { key: 'value' }].filter(
-        (value) => ![undefined, param.fallback].includes(param.read(value)),
+        (value) => !allowed || ![undefined, param.fallback].includes(param.read(value)),
       );
       const answers = new Set<string>();
-      for (const value of valid) answers.add(await asMember(sample, { ...op, [key]: value }));
+      for (const value of valid)
+        answers.add(await asMember(sample, { ...op, [key]: key in lists ? [value].flat() : value }));
       for (const answer of answers)
         assert.match(answer, /^403 .*only a cluster administrator/, `${op.OP_ID} ${key}: ${answer}`);
       assert.ok(answers.size <= 1);

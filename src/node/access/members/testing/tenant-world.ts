@@ -3,9 +3,11 @@
 import assert from 'node:assert/strict';
 import type { OpInput } from '../../../../config/model.ts';
 import type { Role } from '../../../../config/projects/project-schemas.ts';
+import { createJobEngine } from '../../../../ops/engine/engine.ts';
+import { opcodes } from '../../../../ops/opcodes/registry.ts';
 import { addVault } from '../../../../ops/testing/backup-scenarios.ts';
 import { createFakeWorld, type FakeWorld } from '../../../../ops/testing/fake-world.ts';
-import { ended, lead, settle } from '../../../../ops/testing/harness.ts';
+import { ended, settle } from '../../../../ops/testing/harness.ts';
 import { HttpError } from '../../../api/http-error.ts';
 import { permitJobs } from '../../token-jobs.ts';
 
@@ -99,7 +101,13 @@ function objects(prefix: string, project: string | null, n: number): readonly Op
 /** Nothing but the project `shop`, whose objects are called `own-…`. */
 export async function worldOfOneTenant(): Promise<FakeWorld> {
   const world = createFakeWorld(1);
-  lead(world, 1);
+  const ports = world.ports();
+  // The rules tell UUIDs from names by their form.
+  const uuid = (): string =>
+    `${ports.uuid().replace('uuid-', '').padStart(8, '0')}-0000-4000-8000-000000000000`;
+  const engine = createJobEngine({ ...ports, uuid }, opcodes);
+  world.onApplied(() => engine.wake());
+  engine.start(1);
   addVault(world);
   world.apply({
     type: 'user-add',
@@ -111,7 +119,12 @@ export async function worldOfOneTenant(): Promise<FakeWorld> {
     time: 1,
     changes: { require_authentication: true, enabled_hypervisors: ['kvm', 'fake'] },
   });
-  await asRoot(world, ...network('lan', 0), ...objects('own', 'shop', 1));
+  await asRoot(
+    world,
+    { OP_ID: 'OP_CLUSTER_SET_PARAMS', ipolicy: { 'vcpu-ratio': 100 } },
+    ...network('lan', 0),
+    ...objects('own', 'shop', 1),
+  );
   return world;
 }
 
