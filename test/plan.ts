@@ -150,6 +150,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'sim/cluster/left-behind.test.ts': { seconds: 15, covers: ['disks', 'simulator'] },
   'sim/cluster/oracles-late.test.ts': { seconds: 30, covers: ['simulator'] },
   'sim/cluster/oracles-repair.test.ts': { seconds: 10, covers: ['jobs', 'simulator'] },
+  'sim/cluster/quotas/quotas.test.ts': { seconds: 10, covers: ['jobs', 'simulator'] },
   'sim/cluster/recipes/table.test.ts': { seconds: 25, covers: ['jobs', 'simulator'] },
   'sim/cluster/oracles.test.ts': { seconds: 30, covers: ['simulator'] },
   'sim/cluster/protection.test.ts': { seconds: 15, covers: ['consensus', 'simulator'] },

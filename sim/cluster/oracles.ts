@@ -4,6 +4,7 @@
  * the same index hashes the same on every replica, O10 bounds. They look at what the hosts really do, never at what an
  * agent says of itself alone.
  */
+import type { State } from '../../src/config/api.ts';
 import { limits } from '../../src/config/limits.ts';
 import { proposal_limits } from '../../src/consensus/replica/waiting-proposals.ts';
 import type { Member } from '../../src/node/member-types.ts';
@@ -15,6 +16,7 @@ import { LeaseOracles } from './oracles-leases.ts';
 import type { MirrorOracle } from './oracles-mirror.ts';
 import { PlacementOracle } from './oracles-placement.ts';
 import type { TimingOracle } from './oracles-timing.ts';
+import { QuotaOracle } from './quotas/oracle.ts';
 import type { VirtualTime } from './virtual-time.ts';
 import { type Leading, total_memory_mib } from './world.ts';
 
@@ -61,12 +63,14 @@ export class Oracles {
   /** Indices that a replica has applied, in all. */
   hashes_compared = 0;
   readonly leases: LeaseOracles;
+  readonly quotas: QuotaOracle;
   readonly placement: PlacementOracle;
 
   constructor(time: VirtualTime, fail: (what: string) => void) {
     this.#time = time;
     this.#fail = fail;
     this.leases = new LeaseOracles(fail);
+    this.quotas = new QuotaOracle(fail);
     this.placement = new PlacementOracle(total_memory_mib, fail);
   }
 
@@ -233,6 +237,7 @@ export class Oracles {
   applied(host: SimHost, member: Member): void {
     const { generation } = member.file;
     if (generation > this.#generation) this.#recovered(generation);
+    this.quotas.watch(member.state as State, generation);
     this.mirrors?.applied(member);
     const { role, term } = member.replica.status();
     if (role !== 'leader') return;

@@ -9,6 +9,7 @@ export type SimulatorName =
   | 'explore'
   | 'cluster'
   | 'drills'
+  | 'quotas'
   | 'scenarios'
   | 'rot'
   | 'xen';

@@ -33,6 +33,13 @@ async function drills(turn: Turn): Promise<Simulator> {
   return (seed) => runDrills(seed, turn);
 }
 
+async function quotas(turn: Turn): Promise<Simulator> {
+  const { runQuotas } = await import('../cluster/quotas/run-quotas.ts');
+  return async (seed) => {
+    await runQuotas(seed, turn);
+  };
+}
+
 /** Each "seed" is one scope: the exploration draws nothing that matters. */
 async function explore(): Promise<Simulator> {
   const { createCore } = await import('../../src/consensus/core/core.ts');
@@ -94,6 +101,7 @@ export const simulators: Readonly<Record<SimulatorName, (turn: Turn) => Promise<
   explore,
   cluster,
   drills,
+  quotas,
   scenarios,
   rot,
   xen,

@@ -11,6 +11,7 @@ import { latecomer_mutants } from './latecomers.ts';
 import { membership_mutants } from './membership.ts';
 import { mirror_mutants } from './mirrors.ts';
 import type { Mutant } from './mutant.ts';
+import { quota_mutants } from './quotas.ts';
 import { relay_mutants } from './relays.ts';
 import { repair_first_mutants } from './repair-first.ts';
 import { repair_mutants } from './repairs.ts';
@@ -39,4 +40,5 @@ export const mutants: readonly Mutant[] = [
   ...watchdog_mutants,
   ...xen_mutants,
   ...balloon_mutants,
+  ...quota_mutants,
 ];

@@ -268,6 +268,8 @@ function instanceThere(
 ): object {
   const about = `instance ${instance.name}`;
   notePrivate([instance.osparams_private ?? {}], about, notes);
+  if (instance.project !== undefined)
+    notes.add(about, `its project ${instance.project} is not exported: Ganeti has no projects or quotas`);
   const state = stateDisks(disks).filter((disk) => disk.instance === instance.uuid);
   const { uefi: _uefi, secure_boot: _secure_boot, tpm: _tpm, ...hvparams } = instance.hvparams;
   if (state.length > 0)

@@ -3,6 +3,7 @@ import { cluster_recipes } from './cluster.ts';
 import { data_recipes } from './data.ts';
 import { firewall_recipes } from './firewall.ts';
 import { instance_recipes } from './instances.ts';
+import { project_recipes } from './projects.ts';
 import type { Recipe } from './recipe.ts';
 
 export const recipes: readonly Recipe[] = [
@@ -10,6 +11,7 @@ export const recipes: readonly Recipe[] = [
   ...instance_recipes,
   ...cluster_recipes,
   ...firewall_recipes,
+  ...project_recipes,
 ];
 
 /** Why an opcode has no recipe. */
@@ -23,6 +25,7 @@ export const exemptions: Readonly<Record<string, string>> = {
   OP_CLUSTER_DESTROY: 'It needs a cluster of one node without instances, and ends it.',
   OP_CLUSTER_RENAME: 'The simulated operator confirms a recovery with a fixed cluster name.',
   OP_TEST_OS_PARAMS: 'It needs sealed secrets, and simulated hosts have no keys.',
+  OP_PROJECT_GRANT: 'It needs a user or a realm, and simulated clusters have neither.',
   OP_INSTANCE_EJECT: 'The simulated hypervisor has no CD-ROM drive.',
   OP_CLUSTER_IMPORT: 'It needs a Ganeti cluster, which is not simulated.',
   OP_INSTANCE_TAKE_OVER: 'It needs a Ganeti cluster, which is not simulated.',

@@ -7,7 +7,7 @@ import type * as schemas from './project-schemas.ts';
 
 export const project_tables = {
   /** The key is the name, which never changes. */
-  projects: table<Project>({ level: 4, limit: 1_000 }),
+  projects: table<Project>({ level: 4, limit: 1_000, order: 1 }),
 };
 
 export interface Project extends Infer<typeof schemas.project>, Stamps {

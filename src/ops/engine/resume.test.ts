@@ -19,6 +19,7 @@ import { ended, lead, settle } from '../testing/harness.ts';
 import { instance_scenarios } from '../testing/instance-scenarios.ts';
 import { move_scenarios } from '../testing/move-scenarios.ts';
 import { node_scenarios } from '../testing/node-scenarios.ts';
+import { project_scenarios } from '../testing/project-scenarios.ts';
 import { create, loseNode1, runsOn, type Scenario, web } from '../testing/scenario.ts';
 import { schedule_scenarios } from '../testing/schedule-scenarios.ts';
 import { snapshot_scenarios } from '../testing/snapshot-scenarios.ts';
@@ -39,6 +40,7 @@ const scenarios: readonly Scenario[] = [
   ...node_scenarios,
   ...cluster_scenarios,
   ...config_scenarios,
+  ...project_scenarios,
 ];
 
 function setUp(scenario: Scenario): FakeWorld {

@@ -1,0 +1,29 @@
+/** A project's usage as the guide defines it. It shares no code and no index with src/config/projects. */
+import type { StateView } from '../../../src/config/api.ts';
+
+export const resources = ['instances', 'vcpus', 'memory', 'disk', 'addresses'] as const;
+export type Amounts = Record<(typeof resources)[number], number>;
+
+export function countUsage(state: StateView, project: string): Amounts {
+  const used = { instances: 0, vcpus: 0, memory: 0, disk: 0, addresses: 0 };
+  const isOwn = (instance: string): boolean => state.get('instances', instance)?.project === project;
+  for (const { uuid, beparams, nics, retired } of state.list('instances')) {
+    if (!isOwn(uuid)) continue;
+    const { vcpus, maxmem } = { ...state.list('cluster')[0]!.beparams, ...beparams };
+    const addresses = [...nics, ...(retired?.nics ?? [])].flatMap(({ network, ip, more_ips = [] }) =>
+      ip === null ? [] : [ip, ...more_ips].map((address) => `${address} in ${network}`),
+    );
+    used.instances += 1;
+    used.vcpus += Number(vcpus);
+    used.memory += Number(maxmem);
+    used.addresses += new Set(addresses).size;
+  }
+  for (const { instance, detached, size } of state.list('disks'))
+    if (isOwn(instance) || detached?.project === project) used.disk += size;
+  for (const { instance, name, status, volumes } of state.list('snapshots'))
+    if (isOwn(instance) && status !== 'removing' && !name.startsWith('clone-job-'))
+      for (const { size } of volumes) used.disk += size;
+  for (const image of state.list('images'))
+    if (image.project === project) used.disk += Math.ceil(image.file_bytes / 1_048_576);
+  return used;
+}

@@ -1,0 +1,196 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Quota } from '../../../config/projects/project-schemas.ts';
+import { projectUsage } from '../../../config/projects/usage.ts';
+import { connect, networkAdd } from '../../../config/testing/guest-networks.ts';
+import { assign, projectAdd, projectSet, require_login } from '../../../config/testing/projects.ts';
+import { createFakeWorld, type Hooks } from '../../testing/fake-world.ts';
+import { ended, lead, runOp, settle } from '../../testing/harness.ts';
+import { create } from '../../testing/scenario.ts';
+import { NodeCallError, type OpInput } from '../../types.ts';
+import { verbTraits } from '../../verbs/node-verbs.ts';
+
+const op = (id: string, instance_name: string, params: object = {}): OpInput => ({
+  OP_ID: `OP_${id}`,
+  instance_name,
+  ...params,
+});
+const modify = (name: string, params: object) => op('INSTANCE_SET_PARAMS', name, params);
+const addDisk = (name: string) => modify(name, { disks: [['add', -1, { size: 64 }]] });
+const grow = (name: string) => op('INSTANCE_GROW_DISK', name, { disk: 0, amount: 64 });
+const add = (instance_name: string, params: object = {}): OpInput => ({
+  ...create,
+  instance_name,
+  project: 'shop',
+  disks: [{ size: 64 }],
+  ...params,
+});
+
+/** The project has the stopped instances a and b, each with a disk of 64 MiB. */
+function start(quota: Quota, hooks: Hooks = {}, template = 'sharedfile') {
+  const world = createFakeWorld();
+  for (const command of [
+    require_login,
+    networkAdd('lan'),
+    connect('lan'),
+    projectAdd('shop', { networks: ['lan'] }),
+  ])
+    world.apply(command);
+  for (const name of ['a', 'b'])
+    world.apply(assign(world.addInstance(name, { up: false, template }), 'shop'));
+  const limit = (to: Quota) => world.apply(projectSet('shop', { quota: to }));
+  limit(quota);
+  const engine = lead(world, 1, hooks);
+  const run = async (input: OpInput) => String(await runOp(world, input));
+  async function must(input: OpInput): Promise<void> {
+    const result = await run(input);
+    assert.equal(world.state.list('jobs').at(-1)?.status, 'success', `${input.OP_ID}: ${result}`);
+  }
+  const instance = (name: string) => world.state.find('instances', `name ${name}`)[0]!;
+  return { world, engine, limit, run, must, instance, usage: () => projectUsage(world.state, 'shop') };
+}
+
+const takers: Record<string, (name: string) => OpInput> = {
+  creation: (name) => add(`${name}2`),
+  'new disk': addDisk,
+  growth: grow,
+  snapshot: (name) => op('SNAPSHOT_CREATE', name),
+  clone: (name) => op('INSTANCE_CLONE', name, { new_name: `${name}2`, pnode: 'n2' }),
+};
+
+async function race(first: OpInput, second: OpInput, template?: string): Promise<void> {
+  const { world, usage } = start({ disk: 192 }, {}, template);
+  const ids = world.submit([first], [second]);
+  await settle(world, () => ids.every((id) => ended(world, id)));
+  const losers = ids.filter((id) => world.job(id).status !== 'success');
+  assert.equal(losers.length, 1);
+  assert.match(
+    JSON.stringify(world.job(losers[0]!).ops[0]!.result),
+    /64 MiB more requested, limit 192 MiB.*"insufficient_resources/,
+  );
+  assert.deepEqual(
+    world.calls.filter(({ key, verb }) => key.job === losers[0] && !verbTraits(verb).read_only),
+    [],
+  );
+  assert.equal(usage().disk, 192);
+}
+
+for (const [one, first] of Object.entries(takers))
+  for (const [other, second] of Object.entries(takers))
+    test(`of a ${one} and a ${other}, one gets the last of a quota and the other does no work`, () =>
+      race(first('a'), second('b')));
+
+test('a provider is not asked to grow a volume that the quota refuses', () =>
+  race(grow('a'), grow('b'), 'ext'));
+
+test('a job keeps what it has reserved through a change of leader and a lower limit', async () => {
+  const { world, engine, run, limit, usage } = start(
+    { disk: 192 },
+    { call: ({ verb }) => (verb === 'disk.make' ? new Promise(() => undefined) : undefined) },
+  );
+  const [id] = world.submit([addDisk('a')]);
+  await settle(world, () => world.calls.some(({ verb }) => verb === 'disk.make'));
+  assert.match(await run(grow('b')), /128 MiB used, 64 MiB reserved by running jobs/);
+  engine.stop();
+  limit({ disk: 0 });
+  world.advance(5_000);
+  lead(world, 2);
+  await settle(world, () => ended(world, id!));
+  assert.equal(usage().disk, 192);
+});
+
+test('neither a failed job nor a dry run keeps any of the quota', async () => {
+  const { run, must } = start(
+    { disk: 192 },
+    {
+      call({ verb }) {
+        if (verb === 'disk.make') throw new NodeCallError('failed', 'no space');
+      },
+    },
+  );
+  assert.match(await run(addDisk('a')), /no space/);
+  await must({ ...addDisk('a'), dry_run: true });
+  await must(grow('b'));
+  assert.match(await run({ ...addDisk('a'), dry_run: true }), /quota/);
+});
+
+test('a project that is over every limit can do whatever raises no usage', async () => {
+  const { must, limit, usage, instance } = start({});
+  const snapshot = { snapshot_name: 'first' };
+  for (const input of [
+    addDisk('b'),
+    op('SNAPSHOT_CREATE', 'a', snapshot),
+    add('c', { forthcoming: true, beparams: { vcpus: 2 } }),
+  ])
+    await must(input);
+  limit({ instances: 0, vcpus: 0, memory: 0, disk: 0, addresses: 0 });
+  const [before, uuid] = [usage(), instance('b').disks[1]];
+  for (const input of [
+    op('SNAPSHOT_ROLLBACK', 'a', snapshot),
+    op('INSTANCE_STARTUP', 'a'),
+    op('INSTANCE_FAILOVER', 'a'),
+    modify('b', { disks: [['detach', 1, {}]] }),
+    modify('b', { disks: [['attach', -1, { uuid }]] }),
+    modify('b', { disk_template: 'file' }),
+    op('INSTANCE_MOVE', 'c', { target_node: 'n3' }),
+    add('c', { commit: true, project: null, pnode: null }),
+  ]) {
+    await must(input);
+    assert.deepEqual(usage(), before);
+  }
+  await must(modify('c', { beparams: { vcpus: 1 } }));
+  await must(op('INSTANCE_REMOVE', 'a'));
+});
+
+test('a NIC gets the first network, an address and a source check, which only an explicit value turns off', async () => {
+  const { run, must, instance } = start({ addresses: 1 });
+  await must(add('c'));
+  const { network, ip, nicparams } = instance('c').nics[0]!;
+  assert.deepEqual([network, ip, nicparams], ['lan', '10.10.0.1', { source_check: true }]);
+  for (const [source_check, expected] of [
+    ['no', false],
+    ['default', true],
+  ] as const) {
+    await must(modify('c', { nics: [['modify', 0, { source_check }]] }));
+    assert.equal(instance('c').nics[0]!.nicparams['source_check'], expected);
+  }
+  assert.match(await run(add('d')), /quota of addresses \(1 used, 1 more requested, limit 1\)/);
+  assert.match(await run(add('d', { nics: [{ link: 'br0' }] })), /cannot set mode, link or vlan/);
+});
+
+test('node groups bound placement and moves, but not a failover', async () => {
+  const { run, must, instance } = start({});
+  await must({ OP_ID: 'OP_GROUP_ADD', group_name: 'rack' });
+  await must({ OP_ID: 'OP_GROUP_ASSIGN_NODES', group_name: 'rack', nodes: ['n3'] });
+  await must({ OP_ID: 'OP_PROJECT_SET_PARAMS', project_name: 'shop', groups: ['rack'] });
+  for (const name of ['c', 'd']) {
+    await must(add(name, { pnode: null, nics: [] }));
+    assert.equal(instance(name).owner.node, 'node-3');
+  }
+  for (const input of [
+    add('e'),
+    op('INSTANCE_MIGRATE', 'c', { target_node: 'n1' }),
+    op('INSTANCE_CHANGE_GROUP', 'c'),
+  ])
+    assert.match(await run(input), /outside the node groups of project shop/);
+  await must(op('INSTANCE_FAILOVER', 'c', { target_node: 'n1' }));
+  await must(op('INSTANCE_MIGRATE', 'c', { target_node: 'n2' }));
+});
+
+test('an instance takes its snapshots to another project, and leaves its detached disks', async () => {
+  const { world, run, must, usage, instance } = start({});
+  world.apply(projectAdd('blog', { quota: { disk: 127 } }));
+  await must(addDisk('a'));
+  const uuid = instance('a').disks[1];
+  await must(modify('a', { disks: [['detach', 1, {}]] }));
+  await must(op('SNAPSHOT_CREATE', 'a'));
+  const move = op('INSTANCE_SET_PROJECT', 'a', { project: 'blog' });
+  assert.match(await run(move), /0 MiB used, 128 MiB more requested/);
+  world.apply(projectSet('blog', { quota: { disk: 500 } }));
+  await must(move);
+  assert.equal(usage().disk, 128);
+  assert.match(
+    await run(modify('a', { disks: [['attach', -1, { uuid }]] })),
+    /does not belong to project blog/,
+  );
+});
