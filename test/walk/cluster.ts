@@ -15,6 +15,7 @@ export interface InstanceRow {
   readonly admin_up: boolean;
   readonly epoch: number;
   readonly os: string;
+  readonly project: string;
   readonly disk_template: string;
   readonly pnode: string;
   readonly snodes: readonly string[];
@@ -27,7 +28,8 @@ interface Rows {
   readonly instance: InstanceRow;
   readonly node: { name: string; health: string; health_since: number; drained: boolean; master: boolean };
   readonly snapshot: { instance: string; name: string; status: string; nodes: readonly string[] };
-  readonly disk: { uuid: string; detached: boolean; dev_type: string; node: string | null };
+  readonly disk: { uuid: string; detached: boolean; dev_type: string; node: string | null; project: string };
+  readonly project: { name: string; quota: { disk?: number }; grants: readonly object[] };
   readonly image: { name: string };
   readonly firewall: { allow: readonly string[] };
 }
@@ -35,11 +37,12 @@ interface Rows {
 const fields: { readonly [K in keyof Rows]: readonly (keyof Rows[K] & string)[] } = {
   instance: [
     ...(['name', 'status', 'admin_up', 'epoch', 'os', 'disk_template', 'pnode', 'snodes', 'mirror'] as const),
-    ...(['disk.uuids', 'disk.sizes'] as const),
+    ...(['disk.uuids', 'disk.sizes', 'project'] as const),
   ],
   node: ['name', 'health', 'health_since', 'drained', 'master'],
   snapshot: ['instance', 'name', 'status', 'nodes'],
-  disk: ['uuid', 'detached', 'dev_type', 'node'],
+  disk: ['uuid', 'detached', 'dev_type', 'node', 'project'],
+  project: ['name', 'quota', 'grants'],
   image: ['name'],
   firewall: ['allow'],
 };

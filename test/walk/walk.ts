@@ -53,7 +53,7 @@ export class Walk {
   readonly counts = new Map<string, number>();
   dice = new Dice(0, 0);
   /** As of the end of the last job. */
-  view: View = { instance: [], node: [], snapshot: [], disk: [], image: [], firewall: [] };
+  view: View = { instance: [], node: [], snapshot: [], disk: [], image: [], firewall: [], project: [] };
   /** It interrupts the next job. */
   fault: Fault | null = null;
   #recovered_at = 0;

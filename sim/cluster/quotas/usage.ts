@@ -9,7 +9,7 @@ export function countUsage(state: StateView, project: string): Amounts {
   const isOwn = (instance: string): boolean => state.get('instances', instance)?.project === project;
   for (const { uuid, beparams, nics, retired } of state.list('instances')) {
     if (!isOwn(uuid)) continue;
-    const { vcpus, maxmem } = { ...state.list('cluster')[0]!.beparams, ...beparams };
+    const { vcpus, maxmem } = { vcpus: 1, maxmem: 128, ...state.list('cluster')[0]!.beparams, ...beparams };
     const addresses = [...nics, ...(retired?.nics ?? [])].flatMap(({ network, ip, more_ips = [] }) =>
       ip === null ? [] : [ip, ...more_ips].map((address) => `${address} in ${network}`),
     );

@@ -110,7 +110,7 @@ test('a rollback is exempt, but a step that shares its entry is not', () => {
     job: 1,
     op: 0,
     step: at,
-    begin: step(at),
+    begin: step(1, at),
     status,
     result: null,
     commands: [command],
@@ -197,7 +197,7 @@ test('an instance joins a project only if its networks, node group and ISO fit',
 });
 
 test('what is removed leaves its projects, so a later object of that name gains nothing', () => {
-  const target = { name: 'vault', kind: 'shared', location: '/vault' } as const;
+  const target = { name: 'vault', kind: 'shared', location: '/vault', node: null, timeout_s: 60 } as const;
   const state = withShop(
     bob,
     networkAdd('old'),

@@ -60,7 +60,7 @@ export const project_scenarios: readonly Scenario[] = [
   },
   {
     name: 'add the last disk that a project may have',
-    op: { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: 'web', disks: [['add', -1, { size: 64 }]] },
+    op: { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: 'web', disks: [['add', -1, { size: 128 }]] },
     prepare: nearlyFull,
     check: isFull,
   },

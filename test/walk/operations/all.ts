@@ -9,6 +9,7 @@ import { instances } from './instances.ts';
 import { moves } from './moves.ts';
 import { nodes } from './nodes.ts';
 import { power } from './power.ts';
+import { projects } from './projects.ts';
 import { snapshots } from './snapshots.ts';
 
 export const operations: readonly Operation[] = [
@@ -22,5 +23,6 @@ export const operations: readonly Operation[] = [
   ...backups,
   ...exports,
   firewall,
+  ...projects,
   busy_outage,
 ];

@@ -85,6 +85,7 @@ export const disks: readonly Operation[] = [
           withFreeSlot(walk).map((instance) => ({ disk, instance, row: walk.row(instance) })),
         )
         .filter(({ disk, row }) => disk.dev_type === row.disk_template.replace('mirror', 'file'))
+        .filter(({ disk, row }) => row.project === '' || row.project === disk.project)
         .filter(({ disk, row }) => !isLocal(disk.dev_type) || disk.node === row.pnode);
       const { disk, instance } = walk.dice.pick(pairs);
       return whileStopped(walk, instance, async () => {

@@ -1,10 +1,13 @@
 /** Moves an instance, with its disks and snapshots, into a project or out of one. */
 
+import { nicLink } from '../../../config/firewall/nic-link.ts';
+import { withSourceCheck } from '../../../config/projects/boundaries.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import { name, type Parsed, parser, text } from '../../params.ts';
+import { name, type Parsed, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
-import { instanceLocks, needInstance } from '../common/lookup.ts';
+import { groupOfNode, instanceLocks, needInstance } from '../common/lookup.ts';
+import { awaitEnforcement, nicEnforcers } from '../firewall/enforcement.ts';
 import { commitPlanned } from './project-spec.ts';
 
 const params = { instance_name: name, project: text };
@@ -17,11 +20,25 @@ export const instanceSetProject: Opcode<Parsed<typeof params>> = {
   summary: (given) => summary('OP_INSTANCE_SET_PROJECT', given.instance_name),
   locks: (given, state) => instanceLocks(state, given.instance_name),
   effectOnGuest: () => 'none',
-  run: (ctx: RunContext, given) =>
-    commitPlanned(ctx, (time) => ({
-      type: 'instance-project',
-      time,
-      uuid: needInstance(ctx.state, given.instance_name).uuid,
-      project: given.project || null,
-    })),
+  async run(ctx: RunContext, given) {
+    const project = given.project || null;
+    const plan = await ctx.learn('instance', () => {
+      const instance = needInstance(ctx.state, given.instance_name);
+      const nics = project === null ? instance.nics : instance.nics.map(withSourceCheck);
+      const group = groupOfNode(ctx.state, instance.owner.node);
+      const { uuid, name, owner, hypervisor, disk_template } = instance;
+      const links = nics.map((nic) => nicLink(ctx.state, nic, group));
+      const check = { hypervisor, disk_template, os: '', memory_mib: 0, hvparams: {}, nics: links };
+      return { uuid, name, node: owner.node, check, ...nicEnforcers(ctx.state, instance, nics) };
+    });
+    // A guest whose host cannot filter would not start again.
+    if (plan.enforcers !== undefined) {
+      const answer = await ctx.step('check', plan.node, 'node.check', plan.check, { tolerate_lost: true });
+      if (answer?.problems.length)
+        throw wrongInput(`instance ${plan.name} cannot get source checks: ${answer.problems.join('; ')}`);
+    }
+    await commitPlanned(ctx, (time) => ({ type: 'instance-project', time, uuid: plan.uuid, project }));
+    await awaitEnforcement(ctx, plan);
+    return null;
+  },
 };

@@ -1,6 +1,8 @@
 /** Gives a user or a group a role in a project, or revokes it. */
 
+import { canonicalGroup } from '../../../config/access/external-users.ts';
 import type { StateView } from '../../../config/api.ts';
+import { parseMember } from '../../../config/projects/lookup.ts';
 import { role } from '../../../config/projects/project-schemas.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, oneOf, type Parsed, parser, text, wrongInput } from '../../params.ts';
@@ -23,6 +25,14 @@ function withRealm(state: StateView, member: string): string {
   return `group:${realm.name}:${group}`;
 }
 
+/** A directory's group has many spellings, and a revocation must find the grant in any of them. */
+function canonical(state: StateView, member: string): string {
+  const parsed = parseMember(member);
+  if (parsed?.kind !== 'group') return member;
+  const realm = state.get('realms', parsed.realm);
+  return realm === undefined ? member : `group:${realm.name}:${canonicalGroup(realm, parsed.name)}`;
+}
+
 export const projectGrant: Opcode<Parsed<typeof params>> = {
   id: 'OP_PROJECT_GRANT',
   version: 1,
@@ -35,7 +45,7 @@ export const projectGrant: Opcode<Parsed<typeof params>> = {
       type: 'project-grant',
       time,
       name: given.project_name,
-      member: withRealm(ctx.state, given.member),
+      member: canonical(ctx.state, withRealm(ctx.state, given.member)),
       role: given.role === 'none' ? null : given.role,
     })),
 };

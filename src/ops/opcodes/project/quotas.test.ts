@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Quota } from '../../../config/projects/project-schemas.ts';
 import { projectUsage } from '../../../config/projects/usage.ts';
-import { connect, networkAdd } from '../../../config/testing/guest-networks.ts';
+import { clusterSet, connect, networkAdd } from '../../../config/testing/guest-networks.ts';
 import { assign, projectAdd, projectSet, require_login } from '../../../config/testing/projects.ts';
 import { createFakeWorld, type Hooks } from '../../testing/fake-world.ts';
 import { ended, lead, runOp, settle } from '../../testing/harness.ts';
@@ -16,20 +16,21 @@ const op = (id: string, instance_name: string, params: object = {}): OpInput => 
   ...params,
 });
 const modify = (name: string, params: object) => op('INSTANCE_SET_PARAMS', name, params);
-const addDisk = (name: string) => modify(name, { disks: [['add', -1, { size: 64 }]] });
-const grow = (name: string) => op('INSTANCE_GROW_DISK', name, { disk: 0, amount: 64 });
+const addDisk = (name: string) => modify(name, { disks: [['add', -1, { size: 128 }]] });
+const grow = (name: string) => op('INSTANCE_GROW_DISK', name, { disk: 0, amount: 128 });
 const add = (instance_name: string, params: object = {}): OpInput => ({
   ...create,
   instance_name,
   project: 'shop',
-  disks: [{ size: 64 }],
+  disks: [{ size: 128 }],
   ...params,
 });
 
-/** The project has the stopped instances a and b, each with a disk of 64 MiB. */
+/** The project has the stopped instances a and b, each with a disk of 128 MiB. */
 function start(quota: Quota, hooks: Hooks = {}, template = 'sharedfile') {
   const world = createFakeWorld();
   for (const command of [
+    clusterSet({ enabled_disk_templates: [template, 'file'] }),
     require_login,
     networkAdd('lan'),
     connect('lan'),
@@ -59,20 +60,20 @@ const takers: Record<string, (name: string) => OpInput> = {
 };
 
 async function race(first: OpInput, second: OpInput, template?: string): Promise<void> {
-  const { world, usage } = start({ disk: 192 }, {}, template);
+  const { world, usage } = start({ disk: 384 }, {}, template);
   const ids = world.submit([first], [second]);
   await settle(world, () => ids.every((id) => ended(world, id)));
   const losers = ids.filter((id) => world.job(id).status !== 'success');
   assert.equal(losers.length, 1);
   assert.match(
     JSON.stringify(world.job(losers[0]!).ops[0]!.result),
-    /64 MiB more requested, limit 192 MiB.*"insufficient_resources/,
+    /128 MiB more requested, limit 384 MiB.*"insufficient_resources/,
   );
   assert.deepEqual(
     world.calls.filter(({ key, verb }) => key.job === losers[0] && !verbTraits(verb).read_only),
     [],
   );
-  assert.equal(usage().disk, 192);
+  assert.equal(usage().disk, 384);
 }
 
 for (const [one, first] of Object.entries(takers))
@@ -85,23 +86,23 @@ test('a provider is not asked to grow a volume that the quota refuses', () =>
 
 test('a job keeps what it has reserved through a change of leader and a lower limit', async () => {
   const { world, engine, run, limit, usage } = start(
-    { disk: 192 },
+    { disk: 384 },
     { call: ({ verb }) => (verb === 'disk.make' ? new Promise(() => undefined) : undefined) },
   );
   const [id] = world.submit([addDisk('a')]);
   await settle(world, () => world.calls.some(({ verb }) => verb === 'disk.make'));
-  assert.match(await run(grow('b')), /128 MiB used, 64 MiB reserved by running jobs/);
+  assert.match(await run(grow('b')), /256 MiB used, 128 MiB reserved by running jobs/);
   engine.stop();
   limit({ disk: 0 });
   world.advance(5_000);
   lead(world, 2);
   await settle(world, () => ended(world, id!));
-  assert.equal(usage().disk, 192);
+  assert.equal(usage().disk, 384);
 });
 
 test('neither a failed job nor a dry run keeps any of the quota', async () => {
   const { run, must } = start(
-    { disk: 192 },
+    { disk: 384 },
     {
       call({ verb }) {
         if (verb === 'disk.make') throw new NodeCallError('failed', 'no space');
@@ -179,16 +180,16 @@ test('node groups bound placement and moves, but not a failover', async () => {
 
 test('an instance takes its snapshots to another project, and leaves its detached disks', async () => {
   const { world, run, must, usage, instance } = start({});
-  world.apply(projectAdd('blog', { quota: { disk: 127 } }));
+  world.apply(projectAdd('blog', { quota: { disk: 255 } }));
   await must(addDisk('a'));
   const uuid = instance('a').disks[1];
   await must(modify('a', { disks: [['detach', 1, {}]] }));
   await must(op('SNAPSHOT_CREATE', 'a'));
   const move = op('INSTANCE_SET_PROJECT', 'a', { project: 'blog' });
-  assert.match(await run(move), /0 MiB used, 128 MiB more requested/);
+  assert.match(await run(move), /0 MiB used, 256 MiB more requested/);
   world.apply(projectSet('blog', { quota: { disk: 500 } }));
   await must(move);
-  assert.equal(usage().disk, 128);
+  assert.equal(usage().disk, 256);
   assert.match(
     await run(modify('a', { disks: [['attach', -1, { uuid }]] })),
     /does not belong to project blog/,

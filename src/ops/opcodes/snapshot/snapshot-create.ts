@@ -17,6 +17,7 @@ import {
   refOf,
 } from '../common/lookup.ts';
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
+import { holdQuotaFor } from '../project/project-limits.ts';
 import { copySnapshot, setCopy } from './snapshot-copies.ts';
 import { isReachable, nodeName } from './snapshot-lookup.ts';
 
@@ -101,12 +102,11 @@ export async function takeSnapshot(
   const plan = await ctx.learn('snapshot-plan', () => planSnapshot(ctx, facts, request));
   const { uuid, instance, volumes } = plan;
   await needRecordedSizes(ctx, facts);
+  const add = (method: 'native' | 'copy') =>
+    ({ type: 'snapshot-add', time: ctx.wall(), snapshot: { ...plan, method }, if_epoch: epoch }) as const;
+  await holdQuotaFor(ctx, instance, [add('copy')]);
   const { method } = await ctx.step('snapshot-method', node, 'snapshot.method', { instance, volumes });
-  await ctx.commit(
-    'snapshot-add',
-    [{ type: 'snapshot-add', time: ctx.wall(), snapshot: { ...plan, method }, if_epoch: epoch }],
-    [{ type: 'snapshot-remove', time: ctx.wall(), uuid }],
-  );
+  await ctx.commit('snapshot-add', [add(method)], [{ type: 'snapshot-remove', time: ctx.wall(), uuid }]);
   const taken = await ctx.step(
     'snapshot-take',
     node,
