@@ -31,6 +31,7 @@ import { mirrorLoad } from './mirror-load.ts';
 import { nicRate } from './nic-rate.ts';
 import { noElection } from './no-election.ts';
 import { placement } from './placement.ts';
+import { member_list } from './projects/member-list.ts';
 import { repairs } from './repair.ts';
 import { jsonLine, table, verdict, worstVerdict } from './report.ts';
 import { resync } from './resync.ts';
@@ -43,6 +44,7 @@ const figures: readonly Figure[] = [
   failoverKill,
   failoverCut,
   list,
+  member_list,
   job,
   terraform,
   consensus,

@@ -313,6 +313,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/rbd-kernel.test.ts': { seconds: 50, covers: ['rbd'], needs: ['ceph', 'uml'], alone: true },
   'test/hosts/rbd-snapshots.test.ts': { seconds: 60, covers: ['rbd', 'snapshots'], needs: ['ceph'], alone: true },
   'test/hosts/s3-outages.test.ts': { seconds: 100, covers: ['backups'], needs: ['s3'] },
+  'test/hosts/projects/isolation.test.ts': { seconds: 40, covers: ['api'], needs: ['curl'] },
   'test/hosts/secrets.test.ts': { seconds: 40, covers: ['api'] },
   'test/hosts/sessions.test.ts': { seconds: 80, covers: ['api', 'ui'], needs: ['chromium'] },
   'test/hosts/sign-on.test.ts': { seconds: 100, covers: ['api', 'ui'], needs: ['chromium', 'slapd'], alone: true },

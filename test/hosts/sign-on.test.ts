@@ -249,6 +249,27 @@ describe('single sign-on', { skip }, () => {
     await ends(of_ldap);
   });
 
+  test("a group's role in a project allows a login, and its tokens end with it", async () => {
+    await skein('cluster modify --require-authentication yes');
+    await skein('project add shop');
+    await skein('project grant shop group:corp:sellers admin');
+    await skein(`project grant shop group:staff:CN=Readers,${base_dn} viewer`);
+    assert.deepEqual((await ldapLogin('alice')).body['projects'], [{ name: 'shop', role: 'viewer' }]);
+    provider.groups.set('three', { userinfo: ['sellers'] });
+    const seller = await sessionOf(await signOn('three'));
+    const { rights, projects } = await whoIs(seller);
+    assert.deepEqual([rights, projects], [[], [{ name: 'shop', role: 'admin' }]]);
+    const { body } = await seller.ask('POST /skein/v1/tokens', {
+      name: 'till',
+      project: 'shop',
+      role: 'operator',
+    });
+    assert.equal(await seller.status('GET /2/instances', undefined, bearer(String(body['token']))), 200);
+    provider.groups.set('three', { userinfo: [] });
+    await ends(seller);
+    assert.doesNotMatch(await skein('token list'), /till/);
+  });
+
   test('revoking a grant or removing a realm removes sessions and tokens at once', async () => {
     await skein('realm revoke corp readers admin');
     assert.deepEqual((await skein('token list')).match(/paused|\w+-reader/g)?.sort(), [
@@ -259,5 +280,6 @@ describe('single sign-on', { skip }, () => {
     assert.equal(await of_oidc.status(`GET ${session}`), 401);
     await skein('realm remove staff');
     assert.doesNotMatch(await skein('token list'), /reader/);
+    assert.doesNotMatch(await skein('project info shop'), /staff/);
   });
 });

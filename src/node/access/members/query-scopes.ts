@@ -2,7 +2,7 @@
 import type { TableName } from '../../../config/model.ts';
 import type { HiddenCell } from '../../query/resource.ts';
 import type { QueryKind } from '../../query/types.ts';
-import { type Bearer, hasRole, mayRead } from '../bearer.ts';
+import { type Bearer, mayRead } from '../bearer.ts';
 
 interface Scope {
   /** The tables that the query sees only in part. */
@@ -15,19 +15,6 @@ function allBut(fields: readonly string[], kind?: 'network' | 'group'): (who: Be
   return (who) => {
     const byRight = kind && mayRead(who, kind);
     return (field, row_name) => !fields.includes(field) && !byRight?.(row_name);
-  };
-}
-
-/** An administrator may have named another project's group in the rules of a shared one. */
-function foreignRules(who: Bearer): HiddenCell {
-  const isForeign = ([, name = '']: RegExpMatchArray): boolean => {
-    const project = who.state.get('security_groups', name)?.project;
-    return project !== undefined && !hasRole(who, project, 'viewer');
-  };
-  return (field, name) => {
-    const rules =
-      field === 'allow' || field === 'drop' ? who.state.get('security_groups', name)?.[field] : [];
-    return (rules ?? []).some((rule) => [...rule.matchAll(/group:([^\s,]+)/g)].some(isForeign));
   };
 }
 
@@ -55,7 +42,7 @@ export const query_scopes: ReadonlyMap<QueryKind, Scope> = new Map<QueryKind, Sc
   ['snapshot', { tables: ['snapshots'] }],
   ['job', { tables: ['jobs'] }],
   ['image', { tables: ['images'], hidden: allBut(image_fields) }],
-  ['firewall', { tables: ['security_groups', 'instances', 'networks'], hidden: foreignRules }],
+  ['firewall', { tables: ['security_groups', 'instances', 'networks'] }],
   ['network', { tables: ['networks'], hidden: allBut(network_fields, 'network') }],
   ['group', { tables: ['groups'], hidden: allBut(['name', 'uuid', 'alloc_policy', 'ipolicy'], 'group') }],
 ]);

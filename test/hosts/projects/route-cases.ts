@@ -1,0 +1,169 @@
+/** What the admin of a project gets from each route, and a valid request for it about the objects of an owner. */
+import type { Resource } from '../../../src/node/rapi/resource.ts';
+import { type Owner, password } from './world.ts';
+
+/** Each line has methods, and then paths. `~` stands for `/skein/v1`. */
+const expectations = {
+  /** It succeeds, and says nothing about any object. */
+  general: `
+    GET / /2 /version /2/features /2/nodes /2/query/{name}/fields ~/openapi.json ~/session/realms ~/health
+    POST ~/session/totp`,
+  /** It succeeds, and shows the member's own objects. */
+  list: `
+    GET /2/groups /2/networks /2/instances /2/jobs
+    GET,PUT /2/query/{name}
+    GET ~/metrics ~/metrics/node ~/usage ~/session ~/tokens ~/events ~/firewalls ~/uploads ~/audit ~/backups`,
+  /** It succeeds for an own object. Another's is refused exactly as a missing one is. */
+  own: `
+    GET /2/groups/{name} /2/groups/{name}/tags /2/networks/{name} /2/networks/{name}/tags
+    POST /2/instances /2/instances-multi-alloc ~/jobs ~/firewalls ~/tokens ~/uploads
+    GET,DELETE /2/instances/{name} /2/jobs/{#id} ~/tokens/{name}
+    POST /2/instances/{name}/reboot /2/instances/{name}/reinstall /2/instances/{name}/disk/{#disk}/grow
+    PUT /2/instances/{name}/startup /2/instances/{name}/shutdown /2/instances/{name}/rename /2/instances/{name}/modify
+    GET,PUT,DELETE /2/instances/{name}/tags ~/firewalls/{name} ~/uploads/{id}
+    POST ~/uploads/{id}/finish
+    GET /2/instances/{name}/console ~/instances/{name}/history ~/instances/{name}/console ~/instances/{name}/why
+    GET /2/jobs/{#id}/wait ~/jobs/{#id}/events ~/jobs/{#id}/why ~/instance-choices ~/firewall-check`,
+  /** It is refused for every object, in the same words. */
+  refused: `
+    GET /2/info /2/os ~/firewall/status ~/failovers ~/storage ~/plans/drain ~/plans/balance ~/plans/maintenance
+    PUT /2/redistribute-config /2/modify
+    GET,PUT,DELETE /2/tags /2/nodes/{name}/tags /2/filters/{uuid} ~/backup-targets/{name} ~/backup-schedules/{name}
+    POST /2/groups /2/networks
+    DELETE /2/groups/{name} /2/networks/{name} ~/join-tokens/{id}
+    PUT /2/groups/{name}/modify /2/groups/{name}/rename /2/groups/{name}/assign-nodes
+    PUT /2/networks/{name}/connect /2/networks/{name}/disconnect /2/networks/{name}/modify /2/networks/{name}/rename
+    PUT,DELETE /2/groups/{name}/tags /2/networks/{name}/tags /2/instances/{name}/export ~/jobs/{#id}/pause
+    GET /2/nodes/{name} /2/nodes/{name}/role /2/nodes/{name}/storage
+    GET ~/nodes/{name}/history ~/nodes/{name}/log ~/nodes/{name}/what-if
+    POST /2/nodes/{name}/powercycle /2/nodes/{name}/evacuate /2/nodes/{name}/migrate /2/nodes/{name}/modify
+    PUT /2/nodes/{name}/role /2/nodes/{name}/storage/modify /2/nodes/{name}/storage/repair
+    GET /2/instances/{name}/info ~/instances/{name}/console.vv ~/backup-targets/{name}/check
+    POST /2/instances/{name}/replace-disks /2/instances/{name}/recreate-disks
+    PUT /2/instances/{name}/activate-disks /2/instances/{name}/deactivate-disks /2/instances/{name}/prepare-export
+    PUT /2/instances/{name}/migrate /2/instances/{name}/failover
+    GET,POST /2/filters ~/users ~/realms ~/join-tokens ~/alert-targets ~/backup-targets ~/backup-schedules
+    PUT,DELETE ~/users/{user} ~/realms/{name} ~/alert-targets/{name}
+    POST ~/realms/{name}/grant ~/realms/{name}/revoke ~/alert-targets/{name}/test
+    POST ~/backup-targets/{name}/take-over ~/backup-schedules/{name}/run`,
+  /** It concerns only the caller's login, so it is called once, in a session of its own. */
+  account: `
+    POST,DELETE ~/session
+    POST ~/session/oidc/begin ~/session/oidc/finish
+    PUT ~/session/password
+    PUT,DELETE ~/session/totp`,
+};
+
+export const route_cases: ReadonlyMap<string, string> = new Map(
+  Object.entries(expectations).flatMap(([expected, lines]) =>
+    lines
+      .trim()
+      .split('\n')
+      .flatMap((line) => {
+        const [methods = '', ...paths] = line.trim().split(' ');
+        return methods
+          .split(',')
+          .flatMap((method) => paths.map((path) => [`${method} ${path}`, expected] as const));
+      }),
+  ),
+);
+
+export const keyOf = ({ method, path }: Resource): string => `${method} ${path.replace('/skein/v1', '~')}`;
+
+function bodiesFor({ name, instance }: Owner): Readonly<Record<string, unknown>> {
+  const created = {
+    name: 'new',
+    project: name,
+    mode: 'create',
+    disk_template: 'diskless',
+    disks: [],
+    nics: [],
+  };
+  return {
+    'POST /2/instances': { __version__: 1, ...created },
+    'POST /2/instances-multi-alloc': { instances: [created] },
+    'POST /2/instances/{name}/disk/{#disk}/grow': { amount: 1 },
+    'PUT /2/instances/{name}/rename': { new_name: 'renamed' },
+    'PUT /2/instances/{name}/modify': { beparams: { vcpus: 2 } },
+    'PUT /2/nodes/{name}/role': 'drained',
+    'PUT /2/query/{name}': { fields: ['name'] },
+    'GET /2/jobs/{#id}/wait': { fields: ['ops'] },
+    'POST ~/jobs': { ops: [{ OP_ID: 'OP_INSTANCE_SHUTDOWN', instance_name: instance }] },
+    'POST ~/firewalls': { name: 'new', project: name },
+    'PUT ~/firewalls/{name}': { description: 'changed' },
+    'POST ~/tokens': { name: 'new', project: name, role: 'viewer' },
+    'POST ~/uploads': { name: 'new', project: name, size_bytes: 1 },
+    'POST ~/users': { name: 'new', password, rights: [] },
+    'PUT ~/users/{user}': { password },
+    'POST ~/session': { name, password },
+    'POST ~/session/oidc/begin': { realm: name },
+    'POST ~/session/oidc/finish': { query: '' },
+    'PUT ~/session/password': { password, new_password: password },
+    'PUT ~/session/totp': { password, secret: '' },
+    'DELETE ~/session/totp': { password },
+  };
+}
+
+function objectFor(path: string, { name, instance, job, upload }: Owner): string {
+  const by_kind: Readonly<Record<string, string>> = {
+    instances: instance,
+    jobs: String(job),
+    uploads: upload,
+    nodes: 'n1',
+    query: 'instance',
+  };
+  return by_kind[/(\w+)\/\{/.exec(path)?.[1] ?? ''] ?? name;
+}
+
+export function requestFor(route: Resource, owner: Owner): readonly [line: string, body: unknown] {
+  const { name, instance } = owner;
+  const args = {
+    ...{ bulk: 1, since: 1, tag: 'new', fields: 'name', offset: 4096, node: 'n1', project: name, instance },
+    ...{ from: '192.0.2.1', to: instance, protocol: 'tcp', port: 22 },
+    ...{ name, storage_type: 'file', output_fields: 'name' },
+    ...(route.path.endsWith('multi-alloc') && { 'dry-run': 1 }),
+  };
+  const query = Object.entries(args).flatMap(([key, value]) =>
+    route.query.includes(key) ? `${key}=${value}` : [],
+  );
+  const path = route.path.replace('{#disk}', '0').replace(/\{.+?\}/, objectFor(route.path, owner));
+  return [`${route.method} ${path}?${query.join('&')}`, bodiesFor(owner)[keyOf(route)]];
+}
+
+/** The methods that the test calls over HTTPS, each with a route that reaches it. */
+export const method_routes: Readonly<Record<string, string>> = {
+  query: 'GET /2/info',
+  query2: 'PUT /2/query/{name}',
+  'query.fields': 'GET /2/query/{name}/fields',
+  'audit.list': 'GET ~/audit',
+  'backup.list': 'GET ~/backups',
+  'upload.create': 'POST ~/uploads',
+  'upload.list': 'GET ~/uploads',
+  'upload.get': 'GET ~/uploads/{id}',
+  'upload.append': 'PUT ~/uploads/{id}',
+  'upload.remove': 'DELETE ~/uploads/{id}',
+  submit: 'POST ~/jobs',
+  'job.cancel': 'DELETE /2/jobs/{#id}',
+  'job.why': 'GET ~/jobs/{#id}/why',
+  'api-token.add': 'POST ~/tokens',
+  'api-token.list': 'GET ~/tokens',
+  'api-token.remove': 'DELETE ~/tokens/{name}',
+  'instance.consoles': 'GET ~/instances/{name}/console',
+  'instance.choices': 'GET ~/instance-choices',
+  'instance.why': 'GET ~/instances/{name}/why',
+  'firewall.check': 'GET ~/firewall-check',
+  events: 'GET ~/events',
+  usage: 'GET ~/usage',
+  'usage.history': 'GET ~/instances/{name}/history',
+  'metrics.node': 'GET ~/metrics/node',
+  health: 'GET ~/health',
+};
+
+/** The guard itself must refuse these and the methods of root, whatever their routes check first. */
+export const refused_methods: readonly string[] = `
+  backup-target.list backup-target.check maintenance.plan balance.plan evacuation.plan ha.what-if ha.history
+  filter.set filter.delete job.watch job.hold token.create token.revoke token.list user.add user.set user.remove user.list
+  realm.add realm.set realm.remove realm.grant realm.revoke realm.list firewall.status storage.pools node.log
+  alert.target-add alert.target-set alert.target-list alert.target-remove alert.test`
+  .trim()
+  .split(/\s+/);
