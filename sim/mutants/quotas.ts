@@ -35,10 +35,10 @@ export const quota_mutants: readonly Mutant[] = [
     find: 'sameData(rise, no_usage)',
     replace: 'sameData(difference, no_usage)',
   }),
-  mutant('quota-blocks-failover', 'The guests of a project that is over its quota stay down.', judges_all, {
+  mutant('quota-blocks-failover', 'The guests of a project that is over its quota stay down.', {
     file: quota,
-    find: '!sameData(rise, no_usage)',
+    find: 'if (instance?.project) add(',
     replace:
-      "(!sameData(rise, no_usage) || [...changed(change, 'instances')].some(([a, b]) => a && b && a.owner !== b.owner))",
+      "if (instance?.project && (sign > 0 || instance.owner === change.after.get('instances', uuid)?.owner)) add(",
   }),
 ];

@@ -1,4 +1,6 @@
 /** The metrics of `/skein/v1/metrics`: the states of nodes, instances and jobs, which every node reports alike. Pure. */
+import { isSize } from '../../../config/projects/usage.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { type Metric, metric } from './metric.ts';
 
 type Row = Readonly<Record<string, unknown>>;
@@ -6,6 +8,7 @@ type Row = Readonly<Record<string, unknown>>;
 export interface ClusterFacts {
   readonly nodes: readonly Row[];
   readonly instances: readonly Row[];
+  readonly projects: readonly Row[];
   readonly jobs: readonly Row[];
   /** The age of the rows; null if a leader has just confirmed them. */
   readonly stale_ms: number | null;
@@ -14,6 +17,7 @@ export interface ClusterFacts {
 export const cluster_fields = {
   node: ['name', 'condition', 'master', 'voter', 'drained', 'offline', 'suspect_cnt', 'repaired_cnt'],
   instance: ['name', 'pnode', 'status', 'mirror'],
+  project: ['name', 'usage', 'quota'],
   job: ['status'],
 } as const;
 
@@ -22,6 +26,16 @@ const open_states = ['queued', 'waiting', 'running', 'canceling'];
 
 const ofNodes = (name: string, help: string, field: string): Metric<ClusterFacts> =>
   metric(name, help, ['node'], ({ nodes }) => nodes.map((row) => [[row['name']], Number(row[field])]));
+
+const ofProjects = (field: 'usage' | 'quota', help: string): Metric<ClusterFacts> =>
+  metric(`project_${field}`, help, ['project', 'resource'], ({ projects }) =>
+    projects.flatMap((row) =>
+      Object.entries(row[field] as Record<string, number>).map(
+        ([resource, value]) =>
+          [[row['name'], resource], isSize(resource) ? value * bytes_per_mib : value] as const,
+      ),
+    ),
+  );
 
 export const cluster_metrics: readonly Metric<ClusterFacts>[] = [
   metric(
@@ -63,6 +77,8 @@ export const cluster_metrics: readonly Metric<ClusterFacts>[] = [
         .filter(({ mirror }) => mirror !== null)
         .map(({ name, mirror }) => [[name], mirror === 'in sync']),
   ),
+  ofProjects('usage', 'What the project uses of a resource. Memory and disk space are in bytes.'),
+  ofProjects('quota', 'The limit of the project on a resource, if it has one, in the unit of its usage.'),
   metric('jobs', 'Number of unfinished jobs.', ['status'], ({ jobs }) =>
     open_states.map((status) => [[status], jobs.filter((job) => job['status'] === status).length]),
   ),

@@ -12,6 +12,7 @@ const rows: Record<string, Dict[]> = {
     { name: 'b', pnode: 'n2', status: 'ERROR_nodedown', mirror: 'in sync' },
     { name: 'c', pnode: 'n1', status: 'ADMIN_down', mirror: null },
   ],
+  project: [{ name: 'shop', usage: { vcpus: 2, memory: 1 }, quota: { vcpus: 8 } }],
   job: [{ status: 'waiting' }, { status: 'success' }],
 };
 
@@ -52,6 +53,14 @@ test('a lost node, a replica that is out of sync and a waiting job are reported'
     ],
   );
   assert.match(text, /^skein_instance_status\{name="b",node="n2",status="ERROR_nodedown"\} 1$/m);
+});
+
+test('a project has its usage and its limits, with sizes in bytes', async () => {
+  assert.deepEqual((await scrape('answers')).match(/^skein_project.*$/gm), [
+    'skein_project_usage{project="shop",resource="vcpus"} 2',
+    'skein_project_usage{project="shop",resource="memory"} 1048576',
+    'skein_project_quota{project="shop",resource="vcpus"} 8',
+  ]);
 });
 
 for (const leader of ['hangs', 'fails'] as const)

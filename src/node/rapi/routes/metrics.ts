@@ -1,4 +1,5 @@
 /** The two Prometheus endpoints. Both answer without a leader, and a token gets the metrics of what it may read. */
+import { HttpError } from '../../api/http-error.ts';
 import { within } from '../../host/within.ts';
 import {
   type ClusterFacts,
@@ -20,6 +21,12 @@ const leader_timeout_ms = 3_000;
 
 export const node_metrics = [...host_metrics, ...instance_metrics];
 
+/** A token that may not read projects still gets the other metrics. */
+function noneIfForbidden(error: unknown): { readonly rows: readonly never[] } {
+  if (error instanceof HttpError && error.status === 403) return { rows: [] };
+  throw error;
+}
+
 async function clusterFacts(
   { signal }: RapiRequest,
   cluster: Cluster,
@@ -33,8 +40,19 @@ async function clusterFacts(
     );
     return { rows, stale_ms };
   }
-  const [nodes, instances, jobs] = await Promise.all([ask('node'), ask('instance'), ask('job')]);
-  return { nodes: nodes.rows, instances: instances.rows, jobs: jobs.rows, stale_ms: nodes.stale_ms };
+  const [nodes, instances, jobs, projects] = await Promise.all([
+    ask('node'),
+    ask('instance'),
+    ask('job'),
+    ask('project').catch(noneIfForbidden),
+  ]);
+  return {
+    nodes: nodes.rows,
+    instances: instances.rows,
+    jobs: jobs.rows,
+    projects: projects.rows,
+    stale_ms: nodes.stale_ms,
+  };
 }
 
 /** Rejects as queries do. */

@@ -30,6 +30,8 @@ function canonical(state: StateView, member: string): string {
   const parsed = parseMember(member);
   if (parsed?.kind !== 'group') return member;
   const realm = state.get('realms', parsed.realm);
+  if (realm?.settings.type === 'ldap' && !parsed.name.includes('='))
+    throw wrongInput('name an LDAP group by its DN, such as group:cn=ops,dc=example,dc=org');
   return realm === undefined ? member : `group:${realm.name}:${canonicalGroup(realm, parsed.name)}`;
 }
 
