@@ -81,9 +81,11 @@ export class FileImageCache implements ImageCache {
           (_pieces, read) => read(download),
           async (content) => {
             if (!content.unpacked) return download;
-            await savePieces(this.#files, unpacked, content.pieces, (end) =>
-              task.progress('unpacking', end, null),
-            );
+            await savePieces(this.#files, unpacked, content.pieces, (end) => {
+              if (end > (task.max_bytes ?? end))
+                throw new Error('it exceeds the disk quota when it is unpacked');
+              task.progress('unpacking', end, null);
+            });
             return unpacked;
           },
         );

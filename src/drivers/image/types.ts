@@ -13,6 +13,8 @@ export interface ImagePiece {
 }
 
 export interface ImageTask {
+  /** The quota that is left for an image that is unpacked into the cache. */
+  readonly max_bytes?: number;
   readonly signal: AbortSignal;
   /** @param total_bytes null if it is not known */
   progress(text: string, done_bytes: number, total_bytes: number | null): void;

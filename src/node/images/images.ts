@@ -1,9 +1,13 @@
 /** The verbs of the image catalog, and how a node gets an image from the others. */
 
+import type { StateView } from '../../config/api.ts';
 import type { Image } from '../../config/model.ts';
+import { projectUsage } from '../../config/projects/usage.ts';
 import { imageError } from '../../drivers/image/image-driver.ts';
 import type { ImageDriver, ImageTask } from '../../drivers/image/types.ts';
 import { DriverError } from '../../drivers/types.ts';
+import { projectByUuid } from '../../ops/members/scope.ts';
+import { bytes_per_mib } from '../../text/quantities.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import type { ActionContext, Actions, ActionWorld } from '../steps/types.ts';
@@ -57,15 +61,21 @@ async function needUpload({ uploads }: ImageDriver, path: string, project_uuid: 
     throw new Error('the source is not a complete upload of this project');
 }
 
+function quotaLeft(state: StateView, project_uuid: string | undefined): Pick<ImageTask, 'max_bytes'> {
+  const project = projectByUuid(state, project_uuid);
+  if (project?.quota.disk === undefined) return {};
+  return { max_bytes: (project.quota.disk - projectUsage(state, project.name).disk) * bytes_per_mib };
+}
+
 export const fetchImage: Actions['image.fetch'] = async (
-  { drivers },
+  { drivers, state },
   { image, source, checksum, upload_of },
   ctx,
 ) => {
   const driver = imageDriver(drivers);
   if (upload_of !== undefined) await needUpload(driver, source, upload_of);
   return driver.cache
-    .add(image, source, checksum, imageTask(ctx))
+    .add(image, source, checksum, { ...imageTask(ctx), ...quotaLeft(state, upload_of) })
     .catch((error: unknown) => Promise.reject(imageError(source, error)));
 };
 

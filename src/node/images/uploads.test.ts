@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
+import { gzipSync } from 'node:zlib';
 import { disk, setUp, task } from '../../drivers/image/testing/fixtures.ts';
 import { type Upload, UploadStore } from '../../drivers/image/upload-store.ts';
 import { filesIn } from '../../drivers/storage/storage-files.ts';
@@ -55,15 +56,22 @@ test("a member's job reads nothing but a complete upload of its project", async 
     uploads.create({ ...upload('third', 1), project_uuid: 'shop' }),
     /already has 2 uploads/,
   );
+  const shop = { uuid: 'shop', name: 'shop', quota: { disk: 8 } };
+  const state = { find: () => [], list: (table: string) => (table === 'projects' ? [shop] : []) };
   const add = (id: string) =>
     fetchImage(
-      { drivers: { images: driver } } as ActionWorld,
+      { drivers: { images: driver }, state } as unknown as ActionWorld,
       { image: id, source: uploads.pathOf(id), checksum: null, upload_of: 'shop' },
       task as unknown as ActionContext,
     );
   for (const id of ['partial', 'other', 'shared', 'missing'])
     await assert.rejects(add(id), /not a complete upload of this project/);
   assert.equal((await add('own')).file_bytes, disk.length);
+  const packed = gzipSync(Buffer.alloc(16 * mib, 1));
+  await uploads.remove('own');
+  await uploads.create({ ...upload('packed', packed.length), project_uuid: 'shop' });
+  await uploads.append('packed', 0, Readable.from([packed]), 0);
+  await assert.rejects(add('packed'), /exceeds the disk quota/);
 });
 
 test('uploads leave a reserve, also together, and also when something else fills the disk', async (t) => {

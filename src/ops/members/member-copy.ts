@@ -15,6 +15,7 @@ import {
   newNic,
   os_rules,
   private_os_rules,
+  refuseBootLoader,
 } from './setting-rules.ts';
 
 function onlyAllowed(params: Params, rules: Rules, scope: Scope): Params {
@@ -55,6 +56,7 @@ export function memberCopy(
   if (project === undefined) return settings;
   const scope = { state: ctx.state, project, op: { OP_ID: 'OP_INSTANCE_CREATE' } };
   refuseHostParams(settings, scope);
+  refuseBootLoader(ctx.state, settings.hypervisor, settings.os_type ?? '');
   diskTemplate(settings.disk_template, scope, 'the disk template');
   return {
     ...settings,

@@ -66,6 +66,11 @@ const reinstallable: Rule = (ref, scope, what) => {
   return uuid;
 };
 
+const creatable: Rule = (name, scope, what) => {
+  settings.refuseBootLoader(scope.state, scope.op['hypervisor']);
+  return objects.newInstanceName(name, scope, what);
+};
+
 const restoresAsNew = (op: OpInput): boolean => typeof op['new_name'] === 'string';
 
 const restorable: Rule = (ref, scope, what) =>
@@ -85,7 +90,7 @@ const rule_list = each(objects.firewallRule);
 const table: Readonly<Record<string, MemberOp>> = {
   OP_INSTANCE_CREATE: {
     ...onInstance({
-      instance_name: objects.newInstanceName,
+      instance_name: creatable,
       ...instance_settings,
       ...all(['hypervisor', 'no_install', 'start']),
       mode: among('create'),

@@ -7,7 +7,6 @@ import { normalizeName } from '../../config/validate.ts';
 import { findNamed, findNamedInstance } from '../engine/full-names.ts';
 import { findGroup, findInstance, findNetwork } from '../opcodes/common/lookup.ts';
 import { findDetached } from '../opcodes/disk/detached-disks.ts';
-import { readRules } from '../opcodes/firewall/firewall-spec.ts';
 import { shorten } from '../params.ts';
 import { OpError } from '../types.ts';
 import { malformed, type Rule, reserved, type Scope, unavailable } from './scope.ts';
@@ -54,12 +53,31 @@ function makesAmbiguous(state: StateView, name: string): boolean {
   });
 }
 
-export const newInstanceName: Rule = (typed, { state, project }, what) => {
+const hostName = (name: string): string =>
+  name
+    .split('.')[0]!
+    .replaceAll('_', '-')
+    .replace(/^-+|-+$/g, '');
+
+/** The name server of a network also answers for the first label of each name, so neighbors must not share one. */
+function dnsNamesakes({ state, project }: Scope, name: string): readonly Instance[] {
+  return project.networks
+    .filter((uuid) => state.get('networks', uuid)?.dhcp)
+    .flatMap((uuid) => state.find('instances', `network ${uuid}`))
+    .filter((neighbor) => hostName(neighbor.name) === hostName(name));
+}
+
+export const newInstanceName: Rule = (typed, scope, what) => {
+  const { state, project } = scope;
   if (typeof typed !== 'string' || typed.length > 255) throw malformed(what, 'the name of an instance');
   const name = normalizeName(typed);
   // The copy that verifies a backup of NAME is called verify.NAME.
   if (uuid_pattern.test(name) || name.startsWith('verify.')) throw reserved(`the name ${shorten(name)}`);
-  const holders = [findInstance(state, name) ?? [], state.find('instances', `short ${name}`)].flat();
+  const holders = [
+    findInstance(state, name) ?? [],
+    state.find('instances', `short ${name}`),
+    dnsNamesakes(scope, name),
+  ].flat();
   if (holders.some((holder) => holder.project !== project.name) || makesAmbiguous(state, name))
     throw new OpError(
       'OpPrereqError',
@@ -91,9 +109,21 @@ export const usableImage = inCatalog('images', 'image', true);
 export const ownSecurityGroup = inCatalog('security_groups', 'security group', false);
 export const usableSecurityGroup = inCatalog('security_groups', 'security group', true);
 
+function groupsOfRule(text: string): readonly string[] {
+  try {
+    return parseRule(text).groups;
+  } catch (error) {
+    throw new OpError(
+      'ParameterError',
+      `invalid rule ${shorten(text)}: ${(error as Error).message}`,
+      'wrong_input',
+    );
+  }
+}
+
 export const firewallRule: Rule = (text, scope, what) => {
   if (typeof text !== 'string') throw malformed(what, 'a list of rules');
-  for (const group of readRules([text]).flatMap((rule) => parseRule(rule).groups))
+  for (const group of groupsOfRule(text))
     if (group !== scope.op['firewall_name']) usableSecurityGroup(group, scope, what);
   return text;
 };

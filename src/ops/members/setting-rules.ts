@@ -10,6 +10,7 @@ import {
 } from '../../config/instances/os-parameters.ts';
 import type { Nic } from '../../config/model.ts';
 import { namesRates } from '../../config/networks/nic-rates.ts';
+import { fillHvParams } from '../../config/params.ts';
 import { clusterOf } from '../opcodes/common/lookup.ts';
 import { disk_changes, nic_changes } from '../opcodes/instance/instance-devices.ts';
 import { isObject, shorten } from '../params.ts';
@@ -64,6 +65,14 @@ export const hv_rules: Rules = {
   kernel_path: choice(),
   vnc_bind_address: choice('127.0.0.1'),
 };
+
+/** A new instance may inherit a boot loader, which reads the member's disk as root on the host. */
+export function refuseBootLoader(state: StateView, chosen: unknown, os = ''): void {
+  const cluster = clusterOf(state);
+  const hypervisor = cluster.enabled_hypervisors.find((name) => chosen == null || name === chosen);
+  if (hypervisor && fillHvParams(cluster, { hypervisor, os, hvparams: {} })['use_bootloader'] === true)
+    throw reserved(`the hypervisor ${hypervisor} while it has use_bootloader set`);
+}
 
 const imageOrNone: Rule = (name, scope, what) => {
   const removes = name === 'default' && scope.op.OP_ID === 'OP_INSTANCE_SET_PARAMS';

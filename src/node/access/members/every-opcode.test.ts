@@ -93,6 +93,9 @@ test('all other opcodes and parameters are refused, whatever they name', async (
   const ops = [...closed_opcodes.map((OP_ID) => ({ OP_ID, ...lists })), ...member_cases.map(([op]) => op)];
   for (const op of ops) {
     const allowed = member_ops.get(op.OP_ID)?.params;
+    if (!allowed) assert.match(await asMember(sample, op), /^403 /);
+    // Its parser refuses everything, so it has no table.
+    if (op.OP_ID === 'OP_NODE_ADD') continue;
     for (const [key, param] of Object.entries(paramsOf(opcodes.get(op.OP_ID)!))) {
       if (allowed && (key in allowed || ['dry_run', 'comment', 'project'].includes(key))) continue;
       const values = ['missing', 'own-vm', ...foreign_words].flatMap((word) => [word, [word]]);

@@ -100,6 +100,20 @@ test("a new name cannot capture or break somebody else's short name", async () =
   const start = { OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'other-vm' };
   assert.match(await asMember(world, start, { other: 'operator' }), /^success/);
   assert.equal(needInstance(world.state, 'other-vm.shop.org').admin_state, 'down');
+  await asRoot(world, { OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: 'lan', skein_dhcp: true });
+  assert.match(await add('other-vm.internal'), /^409 /);
+});
+
+test('a member cannot inherit a boot loader that runs on the host', async () => {
+  const world = await newWorld();
+  const hvparams = { 'xen-pvm': { use_bootloader: true } };
+  world.apply({
+    type: 'cluster-set',
+    time: 1,
+    changes: { enabled_hypervisors: ['xen-pvm', 'kvm'], hvparams },
+  });
+  assert.match(await asMember(world, new_instance), /^403 .*use_bootloader/);
+  assert.match(await asMember(world, { ...new_instance, hypervisor: 'kvm' }), /^success/);
 });
 
 test('the role in one project counts for nothing in another', async () => {
