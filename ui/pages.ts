@@ -1,8 +1,8 @@
 /** The table of pages. The first path that matches is shown, and each page's code is loaded on demand. */
 
 import type { ComponentType } from 'preact';
-import { right_kinds } from '../src/config/access/api-token.ts';
-import { hasRights, type Right, session } from './api/session.ts';
+import type { Role } from '../src/config/projects/project-schemas.ts';
+import { hasRights, isMember, type Right, read_all, session } from './api/session.ts';
 import type { IconName } from './components/icon.tsx';
 import type { PageProps } from './shell/router.ts';
 
@@ -16,10 +16,11 @@ export interface PageEntry {
   readonly nav?: IconName;
   /** A user who lacks one of these does not see the page. */
   readonly rights: readonly Right[];
+  /** This role in any project opens the page without the rights. */
+  readonly role?: Role;
   load(): Promise<ComponentType<PageProps>>;
 }
 
-const read_all = right_kinds.map((kind): Right => `${kind}:read:*`);
 const read_plans: readonly Right[] = ['node:read:*', 'instance:read:*'];
 
 export const pages: readonly PageEntry[] = [
@@ -33,9 +34,25 @@ export const pages: readonly PageEntry[] = [
   {
     path: '/instances',
     title: 'Instances',
+    role: 'viewer',
     rights: ['instance:read'],
     nav: 'instance',
     load: () => import('./instances/list-page.tsx').then((m) => m.InstanceListPage),
+  },
+  {
+    path: '/projects',
+    title: 'Projects',
+    role: 'viewer',
+    rights: read_all,
+    nav: 'project',
+    load: () => import('./projects/list-page.tsx').then((m) => m.ProjectListPage),
+  },
+  {
+    path: '/projects/:name/:tab?',
+    title: 'Project',
+    role: 'viewer',
+    rights: read_all,
+    load: () => import('./projects/project-page.tsx').then((m) => m.ProjectPage),
   },
   {
     path: '/nodes',
@@ -67,6 +84,7 @@ export const pages: readonly PageEntry[] = [
   {
     path: '/security-groups',
     title: 'Security groups',
+    role: 'viewer',
     rights: read_all,
     nav: 'shield',
     load: () => import('./firewall/firewall-page.tsx').then((m) => m.FirewallPage),
@@ -74,12 +92,14 @@ export const pages: readonly PageEntry[] = [
   {
     path: '/security-groups/:tab',
     title: 'Security groups',
+    role: 'viewer',
     rights: read_all,
     load: () => import('./firewall/firewall-page.tsx').then((m) => m.FirewallPage),
   },
   {
     path: '/images',
     title: 'Images',
+    role: 'viewer',
     rights: ['cluster:read'],
     nav: 'image',
     load: () => import('./images/images-page.tsx').then((m) => m.ImagesPage),
@@ -87,6 +107,7 @@ export const pages: readonly PageEntry[] = [
   {
     path: '/backups',
     title: 'Backups',
+    role: 'viewer',
     rights: ['instance:read:*'],
     nav: 'backup',
     load: () => import('./backups/backups-page.tsx').then((m) => m.BackupsPage),
@@ -94,6 +115,7 @@ export const pages: readonly PageEntry[] = [
   {
     path: '/backups/:tab',
     title: 'Backups',
+    role: 'viewer',
     rights: ['instance:read:*'],
     load: () => import('./backups/backups-page.tsx').then((m) => m.BackupsPage),
   },
@@ -158,12 +180,14 @@ export const pages: readonly PageEntry[] = [
   {
     path: '/instances/:name/:tab?',
     title: 'Instance',
+    role: 'viewer',
     rights: ['instance:read'],
     load: () => import('./instances/instance-page.tsx').then((m) => m.InstancePage),
   },
   {
     path: '/create',
     title: 'Create instance',
+    role: 'operator',
     rights: ['instance:create'],
     load: () => import('./create/create-page.tsx').then((m) => m.CreatePage),
   },
@@ -175,5 +199,5 @@ export const pages: readonly PageEntry[] = [
   },
 ];
 
-export const mayOpen = ({ path, rights }: PageEntry): boolean =>
-  session.value?.overview_only ? path === '/' : hasRights(rights);
+export const mayOpen = ({ path, rights, role }: PageEntry): boolean =>
+  session.value?.overview_only ? path === '/' : hasRights(rights) || (role !== undefined && isMember(role));

@@ -38,7 +38,7 @@ function Security({ totp }: { readonly totp: boolean }) {
 
 export function AccountPage() {
   if (!session.value) return null;
-  const { name, kind, rights, totp, expires, realm } = session.value;
+  const { name, kind, rights, totp, expires, realm, projects = [] } = session.value;
   return (
     <Page title="Account">
       <Grid>
@@ -46,7 +46,8 @@ export function AccountPage() {
           <Facts
             items={[
               ['Name', name],
-              ['Rights', <Tags key="rights" tags={rights} />],
+              ['Rights', rights.length > 0 && <Tags key="rights" tags={rights} />],
+              ['Projects', projects.map((each) => `${each.name} (${each.role})`).join(', ') || null],
               ['Session ends', expires && dateTime(expires)],
             ]}
           />

@@ -1,6 +1,14 @@
 /** Who is logged in, and with which rights. The server checks every request; the page only hides what would be refused. */
 import { signal } from '@preact/signals';
-import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../src/config/access/api-token.ts';
+import {
+  isAmong,
+  namesAllowed,
+  type RightKind,
+  type RightVerb,
+  right_kinds,
+} from '../../src/config/access/api-token.ts';
+import type { Role } from '../../src/config/projects/project-schemas.ts';
+import { includesRole } from '../../src/config/projects/roles.ts';
 import { ApiError, credentials, get, send } from './client.ts';
 import { forgetResources } from './resource.ts';
 
@@ -9,6 +17,8 @@ export interface Session {
   /** `file` is a user of the users file. */
   readonly kind: 'user' | 'file' | 'token';
   readonly rights: readonly string[];
+  /** A node of an older release does not send it. */
+  readonly projects?: readonly { readonly name: string; readonly role: Role }[];
   readonly csrf_token: string | null;
   readonly cluster_name: string;
   /** Only a user of a realm has it. */
@@ -87,3 +97,38 @@ export type Right = `${RightKind}:${RightVerb}${'' | ':*'}`;
 
 export const hasRights = (rights: readonly Right[]): boolean =>
   rights.every((right) => may(...(right.split(':') as [RightKind, RightVerb, string?])));
+
+export const read_all: readonly Right[] = right_kinds.map((kind): Right => `${kind}:read:*`);
+
+export interface Owned {
+  readonly name: string;
+  readonly project?: string | null | undefined;
+}
+
+export const roleIn = (project: Owned['project']): Role | undefined =>
+  session.value?.projects?.find(({ name }) => name === project)?.role;
+
+export const hasRole = (project: Owned['project'], needed: Role): boolean =>
+  includesRole(roleIn(project), needed);
+
+export const projectsWith = (needed: Role): readonly string[] =>
+  (session.value?.projects ?? []).filter(({ role }) => includesRole(role, needed)).map(({ name }) => name);
+
+/** Whether the user has at least this role in some project. */
+export const isMember = (needed: Role): boolean => projectsWith(needed).length > 0;
+
+/** Whether the user may change the images, security groups, tokens and members of the project. */
+export const manages = (project: Owned['project']): boolean =>
+  may('cluster', 'modify') || hasRole(project, 'admin');
+
+export const managesAny = (): boolean => may('cluster', 'modify') || isMember('admin');
+
+/** Whether a right or a role allows this for the instance or, without one, for at least one instance. */
+export function mayInstance(verb: Exclude<RightVerb, 'read'>, instance?: Owned): boolean {
+  if (may('instance', verb, instance?.name)) return true;
+  return verb !== 'move' && (instance ? hasRole(instance.project, 'operator') : isMember('operator'));
+}
+
+/** Whether the user may create an instance beside this one, under some name. */
+export const mayCreateBeside = ({ project }: Owned): boolean =>
+  may('instance', 'create') || hasRole(project, 'operator');

@@ -1,6 +1,6 @@
 /** The table of backups, of one instance or of all. */
 import { confirmAction } from '../actions/action-dialog.tsx';
-import { may } from '../api/session.ts';
+import { may, mayInstance } from '../api/session.ts';
 import { Badge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { DateTime } from '../components/date-time.tsx';
@@ -10,16 +10,18 @@ import { type Column, Table } from '../components/table.tsx';
 import { ago, bytes } from '../format.ts';
 import { deleteBackupAction, verifyBackupAction } from '../instances/backup-actions.ts';
 import { href } from '../shell/router.ts';
-import type { Backup, Backups } from './data.ts';
+import { type Backup, type Backups, mayRestoreAsNew } from './data.ts';
 import { RestoreDialog } from './restore-dialog.tsx';
 
 const instance_column: Column<Backup> = {
   title: 'Instance',
-  cell: ({ instance, removed, former_name }) => (
+  cell: ({ instance, removed, former_name, project }) => (
     <>
       <strong>{instance}</strong> {removed && <Badge>Removed</Badge>}
       {former_name && <div class="hint">It was named {former_name}.</div>}
-      {removed && !may('cluster', 'modify') && <div class="hint">Only an administrator can restore it.</div>}
+      {removed && !project && !may('cluster', 'modify') && (
+        <div class="hint">Only an administrator can restore it.</div>
+      )}
     </>
   ),
   sort: ({ instance }) => instance,
@@ -49,19 +51,20 @@ function Condition({ backup: { problem, verified } }: { readonly backup: Backup 
 }
 
 function Buttons({ backup }: { readonly backup: Backup }) {
+  const owner = { name: backup.instance, project: backup.project };
   return (
     <div class="row-actions">
-      {may('instance', 'modify', backup.instance) && (!backup.removed || may('cluster', 'modify')) && (
+      {mayInstance('modify', owner) && (!backup.removed || mayRestoreAsNew(backup)) && (
         <Button small onClick={() => openDialog(<RestoreDialog backup={backup} />)}>
           Restore
         </Button>
       )}
-      {may('instance', 'export', backup.instance) && (
+      {mayInstance('export', owner) && (
         <Button small onClick={() => confirmAction(verifyBackupAction(backup))}>
           Verify
         </Button>
       )}
-      {may('instance', 'remove', backup.instance) && (
+      {mayInstance('remove', owner) && (
         <Button small onClick={() => confirmAction(deleteBackupAction(backup))}>
           Delete
         </Button>
@@ -89,7 +92,13 @@ export function BackupList({
     { title: '', width: '260px', cell: (backup) => <Buttons backup={backup} /> },
   ];
   const empty = (
-    <Empty title={targets.length > 0 ? 'There are no backups to show' : 'The cluster has no backup target'}>
+    <Empty
+      title={
+        targets.length > 0
+          ? 'There are no backups to show'
+          : `${may('instance', 'read') ? 'The cluster' : 'Your project'} has no backup target`
+      }
+    >
       {targets.length === 0 && may('cluster', 'modify') && (
         <>
           Add a directory or an S3 bucket under <a href={href('backups', 'targets')}>Targets</a>.

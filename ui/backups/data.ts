@@ -1,14 +1,13 @@
-/** Loads backups, targets and schedules. */
-import { right_kinds } from '../../src/config/access/api-token.ts';
 import type { Retention } from '../../src/config/backups/backup-schedule.ts';
 import { get, path } from '../api/client.ts';
 import type { ClusterEvent } from '../api/events.ts';
 import { type Resource, useResource } from '../api/resource.ts';
-import { hasRights } from '../api/session.ts';
+import { hasRights, hasRole, may, read_all } from '../api/session.ts';
 import type { BackupRef } from '../instances/backup-actions.ts';
 import type { Target } from './target-actions.ts';
 
 export interface Backup extends BackupRef {
+  readonly project?: string | null;
   readonly removed: boolean;
   readonly renamed_to: string | null;
   readonly kind: string;
@@ -60,4 +59,7 @@ export const useBackups = (instance = ''): Resource<Backups> =>
 export const useTargets = (): Resource<readonly Target[]> => useUrl('/skein/v1/backup-targets');
 export const useSchedules = (): Resource<readonly Schedule[]> => useUrl('/skein/v1/backup-schedules');
 
-export const maySeeSchedules = (): boolean => hasRights(right_kinds.map((kind) => `${kind}:read:*` as const));
+export const maySeeSchedules = (): boolean => hasRights(read_all);
+
+export const mayRestoreAsNew = ({ project }: Backup): boolean =>
+  may('cluster', 'modify') || hasRole(project, 'operator');

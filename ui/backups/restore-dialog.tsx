@@ -6,7 +6,7 @@ import { may } from '../api/session.ts';
 import { CheckField, SelectField, TextField } from '../components/fields.tsx';
 import { type RestoreOptions, restoreBackupAction } from '../instances/backup-actions.ts';
 import { type Instance, isStopped } from '../instances/instance.ts';
-import type { Backup } from './data.ts';
+import { type Backup, mayRestoreAsNew } from './data.ts';
 
 function useOptions() {
   const [template, no_nics, default_storage, trust] = [
@@ -39,12 +39,19 @@ function useOptions() {
           value={no_nics}
           hint="For a copy of a guest with a static address, or if its network is gone."
         />
-        <CheckField label="Use this cluster's default pools (--default-storage)" value={default_storage} />
-        <CheckField
-          label="Trust settings that reach the host (--trust-settings)"
-          value={trust}
-          hint="Anyone who can write to the target could take over a host this way. Try without it first: the error lists the settings to check."
-        />
+        {may('cluster', 'modify') && (
+          <>
+            <CheckField
+              label="Use this cluster's default pools (--default-storage)"
+              value={default_storage}
+            />
+            <CheckField
+              label="Trust settings that reach the host (--trust-settings)"
+              value={trust}
+              hint="Anyone who can write to the target could take over a host this way. Try without it first: the error lists the settings to check."
+            />
+          </>
+        )}
       </div>
     </details>
   );
@@ -57,7 +64,7 @@ export function RestoreDialog({ backup }: { readonly backup: Backup }) {
   const present = useResource(`restore ${instance}`, load, { on: ['instance'] }).data?.find(
     ({ name }) => name === instance,
   );
-  const may_copy = may('cluster', 'modify');
+  const may_copy = mayRestoreAsNew(backup);
   const place = useSignal(may_copy ? 'new' : 'same');
   const name = useSignal(removed && !other_instance ? instance : '');
   const { options, fields } = useOptions();

@@ -4,6 +4,7 @@ const circle = 'M3 12a9 9 0 1 0 18 0 9 9 0 1 0-18 0';
 const paths = {
   overview: 'M4 4h7v9H4zM15 4h5v5h-5zM15 13h5v7h-5zM4 17h7v3H4z',
   instance: 'M12 3l8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9',
+  project: 'M3 5h6l2 3h10v11H3z',
   node: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01',
   storage: 'M5 6a7 3 0 1 0 14 0A7 3 0 1 0 5 6v12a7 3 0 0 0 14 0V6M5 12a7 3 0 0 0 14 0',
   network: 'M9 3h6v5H9zM3 16h6v5H3zM15 16h6v5h-6zM12 8v4M6 16v-4h12v4',

@@ -1,12 +1,12 @@
 import { Fragment } from 'preact';
-import { may } from '../api/session.ts';
+import { isMember, may } from '../api/session.ts';
 import { href } from '../shell/router.ts';
 
 type Section = 'instances' | 'nodes';
 
 /** The name is plain text if the user may not open its page. */
 const ObjectLink = ({ to, name }: { readonly to: Section; readonly name: string }) =>
-  may(to === 'nodes' ? 'node' : 'instance', 'read', name) ? (
+  may(to === 'nodes' ? 'node' : 'instance', 'read', name) || (to === 'instances' && isMember('viewer')) ? (
     <a href={href(to, name)}>{name}</a>
   ) : (
     <span>{name}</span>

@@ -2,7 +2,7 @@
 import { useSignal } from '@preact/signals';
 import { get, path } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
-import { may } from '../api/session.ts';
+import { mayInstance } from '../api/session.ts';
 import { Card } from '../components/page.tsx';
 import { Empty, Loaded } from '../components/states.tsx';
 import type { Instance } from '../instances/instance.ts';
@@ -62,8 +62,8 @@ function Consoles({ name }: { readonly name: string }) {
   return <Loaded resource={offers.data ? { ...offers, error: null } : offers}>{show}</Loaded>;
 }
 
-export function ConsoleTab({ instance: { name } }: { readonly instance: Instance }) {
-  if (may('instance', 'console', name)) return <Consoles name={name} />;
+export function ConsoleTab({ instance }: { readonly instance: Instance }) {
+  if (mayInstance('console', instance)) return <Consoles name={instance.name} />;
   return (
     <Card>
       <Empty title="You do not have the right to open this console">It needs instance:console.</Empty>

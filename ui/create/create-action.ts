@@ -11,6 +11,7 @@ export type SourceKind = 'image' | 'iso' | 'os';
 
 export interface NewInstance {
   readonly name: string;
+  readonly project?: string;
   readonly kind: SourceKind;
   /** The name of the image, ISO or OS definition. */
   readonly source: string;
@@ -96,9 +97,10 @@ function nodePart({ node, secondary }: NewInstance): Part {
 }
 
 export function createAction(form: NewInstance): Action {
-  const { name, vcpus, memory_mib, disk_mib, template, description, tags, start } = form;
+  const { name, project, vcpus, memory_mib, disk_mib, template, description, tags, start } = form;
   const nothing: Part = [[], {}];
   const parts: readonly Part[] = [
+    project ? [['--project', project], { project }] : nothing,
     sourcePart(form),
     template ? [['-t', template], { disk_template: template }] : nothing,
     !template || hasDisks(template)

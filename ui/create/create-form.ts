@@ -23,6 +23,8 @@ export type Form = ReturnType<typeof newForm>;
 export interface SectionProps {
   readonly form: Form;
   readonly choices: InstanceChoices;
+  /** Empty for no project. */
+  readonly project: string;
 }
 
 export const newForm = (kind: SourceKind, source: string, choices: InstanceChoices) => ({
@@ -63,7 +65,7 @@ export function diskProblem({ form, choices }: SectionProps): string | null {
 
 /** Returns null while a value is missing or invalid. */
 export function readForm(props: SectionProps): NewInstance | null {
-  const { form, choices } = props;
+  const { form, choices, project } = props;
   const { cloud_init } = form;
   const [name, kind, source] = [readName(form.name), form.kind.value, form.source.value];
   const [template, node] = [form.template.value, form.node.value];
@@ -74,7 +76,7 @@ export function readForm(props: SectionProps): NewInstance | null {
   const disk_mib = hasDisks(template) ? parseSize(form.disk.value) : 0;
   if (vcpus === null || memory_mib === null || disk_mib === null) return null;
   return {
-    ...{ name, kind, source, vcpus, memory_mib, disk_mib, template, node },
+    ...{ name, project, kind, source, vcpus, memory_mib, disk_mib, template, node },
     description: form.description.value.trim(),
     secondary: node && isReplicated(template) ? form.secondary.value : '',
     network: form.network.value === no_network ? null : form.network.value,

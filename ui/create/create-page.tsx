@@ -1,7 +1,7 @@
-import { useLayoutEffect, useMemo } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import type { InstanceChoices } from '../../src/node/api/choice-types.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
-import { may } from '../api/session.ts';
+import { manages, may, mayInstance } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { Command } from '../components/command.tsx';
 import { openDialog } from '../components/dialog.tsx';
@@ -11,9 +11,11 @@ import { Card, Page } from '../components/page.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
 import { useChoices } from '../instances/choices.ts';
 import { DnsField, KeysField, SecretFields } from '../instances/settings/cloud-init-fields.tsx';
-import { FilterFields } from '../instances/settings/filter-fields.tsx';
+import { FilterFields, mayFilter } from '../instances/settings/filter-fields.tsx';
 import { MachineFields } from '../instances/settings/machine-fields.tsx';
 import { NameField } from '../instances/settings/name-field.tsx';
+import { type ProjectChoice, useProjectChoice } from '../projects/fields.tsx';
+import { PresentUsage } from '../projects/usage.tsx';
 import { href, navigate, search_params } from '../shell/router.ts';
 import { createAction, type SourceKind } from './create-action.ts';
 import {
@@ -49,7 +51,7 @@ function initialForm(choices: InstanceChoices): Form {
   return newForm(kind, preset ? wanted : (sources[kind][0] ?? ''), choices);
 }
 
-function Source({ form, choices }: SectionProps) {
+function Source({ form, choices, project }: SectionProps) {
   const sources = sourcesOf(choices);
   const kind = form.kind.value;
   const choose = (chosen: SourceKind) => {
@@ -78,7 +80,7 @@ function Source({ form, choices }: SectionProps) {
           ) : (
             <>
               The catalog has none yet.{' '}
-              {may('cluster', 'modify') && <a href={href('images')}>Add one to the images.</a>}
+              {manages(project) && <a href={href('images')}>Add one to the images.</a>}
             </>
           )}
         </Notice>
@@ -87,12 +89,13 @@ function Source({ form, choices }: SectionProps) {
   );
 }
 
-function Identity({ form }: SectionProps) {
+function Identity({ form, field }: SectionProps & ProjectChoice) {
   return (
     <Card>
       <div class="field-row">
         <NameField label="Name" value={form.name} />
-        {may('instance', 'tag') && (
+        {field}
+        {mayInstance('tag') && (
           <TextField
             label="Tags"
             value={form.tags}
@@ -133,18 +136,18 @@ const CloudInit = ({ form: { cloud_init } }: SectionProps) => (
   </Card>
 );
 
-function CreateForm({ choices }: { readonly choices: InstanceChoices }) {
+function CreateForm({ choices, project, field }: ProjectChoice & { readonly choices: InstanceChoices }) {
   // The image of a link may be missing from the cached choices, and arrive with the next load.
   const has_wanted = choices.images.some(({ name }) => name === search_params.value.get('image'));
   const form = useMemo(() => initialForm(choices), [has_wanted]);
   const errors = useMemo(() => createFormErrors(), []);
-  const props = { form, choices };
+  const props = { form, choices, project };
   const instance = readForm(props);
   function submit(event: Event): void {
     event.preventDefault();
     if (!instance) return;
     // An installer waits for the user at the console.
-    const tab = instance.kind === 'iso' && may('instance', 'console', instance.name) ? ['console'] : [];
+    const tab = instance.kind === 'iso' && mayInstance('console', instance) ? ['console'] : [];
     errors.message.value = null;
     openDialog(
       <ActionDialog
@@ -158,12 +161,12 @@ function CreateForm({ choices }: { readonly choices: InstanceChoices }) {
     <form class="create" onSubmit={submit}>
       <div class="page">
         <FormErrorsContext.Provider value={errors}>
-          <Identity {...props} />
+          <Identity {...props} field={field} />
           <Source {...props} />
           <Resources {...props} />
-          {may('cluster', 'modify') && form.network.value !== no_network && (
+          {mayFilter(project) && form.network.value !== no_network && (
             <Card title="Firewall">
-              <FilterFields form={form.filter} />
+              <FilterFields form={form.filter} project={project} />
             </Card>
           )}
           {form.kind.value === 'image' && <CloudInit {...props} />}
@@ -179,6 +182,7 @@ function CreateForm({ choices }: { readonly choices: InstanceChoices }) {
         {errors.message.value && errors.fields.value === 0 && (
           <Notice tone="bad">{errors.message.value}</Notice>
         )}
+        {project && <PresentUsage name={project} />}
         <CheckField label="Start the instance" value={form.start} />
         <Button submit kind="primary" disabled={!instance}>
           Create instance
@@ -189,9 +193,16 @@ function CreateForm({ choices }: { readonly choices: InstanceChoices }) {
 }
 
 export function CreatePage() {
+  const choice = useProjectChoice('operator', may('instance', 'create'));
+  const resource = useChoices(choice.project, true);
+  // The form keeps what was typed while the choices of another project load.
+  const last = useRef(resource.data);
+  last.current = resource.data ?? last.current;
   return (
     <Page title="Create instance" parent={{ label: 'Instances', href: href('instances') }}>
-      <Loaded resource={useChoices(true)}>{(choices) => <CreateForm choices={choices} />}</Loaded>
+      <Loaded resource={{ ...resource, data: last.current }}>
+        {(choices) => <CreateForm choices={choices} {...choice} />}
+      </Loaded>
     </Page>
   );
 }

@@ -43,7 +43,7 @@ export function ChoiceField({ label, value, options, falls_back }: ChoiceProps) 
   );
 }
 
-function Placement({ form, choices }: SectionProps) {
+function Placement({ form, choices, project }: SectionProps) {
   const templates = choices.disk_templates.filter(
     ({ name }) => form.kind.value !== 'image' || hasDisks(name),
   );
@@ -84,7 +84,7 @@ function Placement({ form, choices }: SectionProps) {
         <ChoiceField
           label="Network"
           value={form.network}
-          options={[...networkOptions(networks, primary?.group ?? null), [no_network, 'No network']]}
+          options={[...networkOptions(networks, primary?.group ?? null, project), [no_network, 'No network']]}
         />
         {form.network.value !== no_network && <AddressField value={form.ip} network={form.network.value} />}
       </div>

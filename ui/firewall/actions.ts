@@ -25,8 +25,9 @@ function ruleParts(lists: Readonly<Record<string, readonly string[]>>): {
   };
 }
 
-export function addSecurityGroup({ name, description, allow, drop }: GroupSettings): Action {
+export function addSecurityGroup({ name, description, allow, drop }: GroupSettings, project = ''): Action {
   const { options, params } = ruleParts({ allow, drop });
+  if (project) options.push('--project', project);
   if (description) options.push('--description', description);
   return {
     title: 'Add a security group',
@@ -34,7 +35,15 @@ export function addSecurityGroup({ name, description, allow, drop }: GroupSettin
     text: 'The group takes effect when you give it to a network interface or a network.',
     commands: [['firewall', 'add', ...options, ...positional(name)]],
     jobs: [
-      [{ OP_ID: 'OP_FIREWALL_ADD', firewall_name: name, ...params, ...(description && { description }) }],
+      [
+        {
+          OP_ID: 'OP_FIREWALL_ADD',
+          firewall_name: name,
+          ...params,
+          ...(description && { description }),
+          ...(project && { project }),
+        },
+      ],
     ],
   };
 }

@@ -1,4 +1,4 @@
-import { may } from '../api/session.ts';
+import { hasRights, managesAny, read_all } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { openDialog } from '../components/dialog.tsx';
 import { Page } from '../components/page.tsx';
@@ -16,19 +16,22 @@ const tabs = [
 ];
 
 export function FirewallPage({ params }: PageProps) {
-  const { id, Content } = tabs.find((tab) => tab.id === params['tab']) ?? tabs[0]!;
-  const add = may('cluster', 'modify') && (
+  const sees_all = hasRights(read_all);
+  const { id, Content } = tabs.find((tab) => sees_all && tab.id === params['tab']) ?? tabs[0]!;
+  const add = managesAny() && (
     <Button kind="primary" icon="plus" onClick={() => openDialog(<GroupDialog />)}>
       Add a security group
     </Button>
   );
   return (
     <Page title="Security groups" actions={add}>
-      <Tabs
-        label="Security groups"
-        current={id}
-        tabs={tabs.map((tab) => ({ ...tab, href: href('security-groups', tab.id) }))}
-      />
+      {sees_all && (
+        <Tabs
+          label="Security groups"
+          current={id}
+          tabs={tabs.map((tab) => ({ ...tab, href: href('security-groups', tab.id) }))}
+        />
+      )}
       <Content />
     </Page>
   );

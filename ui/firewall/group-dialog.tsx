@@ -1,6 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { ActionDialog } from '../actions/action-dialog.tsx';
 import { TextArea, TextField } from '../components/fields.tsx';
+import { useProjectChoice } from '../projects/fields.tsx';
 import { addSecurityGroup, editSecurityGroup, type GroupSettings, readRules } from './actions.ts';
 
 /** The cluster's error quotes the rule, or the beginning of a long one. */
@@ -18,7 +19,8 @@ export function GroupDialog({ group }: { readonly group?: GroupSettings }) {
     allow: readRules(allow.value),
     drop: readRules(drop.value),
   };
-  const action = group ? editSecurityGroup(group, wanted) : addSecurityGroup(wanted);
+  const { project, field } = useProjectChoice('admin');
+  const action = group ? editSecurityGroup(group, wanted) : addSecurityGroup(wanted, project);
   return (
     <ActionDialog action={action} incomplete={!wanted.name || action.jobs.length === 0}>
       {!group && (
@@ -29,6 +31,7 @@ export function GroupDialog({ group }: { readonly group?: GroupSettings }) {
           required
         />
       )}
+      {!group && field}
       <TextField label="Description" value={description} param="description" placeholder="Optional" />
       <p class="hint">
         Write one rule on each line, such as <code>in tcp 80,443</code>,{' '}

@@ -1,7 +1,7 @@
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
-import { may } from '../api/session.ts';
+import { manages, type Owned } from '../api/session.ts';
 import { openDialog } from '../components/dialog.tsx';
 import { Links } from '../components/links.tsx';
 import { Menu } from '../components/menu.tsx';
@@ -11,10 +11,12 @@ import { type GroupSettings, removeSecurityGroup } from './actions.ts';
 import { GroupDialog } from './group-dialog.tsx';
 
 type Group = GroupSettings &
+  Owned &
   Readonly<Record<'inst_list' | 'network_list' | 'referenced_by', readonly string[]>>;
 
 const fields = [
   'name',
+  'project',
   'description',
   'allow',
   'drop',
@@ -38,9 +40,10 @@ function GroupCard({ group }: { readonly group: Group }) {
     { label: 'Remove…', danger: true, onClick: () => confirmAction(removeSecurityGroup(name)) },
   ];
   return (
-    <Card title={name} actions={may('cluster', 'modify') && <Menu label="Actions" items={items} />}>
+    <Card title={name} actions={manages(group.project) && <Menu label="Actions" items={items} />}>
       <Facts
         items={[
+          ['Project', group.project || null],
           ['Description', group.description || null],
           ['Drop', ruleLines(group.drop)],
           ['Allow', ruleLines(group.allow) || 'No incoming connections'],

@@ -11,14 +11,33 @@ function withAlgorithm(checksum: string, url: string): string {
   }
 }
 
-export function addImage(name: string, url: string, given_checksum: string): Action {
+export function addImage(name: string, url: string, given_checksum: string, project = ''): Action {
   const checksum = withAlgorithm(given_checksum, url);
   return {
     title: 'Add an image',
     verb: 'Download',
     text: 'A node downloads the disk image or ISO file, and copies it to a second node.',
-    commands: [['image', 'add', ...(checksum ? ['--checksum', checksum] : []), name, url]],
-    jobs: [[{ OP_ID: 'OP_IMAGE_ADD', image_name: name, source: url, ...(checksum && { checksum }) }]],
+    commands: [
+      [
+        'image',
+        'add',
+        ...(checksum ? ['--checksum', checksum] : []),
+        ...(project ? ['--project', project] : []),
+        name,
+        url,
+      ],
+    ],
+    jobs: [
+      [
+        {
+          OP_ID: 'OP_IMAGE_ADD',
+          image_name: name,
+          source: url,
+          ...(checksum && { checksum }),
+          ...(project && { project }),
+        },
+      ],
+    ],
   };
 }
 

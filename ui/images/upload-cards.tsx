@@ -44,7 +44,7 @@ function discard({ upload, own }: Props): void {
 }
 
 function restart({ upload, file }: Transfer): Promise<void> {
-  return beginUpload(file, upload.name, upload.checksum).then(
+  return beginUpload(file, upload.name, upload.checksum, upload.project).then(
     () => forgetTransfer(upload),
     (error: Error) => toast(error.message, 'bad'),
   );

@@ -8,6 +8,7 @@ import { TextField } from '../components/fields.tsx';
 import { createFormErrors, FormErrorsContext } from '../components/form-errors.ts';
 import { Notice } from '../components/states.tsx';
 import { bytes } from '../format.ts';
+import { useProjectChoice } from '../projects/fields.tsx';
 import { beginUpload, fingerprintOf, transfer, type Upload, uploadUrl } from './upload.ts';
 
 const checksum_hint = 'Optional. The image is refused unless the file has this checksum.';
@@ -42,6 +43,7 @@ export function UploadDialog() {
   const [name, checksum, busy] = [useSignal(''), useSignal(''), useSignal(false)];
   const error = useSignal<string | null>(null);
   const errors = useRef(createFormErrors(error)).current;
+  const { project, field } = useProjectChoice('admin');
   function choose(chosen: File | undefined): void {
     if (name.value === suggestedName(file.value)) name.value = suggestedName(chosen);
     file.value = chosen;
@@ -49,7 +51,7 @@ export function UploadDialog() {
   }
   async function begin(): Promise<void> {
     [busy.value, error.value] = [true, null];
-    await beginUpload(file.value!, name.value.trim(), checksum.value.trim() || null).then(
+    await beginUpload(file.value!, name.value.trim(), checksum.value.trim() || null, project).then(
       closeDialog,
       (reason: Error) => (error.value = reason.message),
     );
@@ -66,6 +68,7 @@ export function UploadDialog() {
         <FileField onChoose={choose} />
         <TextField label="Name" value={name} param={['image_name', /already exists/]} required />
         <TextField label="Checksum" value={checksum} param="checksum" hint={checksum_hint} />
+        {field}
       </FormErrorsContext.Provider>
       {error.value && errors.fields.value === 0 && <Notice tone="bad">{refusalText(error.value)}</Notice>}
     </Dialog>

@@ -7,6 +7,7 @@ import { toast } from '../components/toast.tsx';
 export interface Upload {
   readonly id: string;
   readonly name: string;
+  readonly project?: string | null;
   readonly size_bytes: number;
   readonly offset: number;
   readonly checksum: string | null;
@@ -109,8 +110,19 @@ export async function transfer(first: Upload, file: File): Promise<void> {
 }
 
 /** Resolves when the node has accepted the upload. @throws ApiError */
-export async function beginUpload(file: File, name: string, checksum: string | null): Promise<void> {
-  const body = { name, size_bytes: file.size, checksum, fingerprint: fingerprintOf(file) };
+export async function beginUpload(
+  file: File,
+  name: string,
+  checksum: string | null,
+  project: Upload['project'],
+): Promise<void> {
+  const body = {
+    name,
+    size_bytes: file.size,
+    checksum,
+    fingerprint: fingerprintOf(file),
+    ...(project && { project }),
+  };
   void transfer(await send<Upload>('POST', uploads_url, body), file);
 }
 

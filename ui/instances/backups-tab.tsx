@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { ActionDialog } from '../actions/action-dialog.tsx';
-import { may } from '../api/session.ts';
+import { may, mayInstance } from '../api/session.ts';
 import { BackupList } from '../backups/backup-list.tsx';
 import { maySeeSchedules, useBackups } from '../backups/data.ts';
 import { InstanceSchedules } from '../backups/schedules.tsx';
@@ -9,6 +9,7 @@ import { openDialog } from '../components/dialog.tsx';
 import { CheckField, SelectField } from '../components/fields.tsx';
 import { Card } from '../components/page.tsx';
 import { Loaded } from '../components/states.tsx';
+import { useProjects } from '../projects/data.ts';
 import { createBackupAction } from './backup-actions.ts';
 import type { Instance } from './instance.ts';
 
@@ -25,8 +26,10 @@ function CreateDialog({ name, targets }: { readonly name: string; readonly targe
 
 export function BackupsTab({ instance }: { readonly instance: Instance }) {
   const resource = useBackups(instance.name);
-  const targets = resource.data?.targets.map(({ name }) => name) ?? [];
-  const create = may('instance', 'export', instance.name) && targets.length > 0 && (
+  const project = useProjects().data?.find(({ name }) => name === instance.project);
+  const all_targets = resource.data?.targets.map(({ name }) => name) ?? [];
+  const targets = may('instance', 'export', instance.name) ? all_targets : (project?.backup_targets ?? []);
+  const create = mayInstance('export', instance) && targets.length > 0 && (
     <Button
       small
       icon="plus"

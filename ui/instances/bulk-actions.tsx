@@ -1,7 +1,7 @@
 /** The buttons that act on the selected instances. Each one skips the instances that it does not apply to. */
 import { isLocal } from '../../src/config/disk-templates.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
-import { may } from '../api/session.ts';
+import { mayInstance } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { openDialog } from '../components/dialog.tsx';
 import { powerAction, removeAction } from './actions.ts';
@@ -39,16 +39,16 @@ const bulk_actions: readonly BulkAction[] = [
   { label: 'Remove', right: 'remove', open: (rows) => confirmAction(removeAction(rows)) },
 ];
 
-export const mayActOnInstances = (): boolean => bulk_actions.some(({ right }) => may('instance', right));
+export const mayActOnInstances = (): boolean => bulk_actions.some(({ right }) => mayInstance(right));
 
 export function BulkActions({ selected, onClear }: { readonly selected: Rows; onClear(): void }) {
   return (
     <section class="bulk-actions card" aria-label="Actions for the selected instances">
       <strong role="status">{selected.length} selected</strong>
       {bulk_actions
-        .filter(({ right }) => may('instance', right))
+        .filter(({ right }) => mayInstance(right))
         .map(({ label, right, applies = () => true, open }) => {
-          const rows = selected.filter((each) => applies(each) && may('instance', right, each.name));
+          const rows = selected.filter((each) => applies(each) && mayInstance(right, each));
           return (
             <Button key={label} small disabled={rows.length === 0} onClick={() => open(rows)}>
               {label}

@@ -1,7 +1,7 @@
 /** Loads the choices that forms offer. A list is empty until it has loaded, or if the user may not read it. */
 
 import type { InstanceChoices } from '../../src/node/api/choice-types.ts';
-import { get, query } from '../api/client.ts';
+import { get, path, query } from '../api/client.ts';
 import { type Resource, useResource } from '../api/resource.ts';
 import { may } from '../api/session.ts';
 import { mib } from '../format.ts';
@@ -36,19 +36,23 @@ export const nodeOption = ({ name, mfree }: NodeRow): Choice => [
 export const useNodeOptions = (): readonly Choice[] => useUsableNodes().map(nodeOption);
 
 /** @param with_os also asks all nodes for their OS definitions, which takes longer */
-export function useChoices(with_os = false): Resource<InstanceChoices> {
-  const url = `/skein/v1/instance-choices?os=${Number(with_os)}`;
+export function useChoices(project: string | null, with_os = false): Resource<InstanceChoices> {
+  const url = `/skein/v1/instance-choices?os=${Number(with_os)}${project ? path`&project=${project}` : ''}`;
   return useResource(url, () => get<InstanceChoices>(url), {
     on: ({ kind, text }) => kind === 'node' || /^success (IMAGE|NETWORK)_/.test(text),
   });
 }
 
-/** @param group the node group of the instance, if it is known */
+/**
+ * An instance of a project cannot use the default link.
+ * @param group the node group of the instance, if it is known
+ */
 export const networkOptions = (
   networks: InstanceChoices['networks'],
   group: string | null,
+  project: string | null,
 ): readonly Choice[] => [
-  ['', 'Default link of the cluster'],
+  ...(project ? [] : [['', 'Default link of the cluster'] as const]),
   ...networks
     .filter(({ groups }) => group === null || groups.includes(group))
     .map(({ name, subnet }): Choice => [name, `${name} (${subnet})`]),

@@ -80,7 +80,7 @@ export function GrowDiskDialog({ instance, index }: Props & { readonly index: nu
 
 export function InsertIsoDialog({ instance }: Props) {
   const iso = useSignal('');
-  const names = (useChoices().data?.images ?? [])
+  const names = (useChoices(instance.project).data?.images ?? [])
     .filter(({ format }) => format === 'iso')
     .map(({ name }) => name);
   return (

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { os_iso_params, usesCloudInit } from '../../src/config/instances/os-parameters.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
-import { may } from '../api/session.ts';
+import { may, mayInstance } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { openDialog } from '../components/dialog.tsx';
 import { Card, type Fact, Facts, Grid } from '../components/page.tsx';
@@ -193,7 +193,7 @@ function Nics({ instance, editable }: Props) {
 }
 
 export function HardwareTab({ instance }: { readonly instance: Instance }) {
-  const props = { instance, editable: may('instance', 'modify', instance.name) };
+  const props = { instance, editable: mayInstance('modify', instance) };
   return (
     <>
       <Grid>

@@ -1,10 +1,12 @@
 /** The buttons at the top of an instance's page. Only those that the user has the right for are shown. */
 import { isLocal } from '../../src/config/disk-templates.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
-import { may } from '../api/session.ts';
+import { may, mayCreateBeside, mayInstance } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { openDialog } from '../components/dialog.tsx';
 import { Menu } from '../components/menu.tsx';
+import { useProjectNames } from '../projects/data.ts';
+import { AssignDialog } from '../projects/dialogs.tsx';
 import { href, navigate } from '../shell/router.ts';
 import { type MoveKind, powerAction, removeAction } from './actions.ts';
 import { CloneDialog, MoveDialog, TagDialog } from './dialogs.tsx';
@@ -16,10 +18,11 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
   const running = isRunning(instance);
   const node_down = instance.oper_state === null;
   const local = isLocal(instance.disk_template);
-  const may_power = may('instance', 'power', name);
-  const may_move = may('instance', 'move', name) && !local;
-  const may_modify = may('instance', 'modify', name);
-  const may_rename = may_modify && may('instance', 'remove', name) && may('instance', 'create');
+  const may_power = mayInstance('power', instance);
+  const may_move = mayInstance('move', instance) && !local;
+  const may_modify = mayInstance('modify', instance);
+  const may_rename = may_modify && mayInstance('remove', instance) && mayCreateBeside(instance);
+  const may_assign = useProjectNames().length > 0 && may('cluster', 'modify');
   const power = (kind: Parameters<typeof powerAction>[0]) => () => confirmAction(powerAction(kind, [name]));
   const move = (kind: MoveKind) => () =>
     openDialog(<MoveDialog kind={kind} instances={[instance]} snodes={snodes} />);
@@ -52,7 +55,11 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
           may_power && running && { label: 'Reboot', onClick: power('reboot') },
           may_move && !node_down && { label: 'Fail over', onClick: move('failover') },
           local && may('cluster', 'modify') && { label: 'Move to another node', onClick: move('move') },
-          may('instance', 'tag', name) && {
+          may_assign && {
+            label: 'Change project',
+            onClick: () => openDialog(<AssignDialog instance={instance} />),
+          },
+          mayInstance('tag', instance) && {
             label: 'Edit tags',
             onClick: () => openDialog(<TagDialog instances={[instance]} />),
           },
@@ -63,8 +70,8 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
           may_rename &&
             (may_power || isStopped(instance)) && { label: 'Rename', onClick: () => startRename(instance) },
           may_modify &&
-            may('instance', 'export', name) &&
-            may('instance', 'create') && {
+            mayInstance('export', instance) &&
+            mayCreateBeside(instance) && {
               label: 'Clone',
               onClick: () => openDialog(<CloneDialog name={name} />),
             },
@@ -76,7 +83,7 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
               danger: true,
               onClick: () => openDialog(<ReinstallDialog instance={instance} />),
             },
-          may('instance', 'remove', name) && { label: 'Remove', danger: true, onClick: remove },
+          mayInstance('remove', instance) && { label: 'Remove', danger: true, onClick: remove },
         ]}
       />
     </>

@@ -1,7 +1,7 @@
 import { query } from '../api/client.ts';
 import type { ClusterEvent } from '../api/events.ts';
 import { useResource } from '../api/resource.ts';
-import { may } from '../api/session.ts';
+import { mayInstance } from '../api/session.ts';
 import { InstanceBadge } from '../components/badge.tsx';
 import { Card, Page } from '../components/page.tsx';
 import { Empty, Loaded } from '../components/states.tsx';
@@ -33,7 +33,7 @@ export function InstancePage({ params: { name = '', tab = '' } }: PageProps) {
   const resource = useResource(`instance ${name}`, load, { on, every_ms: 3_000 });
   const instance = resource.data;
   const links = tabs
-    .filter(({ id }) => id !== 'console' || may('instance', 'console', name))
+    .filter(({ id }) => id !== 'console' || mayInstance('console', instance ?? { name }))
     .map(({ id, label }) => ({
       id,
       label,

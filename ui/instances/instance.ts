@@ -3,6 +3,7 @@
 export interface InstanceRow {
   readonly name: string;
   readonly uuid: string;
+  readonly project: string | null;
   readonly status: string;
   readonly pnode: string | null;
   readonly 'pnode.group': string | null;
@@ -17,7 +18,7 @@ export interface InstanceRow {
 
 export const row_fields = [
   ...(['name', 'uuid', 'status', 'pnode', 'pnode.group', 'os', 'tags', 'addresses'] as const),
-  ...(['be/vcpus', 'be/maxmem', 'disk.sizes', 'disk_template'] as const),
+  ...(['be/vcpus', 'be/maxmem', 'disk.sizes', 'disk_template', 'project'] as const),
 ];
 
 type PerDevice = readonly (string | null)[];

@@ -2,7 +2,7 @@ import { useSignal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
-import { may } from '../api/session.ts';
+import { mayInstance } from '../api/session.ts';
 import { InstanceBadge, instanceStatusLabel, Tags } from '../components/badge.tsx';
 import { CopyButton, LinkButton } from '../components/button.tsx';
 import { NodeLink } from '../components/links.tsx';
@@ -99,6 +99,19 @@ const columnsWith = (cpu: ReadonlyMap<string, number | null> | undefined): reado
   { title: 'Tags', width: '13%', wide: true, cell: ({ tags }) => <Tags tags={tags} /> },
 ];
 
+const project_column: Column<InstanceRow> = {
+  title: 'Project',
+  width: '9%',
+  wide: true,
+  cell: ({ project }) =>
+    project && (
+      <a href={`${href('instances')}?q=project:${project}`} title="Show only this project">
+        {project}
+      </a>
+    ),
+  sort: ({ project }) => project,
+};
+
 function InstanceList({ rows }: { readonly rows: readonly InstanceRow[] }) {
   const search = useSignal(search_params.value.get('q') ?? '');
   const group = useSignal('');
@@ -113,7 +126,11 @@ function InstanceList({ rows }: { readonly rows: readonly InstanceRow[] }) {
     return () => clearTimeout(timer);
   }, [search.value]);
   const cpu = useCpuUsage(rows.length);
-  const columns = useMemo(() => columnsWith(cpu), [cpu]);
+  const has_projects = rows.some(({ project }) => project);
+  const columns = useMemo(
+    () => columnsWith(cpu).toSpliced(2, 0, ...(has_projects ? [project_column] : [])),
+    [cpu, has_projects],
+  );
   const found = useMemo(() => searchInstances(rows, search.value), [rows, search.value]);
   const inGroup = (id: string) => found.filter((row) => id === '' || statusGroup(row) === id);
   const shown = useMemo(() => inGroup(group.value), [found, group.value]);
@@ -125,7 +142,7 @@ function InstanceList({ rows }: { readonly rows: readonly InstanceRow[] }) {
         <input
           type="search"
           aria-label="Search instances"
-          placeholder="Search by name or address, node:NAME or tag:NAME"
+          placeholder={`Search by name or address, ${has_projects ? 'project' : 'node'}:NAME or tag:NAME`}
           value={search.value}
           onInput={(event) => (search.value = event.currentTarget.value)}
         />
@@ -155,7 +172,7 @@ function InstanceList({ rows }: { readonly rows: readonly InstanceRow[] }) {
           selection={mayActOnInstances() ? selection : undefined}
           empty={
             <Empty title="No instance matches">
-              The cluster has {plural(rows.length, 'instance')}. Change the search or the status.
+              The full list has {plural(rows.length, 'instance')}. Change the search or the status.
             </Empty>
           }
         />
@@ -166,7 +183,7 @@ function InstanceList({ rows }: { readonly rows: readonly InstanceRow[] }) {
 
 export function InstanceListPage() {
   const instances = useInstanceRows();
-  const create = may('instance', 'create') && (
+  const create = mayInstance('create') && (
     <LinkButton kind="primary" icon="plus" href={href('create')}>
       Create instance
     </LinkButton>

@@ -10,6 +10,7 @@ export function statusGroup({ status }: InstanceRow): string {
 const keyed = new Map<string, (row: InstanceRow) => readonly (string | null)[]>([
   ['node', (row) => [row.pnode]],
   ['group', (row) => [row['pnode.group']]],
+  ['project', (row) => [row.project]],
   ['tag', (row) => row.tags],
   ['os', (row) => [row.os, row.os?.split('+')[0] ?? null]],
   ['status', (row) => [row.status, statusGroup(row)]],
@@ -22,7 +23,7 @@ function matcher(word: string): (row: InstanceRow) => boolean {
   if (valuesOf)
     return (row) => wanted === '' || valuesOf(row).some((value) => value?.toLowerCase() === wanted);
   return (row) =>
-    [row.name, row.pnode, row.os, ...row.tags, ...(row.addresses ?? [])].some((text) =>
+    [row.name, row.project, row.pnode, row.os, ...row.tags, ...(row.addresses ?? [])].some((text) =>
       text?.toLowerCase().includes(word),
     );
 }

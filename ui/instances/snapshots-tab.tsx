@@ -2,7 +2,7 @@ import { useSignal } from '@preact/signals';
 import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
-import { may } from '../api/session.ts';
+import { mayCreateBeside, mayInstance } from '../api/session.ts';
 import { Badge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { DateTime } from '../components/date-time.tsx';
@@ -61,7 +61,7 @@ function Buttons({
       >
         Roll back
       </Button>
-      {may('instance', 'create') && may('instance', 'export', instance.name) && (
+      {mayCreateBeside(instance) && mayInstance('export', instance) && (
         <Button
           small
           disabled={!ready}
@@ -91,7 +91,7 @@ export function SnapshotsTab({ instance }: { readonly instance: Instance }) {
   const { name } = instance;
   const load = () => query<Snapshot>('snapshot', fields, ['=', 'instance', name]);
   const snapshots = useResource(`snapshots ${name}`, load, { on: ['job'] });
-  const editable = may('instance', 'modify', name);
+  const editable = mayInstance('modify', instance);
   const columns: readonly Column<Snapshot>[] = [
     { title: 'Name', cell: (snapshot) => <Name snapshot={snapshot} />, sort: (snapshot) => snapshot.name },
     {

@@ -2,6 +2,7 @@ import { os_image_param } from '../../src/config/instances/os-parameters.ts';
 import { evidenceText } from '../../src/text/terms.ts';
 import { get, path } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
+import { may } from '../api/session.ts';
 import { Badge, Tags } from '../components/badge.tsx';
 import { CopyButton } from '../components/button.tsx';
 import { type HistoryGraph, HistoryGraphs } from '../components/history.tsx';
@@ -78,6 +79,7 @@ function Details({ instance }: { readonly instance: Instance }) {
             'Description',
             instance.description !== '' && <span class="description">{instance.description}</span>,
           ],
+          ['Project', instance.project || null],
           ['Node', nodeLink(instance.pnode)],
           ['Secondary replica', Boolean(mirror) && replica],
           ['Addresses', addresses.length > 0 && address_list],
@@ -127,7 +129,7 @@ export function SummaryTab({ instance }: { readonly instance: Instance }) {
     <>
       <Grid>
         <Details instance={instance} />
-        <Placement instance={instance} />
+        {may('instance', 'read', instance.name) && <Placement instance={instance} />}
       </Grid>
       <HistoryGraphs kind="instances" name={instance.uuid} graphs={graphs} />
     </>

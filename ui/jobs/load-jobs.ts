@@ -1,7 +1,7 @@
 /** Loads jobs together with what their titles need. */
 import type { Op } from '../actions/action.ts';
 import { query } from '../api/client.ts';
-import { may } from '../api/session.ts';
+import { isMember, may } from '../api/session.ts';
 import { jobTitle } from './job-text.ts';
 
 /** Seconds and microseconds. */
@@ -43,7 +43,7 @@ async function instanceNames(jobs: readonly Untitled[]): Promise<ReadonlyMap<str
   const uuids = new Set(
     jobs.flatMap(({ summary }) => summary.join().match(/(?<=\()[\da-f-]{36}(?=\))/g) ?? []),
   );
-  if (uuids.size === 0 || !may('instance', 'read')) return new Map();
+  if (uuids.size === 0 || !(may('instance', 'read') || isMember('viewer'))) return new Map();
   const rows = await query<{ uuid: string; name: string }>(
     'instance',
     ['uuid', 'name'],

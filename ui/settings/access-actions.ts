@@ -59,6 +59,17 @@ export function addToken(name: string, rights: readonly string[], days: number |
   };
 }
 
+export function addProjectToken(name: string, project: string, role: string, days: number | null): Action {
+  const plain = addToken(name, [], days);
+  return {
+    ...plain,
+    commands: plain.commands.map((words) => words.toSpliced(2, 0, '--project', project, '--role', role)),
+    requests: [
+      { method: 'POST', url: tokens_url, body: { name, project, role, expires_s: days && days * 86_400 } },
+    ],
+  };
+}
+
 export function revokeToken(name: string): Action {
   return {
     title: `Revoke ${name}`,

@@ -10,6 +10,7 @@ import { SelectField, TextField } from '../components/fields.tsx';
 import { Card } from '../components/page.tsx';
 import { Empty, Loaded } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
+import { useProjectNames } from '../projects/data.ts';
 import './settings.css';
 
 const kinds = [
@@ -41,15 +42,22 @@ const columns: readonly Column<AuditRecord>[] = [
 /** Seconds since 1970 for a day in the browser's time zone, or an empty text for no day. */
 const secondsOf = (day: string, clock: string): string => day && String(Date.parse(`${day}T${clock}`) / 1000);
 
-function Filters({ onSearch }: { onSearch(query: string): void }) {
+function Filters({
+  projects,
+  onSearch,
+}: {
+  readonly projects: readonly string[];
+  onSearch(query: string): void;
+}) {
   const [object, user, kind] = [useSignal(''), useSignal(''), useSignal('')];
-  const [first, last] = [useSignal(''), useSignal('')];
+  const [project, first, last] = [useSignal(''), useSignal(''), useSignal('')];
   function submit(event: Event): void {
     event.preventDefault();
     const query = new URLSearchParams({
       object: object.value.trim(),
       user: user.value.trim(),
       kind: kind.value,
+      ...(project.value && { project: project.value }),
       since: secondsOf(first.value, '00:00'),
       until: secondsOf(last.value, '24:00'),
     });
@@ -59,6 +67,9 @@ function Filters({ onSearch }: { onSearch(query: string): void }) {
     <form class="audit-filters" onSubmit={submit}>
       <TextField label="Object" value={object} />
       <TextField label="User or token" value={user} />
+      {projects.length > 0 && (
+        <SelectField label="Project" value={project} options={[['', 'All'], ...projects]} />
+      )}
       <SelectField label="Kind" value={kind} options={kinds} />
       <TextField label="First day" type="date" value={first} />
       <TextField label="Last day" type="date" value={last} />
@@ -67,11 +78,14 @@ function Filters({ onSearch }: { onSearch(query: string): void }) {
   );
 }
 
-export function AuditTab() {
+/** With `project`, it shows only the records of that project. */
+export function AuditTab({ project }: { readonly project?: string }) {
+  const projects = useProjectNames();
+  const scope = project ? `&project=${project}` : '';
   const search = useSignal({ query: '', serial: 0 });
   /** The cursors of the pages that led to this one. */
   const cursors = useSignal<readonly string[]>([]);
-  const url = `/skein/v1/audit?cursor=${cursors.value.at(-1) ?? ''}&${search.value.query}`;
+  const url = `/skein/v1/audit?cursor=${cursors.value.at(-1) ?? ''}&${search.value.query}${scope}`;
   const page = useResource(`${url} ${search.value.serial}`, () => get<AuditPage>(url), {});
   const older = page.data?.cursor;
   function onSearch(query: string): void {
@@ -93,7 +107,7 @@ export function AuditTab() {
   );
   return (
     <Card title="Audit trail" actions={paging}>
-      <Filters onSearch={onSearch} />
+      <Filters projects={project ? [] : projects} onSearch={onSearch} />
       {page.data?.warnings.map((warning) => (
         <p key={warning}>
           <Badge tone="warn">Warning</Badge> {warning}

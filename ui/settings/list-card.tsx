@@ -15,6 +15,7 @@ interface Props<Row> {
   readonly columns: readonly Column<Row>[];
   readonly add: { readonly label: string; readonly dialog: ComponentChildren };
   readonly empty: ComponentChildren;
+  readonly includes?: (row: Row) => boolean;
   rowActions(row: Row): ComponentChildren;
 }
 
@@ -26,6 +27,7 @@ export function ListCard<Row extends { readonly name: string }>({
   add,
   empty,
   rowActions,
+  includes = () => true,
 }: Props<Row>) {
   const resource = useResource(url, () => get<Row[]>(url), { every_ms: 10_000 });
   const all: readonly Column<Row>[] = [
@@ -48,7 +50,7 @@ export function ListCard<Row extends { readonly name: string }>({
         {(rows) => (
           <Table
             label={title}
-            rows={rows}
+            rows={rows.filter(includes)}
             columns={all}
             rowKey={({ name }) => name}
             initial_sort="Name"

@@ -110,15 +110,28 @@ function Rules({ rules }: { readonly rules: Signal<readonly Rule[]> }) {
   );
 }
 
-/** `rights` is empty while the choice is incomplete or invalid. */
-export function useRights(initial?: readonly string[]): {
+const no_rights = {
+  id: 'none',
+  label: 'Only roles in projects',
+  hint: 'This gives no rights in the cluster. Grant roles on the page of a project.',
+};
+
+/** @param allows_none also offers no rights at all */
+export function useRights(
+  initial?: readonly string[],
+  allows_none = false,
+): {
+  complete: boolean;
   rights: readonly string[];
   field: ComponentChildren;
 } {
-  const offered = roles.filter(({ id }) => mayGrant([id]));
-  const choice = useSignal<string>((initial ? roleOf(initial) : offered[0])?.id ?? 'custom');
+  const offered = [...roles.filter(({ id }) => mayGrant([id])), ...(allows_none ? [no_rights] : [])];
+  const present = initial?.length ? roleOf(initial) : no_rights;
+  const choice = useSignal<string>(
+    (initial ? present : offered.find((each) => each !== no_rights))?.id ?? 'custom',
+  );
   const rules = useSignal<readonly Rule[]>(initial?.map(newRule) ?? [newRule()]);
-  const role = roles.find(({ id }) => id === choice.value);
+  const role = offered.find(({ id }) => id === choice.value);
   const options = [...offered, { id: 'custom', label: 'Custom' }].map(
     ({ id, label }) => [id, label] as const,
   );
@@ -134,7 +147,7 @@ export function useRights(initial?: readonly string[]): {
       {!role && <Rules rules={rules} />}
     </>
   );
-  if (role) return { rights: [role.id], field };
+  if (role) return { rights: role === no_rights ? [] : [role.id], field, complete: true };
   const valid = rules.value.every((rule) => hasValidName(rule) && problemOf(rule) === null);
-  return { rights: valid ? rules.value.map(rightOf) : [], field };
+  return { rights: valid ? rules.value.map(rightOf) : [], field, complete: valid && rules.value.length > 0 };
 }

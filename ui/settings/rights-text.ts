@@ -60,4 +60,4 @@ function rightText(right: string): string {
 }
 
 export const rightsText = (rights: readonly string[]): string =>
-  roleOf(rights)?.label ?? rights.map(rightText).join('; ');
+  roleOf(rights)?.label ?? (rights.map(rightText).join('; ') || 'Only roles in projects');

@@ -1,10 +1,12 @@
-import { may } from '../api/session.ts';
+import { may, session } from '../api/session.ts';
 import { ClusterSettings, HaSettings } from '../cluster/cluster-settings.tsx';
 import { Page } from '../components/page.tsx';
 import { Tabs } from '../components/tabs.tsx';
+import { RealmsTab } from '../realms/realms-tab.tsx';
 import { href, type PageProps } from '../shell/router.ts';
 import { AlertsTab } from './alerts-tab.tsx';
 import { AuditTab } from './audit-tab.tsx';
+import { mayGrant } from './rights-field.tsx';
 import { TokensTab } from './tokens-tab.tsx';
 import { UsersTab } from './users-tab.tsx';
 
@@ -12,6 +14,7 @@ const all_tabs = [
   { id: 'cluster', label: 'Cluster', verb: 'read', Content: ClusterSettings },
   { id: 'ha', label: 'High availability', verb: 'read', Content: HaSettings },
   { id: 'users', label: 'Users', verb: 'modify', Content: UsersTab },
+  { id: 'realms', label: 'Single sign-on', verb: 'modify', Content: RealmsTab },
   { id: 'tokens', label: 'API tokens', verb: 'modify', Content: TokensTab },
   { id: 'alerts', label: 'Alert targets', verb: 'modify', Content: AlertsTab },
   { id: 'audit', label: 'Audit trail', verb: 'modify', Content: AuditTab },
@@ -20,6 +23,7 @@ const all_tabs = [
 export function SettingsPage({ params: { tab } }: PageProps) {
   const tabs = all_tabs
     .filter(({ verb }) => may('cluster', verb))
+    .filter(({ id }) => id !== 'realms' || (mayGrant(['admin']) && !session.value?.realm))
     .map((each) => ({ ...each, href: href('settings', each.id) }));
   const { id, Content } = tabs.find((each) => each.id === tab) ?? tabs[0] ?? all_tabs[0];
   return (

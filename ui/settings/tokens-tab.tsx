@@ -9,7 +9,8 @@ import { Secret } from '../components/secret.tsx';
 import { Empty } from '../components/states.tsx';
 import type { Column } from '../components/table.tsx';
 import { dateTime } from '../format.ts';
-import { addToken, revokeToken, tokens_url } from './access-actions.ts';
+import { RoleField, role_labels, useProjectChoice } from '../projects/fields.tsx';
+import { addProjectToken, addToken, revokeToken, tokens_url } from './access-actions.ts';
 import { AnonymousNotice } from './anonymous-notice.tsx';
 import { ListCard } from './list-card.tsx';
 import { mayGrant, useRights } from './rights-field.tsx';
@@ -33,26 +34,36 @@ function consoleRights(rights: readonly string[]): readonly string[] {
   );
 }
 
-function AddTokenDialog() {
+interface Props {
+  /** Limits the tab to the tokens of this project. */
+  readonly project?: string | undefined;
+}
+
+function AddTokenDialog(props: Props) {
+  const choice = useProjectChoice('admin');
+  const project = props.project ?? choice.project;
+  const role = useSignal('operator');
   const name = useSignal('');
   const days = useSignal('90');
   const consoles = useSignal(false);
   const { rights, field } = useRights();
   const extra = consoleRights(rights);
+  const lifetime = Number(days.value) || null;
   return (
     <ActionDialog
-      action={addToken(
-        name.value.trim(),
-        consoles.value ? [...rights, ...extra] : rights,
-        Number(days.value) || null,
-      )}
-      incomplete={!name.value.trim() || rights.length === 0}
+      action={
+        project
+          ? addProjectToken(name.value.trim(), project, role.value, lifetime)
+          : addToken(name.value.trim(), consoles.value ? [...rights, ...extra] : rights, lifetime)
+      }
+      incomplete={!name.value.trim() || (!project && rights.length === 0)}
       result={({ token }: { token: string }) => <Secret label="Token" text={token} />}
     >
       <TextField label="Name" value={name} param={['name', /already exists/]} required />
       <SelectField label="Expires" value={days} options={lifetimes} />
-      {field}
-      {extra.length > 0 && <CheckField label="Also allow opening consoles" value={consoles} />}
+      {!props.project && choice.field}
+      {project ? <RoleField value={role} /> : field}
+      {!project && extra.length > 0 && <CheckField label="Also allow opening consoles" value={consoles} />}
     </ActionDialog>
   );
 }
@@ -63,7 +74,11 @@ function expiry({ expires }: Token) {
 }
 
 const columns: readonly Column<Token>[] = [
-  { title: 'Rights', cell: ({ rights }) => rightsText(rights), wide: true },
+  {
+    title: 'Rights',
+    cell: ({ rights, project, role }) => (role ? `${role_labels[role]} in ${project}` : rightsText(rights)),
+    wide: true,
+  },
   { title: 'Expires', cell: expiry, sort: ({ expires }) => expires ?? Number.MAX_VALUE },
 ];
 
@@ -74,16 +89,17 @@ const rowActions = ({ name, rights }: Token) =>
     </Button>
   );
 
-export function TokensTab() {
+export function TokensTab({ project }: Props) {
   return (
     <>
-      <AnonymousNotice />
+      {!project && <AnonymousNotice />}
       <ListCard
         title="API tokens"
         url={tokens_url}
+        includes={(token) => !project || token.project === project}
         columns={columns}
         rowActions={rowActions}
-        add={{ label: 'Create a token', dialog: <AddTokenDialog /> }}
+        add={{ label: 'Create a token', dialog: <AddTokenDialog project={project} /> }}
         empty={
           <Empty title="There are no API tokens">
             A token gives a program such as Terraform, Ansible or Prometheus access to the cluster.

@@ -34,8 +34,8 @@ function useNewPassword(label: string, hint: string) {
 function AddUserDialog() {
   const name = useSignal('');
   const password = useNewPassword('Password', 'Use at least 8 characters. The user can change it later.');
-  const { rights, field } = useRights();
-  const incomplete = !name.value.trim() || !password.text || password.differs || rights.length === 0;
+  const { rights, field, complete } = useRights(undefined, true);
+  const incomplete = !name.value.trim() || !password.text || password.differs || !complete;
   return (
     <ActionDialog action={addUser(name.value.trim(), password.text, rights)} incomplete={incomplete}>
       <TextField label="Name" value={name} param={['name', /already exists/]} required />
@@ -46,7 +46,7 @@ function AddUserDialog() {
 }
 
 function EditUserDialog({ user }: { readonly user: UserRow }) {
-  const { rights, field } = useRights(user.rights);
+  const { rights, field, complete } = useRights(user.rights, true);
   const initial = useRef(rights).current;
   const password = useNewPassword(
     'New password',
@@ -58,7 +58,7 @@ function EditUserDialog({ user }: { readonly user: UserRow }) {
     ...(password.text !== '' && { password: password.text }),
     ...(disable_totp.value && { totp: false }),
   };
-  const incomplete = Object.keys(changes).length === 0 || password.differs || rights.length === 0;
+  const incomplete = Object.keys(changes).length === 0 || password.differs || !complete;
   return (
     <ActionDialog action={changeUser(user.name, changes)} incomplete={incomplete}>
       {field}

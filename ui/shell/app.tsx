@@ -3,7 +3,7 @@ import type { ComponentType } from 'preact';
 import { useEffect, useErrorBoundary, useState } from 'preact/hooks';
 import { LoginPage } from '../account/login-page.tsx';
 import { followEvents } from '../api/events.ts';
-import { session } from '../api/session.ts';
+import { loadSession, session } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { closeDialog, DialogHost } from '../components/dialog.tsx';
 import { Page } from '../components/page.tsx';
@@ -47,7 +47,8 @@ function ForbiddenPage({ entry }: { readonly entry: PageEntry }) {
   return (
     <Page title={entry.title}>
       <Empty title="You do not have the right to see this page">
-        It needs {entry.rights.join(', ')}. <a href={home}>Go to the start page.</a>
+        It needs {entry.rights.join(', ')}
+        {entry.role && `, or the role ${entry.role} in a project`}. <a href={home}>Go to the start page.</a>
       </Empty>
     </Page>
   );
@@ -75,8 +76,17 @@ function CurrentPage() {
 function LoggedIn() {
   // A session that began without a leader gains its rights once there is one.
   useEffect(followEvents, [session.value?.overview_only]);
+  const { rights = [], projects = [], overview_only } = session.value ?? {};
+  const needs_roles = rights.length === 0 && !overview_only;
+  // Somebody else may grant or revoke a role at any time.
+  useEffect(() => {
+    if (needs_roles || projects.length > 0) void loadSession();
+  }, [current_path.value]);
   return (
     <Layout>
+      {needs_roles && projects.length === 0 && (
+        <Notice>You have no rights yet. Ask an administrator for a role in a project.</Notice>
+      )}
       <CurrentPage />
       <DialogHost />
       <Toasts />

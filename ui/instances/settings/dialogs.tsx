@@ -52,7 +52,7 @@ export function DescriptionDialog({ instance: { name, description } }: Props) {
 export function ReinstallDialog({ instance }: Props) {
   const { name, os, osparams, 'disk.sizes': sizes } = instance;
   const [source, start] = [useSignal(''), useSignal(true)];
-  const choices = useChoices(Boolean(os)).data;
+  const choices = useChoices(instance.project, Boolean(os)).data;
   const images = choices?.images.filter(
     ({ format, disk_size }) => format !== 'iso' && (disk_size ?? 0) <= sizes[0]!,
   );

@@ -1,6 +1,7 @@
-/** The fields for the filter of a network interface. They need `cluster:modify`. */
+/** The fields for the filter of a network interface. The members of a project can choose only its security groups. */
 import { signal } from '@preact/signals';
 import { default_max_connections, type FilterParams } from '../../../src/config/firewall/nic-filter.ts';
+import { hasRole, may } from '../../api/session.ts';
 import { SelectField, TextField } from '../../components/fields.tsx';
 import { GroupsField } from '../../firewall/groups-field.tsx';
 import { parseWords } from '../form-values.ts';
@@ -28,10 +29,27 @@ export const readFilter = (form: FilterForm): FilterSettings => ({
   max_connections: form.max_connections.value.trim(),
 });
 
-export function FilterFields({ form }: { readonly form: FilterForm }) {
+export const mayFilter = (project: string | null): boolean =>
+  may('cluster', 'modify') || hasRole(project, 'operator');
+
+export function FilterFields({
+  form,
+  project,
+}: {
+  readonly form: FilterForm;
+  readonly project: string | null;
+}) {
+  const groups = (
+    <GroupsField
+      value={form.firewall}
+      project={project}
+      hint="These apply in addition to the groups of the network."
+    />
+  );
+  if (!may('cluster', 'modify')) return groups;
   return (
     <>
-      <GroupsField value={form.firewall} hint="These apply in addition to the groups of the network." />
+      {groups}
       <div class="field-row">
         <SelectField
           label="Source check"

@@ -1,14 +1,16 @@
 /** The field for the name of a new, cloned or renamed instance. */
 import type { Signal } from '@preact/signals';
 import { namesAllowed } from '../../../src/config/access/api-token.ts';
-import { may, session } from '../../api/session.ts';
+import { isMember, may, session } from '../../api/session.ts';
 import { TextField } from '../../components/fields.tsx';
 
 export const readName = (text: Signal<string>): string => text.value.trim().toLowerCase();
 
 function allowedNamesText(): string | null {
   const patterns = namesAllowed(session.value?.rights ?? [], 'instance', 'create');
-  return patterns.includes('*') ? null : `Your rights allow only names that match ${patterns.join(' or ')}.`;
+  return patterns.includes('*') || isMember('operator')
+    ? null
+    : `Your rights allow only names that match ${patterns.join(' or ')}.`;
 }
 
 export function nameProblem(name: string): string | null {

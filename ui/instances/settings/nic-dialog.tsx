@@ -8,7 +8,7 @@ import { networkOptions, useChoices } from '../choices.ts';
 import { parseWords } from '../form-values.ts';
 import { addNicAction, editNicAction } from '../hardware-actions.ts';
 import type { Instance } from '../instance.ts';
-import { FilterFields, newFilterForm, readFilter } from './filter-fields.tsx';
+import { FilterFields, mayFilter, newFilterForm, readFilter } from './filter-fields.tsx';
 import { blank_nic, type NicSettings, nicChanges } from './nic-settings.ts';
 
 export function AddressField({
@@ -70,18 +70,27 @@ export function NicDialog({ instance, index }: { readonly instance: Instance; re
     index === undefined
       ? addNicAction(instance.name, after.network, after)
       : editNicAction(instance.name, { index, uuid: instance['nic.uuids'][index]! }, changes);
-  const options = networkOptions(useChoices().data?.networks ?? [], instance['pnode.group']);
+  const { project } = instance;
+  const options = networkOptions(useChoices(project).data?.networks ?? [], instance['pnode.group'], project);
+  const lacks_network = Boolean(project) && !after.network;
   const is_admin = may('cluster', 'modify');
   return (
-    <ActionDialog action={action} incomplete={index !== undefined && Object.keys(changes).length === 0}>
+    <ActionDialog
+      action={action}
+      incomplete={lacks_network || (index !== undefined && Object.keys(changes).length === 0)}
+    >
       <SelectField
         label="Network"
         value={network}
         param={/network:use|not connected/}
-        options={options.some(([name]) => name === before.network) ? options : [...options, before.network]}
+        options={
+          options.some(([name]) => name === before.network)
+            ? options
+            : [...options, [before.network, before.network || 'Choose a network']]
+        }
       />
       <AddressField value={ip} network={after.network} />
-      {is_admin && !after.network && (
+      {is_admin && !project && !after.network && (
         <div class="field-row">
           <TextField label="Bridge" value={link} placeholder="Default" param={/\b(link|bridge)\b/} />
           <TextField label="VLAN" value={vlan} placeholder="Default" param={/\bvlan\b/i} />
@@ -95,7 +104,7 @@ export function NicDialog({ instance, index }: { readonly instance: Instance; re
           param={/(?<!extra_sources.*)\bmac\b/i}
         />
       )}
-      {is_admin && <FilterFields form={filter} />}
+      {mayFilter(project) && <FilterFields form={filter} project={project} />}
     </ActionDialog>
   );
 }

@@ -1,0 +1,40 @@
+import type { Signal } from '@preact/signals';
+import { useRef } from 'preact/hooks';
+import type { Resource } from '../api/resource.ts';
+import './names-field.css';
+
+interface Props {
+  readonly label: string;
+  /** The chosen names, sorted. */
+  readonly value: Signal<readonly string[]>;
+  readonly offered: Resource<readonly { readonly name: string }[]>;
+  readonly hint: string;
+}
+
+/** Chooses several objects. Those that it begins with are offered even if the list cannot be loaded. */
+export function NamesField({ label, value, offered: { data, error }, hint }: Props) {
+  const initial = useRef(value.value).current;
+  const names = [...new Set([...initial, ...value.value, ...(data ?? []).map(({ name }) => name)])].sort();
+  function choose(name: string, is_chosen: boolean): void {
+    value.value = names.filter((each) => (each === name ? is_chosen : value.value.includes(each)));
+  }
+  const note = data?.length === 0 ? 'There are none yet.' : hint;
+  return (
+    <fieldset class="names-field">
+      <legend>{label}</legend>
+      <div class="row">
+        {names.map((name) => (
+          <label key={name} class="check breakable">
+            <input
+              type="checkbox"
+              checked={value.value.includes(name)}
+              onChange={(event) => choose(name, event.currentTarget.checked)}
+            />
+            {name}
+          </label>
+        ))}
+      </div>
+      <div class="hint">{error ? `The list could not be loaded: ${error.message}` : note}</div>
+    </fieldset>
+  );
+}

@@ -1,0 +1,38 @@
+/** Loads the projects that the user can see. */
+import type { Role, Usage } from '../../src/config/projects/project-schemas.ts';
+import { query } from '../api/client.ts';
+import { type Resource, useResource } from '../api/resource.ts';
+import { hasRights, isMember, read_all } from '../api/session.ts';
+import type { ProjectSettings } from './actions.ts';
+
+export interface Grant {
+  readonly member: string;
+  readonly role: Role;
+}
+
+export interface Project extends ProjectSettings {
+  readonly usage: Usage;
+  readonly grants: readonly Grant[];
+}
+
+const fields = [
+  'name',
+  'description',
+  'quota',
+  'usage',
+  'networks',
+  'groups',
+  'backup_targets',
+  'grants',
+] as const;
+
+export function useProjects(): Resource<readonly Project[]> {
+  const load = async () =>
+    hasRights(read_all) || isMember('viewer') ? query<Project>('project', fields) : [];
+  return useResource('projects', load, {
+    on: ({ text }) => /^(success|error) /.test(text),
+    every_ms: 10_000,
+  });
+}
+
+export const useProjectNames = (): readonly string[] => useProjects().data?.map(({ name }) => name) ?? [];

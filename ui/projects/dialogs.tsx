@@ -1,0 +1,119 @@
+import { type Signal, signal, useSignal } from '@preact/signals';
+import { useMemo } from 'preact/hooks';
+import type { Quota } from '../../src/config/projects/project-schemas.ts';
+import { ActionDialog } from '../actions/action-dialog.tsx';
+import { isBlankSize, parseSize, sizeText } from '../actions/sizes.ts';
+import { query } from '../api/client.ts';
+import { useResource } from '../api/resource.ts';
+import { useTargets } from '../backups/data.ts';
+import { SelectField, SizeField, TextField } from '../components/fields.tsx';
+import { NamesField } from '../components/names-field.tsx';
+import type { InstanceRow } from '../instances/instance.ts';
+import { href, navigate } from '../shell/router.ts';
+import {
+  addProject,
+  assignInstance,
+  blank_project,
+  editProject,
+  type ProjectSettings,
+  quota_resources,
+} from './actions.ts';
+import { useProjectNames } from './data.ts';
+import { no_project } from './fields.tsx';
+
+type Limit = (typeof quota_resources)[number] & { readonly text: Signal<string> };
+
+/** Returns undefined for no limit, and null for an invalid one. */
+function readLimit({ is_size, text }: Limit): number | null | undefined {
+  if (isBlankSize(text.value)) return undefined;
+  if (is_size) return text.value.startsWith('0 ') ? 0 : parseSize(text.value);
+  return /^\s*\d{1,9}\s*$/.test(text.value) ? Number(text.value) : null;
+}
+
+const newLimits = (quota: Quota): readonly Limit[] =>
+  quota_resources.map((resource) => {
+    const [limit, format] = [quota[resource.key], resource.is_size ? sizeText : String];
+    return { ...resource, text: signal(limit === undefined ? '' : format(limit)) };
+  });
+
+function limitField(limit: Limit) {
+  const { key, label, text, is_size } = limit;
+  if (is_size) return <SizeField key={key} label={label} value={text} />;
+  return (
+    <TextField
+      key={key}
+      type="number"
+      label={label}
+      value={text}
+      error={readLimit(limit) === null && 'Enter a whole number.'}
+    />
+  );
+}
+
+const useNames = (kind: string) =>
+  useResource(`${kind} names`, () => query<{ name: string }>(kind, ['name']));
+
+/** Without `project`, it adds one. */
+export function ProjectDialog({ project }: { readonly project?: ProjectSettings }) {
+  const before = project ?? blank_project;
+  const [name, description] = [useSignal(before.name), useSignal(before.description)];
+  const [networks, groups, targets] = [
+    useSignal(before.networks),
+    useSignal(before.groups),
+    useSignal(before.backup_targets),
+  ];
+  const limits = useMemo(() => newLimits(before.quota), []);
+  const wanted: ProjectSettings = {
+    name: name.value.trim(),
+    description: description.value,
+    quota: Object.fromEntries(limits.map((limit) => [limit.key, readLimit(limit)])),
+    networks: networks.value,
+    groups: groups.value,
+    backup_targets: targets.value,
+  };
+  const action = project ? editProject(project, wanted) : addProject(wanted);
+  const incomplete = !wanted.name || action.jobs.length === 0 || limits.map(readLimit).includes(null);
+  return (
+    <ActionDialog
+      action={action}
+      incomplete={incomplete}
+      onSuccess={() => navigate(href('projects', wanted.name))}
+    >
+      {!project && (
+        <TextField label="Name" value={name} param={['project_name', /already exists/]} required />
+      )}
+      <TextField label="Description" value={description} param="description" placeholder="Optional" />
+      <p class="hint">These fields are the quota. Leave one empty for no limit.</p>
+      <div class="field-row">{limits.filter(({ is_size }) => !is_size).map(limitField)}</div>
+      <div class="field-row">{limits.filter(({ is_size }) => is_size).map(limitField)}</div>
+      <NamesField
+        label="Networks"
+        value={networks}
+        offered={useNames('network')}
+        hint="Its instances can use only these."
+      />
+      <NamesField
+        label="Node groups"
+        value={groups}
+        offered={useNames('group')}
+        hint="Choose none to allow all."
+      />
+      <NamesField
+        label="Backup targets"
+        value={targets}
+        offered={useTargets()}
+        hint="Its members can back up only to these."
+      />
+    </ActionDialog>
+  );
+}
+
+export function AssignDialog({ instance }: { readonly instance: InstanceRow }) {
+  const before = instance.project ?? '';
+  const project = useSignal(before);
+  return (
+    <ActionDialog action={assignInstance(instance.name, project.value)} incomplete={project.value === before}>
+      <SelectField label="Project" value={project} options={[no_project, ...useProjectNames()]} />
+    </ActionDialog>
+  );
+}

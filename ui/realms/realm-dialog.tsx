@@ -1,0 +1,110 @@
+import { signal, useSignal } from '@preact/signals';
+import { useMemo } from 'preact/hooks';
+import type { Realm } from '../../src/config/access/realm-schemas.ts';
+import { ActionDialog } from '../actions/action-dialog.tsx';
+import { PasswordField, SelectField, TextArea, TextField } from '../components/fields.tsx';
+import { addRealm, changeRealm, type RealmChanges } from './actions.ts';
+
+export type RealmRow = Omit<Realm, 'secret' | 'revision'>;
+
+export const realm_types = { oidc: 'OpenID Connect', ldap: 'LDAP' };
+
+const setting_fields = [
+  { type: 'oidc', key: 'issuer', label: 'Issuer', required: true, placeholder: 'https://id.example.org' },
+  { type: 'oidc', key: 'client_id', label: 'Client ID', required: true },
+  { type: 'oidc', key: 'scopes', label: 'Scopes', rare: true },
+  { type: 'oidc', key: 'prompt', label: 'Prompt', rare: true },
+  { type: 'oidc', key: 'name_claim', label: 'Name claim', rare: true },
+  { type: 'oidc', key: 'groups_claim', label: 'Groups claim', rare: true },
+  { type: 'ldap', key: 'url', label: 'URL', required: true, placeholder: 'ldaps://ldap.example.org' },
+  { type: 'ldap', key: 'base_dn', label: 'Base DN', required: true, placeholder: 'dc=example,dc=org' },
+  { type: 'ldap', key: 'bind_dn', label: 'Bind DN', placeholder: 'Anonymous' },
+  { type: 'ldap', key: 'user_filter', label: 'User filter', rare: true },
+  { type: 'ldap', key: 'group_filter', label: 'Group filter', rare: true },
+];
+
+function useSettings(type: string, stored: Readonly<Record<string, string>> | undefined) {
+  const all = useMemo(
+    () => setting_fields.map((field) => ({ ...field, text: signal(stored?.[field.key] ?? '') })),
+    [],
+  );
+  // The issuer of a realm cannot be changed.
+  const shown = all.filter((field) => field.type === type && !(stored && field.key === 'issuer'));
+  const values = shown.map(({ key, text }) => [key, text.value.trim()] as const);
+  const fields = (are_rare: boolean) =>
+    shown
+      .filter(({ rare = false }) => rare === are_rare)
+      .map(({ key, label, text, required = false, placeholder = required ? '' : 'Default' }) => (
+        <TextField
+          key={key}
+          {...{ label, required, placeholder }}
+          value={text}
+          param={new RegExp(`^invalid --${key.replace('_', '-')}`)}
+        />
+      ));
+  return {
+    fields,
+    settings: Object.fromEntries(values.filter(([key, value]) => value !== (stored?.[key] ?? ''))),
+  };
+}
+
+const needs_password = { pattern: /needs a password/, text: 'Enter the password of the bind DN.' };
+
+/** Without `realm`, it adds one. */
+export function RealmDialog({ realm }: { readonly realm?: RealmRow }) {
+  const [name, type] = [useSignal(realm?.name ?? ''), useSignal<string>(realm?.settings.type ?? 'oidc')];
+  const [secret, ca, valid] = [
+    useSignal(''),
+    useSignal(realm?.ca ?? ''),
+    useSignal(String(realm?.valid_s ?? '')),
+  ];
+  const { settings, fields } = useSettings(type.value, realm?.settings);
+  const changes: RealmChanges = {
+    settings,
+    ...(secret.value && { secret: secret.value }),
+    ...(ca.value !== (realm?.ca ?? '') && { ca: ca.value }),
+    ...(valid.value && Number(valid.value) !== realm?.valid_s && { valid_s: Number(valid.value) }),
+  };
+  const is_unchanged = Object.keys({ ...changes, ...settings }).length === 1;
+  const is_oidc = type.value === 'oidc';
+  return (
+    <ActionDialog
+      action={(realm ? changeRealm : addRealm)(name.value.trim(), changes)}
+      incomplete={!name.value.trim() || is_unchanged}
+    >
+      {!realm && (
+        <div class="field-row">
+          <TextField label="Name" value={name} param={['realm_name', /already exists/]} required />
+          <SelectField label="Type" value={type} options={Object.entries(realm_types)} />
+        </div>
+      )}
+      {is_oidc && (
+        <p class="hint">
+          Register the redirect URI <code>{location.origin}/ui/sign-on</code> at the provider.
+        </p>
+      )}
+      {fields(false)}
+      <PasswordField
+        label={is_oidc ? 'Client secret' : 'Bind password'}
+        value={secret}
+        param={['secret', needs_password]}
+        hint={realm && 'Leave it empty to keep the stored one.'}
+      />
+      <details>
+        <summary>More options</summary>
+        <div class="stack">
+          {fields(true)}
+          <TextField
+            label="Validity in seconds"
+            type="number"
+            value={valid}
+            placeholder="Default"
+            param={['valid_s', /must be valid for/]}
+            hint="How long rights last without a new confirmation by the provider."
+          />
+          <TextArea label="CA certificates" value={ca} param={/PEM/} placeholder="The CAs of the hosts" />
+        </div>
+      </details>
+    </ActionDialog>
+  );
+}
