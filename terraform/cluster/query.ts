@@ -21,7 +21,8 @@ export async function queryRows<Row>(
 ): Promise<Row[]> {
   const body = { fields, qfilter };
   const { data } = await session.request<Answer>('PUT', `/2/query/${kind}?native=1`, body);
-  const unknown = fields.find((_, at) => data[0]?.[at]?.[0] === unknown_field);
+  // A release without projects does not know that field, and none of its objects has one.
+  const unknown = fields.find((name, at) => name !== 'project' && data[0]?.[at]?.[0] === unknown_field);
   if (unknown) throw new Error(`the node does not know the ${kind} field ${unknown}; upgrade Skein on it`);
   return data.map((cells) => Object.fromEntries(fields.map((name, at) => [name, cells[at]![1]])) as Row);
 }

@@ -1,11 +1,14 @@
 /** The provider's connection to one cluster, for one plan or one apply. */
 
-import type { RemoteClient } from '../../cli/remote/client.ts';
+import { type RemoteClient, RemoteError } from '../../cli/remote/client.ts';
 import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../src/config/access/api-token.ts';
+import type { Role } from '../../src/config/projects/project-schemas.ts';
+import { includesRole } from '../../src/config/projects/roles.ts';
 
 export interface Caller {
   readonly name: string;
   readonly rights: readonly string[];
+  readonly projects?: readonly { readonly name: string; readonly role: Role }[];
   readonly cluster_name: string;
 }
 
@@ -52,6 +55,19 @@ export async function openSession(
 
 export const mayAll = ({ caller }: Session, kind: RightKind, verb: RightVerb): boolean =>
   namesAllowed(caller.rights, kind, verb).includes('*');
+
+export const hasRole = ({ caller }: Session, project: unknown, needed: Role): boolean =>
+  includesRole(caller.projects?.find(({ name }) => name === project)?.role, needed);
+
+/** The project of a token that has a role instead of rights. */
+export const ownProject = ({ caller }: Session): string | undefined => caller.projects?.[0]?.name;
+
+/** Accepts that an earlier attempt, whose answer was lost, has removed the object. */
+export async function deleteOnce(session: Session, path: string): Promise<void> {
+  await session.request('DELETE', path).catch((error: unknown) => {
+    if (!(error instanceof RemoteError && error.status === 404)) throw error;
+  });
+}
 
 /** @throws Error */
 export function needRight({ caller }: Session, kind: RightKind, verb: RightVerb, name: string): void {

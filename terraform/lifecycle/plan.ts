@@ -1,8 +1,9 @@
 /** Plans the change of one object, and asks the cluster whether it would accept it. */
 
-import { type Context, needRight } from '../cluster/session.ts';
+import { type Context, needRight, ownProject } from '../cluster/session.ts';
 import { complete, hasUnknown, type Values } from '../model/attributes.ts';
 import { changedKeys, missingFrom, planValues } from '../model/compare.ts';
+import { awaitsProject, refuseLostProject } from '../resources/ownership.ts';
 import type { Named, Resource } from '../resources/resource.ts';
 import { refresh, type Stored } from './read.ts';
 
@@ -50,7 +51,7 @@ export function planChange(
 
 async function checkName({ session }: Context, resource: Resource, name: string): Promise<void> {
   const { type, filtered_by } = resource;
-  if (filtered_by) needRight(session, filtered_by, 'read', name);
+  if (filtered_by && !ownProject(session)) needRight(session, filtered_by, 'read', name);
   if (session.managed.has(`${type}/${name}`)) return;
   if (await resource.read(session, { field: 'name', value: name }))
     throw new Error(`${name} already exists; import it, or choose another name`);
@@ -59,9 +60,11 @@ async function checkName({ session }: Context, resource: Resource, name: string)
 /** With -replace, or for a tainted object, only its name tells that a new object replaces another. */
 async function checkLosses({ session }: Context, resource: Resource, config: Values): Promise<void> {
   const value = String(config['name']);
-  if (!resource.refuseLosses || !session.managed.has(`${resource.type}/${value}`)) return;
+  if (!session.managed.has(`${resource.type}/${value}`)) return;
   const replaced = await resource.read(session, { field: 'name', value });
-  if (replaced) resource.refuseLosses(replaced, config, true);
+  if (!replaced) return;
+  refuseLostProject(session, replaced, config);
+  resource.refuseLosses?.(replaced, config, true);
 }
 
 /** Rejects if the apply would fail. Attributes that are still unknown are checked as if they did not change. */
@@ -76,19 +79,24 @@ export async function checkPlan(
   const { type, attributes, checks_without = [] } = resource;
   if (prior) session.managed.add(`${type}/${prior.state.name}`);
   if (prior && changedKeys(attributes, prior.state, planned).length === 0) return;
+  if (prior && replace.length > 0) refuseLostProject(session, prior.state, config);
   if (prior) resource.refuseLosses?.(prior.state, config, replace.length > 0);
   else await checkLosses(context, resource, config);
   session.pending.add(`${type}/${planned['name']}`);
   const unknown = Object.keys(attributes).filter((key) => hasUnknown(config[key]));
   const fallback = prior?.state ?? complete(attributes, {});
   const wanted = { ...planned, ...Object.fromEntries(unknown.map((key) => [key, fallback[key]])) } as Named;
+  function unlessAwaited(error: unknown): void {
+    if (!awaitsProject(session, wanted, error)) throw error;
+    context.warn(`${wanted.name} cannot be checked until its project is applied`);
+  }
   if (prior === null) {
     if (missingFrom(checks_without, unknown).length > 0) return;
     await checkName(context, resource, wanted.name);
-    return resource.checkCreate(context, wanted);
+    return resource.checkCreate(context, wanted).catch(unlessAwaited);
   }
   // Terraform plans the successor with a call of its own.
   if (replace.length > 0) return resource.checkRemove(context, prior.state);
   const present = await refresh(session, resource, prior);
-  if (present) await resource.checkUpdate(context, present.state, wanted);
+  if (present) await resource.checkUpdate(context, present.state, wanted).catch(unlessAwaited);
 }

@@ -1,6 +1,6 @@
 /** Refreshes and imports. An object counts as deleted only if its own cluster says so to a token that could see it. */
 
-import { mayAll, type Session } from '../cluster/session.ts';
+import { mayAll, ownProject, type Session } from '../cluster/session.ts';
 import { complete } from '../model/attributes.ts';
 import { refreshValues } from '../model/compare.ts';
 import type { Named, Resource } from '../resources/resource.ts';
@@ -29,6 +29,13 @@ function confirmDeleted(session: Session, { filtered_by }: Resource, { state, me
   if ((memo.cluster_name ?? cluster_name) !== cluster_name)
     throw new Error(
       `${state.name} is in the cluster ${memo.cluster_name}, but the endpoints belong to ${cluster_name}. ${advice}`,
+    );
+  const project = ownProject(session);
+  // If it was only moved out of the project, its name is still taken, so no second one can be created.
+  if (project && state['project'] === project) return null;
+  if (project)
+    throw new Error(
+      `${state.name} was not found, but the token ${name} sees only the project ${project}. ${advice}`,
     );
   if (filtered_by && !mayAll(session, filtered_by, 'read'))
     throw new Error(

@@ -6,6 +6,8 @@ import { image } from './image.ts';
 import { instance } from './instance/instance.ts';
 import { network } from './network.ts';
 import { port_forward } from './port-forward.ts';
+import { project } from './project.ts';
+import { realm } from './realm.ts';
 import type { Resource } from './resource.ts';
 import { security_group } from './security-group.ts';
 import { token } from './token.ts';
@@ -18,6 +20,8 @@ export const resources: readonly Resource[] = [
   security_group,
   backup_schedule,
   token,
+  project,
+  realm,
 ];
 
 function asOutputs(attributes: Attributes): Attributes {

@@ -4,7 +4,7 @@ import type { RightKind } from '../../src/config/access/api-token.ts';
 import type { OpInput } from '../../src/config/model.ts';
 import { dryRun, runJob } from '../cluster/jobs.ts';
 import type { Key } from '../cluster/query.ts';
-import { type Context, needRight, type Session } from '../cluster/session.ts';
+import { type Context, hasRole, needRight, type Session } from '../cluster/session.ts';
 import type { Attributes, Values } from '../model/attributes.ts';
 import { missingFrom } from '../model/compare.ts';
 
@@ -57,7 +57,9 @@ export function byJobs<T extends Named>(opcodes: Opcodes<T>): Actions<T> {
     checkCreate: (context, wanted) => check(context, opcodes.create(wanted)),
     checkUpdate: (context, present, wanted) => check(context, opcodes.update(present, wanted)),
     // Only the rights count, because the same apply may first remove what still uses the object.
-    checkRemove: async ({ session }, { name }) => needRight(session, 'cluster', 'modify', name),
+    async checkRemove({ session }, { name, project }) {
+      if (!hasRole(session, project, 'admin')) needRight(session, 'cluster', 'modify', name);
+    },
     create: (context, wanted) => runJob(context, opcodes.create(wanted)).then(() => ({})),
     update: (context, present, wanted) => runJob(context, opcodes.update(present, wanted)),
     remove: (context, present) => runJob(context, opcodes.remove(present)),

@@ -6,6 +6,7 @@ import type { OpInput } from '../../src/config/model.ts';
 import { queryRow } from '../cluster/query.ts';
 import type { Session } from '../cluster/session.ts';
 import { type Attribute, list, set, text } from '../model/attributes.ts';
+import { owner, projectParam } from './ownership.ts';
 import { byJobs, type Named, type Resource } from './resource.ts';
 
 type Group = Named & Readonly<Record<'allow' | 'drop', readonly string[]>>;
@@ -30,12 +31,12 @@ function withoutNewPeers(session: Session, group: Group): Group {
   return { ...group, allow: checkable(group.allow), drop: checkable(group.drop) };
 }
 
-const store = (OP_ID: string, { name, description, allow, drop }: Group): OpInput[] => [
-  { OP_ID, firewall_name: name, description, allow, drop },
+const store = (OP_ID: string, { name, description, allow, drop }: Group, more = {}): OpInput[] => [
+  { OP_ID, firewall_name: name, description, allow, drop, ...more },
 ];
 
 const actions = byJobs<Group>({
-  create: (wanted) => store('OP_FIREWALL_ADD', wanted),
+  create: (wanted) => store('OP_FIREWALL_ADD', wanted, projectParam(wanted)),
   update: (_present, wanted) => store('OP_FIREWALL_SET_PARAMS', wanted),
   remove: ({ name }) => [{ OP_ID: 'OP_FIREWALL_REMOVE', firewall_name: name }],
 });
@@ -50,6 +51,7 @@ export const security_group: Resource<Group> = {
   attributes: {
     id: text('The UUID.', { output: true }),
     name: text('The name of the group.', { required: true, replaces: true }),
+    project: owner,
     description: text('Free text.', { default: '' }),
     allow: ruleSet('The connections to allow, such as `in tcp 80,443` or `in tcp 22 from group:admin`.'),
     drop: ruleSet('The connections to drop, even if a rule allows them.'),
@@ -59,10 +61,16 @@ export const security_group: Resource<Group> = {
     networks: list('The networks that give it to all their NICs.'),
   },
   async read(session, key) {
-    const fields = ['uuid', 'name', 'description', 'allow', 'drop', 'inst_list', 'network_list'];
+    const fields = ['uuid', 'name', 'description', 'allow', 'drop', 'inst_list', 'network_list', 'project'];
     const row = await queryRow<Named>(session, 'firewall', fields, key);
     return (
-      row && { ...row, id: String(row['uuid']), instances: row['inst_list'], networks: row['network_list'] }
+      row && {
+        ...row,
+        project: row['project'] ?? '',
+        id: String(row['uuid']),
+        instances: row['inst_list'],
+        networks: row['network_list'],
+      }
     );
   },
   ...actions,

@@ -217,3 +217,90 @@ test('security groups, a private network, a guest and a port forward are managed
   for (const kind of ['firewall', 'network', 'instance'] as const)
     assert.deepEqual(await rows(lab, 'n1', kind), []);
 });
+
+test('an administrator manages a realm and a project, and the token of the project manages its own objects', async (t) => {
+  const lab = await withLab(t, { namespaces: false, nodes: 1 });
+  const [admin, team] = [await createWorkspace(lab), await createWorkspace(lab)];
+  await skein(lab, 'cluster modify --require-authentication yes');
+  admin.env.SKEIN_API_TOKEN = await addToken(lab, 'full', 'admin', 'instance:console');
+  const nameOf = (type: string): string => `\${skein_${type}.it.name}`;
+  const member = (group: string): string => `group:${nameOf('realm')}:cn=${group}`;
+  const project = nameOf('project');
+  const all = {
+    realm: {
+      name: 'staff',
+      url: 'ldaps://127.0.0.1:1',
+      base_dn: 'dc=test',
+      bind_dn: 'cn=skein',
+      secret: 'secret',
+      group: [{ name: 'cn=ops', rights: ['operator'] }],
+    },
+    network: {
+      name: 'lan',
+      network: '192.0.2.0/24',
+      group: [{ name: 'default', mode: 'routed', link: '100' }],
+    },
+    project: {
+      name: 'shop',
+      max_instances: 2,
+      max_memory_mib: 256,
+      networks: [nameOf('network')],
+      grants: { [member('web')]: 'viewer' },
+    },
+    image: { name: 'base', project, source: imageFile(admin), node: 'n1' },
+    token: { name: 'team', project, role: 'admin' },
+    instance: { name: 'old', project, memory_mib: 64, running: false },
+  };
+  declare(admin, { project: { name: 'shop', grants: { 'user:nobody': 'viewer' } } });
+  await assert.rejects(admin.tofu('apply', '-auto-approve'), /Error: .*nobody/);
+  declare(admin, all);
+  admin.write('output "secret" { value = nonsensitive(skein_token.it.token) }');
+  assert.match(await converge(admin), /6 added/);
+  await assertFields(lab, 'image', 'base', { project: 'shop' });
+
+  await t.test("the project's token creates, replaces and destroys within the quota", async () => {
+    team.env.SKEIN_API_TOKEN = await admin.tofu('output', '-raw', 'secret');
+    const nic = [{ name: 'eth0', network: 'lan', firewall: [nameOf('security_group')] }];
+    const disk = [{ name: 'root', size_mib: 16 }];
+    const own = {
+      security_group: { name: 'web', allow: ['in tcp 80'] },
+      instance: { name: 'vm', image: 'base', memory_mib: 64, disk_template: 'file', disk, nic },
+      token: { name: 'watch', role: 'viewer' },
+    };
+    declare(team, own);
+    team.write(
+      'data "skein_project" "it" { name = "shop" }\noutput "limit" { value = data.skein_project.it.max_instances }',
+    );
+    assert.match(await converge(team), /3 added.*limit = 2/s);
+    await assertFields(lab, 'instance', 'vm', { project: 'shop' });
+    assert.match(await team.tofu('apply', '-auto-approve', '-replace=skein_instance.it'), /1 added/);
+    declare(team, { ...own, instance: { ...own.instance, memory_mib: 256 } });
+    await assert.rejects(team.tofu('plan'), /quota/);
+    declare(team, own);
+    assert.match(await team.tofu('destroy', '-auto-approve'), /3 destroyed/);
+  });
+
+  await t.test('a configuration that leaves the project out never takes an object from it', async () => {
+    declare(admin, { ...all, image: { ...all.image, project: null } });
+    await assertNoChanges(admin);
+    await assert.rejects(admin.tofu('plan', '-replace=skein_image.it'), /belongs to the project shop/);
+  });
+
+  await t.test('grants, limits and the project of an instance change in place', async () => {
+    declare(admin, {
+      ...all,
+      realm: { ...all.realm, valid_s: 60, group: [{ name: 'cn=ops', rights: ['node:read'] }] },
+      project: { ...all.project, max_memory_mib: null, grants: { [member('db')]: 'admin' } },
+      instance: { ...all.instance, project: '' },
+    });
+    assert.match(await converge(admin), /0 added, 3 changed, 0 destroyed/);
+    assert.match(await skein(lab, 'realm list'), /cn=ops +node:read$/m);
+    await assertFields(lab, 'instance', 'old', { project: null });
+    await assertFields(lab, 'project', 'shop', {
+      quota: { instances: 2 },
+      grants: [{ member: 'group:staff:cn=db', role: 'admin' }],
+    });
+  });
+
+  assert.match(await admin.tofu('destroy', '-auto-approve'), /6 destroyed/);
+});

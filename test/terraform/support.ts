@@ -30,7 +30,7 @@ export async function converge(workspace: Workspace): Promise<string> {
 /** Asks the cluster itself for the fields that `expected` has. */
 export async function assertFields(
   lab: Lab,
-  what: 'instance' | 'network' | 'schedule' | 'firewall',
+  what: 'instance' | 'network' | 'schedule' | 'firewall' | 'project' | 'image',
   name: string,
   expected: object,
 ): Promise<void> {

@@ -11,6 +11,7 @@ import {
   text,
   type Values,
 } from '../../model/attributes.ts';
+import { owner } from '../ownership.ts';
 import { type Filter, filter_attributes } from './filters.ts';
 
 export type Device = Readonly<{ name: string; previous_name: string | null }>;
@@ -26,6 +27,7 @@ export type Slot = Readonly<{ name: string; uuid: string; is_named: boolean }>;
 export type Instance = Readonly<{
   id: string;
   name: string;
+  project?: string | null;
   description: string;
   image?: string | null;
   os?: string | null;
@@ -70,6 +72,7 @@ const device: Attributes = {
 export const attributes: Attributes = {
   id: text('The UUID.', { output: true }),
   name: text('The full name, in lower case. Only a stopped instance can be renamed.', { required: true }),
+  project: text(`${owner.about} A change moves the instance.`, { chosen: true }),
   description: text('Free text.', { default: '' }),
   image: text('The image that is copied to the first disk.', { chosen: true, origin: true, replaces: true }),
   os: text('The OS definition that installs it. A change does not reinstall it.', { chosen: true }),

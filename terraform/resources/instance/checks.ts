@@ -3,7 +3,7 @@
 import { namesAllowed } from '../../../src/config/access/api-token.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import { dryRun, type JobFailed } from '../../cluster/jobs.ts';
-import { type Context, inTurn, type Session } from '../../cluster/session.ts';
+import { type Context, inTurn, ownProject, type Session } from '../../cluster/session.ts';
 import { withoutNewGroups } from '../security-group.ts';
 import type { Instance } from './attributes.ts';
 import { diskChanges } from './devices.ts';
@@ -50,9 +50,8 @@ async function checkSuccessor(context: Context, wanted: Instance): Promise<void>
   const { session } = context;
   // This job fails because the name is taken, but the cluster accepts it only with the necessary rights.
   await dryRun(context, [creation(wanted)]);
-  const pattern = namesAllowed(session.caller.rights, 'instance', 'create').find((each) =>
-    each.includes('*'),
-  );
+  const allowed = ownProject(session) ? ['*'] : namesAllowed(session.caller.rights, 'instance', 'create');
+  const pattern = allowed.find((each) => each.includes('*'));
   if (!pattern) return context.warn(`the replacement of ${wanted.name} cannot be checked with this token`);
   const name = pattern.replace('*', 'replacement-check');
   const nic = wanted.nic.map((each) => ({ ...each, ip: each.network ? 'pool' : each.ip, mac: null }));
@@ -77,10 +76,12 @@ export async function checkCreate(context: Context, wanted: Instance): Promise<v
 }
 
 /** Whether an earlier opcode of the job may remove the cause, which a dry run cannot see. */
-function mayBeResolved(ops: readonly OpInput[], { op, code }: JobFailed): boolean {
+function mayBeResolved(ops: readonly OpInput[], { op, code, message }: JobFailed): boolean {
   const follows = (id: string): boolean => ops.slice(0, op).some(({ OP_ID }) => OP_ID === id);
   if (ops[op]?.OP_ID === 'OP_TAGS_SET') return follows('OP_TAGS_DEL');
   if (ops[op]?.OP_ID === 'OP_INSTANCE_STARTUP') return follows('OP_INSTANCE_SET_PARAMS');
+  if (ops[op]?.OP_ID === 'OP_INSTANCE_SET_PROJECT') return follows('OP_INSTANCE_SET_PARAMS');
+  if (follows('OP_INSTANCE_SET_PROJECT') && /\bproject\b/.test(message)) return true;
   return code === 'wrong_state' && follows('OP_INSTANCE_SHUTDOWN');
 }
 

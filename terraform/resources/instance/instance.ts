@@ -1,6 +1,6 @@
 /** `skein_instance`. */
 
-import { needRight } from '../../cluster/session.ts';
+import { hasRole, needRight } from '../../cluster/session.ts';
 import { refuseLostNicFilters } from '../lost-filter.ts';
 import { byJobs, type Resource } from '../resource.ts';
 import { attributes, type Instance, status } from './attributes.ts';
@@ -27,5 +27,7 @@ export const instance: Resource<Instance> = {
   refuseLosses: refuseLostNicFilters,
   checkCreate,
   checkUpdate,
-  checkRemove: async ({ session }, { name }) => needRight(session, 'instance', 'remove', name),
+  async checkRemove({ session }, { name, project }) {
+    if (!hasRole(session, project, 'operator')) needRight(session, 'instance', 'remove', name);
+  },
 };

@@ -10,6 +10,7 @@ import {
 import type { OpInput } from '../../../src/config/model.ts';
 import type { Values } from '../../model/attributes.ts';
 import { changedEntries, isEmpty } from '../../model/compare.ts';
+import { projectParam } from '../ownership.ts';
 import { tagChanges } from '../resource.ts';
 import { drain_tag, type Instance, isRuleTag, rule_prefix } from './attributes.ts';
 import { diskChanges, newDisk, newNic, nicChanges } from './devices.ts';
@@ -69,6 +70,7 @@ export function creation(wanted: Instance): OpInput {
     OP_ID: 'OP_INSTANCE_CREATE',
     mode: 'create',
     instance_name: wanted.name,
+    ...projectParam(wanted),
     skein_description: wanted.description || null,
     os_type: os,
     no_install: !os && !image,
@@ -103,14 +105,18 @@ export function changes(present: Instance, wanted: Instance): OpInput[] {
     ...(differs('description') && { skein_description: wanted.description }),
     ...(differs('os') && { os_name: wanted.os }),
   };
+  const move = wanted.project != null && differs('project') && op('SET_PROJECT', { project: wanted.project });
   const stops = present.running && !wanted.running;
   const present_tags = [...tagsOf(present), ...(stops && present.is_stopped_by_drain ? [drain_tag] : [])];
   return [
     stops && op('SHUTDOWN', { timeout: wanted.shutdown_timeout_s }),
+    // An instance leaves a project before its NICs change, and enters one afterwards.
+    !wanted.project && move,
     // Growth addresses a disk by its position, so it comes before any removal.
     ...growth.map((params) => op('GROW_DISK', params)),
     !isEmpty(settings) && op('SET_PARAMS', settings),
     differs('disk_template') && op('SET_PARAMS', { disk_template: wanted.disk_template }),
+    Boolean(wanted.project) && move,
     ...tagChanges('instance', present.id, present_tags, tagsOf(wanted)),
     differs('name') && op('RENAME', { new_name: wanted.name }),
     !present.running && wanted.running && op('STARTUP'),

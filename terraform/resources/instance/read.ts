@@ -18,7 +18,7 @@ import { drain_tag, isRuleTag, rule_prefix, type Slot } from './attributes.ts';
 import { readFilter } from './filters.ts';
 
 const texts = ['uuid', 'name', 'description', 'os', 'admin_state', 'disk_template', 'hypervisor'] as const;
-const place = ['pnode', 'pnode.group', 'addresses'] as const;
+const place = ['project', 'pnode', 'pnode.group', 'addresses'] as const;
 /** The node has to fetch these from the leader. */
 const live = ['status', 'guest_addresses'] as const;
 const numbers = ['be/maxmem', 'be/minmem', 'be/vcpus'] as const;
@@ -82,6 +82,7 @@ export async function readInstance(session: Session, key: Key, with_status = fal
     ...devicesOf(row),
     ...systemOf(row),
     id: row.uuid,
+    project: row.project ?? '',
     memory_mib: row['be/maxmem'],
     min_memory_mib: row['be/minmem'] === row['be/maxmem'] ? null : row['be/minmem'],
     vcpus: row['be/vcpus'],

@@ -1,0 +1,25 @@
+/** What the resources that a project can own have in common. */
+
+import { hasRole, type Session } from '../cluster/session.ts';
+import { type Attribute, text, type Values } from '../model/attributes.ts';
+
+/** It has no default, so that a configuration which leaves it out does not take an object from its project. */
+export const owner: Attribute = text(
+  'The project that owns it, or `""` for none. The default is the project of the provider\'s token.',
+  { chosen: true, replaces: true },
+);
+
+/** A cluster of an older release refuses the parameter even if it is empty. */
+export const projectParam = ({ project }: Values): Values => (project ? { project } : {});
+
+/** An image or a security group that lost its project would be visible to all other projects. */
+export function refuseLostProject(session: Session, { name, project }: Values, config: Values): void {
+  if (project && config['project'] === null && !hasRole(session, project, 'viewer'))
+    throw new Error(
+      `${name} belongs to the project ${project}, but its replacement would not; set project = "${project}", or "" for none`,
+    );
+}
+
+/** Whether a dry run may have failed only because the same apply has yet to create or change the project. */
+export const awaitsProject = ({ pending }: Session, { project }: Values, error: unknown): boolean =>
+  pending.has(`skein_project/${project}`) && error instanceof Error && /\bproject\b/.test(error.message);

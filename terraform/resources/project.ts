@@ -1,0 +1,134 @@
+/** `skein_project`. */
+
+import { canonicalDn } from '../../src/config/access/external-users.ts';
+import type { OpInput } from '../../src/config/model.ts';
+import type { Quota } from '../../src/config/projects/project-schemas.ts';
+import { JobFailed } from '../cluster/jobs.ts';
+import { queryRow } from '../cluster/query.ts';
+import type { Session } from '../cluster/session.ts';
+import { type Attributes, integer, map, mapValues, set, text, type Values } from '../model/attributes.ts';
+import { changedEntries, changedKeys } from '../model/compare.ts';
+import { byJobs, type Named, type Resource } from './resource.ts';
+
+type Project = Named & { readonly networks: readonly string[]; readonly grants?: Values };
+type Row = Named & { quota: Quota; usage: Quota; grants: readonly { member: string; role: string }[] };
+
+const limits: Readonly<Record<keyof Quota, string>> = {
+  instances: 'max_instances',
+  vcpus: 'max_vcpus',
+  memory: 'max_memory_mib',
+  disk: 'max_disk_mib',
+  addresses: 'max_addresses',
+};
+
+const settings: Attributes = {
+  description: text('Free text.', { default: '' }),
+  max_instances: integer('The quota of instances. A resource without a quota has no limit.'),
+  max_vcpus: integer('The quota of virtual CPUs.'),
+  max_memory_mib: integer('The quota of memory.'),
+  max_disk_mib: integer('The quota of disk space, including snapshots and images.'),
+  max_addresses: integer('The quota of IP addresses.'),
+  networks: set('The networks that its instances may use.', { default: [] }),
+  node_groups: set('The node groups that its instances may be placed in. An empty set allows all.', {
+    default: [],
+  }),
+  backup_targets: set('The backup targets that its members may use.', { default: [] }),
+};
+
+function store(OP_ID: string, wanted: Project): OpInput {
+  const { name, description, networks, node_groups, backup_targets } = wanted;
+  const quota = mapValues(limits, (attribute) => wanted[attribute]);
+  return { OP_ID, project_name: name, description, quota, networks, groups: node_groups, backup_targets };
+}
+
+/** Roles are revoked last, because a moment without a role would remove the tokens that depend on it. */
+function grantChanges(present: Values, { name, grants = {} }: Project): OpInput[] {
+  for (const [member, role] of Object.entries(grants)) {
+    if (!/^(user|group:[^:]+):./.test(member))
+      throw new Error(`write the member ${member} as user:NAME or group:REALM:NAME`);
+    if (role === 'none') throw new Error(`to give ${member} no role, leave it out of grants`);
+    // Revoking the old spelling of an LDAP group would also revoke the new one.
+    const old = Object.keys(present).find(
+      (each) => !(each in grants) && canonicalDn(each) === canonicalDn(member),
+    );
+    if (old?.includes('=')) throw new Error(`write the member ${member} as ${old}`);
+  }
+  return Object.entries(changedEntries(present, grants, 'none'))
+    .sort(([, one], [, other]) => Number(one === 'none') - Number(other === 'none'))
+    .map(([member, role]) => ({ OP_ID: 'OP_PROJECT_GRANT', project_name: name, member, role }));
+}
+
+const actions = byJobs<Project>({
+  create: (wanted) => [store('OP_PROJECT_ADD', wanted), ...grantChanges({}, wanted)],
+  update: (present, wanted) => [
+    ...(changedKeys(settings, present, wanted).length > 0 ? [store('OP_PROJECT_SET_PARAMS', wanted)] : []),
+    ...grantChanges(present.grants ?? {}, wanted),
+  ],
+  remove: ({ name }) => [{ OP_ID: 'OP_PROJECT_REMOVE', project_name: name }],
+});
+
+/** Leaves out the networks and realms that the same apply has yet to create. */
+function checkable({ pending, managed }: Session, wanted: Project): Project {
+  const exists = (key: string): boolean => !pending.has(key) || managed.has(key);
+  const grants = Object.entries(wanted.grants ?? {}).filter(([member]) =>
+    exists(`skein_realm/${member.split(':')[1]}`),
+  );
+  const networks = wanted.networks.filter((name) => exists(`skein_network/${name}`));
+  return { ...wanted, networks, grants: Object.fromEntries(grants) };
+}
+
+export const project: Resource<Project> = {
+  type: 'skein_project',
+  about: 'The objects, the quota and the members of a team.',
+  id_field: 'uuid',
+  attributes: {
+    id: text('The UUID.', { output: true }),
+    name: text('The name of the project.', { required: true, replaces: true }),
+    ...settings,
+    grants: map(
+      'The role of each `user:NAME` and `group:REALM:NAME`: `viewer`, `operator` or `admin`. If it is set, all other members are removed.',
+      { chosen: true },
+    ),
+  },
+  status: {
+    usage: map('The `instances`, `vcpus`, `memory`, `disk` and `addresses` that it uses. Sizes are in MiB.'),
+  },
+  async read(session, key) {
+    const fields = [
+      'uuid',
+      'name',
+      'description',
+      'quota',
+      'usage',
+      'networks',
+      'groups',
+      'backup_targets',
+      'grants',
+    ];
+    const row = await queryRow<Row>(session, 'project', fields, key);
+    if (!row) return null;
+    return {
+      ...row,
+      ...Object.fromEntries(
+        Object.entries(limits).map(([resource, attribute]) => [
+          attribute,
+          row.quota[resource as keyof Quota],
+        ]),
+      ),
+      id: String(row['uuid']),
+      node_groups: row['groups'],
+      usage: mapValues(row.usage, String),
+      grants: Object.fromEntries(row.grants.map(({ member, role }) => [member, role])),
+    };
+  },
+  ...actions,
+  checkCreate: (context, wanted) => actions.checkCreate(context, checkable(context.session, wanted)),
+  checkUpdate: (context, present, wanted) =>
+    actions.checkUpdate(context, present, checkable(context.session, wanted)),
+  create: (context, wanted) =>
+    actions.create(context, wanted).catch(async (error: unknown) => {
+      // A grant has failed. The state will not have the project, so the cluster must not keep it.
+      if (error instanceof JobFailed && error.op > 0) await actions.remove(context, wanted);
+      throw error;
+    }),
+};

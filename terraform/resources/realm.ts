@@ -1,0 +1,111 @@
+/** `skein_realm`. */
+
+import { checkRights, expandPresets } from '../../src/config/access/api-token.ts';
+import { canonicalDn } from '../../src/config/access/external-users.ts';
+import type { Realm as StoredRealm } from '../../src/config/access/realm-schemas.ts';
+import { deleteOnce, type Session } from '../cluster/session.ts';
+import { type Attributes, blocks, integer, mapValues, set, text } from '../model/attributes.ts';
+import { missingFrom } from '../model/compare.ts';
+import type { Named, Resource } from './resource.ts';
+
+type Grants = readonly Readonly<{ name: string; rights: readonly string[] }>[];
+type Realm = Named & { readonly group: Grants };
+
+const path = '/skein/v1/realms';
+const chosen = { chosen: true } as const;
+
+const settings: Attributes = {
+  issuer: text('OpenID Connect: the https URL of the provider.', { replaces: true }),
+  client_id: text('OpenID Connect: the ID of the cluster at the provider.', chosen),
+  scopes: text('OpenID Connect: the scopes to request, separated by spaces.', chosen),
+  prompt: text('OpenID Connect: what the provider must ask the user for, such as `consent`.', chosen),
+  name_claim: text('OpenID Connect: the claim with the user name.', chosen),
+  groups_claim: text('OpenID Connect: the claim with the groups.', chosen),
+  url: text('LDAP: `ldaps://HOST`, or `ldap://HOST` for StartTLS.', chosen),
+  base_dn: text('LDAP: where to search for users and groups.', chosen),
+  bind_dn: text('LDAP: the account that searches.', chosen),
+  user_filter: text('LDAP: the filter that finds the user `{name}`.', chosen),
+  group_filter: text('LDAP: the filter that finds the groups of the user `{dn}`.', chosen),
+};
+
+function bodyOf(wanted: Realm): object {
+  const { secret, ca, valid_s } = wanted;
+  return {
+    settings: mapValues(settings, (_, key) => wanted[key] ?? undefined),
+    secret: secret ?? undefined,
+    ca,
+    valid_s,
+  };
+}
+
+function validate({ url, group }: Realm): void {
+  for (const { name, rights } of group) {
+    if (rights.length === 0) throw new Error(`the group ${name} needs at least one right`);
+    checkRights(expandPresets(rights), Infinity);
+    if (url && name !== canonicalDn(name)) throw new Error(`write the group ${name} as ${canonicalDn(name)}`);
+  }
+}
+
+/** Sends the rights that `grants` has and `others` lacks. */
+async function sendSurplus(session: Session, url: string, grants: Grants, others: Grants): Promise<void> {
+  for (const { name, rights: own } of grants) {
+    const other = others.find((each) => each.name === name)?.rights ?? [];
+    const rights = missingFrom(expandPresets(other), expandPresets(own));
+    if (rights.length > 0) await session.request('POST', url, { group: name, rights });
+  }
+}
+
+export const realm: Resource<Realm> = {
+  type: 'skein_realm',
+  about: 'An OpenID provider or an LDAP directory, with the rights of its groups.',
+  id_field: 'uuid',
+  attributes: {
+    id: text('The UUID.', { output: true }),
+    name: text('The name of the realm.', { required: true, replaces: true }),
+    ...settings,
+    secret: text(
+      'The client secret or the bind password. If it is left out, the stored one stays. `""` removes it.',
+      { sensitive: true, unreadable: true },
+    ),
+    ca: text('The CA certificates to trust, in PEM format. With `""`, those of the hosts apply.', chosen),
+    valid_s: integer('How long rights last without a new confirmation by the provider.', chosen),
+    group: blocks('A group that has rights in the whole cluster.', {
+      name: text('A value of the groups claim, or the DN of an LDAP group in lower case.', {
+        required: true,
+      }),
+      rights: set('Rights such as `instance:read`, or `admin`, `operator` or `read-only`.', {
+        required: true,
+        normalize: (right) => expandPresets([right]),
+      }),
+    }),
+  },
+  async read(session, { field, value }) {
+    const rows = await session.request<Omit<StoredRealm, 'secret' | 'revision'>[]>('GET', path);
+    const row = rows.find((each) => each[field] === value);
+    if (!row) return null;
+    const group = row.grants.map(({ group: name, rights }) => ({ name, rights }));
+    return { ...row, ...row.settings, id: row.uuid, group };
+  },
+  checkCreate: async (_context, wanted) => validate(wanted),
+  checkUpdate: async (_context, _present, wanted) => validate(wanted),
+  checkRemove: async ({ warn }, { name }) =>
+    warn(`the users of the realm ${name} will lose their sessions, tokens and roles`),
+  async create(context, wanted) {
+    const { name, group } = wanted;
+    await context.session.request('POST', path, { name, ...bodyOf(wanted) });
+    await sendSurplus(context.session, `${path}/${name}/grant`, group, []).catch(async (error: unknown) => {
+      // The state will not have the realm, so the cluster must not keep it.
+      await realm.remove(context, wanted);
+      throw error;
+    });
+    return {};
+  },
+  async update({ session }, present, wanted) {
+    const url = `${path}/${present.name}`;
+    await session.request('PUT', url, bodyOf(wanted));
+    // In the other order, a moment without a right would remove the tokens that need it.
+    await sendSurplus(session, `${url}/grant`, wanted.group, present.group);
+    await sendSurplus(session, `${url}/revoke`, present.group, wanted.group);
+  },
+  remove: ({ session }, { name }) => deleteOnce(session, `${path}/${name}`),
+};
