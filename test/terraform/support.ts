@@ -39,7 +39,7 @@ export async function assertFields(
   assert.deepEqual(Object.fromEntries(fields.map((field, at) => [field, data[0]?.[at]?.[1]])), expected);
 }
 
-export function imageFile({ dir }: Workspace): string {
+export function imageFile({ dir }: Pick<Workspace, 'dir'>): string {
   const path = join(dir, 'image.raw');
   const boot_sector = Buffer.alloc(1024 * 1024);
   // The guest halts at once: cli, hlt.

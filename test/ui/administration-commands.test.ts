@@ -9,7 +9,15 @@ import type { RapiRequest } from '../../src/node/rapi/request.ts';
 import { route } from '../../src/node/rapi/resources.ts';
 import type { Action, ApiRequest } from '../../ui/actions/action.ts';
 import { addNode, revokeJoinToken } from '../../ui/nodes/join-actions.ts';
-import { addToken, addUser, changeUser, removeUser, revokeToken } from '../../ui/settings/access-actions.ts';
+import { addRealm, changeRealm, removeRealm, setGroupRights } from '../../ui/realms/actions.ts';
+import {
+  addProjectToken,
+  addToken,
+  addUser,
+  changeUser,
+  removeUser,
+  revokeToken,
+} from '../../ui/settings/access-actions.ts';
 import { addTarget, removeTarget, targetForm } from '../../ui/settings/alert-actions.ts';
 import { argumentsInShell } from './equivalence.ts';
 
@@ -30,7 +38,15 @@ const actions: readonly Action[] = [
   removeUser('bob'),
   addToken('ci', ['admin'], 30),
   addToken('ci', ['*:read'], null),
+  addProjectToken('ci', 'shop', 'operator', 30),
   revokeToken('ci'),
+  addUser('bob', secret, []),
+  changeUser('bob', { rights: [] }),
+  addRealm('corp', { settings: { issuer: 'https://id.example.org', client_id: 'skein' }, secret }),
+  changeRealm('corp', { settings: { prompt: '' }, ca: '', valid_s: 60 }),
+  setGroupRights('corp', 'web team', [], ['operator']),
+  setGroupRights('corp', 'web team', ['*:read'], []),
+  removeRealm('corp'),
   addNode('n4', 24, { group: 'rack2', master_capable: false, vm_capable: true }),
   revokeJoinToken('id'),
   addTarget({ ...targetForm(), name: 'chat', type: 'ntfy', url: secret }),

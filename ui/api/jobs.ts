@@ -11,6 +11,8 @@ type LogLine = readonly [serial: number, time: readonly [number, number], type: 
 export interface Job {
   readonly id: number;
   readonly status: string;
+  /** The UUID of the project whose member submitted it. */
+  readonly project?: string;
   /** Why a rolling reboot is paused. */
   readonly hold?: string;
   readonly reason: readonly (readonly [source: string, text: string, time_ns: number])[];

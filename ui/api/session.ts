@@ -132,3 +132,7 @@ export function mayInstance(verb: Exclude<RightVerb, 'read'>, instance?: Owned):
 /** Whether the user may create an instance beside this one, under some name. */
 export const mayCreateBeside = ({ project }: Owned): boolean =>
   may('instance', 'create') || hasRole(project, 'operator');
+
+/** Whether the user may set the firmware and the security groups of the project's instances, and restore new ones. */
+export const operates = (project: Owned['project']): boolean =>
+  may('cluster', 'modify') || hasRole(project, 'operator');

@@ -1,6 +1,6 @@
 /** The table of backups, of one instance or of all. */
 import { confirmAction } from '../actions/action-dialog.tsx';
-import { may, mayInstance } from '../api/session.ts';
+import { may, mayInstance, operates } from '../api/session.ts';
 import { Badge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { DateTime } from '../components/date-time.tsx';
@@ -10,7 +10,7 @@ import { type Column, Table } from '../components/table.tsx';
 import { ago, bytes } from '../format.ts';
 import { deleteBackupAction, verifyBackupAction } from '../instances/backup-actions.ts';
 import { href } from '../shell/router.ts';
-import { type Backup, type Backups, mayRestoreAsNew } from './data.ts';
+import type { Backup, Backups } from './data.ts';
 import { RestoreDialog } from './restore-dialog.tsx';
 
 const instance_column: Column<Backup> = {
@@ -54,7 +54,7 @@ function Buttons({ backup }: { readonly backup: Backup }) {
   const owner = { name: backup.instance, project: backup.project };
   return (
     <div class="row-actions">
-      {mayInstance('modify', owner) && (!backup.removed || mayRestoreAsNew(backup)) && (
+      {mayInstance('modify', owner) && (!backup.removed || operates(backup.project)) && (
         <Button small onClick={() => openDialog(<RestoreDialog backup={backup} />)}>
           Restore
         </Button>

@@ -2,12 +2,11 @@ import type { Retention } from '../../src/config/backups/backup-schedule.ts';
 import { get, path } from '../api/client.ts';
 import type { ClusterEvent } from '../api/events.ts';
 import { type Resource, useResource } from '../api/resource.ts';
-import { hasRights, hasRole, may, read_all } from '../api/session.ts';
+import { hasRights, read_all } from '../api/session.ts';
 import type { BackupRef } from '../instances/backup-actions.ts';
 import type { Target } from './target-actions.ts';
 
 export interface Backup extends BackupRef {
-  readonly project?: string | null;
   readonly removed: boolean;
   readonly renamed_to: string | null;
   readonly kind: string;
@@ -60,6 +59,3 @@ export const useTargets = (): Resource<readonly Target[]> => useUrl('/skein/v1/b
 export const useSchedules = (): Resource<readonly Schedule[]> => useUrl('/skein/v1/backup-schedules');
 
 export const maySeeSchedules = (): boolean => hasRights(read_all);
-
-export const mayRestoreAsNew = ({ project }: Backup): boolean =>
-  may('cluster', 'modify') || hasRole(project, 'operator');

@@ -2,11 +2,11 @@ import { useSignal } from '@preact/signals';
 import { ActionDialog } from '../actions/action-dialog.tsx';
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
-import { may } from '../api/session.ts';
+import { may, operates } from '../api/session.ts';
 import { CheckField, SelectField, TextField } from '../components/fields.tsx';
 import { type RestoreOptions, restoreBackupAction } from '../instances/backup-actions.ts';
 import { type Instance, isStopped } from '../instances/instance.ts';
-import { type Backup, mayRestoreAsNew } from './data.ts';
+import type { Backup } from './data.ts';
 
 function useOptions() {
   const [template, no_nics, default_storage, trust] = [
@@ -64,7 +64,7 @@ export function RestoreDialog({ backup }: { readonly backup: Backup }) {
   const present = useResource(`restore ${instance}`, load, { on: ['instance'] }).data?.find(
     ({ name }) => name === instance,
   );
-  const may_copy = mayRestoreAsNew(backup);
+  const may_copy = operates(backup.project);
   const place = useSignal(may_copy ? 'new' : 'same');
   const name = useSignal(removed && !other_instance ? instance : '');
   const { options, fields } = useOptions();

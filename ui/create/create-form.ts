@@ -4,7 +4,7 @@ import { hasDisks, isReplicated } from '../../src/config/disk-templates.ts';
 import { windows_hvparams } from '../../src/config/hypervisors/windows-guest.ts';
 import type { InstanceChoices } from '../../src/node/api/choice-types.ts';
 import { parseSize } from '../actions/sizes.ts';
-import { may } from '../api/session.ts';
+import { operates } from '../api/session.ts';
 import { mib } from '../format.ts';
 import { parseCount, parseWords, sshKeysOf } from '../instances/form-values.ts';
 import { userDataOf } from '../instances/settings/cloud-init.ts';
@@ -47,9 +47,9 @@ export const newForm = (kind: SourceKind, source: string, choices: InstanceChoic
   start: signal(true),
 });
 
-/** These are parameters of KVM, and hypervisor parameters need `cluster:modify`. */
-export const maySetMachine = ({ hypervisor }: InstanceChoices): boolean =>
-  hypervisor === 'kvm' && may('cluster', 'modify');
+/** These are parameters of KVM, and hypervisor parameters need `cluster:modify` or a role. */
+export const maySetMachine = ({ choices: { hypervisor }, project }: SectionProps): boolean =>
+  hypervisor === 'kvm' && operates(project);
 
 /** What the chosen guest type gets without further parameters. */
 export const defaultMachine = ({ form, choices }: SectionProps): Machine =>
@@ -88,7 +88,7 @@ export function readForm(props: SectionProps): NewInstance | null {
     windows: form.machine.guest.value === 'windows',
     machine: machineChanges(defaultMachine(props), readMachine(form.machine)),
     tags: parseWords(form.tags.value),
-    tablet: maySetMachine(choices),
+    tablet: maySetMachine(props),
     start: form.start.value,
   };
 }

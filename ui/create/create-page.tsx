@@ -1,7 +1,7 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import type { InstanceChoices } from '../../src/node/api/choice-types.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
-import { manages, may, mayInstance } from '../api/session.ts';
+import { manages, may, mayInstance, operates } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { Command } from '../components/command.tsx';
 import { openDialog } from '../components/dialog.tsx';
@@ -11,7 +11,7 @@ import { Card, Page } from '../components/page.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
 import { useChoices } from '../instances/choices.ts';
 import { DnsField, KeysField, SecretFields } from '../instances/settings/cloud-init-fields.tsx';
-import { FilterFields, mayFilter } from '../instances/settings/filter-fields.tsx';
+import { FilterFields } from '../instances/settings/filter-fields.tsx';
 import { MachineFields } from '../instances/settings/machine-fields.tsx';
 import { NameField } from '../instances/settings/name-field.tsx';
 import { type ProjectChoice, useProjectChoice } from '../projects/fields.tsx';
@@ -54,6 +54,8 @@ function initialForm(choices: InstanceChoices): Form {
 function Source({ form, choices, project }: SectionProps) {
   const sources = sourcesOf(choices);
   const kind = form.kind.value;
+  // A role does not allow OS definitions, because their scripts run on the host.
+  const offered = Object.entries(kinds).filter(([id]) => id !== 'os' || may('instance', 'create'));
   const choose = (chosen: SourceKind) => {
     form.kind.value = chosen;
     form.source.value = sources[chosen][0] ?? '';
@@ -61,7 +63,7 @@ function Source({ form, choices, project }: SectionProps) {
   return (
     <Card title="Operating system">
       <fieldset class="segments" aria-label="Install from">
-        {Object.entries(kinds).map(([id, label]) => (
+        {offered.map(([id, label]) => (
           <button key={id} type="button" aria-pressed={id === kind} onClick={() => choose(id as SourceKind)}>
             {label}
           </button>
@@ -164,13 +166,13 @@ function CreateForm({ choices, project, field }: ProjectChoice & { readonly choi
           <Identity {...props} field={field} />
           <Source {...props} />
           <Resources {...props} />
-          {mayFilter(project) && form.network.value !== no_network && (
+          {operates(project) && form.network.value !== no_network && (
             <Card title="Firewall">
               <FilterFields form={form.filter} project={project} />
             </Card>
           )}
           {form.kind.value === 'image' && <CloudInit {...props} />}
-          {maySetMachine(choices) && <MachineCard {...props} />}
+          {maySetMachine(props) && <MachineCard {...props} />}
         </FormErrorsContext.Provider>
       </div>
       <Card title="Summary">

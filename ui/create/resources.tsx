@@ -97,10 +97,19 @@ export function Resources(props: SectionProps) {
   return (
     <Card title="Resources">
       <div class="field-row">
-        <CountField label="vCPUs" value={form.vcpus} param={/cpu-count|vcpus/} />
-        <SizeField label="Memory" value={form.memory} param={/memory-size|maxmem/} />
+        <CountField label="vCPUs" value={form.vcpus} param={/cpu-count|vcpus|quota.*vCPUs|vCPU.*quota/} />
+        <SizeField
+          label="Memory"
+          value={form.memory}
+          param={/memory-size|maxmem|quota.*memory|memory quota/}
+        />
         {(!form.template.value || hasDisks(form.template.value)) && (
-          <SizeField label="Disk" value={form.disk} param={/disk-size|^disk 0/} error={diskProblem(props)} />
+          <SizeField
+            label="Disk"
+            value={form.disk}
+            param={/disk-size|^disk 0|quota.*disk|disk quota/}
+            error={diskProblem(props)}
+          />
         )}
       </div>
       <Placement {...props} />

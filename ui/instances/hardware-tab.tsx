@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { os_iso_params, usesCloudInit } from '../../src/config/instances/os-parameters.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
-import { may, mayInstance } from '../api/session.ts';
+import { may, mayInstance, operates } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { openDialog } from '../components/dialog.tsx';
 import { Card, type Fact, Facts, Grid } from '../components/page.tsx';
@@ -77,7 +77,7 @@ function Machine({ instance, editable }: Props) {
       ) : (
         opener('Insert ISO', <InsertIsoDialog instance={instance} />)
       )}
-      {may('cluster', 'modify') &&
+      {operates(instance.project) &&
         instance.hypervisor === 'kvm' &&
         opener('Edit', <MachineDialog instance={instance} />, 'Edit the machine')}
       {may('cluster', 'modify') && opener('Set parameter', <HypervisorParameterDialog instance={instance} />)}

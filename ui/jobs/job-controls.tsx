@@ -3,11 +3,12 @@ import { useSignal } from '@preact/signals';
 import { user_source } from '../../src/config/jobs/reason-trail.ts';
 import { path, send } from '../api/client.ts';
 import { isFinished, type Job } from '../api/jobs.ts';
-import { may, session } from '../api/session.ts';
+import { hasRole, may, session } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { Command } from '../components/command.tsx';
 import { closeDialog, Dialog, openDialog } from '../components/dialog.tsx';
 import { Notice } from '../components/states.tsx';
+import { useProjects } from '../projects/data.ts';
 
 interface Request {
   readonly title: string;
@@ -72,12 +73,13 @@ const pauseRequest = ({ id }: Job, pause: boolean): Request => ({
 });
 
 export function JobControls({ job }: { readonly job: Job }) {
+  const project = useProjects().data?.find(({ uuid }) => uuid === job.project);
   if (isFinished(job.status)) return null;
   const ask = (request: Request) => openDialog(<RequestDialog request={request} />);
   const is_own = job.reason.some(
     ([source, text]) => source === user_source && text.startsWith(`${session.value?.name} `),
   );
-  const can_cancel = is_own || may('job', 'cancel');
+  const can_cancel = is_own || may('job', 'cancel') || hasRole(project?.name, 'operator');
   const can_pause = job.ops[0]?.input.OP_ID === 'OP_MAINTENANCE_RUN' && may('cluster', 'modify');
   return (
     <>

@@ -11,12 +11,14 @@ export interface Grant {
 }
 
 export interface Project extends ProjectSettings {
+  readonly uuid: string;
   readonly usage: Usage;
   readonly grants: readonly Grant[];
 }
 
 const fields = [
   'name',
+  'uuid',
   'description',
   'quota',
   'usage',

@@ -28,7 +28,10 @@ export function externalName({ realm, login, id }: ExternalUser): string {
 }
 
 /** A directory ignores the case of a DN, and the spaces after its commas. */
+export function canonicalDn(dn: string): string {
+  return dn.replace(/[A-Z]/g, (letter) => letter.toLowerCase()).replace(/(?<!\\), +/g, ',');
+}
+
 export function canonicalGroup({ settings }: Realm, group: string): string {
-  if (settings.type !== 'ldap') return group;
-  return group.replace(/[A-Z]/g, (letter) => letter.toLowerCase()).replace(/(?<!\\), +/g, ',');
+  return settings.type === 'ldap' ? canonicalDn(group) : group;
 }

@@ -1,7 +1,7 @@
 /** The fields for the filter of a network interface. The members of a project can choose only its security groups. */
 import { signal } from '@preact/signals';
 import { default_max_connections, type FilterParams } from '../../../src/config/firewall/nic-filter.ts';
-import { hasRole, may } from '../../api/session.ts';
+import { may } from '../../api/session.ts';
 import { SelectField, TextField } from '../../components/fields.tsx';
 import { GroupsField } from '../../firewall/groups-field.tsx';
 import { parseWords } from '../form-values.ts';
@@ -28,9 +28,6 @@ export const readFilter = (form: FilterForm): FilterSettings => ({
   extra_sources: parseWords(form.extra_sources.value).join('+'),
   max_connections: form.max_connections.value.trim(),
 });
-
-export const mayFilter = (project: string | null): boolean =>
-  may('cluster', 'modify') || hasRole(project, 'operator');
 
 export function FilterFields({
   form,

@@ -2,13 +2,13 @@
 import { type Signal, useSignal } from '@preact/signals';
 import { useLayoutEffect, useMemo } from 'preact/hooks';
 import { ActionDialog } from '../../actions/action-dialog.tsx';
-import { may } from '../../api/session.ts';
+import { may, operates } from '../../api/session.ts';
 import { SelectField, TextField } from '../../components/fields.tsx';
 import { networkOptions, useChoices } from '../choices.ts';
 import { parseWords } from '../form-values.ts';
 import { addNicAction, editNicAction } from '../hardware-actions.ts';
 import type { Instance } from '../instance.ts';
-import { FilterFields, mayFilter, newFilterForm, readFilter } from './filter-fields.tsx';
+import { FilterFields, newFilterForm, readFilter } from './filter-fields.tsx';
 import { blank_nic, type NicSettings, nicChanges } from './nic-settings.ts';
 
 export function AddressField({
@@ -104,7 +104,7 @@ export function NicDialog({ instance, index }: { readonly instance: Instance; re
           param={/(?<!extra_sources.*)\bmac\b/i}
         />
       )}
-      {mayFilter(project) && <FilterFields form={filter} project={project} />}
+      {operates(project) && <FilterFields form={filter} project={project} />}
     </ActionDialog>
   );
 }

@@ -1,0 +1,40 @@
+/** The forms for projects do what the commands that they show do. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { startFakeAgent } from '../../cli/testing/fake-agent.ts';
+import { addSecurityGroup } from '../../ui/firewall/actions.ts';
+import { addImage } from '../../ui/images/actions.ts';
+import * as projects from '../../ui/projects/actions.ts';
+import { assertEquivalent } from './equivalence.ts';
+
+const agent = await startFakeAgent();
+after(() => agent.close());
+
+const shop = {
+  name: 'shop',
+  description: "Bob's shop",
+  quota: { vcpus: 32, memory: 1536, disk: 0, addresses: 0 },
+  networks: ['dmz', 'lan'],
+  groups: ['rack1'],
+  backup_targets: ['vault'],
+};
+
+for (const action of [
+  projects.addProject(shop),
+  projects.editProject(shop, projects.blank_project),
+  projects.removeProject('shop'),
+  projects.grantRole('shop', 'group:staff:cn=web shop,dc=test', 'admin'),
+  projects.revokeRole('shop', 'user:bob'),
+  projects.assignInstance('web1', 'shop'),
+  projects.assignInstance('web1', ''),
+  addSecurityGroup({ name: 'web', description: '', allow: [], drop: [] }, 'shop'),
+  addImage('base', 'https://images.example.org/base.qcow2', '', 'shop'),
+])
+  test(`skein ${action.commands[0]!.join(' ')}`, () => assertEquivalent(agent, action));
+
+test('an edit sends only the limits that have changed', () => {
+  assert.deepEqual(projects.editProject(shop, shop).jobs, []);
+  assert.deepEqual(projects.editProject(shop, { ...shop, quota: { vcpus: 8, disk: 0, addresses: 0 } }).jobs, [
+    [{ OP_ID: 'OP_PROJECT_SET_PARAMS', project_name: 'shop', quota: { vcpus: 8, memory: null } }],
+  ]);
+});
