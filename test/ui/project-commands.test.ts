@@ -9,6 +9,7 @@ import { assertEquivalent } from './equivalence.ts';
 
 const agent = await startFakeAgent();
 after(() => agent.close());
+agent.handle('status', () => ({ name: 'n1' }));
 
 const shop = {
   name: 'shop',

@@ -1,4 +1,6 @@
 /** The table of backups, of one instance or of all. */
+
+import type { Action } from '../actions/action.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { may, mayInstance, operates } from '../api/session.ts';
 import { Badge } from '../components/badge.tsx';
@@ -10,7 +12,7 @@ import { type Column, Table } from '../components/table.tsx';
 import { ago, bytes } from '../format.ts';
 import { deleteBackupAction, verifyBackupAction } from '../instances/backup-actions.ts';
 import { href } from '../shell/router.ts';
-import type { Backup, Backups } from './data.ts';
+import { type Backup, type Backups, byRole } from './data.ts';
 import { RestoreDialog } from './restore-dialog.tsx';
 
 const instance_column: Column<Backup> = {
@@ -52,6 +54,8 @@ function Condition({ backup: { problem, verified } }: { readonly backup: Backup 
 
 function Buttons({ backup }: { readonly backup: Backup }) {
   const owner = { name: backup.instance, project: backup.project };
+  const confirm = (verb: 'export' | 'remove', action: Action) =>
+    confirmAction(may('instance', verb, owner.name) ? action : byRole(action, backup));
   return (
     <div class="row-actions">
       {mayInstance('modify', owner) && (!backup.removed || operates(backup.project)) && (
@@ -60,12 +64,12 @@ function Buttons({ backup }: { readonly backup: Backup }) {
         </Button>
       )}
       {mayInstance('export', owner) && (
-        <Button small onClick={() => confirmAction(verifyBackupAction(backup))}>
+        <Button small onClick={() => confirm('export', verifyBackupAction(backup))}>
           Verify
         </Button>
       )}
       {mayInstance('remove', owner) && (
-        <Button small onClick={() => confirmAction(deleteBackupAction(backup))}>
+        <Button small onClick={() => confirm('remove', deleteBackupAction(backup))}>
           Delete
         </Button>
       )}

@@ -1,4 +1,5 @@
 import type { Retention } from '../../src/config/backups/backup-schedule.ts';
+import type { Action } from '../actions/action.ts';
 import { get, path } from '../api/client.ts';
 import type { ClusterEvent } from '../api/events.ts';
 import { type Resource, useResource } from '../api/resource.ts';
@@ -7,6 +8,7 @@ import type { BackupRef } from '../instances/backup-actions.ts';
 import type { Target } from './target-actions.ts';
 
 export interface Backup extends BackupRef {
+  readonly project?: string | null;
   readonly removed: boolean;
   readonly renamed_to: string | null;
   readonly kind: string;
@@ -59,3 +61,10 @@ export const useTargets = (): Resource<readonly Target[]> => useUrl('/skein/v1/b
 export const useSchedules = (): Resource<readonly Schedule[]> => useUrl('/skein/v1/backup-schedules');
 
 export const maySeeSchedules = (): boolean => hasRights(read_all);
+
+/** A member must name the project of a backup whose instance no longer exists. */
+export function byRole(action: Action, { removed, project }: Backup): Action {
+  return removed
+    ? { ...action, jobs: action.jobs.map((ops) => ops.map((op) => ({ ...op, project }))) }
+    : action;
+}

@@ -6,7 +6,7 @@ import { may, operates } from '../api/session.ts';
 import { CheckField, SelectField, TextField } from '../components/fields.tsx';
 import { type RestoreOptions, restoreBackupAction } from '../instances/backup-actions.ts';
 import { type Instance, isStopped } from '../instances/instance.ts';
-import type { Backup } from './data.ts';
+import { type Backup, byRole } from './data.ts';
 
 function useOptions() {
   const [template, no_nics, default_storage, trust] = [
@@ -74,10 +74,11 @@ export function RestoreDialog({ backup }: { readonly backup: Backup }) {
     ...(present ? [['same', `The disks of ${instance}`] as const] : []),
   ];
   const blocked = new_name === null && !(present && isStopped(present));
+  const action = restoreBackupAction(backup, new_name, new_name === null ? {} : options);
   const taken = new_name === present?.name;
   return (
     <ActionDialog
-      action={restoreBackupAction(backup, new_name, new_name === null ? {} : options)}
+      action={may('cluster', 'modify') ? action : byRole(action, backup)}
       incomplete={new_name === '' || blocked || taken}
     >
       <SelectField

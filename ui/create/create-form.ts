@@ -65,7 +65,7 @@ export function diskProblem({ form, choices }: SectionProps): string | null {
 
 /** Returns null while a value is missing or invalid. */
 export function readForm(props: SectionProps): NewInstance | null {
-  const { form, choices, project } = props;
+  const { form, project } = props;
   const { cloud_init } = form;
   const [name, kind, source] = [readName(form.name), form.kind.value, form.source.value];
   const [template, node] = [form.template.value, form.node.value];

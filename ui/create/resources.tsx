@@ -97,17 +97,13 @@ export function Resources(props: SectionProps) {
   return (
     <Card title="Resources">
       <div class="field-row">
-        <CountField label="vCPUs" value={form.vcpus} param={/cpu-count|vcpus|quota.*vCPUs|vCPU.*quota/} />
-        <SizeField
-          label="Memory"
-          value={form.memory}
-          param={/memory-size|maxmem|quota.*memory|memory quota/}
-        />
+        <CountField label="vCPUs" value={form.vcpus} param={/cpu-count|vcpus|quota.*vCPUs/} />
+        <SizeField label="Memory" value={form.memory} param={/memory-size|maxmem|quota.*memory/} />
         {(!form.template.value || hasDisks(form.template.value)) && (
           <SizeField
             label="Disk"
             value={form.disk}
-            param={/disk-size|^disk 0|quota.*disk|disk quota/}
+            param={/disk-size|^disk 0|quota.*disk/}
             error={diskProblem(props)}
           />
         )}

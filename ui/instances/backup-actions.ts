@@ -8,8 +8,6 @@ export interface BackupRef {
   readonly target: string;
   readonly id: string;
   readonly time: number;
-  readonly removed?: boolean;
-  readonly project?: string | null;
   /** It belongs to another instance that had this name. */
   readonly other_instance?: boolean | undefined;
   /** It is filed under a name that the instance had before. */

@@ -26,7 +26,9 @@ export function changeUser(name: string, changes: UserChanges): Action {
     verb: 'Save',
     jobs: [],
     commands: [
-      ...(changes.rights ? [['user', 'modify', name, ...changes.rights]] : []),
+      ...(changes.rights
+        ? [['user', 'modify', name, ...(changes.rights.length > 0 ? changes.rights : ['none'])]]
+        : []),
       ...(changes.password ? [['user', 'passwd', name]] : []),
       ...(changes.totp === false ? [['user', 'totp', '--disable', name]] : []),
     ],
@@ -65,7 +67,11 @@ export function addProjectToken(name: string, project: string, role: string, day
     ...plain,
     commands: plain.commands.map((words) => words.toSpliced(2, 0, '--project', project, '--role', role)),
     requests: [
-      { method: 'POST', url: tokens_url, body: { name, project, role, expires_s: days && days * 86_400 } },
+      {
+        method: 'POST',
+        url: tokens_url,
+        body: { name, rights: [], project, role, expires_s: days && days * 86_400 },
+      },
     ],
   };
 }
