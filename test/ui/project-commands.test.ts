@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { startFakeAgent } from '../../cli/testing/fake-agent.ts';
+import type { Op } from '../../ui/actions/action.ts';
 import { addSecurityGroup } from '../../ui/firewall/actions.ts';
 import { addImage } from '../../ui/images/actions.ts';
 import * as projects from '../../ui/projects/actions.ts';
@@ -20,6 +21,9 @@ const shop = {
   backup_targets: ['vault'],
 };
 
+/** The CLI lets its own node download an image. */
+const withoutNode = ({ node_name: _, ...op }: Op): object => op;
+
 for (const action of [
   projects.addProject(shop),
   projects.editProject(shop, projects.blank_project),
@@ -31,7 +35,7 @@ for (const action of [
   addSecurityGroup({ name: 'web', description: '', allow: [], drop: [] }, 'shop'),
   addImage('base', 'https://images.example.org/base.qcow2', '', 'shop'),
 ])
-  test(`skein ${action.commands[0]!.join(' ')}`, () => assertEquivalent(agent, action));
+  test(`skein ${action.commands[0]!.join(' ')}`, () => assertEquivalent(agent, action, withoutNode));
 
 test('an edit sends only the limits that have changed', () => {
   assert.deepEqual(projects.editProject(shop, shop).jobs, []);

@@ -53,8 +53,9 @@ function Placement({ form, choices, project }: SectionProps) {
   const secondaries = nodes
     .filter((node) => node !== primary && node.group === primary?.group)
     .sort((a, b) => (b.mfree ?? 0) - (a.mfree ?? 0));
+  // Until a storage is chosen, an empty list would make a project's form settle on no network.
   const networks = choices.networks.filter(({ groups }) =>
-    groups.some((group) => template?.groups.includes(group)),
+    groups.some((group) => !template || template.groups.includes(group)),
   );
   return (
     <>
