@@ -26,6 +26,8 @@ export function opAdvice(op: JobOp, job: number): string {
   const { message, code } = opFailure(op);
   if (/ by policy: | violates policy: |instance policy/.test(message))
     return 'skein group info to see the instance policy, or --ignore-ipolicy';
+  const [, project] = /^project (\S+) would exceed its quota/.exec(message) ?? [];
+  if (project !== undefined) return `skein project info ${project}`;
   // The message already names a command to run.
   if (/\bskein [a-z]+ [a-z]|`instance [a-z]/.test(message)) return '';
   switch (code) {
