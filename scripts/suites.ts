@@ -53,7 +53,11 @@ export const suites: Readonly<Record<string, Suite>> = {
     timeout_ms: 600_000,
   },
   package: { files: ['test/package/*.test.ts'], concurrency: 1, timeout_ms: 600_000 },
-  hosts: { files: ['test/{hosts,terraform}/*.test.ts'], concurrency: 1, timeout_ms: 2_400_000 },
+  hosts: {
+    files: ['test/{hosts,hosts/projects,terraform}/*.test.ts'],
+    concurrency: 1,
+    timeout_ms: 2_400_000,
+  },
   walk: { files: ['test/walk/*.test.ts'], concurrency: 1, timeout_ms: 2_400_000 },
 };
 

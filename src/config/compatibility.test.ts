@@ -126,7 +126,7 @@ const obstacles: readonly Row[] = [
   [2, 'api_tokens', {}, 'API tokens;'],
   [3, 'backup_schedules', {}, 'backup schedules;'],
   [3, 'backup_targets', {}, 'backup targets;'],
-  [3, 'users', {}, 'users;'],
+  [3, 'users', { rights: ['*:read'] }, 'users;'],
   [3, 'images', {}, 'images;'],
   [2, 'disks', { detached: {} }, 'detached disks; remove'],
   [2, 'instances', { forthcoming: true }, 'forthcoming instances; remove'],
