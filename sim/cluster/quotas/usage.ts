@@ -7,15 +7,15 @@ export type Amounts = Record<(typeof resources)[number], number>;
 export function countUsage(state: StateView, project: string): Amounts {
   const used = { instances: 0, vcpus: 0, memory: 0, disk: 0, addresses: 0 };
   const isOwn = (instance: string): boolean => state.get('instances', instance)?.project === project;
-  for (const { uuid, beparams, nics, retired } of state.list('instances')) {
+  for (const { uuid, beparams, nics, retired, running_size } of state.list('instances')) {
     if (!isOwn(uuid)) continue;
     const { vcpus, maxmem } = { vcpus: 1, maxmem: 128, ...state.list('cluster')[0]!.beparams, ...beparams };
     const addresses = [...nics, ...(retired?.nics ?? [])].flatMap(({ network, ip, more_ips = [] }) =>
       ip === null ? [] : [ip, ...more_ips].map((address) => `${address} in ${network}`),
     );
     used.instances += 1;
-    used.vcpus += Number(vcpus);
-    used.memory += Number(maxmem);
+    used.vcpus += Math.max(Number(vcpus), running_size?.vcpus ?? 0);
+    used.memory += Math.max(Number(maxmem), running_size?.maxmem ?? 0);
     used.addresses += new Set(addresses).size;
   }
   for (const { instance, detached, size } of state.list('disks'))

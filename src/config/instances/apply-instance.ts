@@ -24,6 +24,7 @@ import type { Instance, Migration, Nic, Node, Owner, OwnerChange } from '../mode
 import { refuseUnreached, withGivenAddresses } from '../networks/apply-network.ts';
 import { dropLostForwards } from '../networks/forwards.ts';
 import { fillBeParams, withoutMemoryAlias } from '../params.ts';
+import { withRunningSize } from '../projects/running-size.ts';
 import { needSnapshotsOn, removeSnapshotsOf } from '../snapshots/apply-snapshot.ts';
 import { command } from '../store/declare-command.ts';
 import { born, type Draft, touched } from '../store/draft.ts';
@@ -142,7 +143,11 @@ export const instance_commands = {
       if (after.admin_state === 'offline' && before.admin_state === 'up') {
         refuse('invalid', `instance ${before.name} must be stopped before it is marked offline`);
       }
-      draft.put('instances', before.uuid, touched({ ...after, beparams }, command.time));
+      draft.put(
+        'instances',
+        before.uuid,
+        touched(withRunningSize(draft.cluster(), before, { ...after, beparams }), command.time),
+      );
     },
   }),
   /** Sets the instance's NICs. Addresses are as in `instance-add`. Result: the NICs. */

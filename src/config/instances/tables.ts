@@ -40,6 +40,8 @@ export interface Instance extends Infer<typeof schemas.newInstance>, Stamps {
     readonly disks: readonly { readonly uuid: string; readonly keep: boolean }[];
     readonly nics: readonly Nic[];
   };
+  /** Only in a project: what its guest may still have, although it was lowered (projects/running-size.ts). */
+  readonly running_size?: { readonly vcpus: number; readonly maxmem: number };
   readonly owner: Owner;
   /**
    * The owner's keeper stops the guest when its lease expires. Only then may missing heartbeats alone cause a failover.

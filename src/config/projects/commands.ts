@@ -12,6 +12,7 @@ import { instance_project } from './instance-project.ts';
 import { needProject, parseMember } from './lookup.ts';
 import * as schemas from './project-schemas.ts';
 import { holdQuota } from './quota.ts';
+import { running_size_release } from './running-size.ts';
 import type { Project } from './tables.ts';
 
 const { description, quota, networks, groups, backup_targets } = schemas.project.shape;
@@ -75,6 +76,7 @@ export const commands = {
       enforceRoles(draft);
     },
   }),
+  'running-size-release': running_size_release,
   'instance-project': instance_project,
   /** Reserves what `commands` will need of a quota, until the op commits them or ends. It is refused if they would be. */
   'quota-hold': command({

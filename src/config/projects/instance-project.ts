@@ -16,7 +16,7 @@ export const instance_project = command({
   level: 4,
   fields: { uuid: is.id, project: z.nullable(is.name) },
   apply(draft, { uuid, project, time }): void {
-    const { project: former = null, ...instance } = draft.instance(uuid);
+    const { project: former = null, running_size, ...instance } = draft.instance(uuid);
     if (project === former) return;
     if (instance.retired !== undefined)
       refuse(
@@ -26,7 +26,12 @@ export const instance_project = command({
     draft.put(
       'instances',
       uuid,
-      touched(project === null ? instance : joined(draft, instance, project), time),
+      touched(
+        project === null
+          ? instance
+          : joined(draft, { ...instance, ...(running_size && { running_size }) }, project),
+        time,
+      ),
     );
   },
 });

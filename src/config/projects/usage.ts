@@ -3,9 +3,9 @@
 import { cluster_key } from '../keys.ts';
 import type { Cluster, Disk, Image, Instance, Snapshot } from '../model.ts';
 import { addressesOf, heldNics } from '../networks/pool.ts';
-import { fillBeParams } from '../params.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import type { Usage } from './project-schemas.ts';
+import { countedSize } from './running-size.ts';
 
 export type UsageView = Pick<TableReader, 'get' | 'find' | 'list'>;
 
@@ -30,7 +30,7 @@ const snapshotMib = ({ status, temporary, volumes }: Snapshot): number =>
   status === 'removing' || temporary ? 0 : sum(volumes.map(({ size }) => size));
 
 export function instanceUsage(state: Pick<UsageView, 'get' | 'find'>, instance: Instance): Usage {
-  const { vcpus, maxmem } = fillBeParams(state.get('cluster', cluster_key) as Cluster, instance);
+  const { vcpus, maxmem } = countedSize(state.get('cluster', cluster_key) as Cluster, instance);
   const disks = [...instance.disks, ...(instance.retired?.disks.map(({ uuid }) => uuid) ?? [])];
   const snapshots = state.find('snapshots', `instance ${instance.uuid}`);
   const addresses = heldNics(instance).flatMap((nic) => addressesOf(nic).map((ip) => `${nic.network} ${ip}`));

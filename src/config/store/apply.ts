@@ -21,27 +21,32 @@ import { refuse } from './refused.ts';
  * when its turn comes. Returns the command's value.
  */
 export function applyCommand(draft: Draft, command: Command, depth = 0): unknown {
+  checkCommandLevel(draft, command);
   if (draft.count('projects') > 0 && hasSeparateParts(command))
     return applyWith(applyCommand, draft, command, depth);
   const before = draft.copy();
-  const value = applyPart(draft, command, depth);
+  const value = applyWith(applyPart, draft, command, depth);
   enforceProjects({ before, after: draft }, command);
   return value;
 }
 
 /** A part of a larger change, which is judged as a whole. */
 function applyPart(draft: Draft, command: Command, depth: number): unknown {
+  checkCommandLevel(draft, command);
   return applyWith(applyPart, draft, command, depth);
 }
 
-function applyWith(applyInner: typeof applyPart, draft: Draft, command: Command, depth: number): unknown {
-  const { level, without_cluster, apply } = declarations[command.type];
+function checkCommandLevel(draft: Draft, command: Command): void {
+  const { level, without_cluster } = declarations[command.type];
   if (!without_cluster) requireLevel(command.type, level, draft.cluster().feature_level);
+}
+
+function applyWith(applyInner: typeof applyPart, draft: Draft, command: Command, depth: number): unknown {
   const applyAll = (commands: readonly object[], to: Draft = draft): readonly unknown[] =>
     commands.map((inner) => {
       if (depth + 1 >= limits.command_depth)
         refuse('invalid', `commands are nested deeper than ${limits.command_depth} levels`);
       return applyInner(to, checkCommand(inner), depth + 1);
     });
-  return apply(draft, command, { applyAll, downgrade }) ?? null;
+  return declarations[command.type].apply(draft, command, { applyAll, downgrade }) ?? null;
 }

@@ -199,6 +199,7 @@ export const unavailableText = ({ offline, health }: Node): string =>
 export interface InstanceFacts {
   readonly uuid: string;
   readonly name: string;
+  readonly running_size?: Instance['running_size'];
   readonly hypervisor: string;
   readonly disk_template: string;
   readonly admin_state: Instance['admin_state'];
@@ -250,6 +251,7 @@ export function factsOfAny(state: StateView, ref: string): InstanceFacts {
     );
   const snapshots = snapshotsOf(state, instance.uuid).map(({ uuid }) => uuid);
   return {
+    ...(instance.running_size && { running_size: instance.running_size }),
     uuid: instance.uuid,
     name: instance.name,
     hypervisor: instance.hypervisor,

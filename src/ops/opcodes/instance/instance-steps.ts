@@ -106,6 +106,8 @@ export async function stopGuest(
     tolerate_lost: true,
     ...(restart_epoch === null ? {} : { undo: restart }),
   });
+  if (result !== null && facts.running_size)
+    await ctx.commit('stopped-size', [{ type: 'running-size-release', time: ctx.wall(), uuid: facts.uuid }]);
   if (result !== null) await releaseRetired(ctx, facts, 'stopped-');
   return result !== null;
 }

@@ -159,6 +159,29 @@ test('a NIC gets the first network, an address and a source check, which only an
   assert.match(await run(add('d', { nics: [{ link: 'br0' }] })), /cannot set mode, link or vlan/);
 });
 
+test('a running guest counts with its larger size until it is stopped or restarted', async () => {
+  const { run, must, usage } = start({ vcpus: 5 });
+  const resize = (vcpus: number) => modify('a', { beparams: { vcpus, memory: 128 * vcpus } });
+  const startup = op('INSTANCE_STARTUP', 'a');
+  const reboot = (reboot_type: string) => op('INSTANCE_REBOOT', 'a', { reboot_type });
+  for (const end of [op('INSTANCE_SHUTDOWN', 'a'), reboot('hard')]) {
+    for (const input of [
+      resize(4),
+      startup,
+      resize(2),
+      resize(1),
+      startup,
+      reboot('soft'),
+      op('INSTANCE_MIGRATE', 'a'),
+    ])
+      await must(input);
+    assert.deepEqual([usage().vcpus, usage().memory], [5, 640]);
+    assert.match(await run(add('c')), /quota of vCPUs/);
+    await must(end);
+    assert.deepEqual([usage().vcpus, usage().memory], [2, 256]);
+  }
+});
+
 test('node groups bound placement and moves, but not a failover', async () => {
   const { run, must, instance } = start({});
   await must({ OP_ID: 'OP_GROUP_ADD', group_name: 'rack' });
