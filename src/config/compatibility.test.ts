@@ -46,7 +46,8 @@ const command_levels = {
     user-remove user-set`,
   4: `acme-disable acme-enable acme-order-begin acme-order-failed acme-order-succeeded acme-renew
     alert-target-set backup-target-set external-check external-login
-    realm-add realm-grant realm-remove realm-revoke realm-set`,
+    realm-add realm-grant realm-remove realm-revoke realm-set
+    instance-project project-add project-grant project-remove project-set quota-hold running-size-release`,
 };
 
 test('each command keeps its feature level', () => {
@@ -92,6 +93,7 @@ const plain: Partial<Record<TableName, object>> = {
   disks: { ...disks[0], mirror },
   networks: { network6: null },
   api_tokens: { rights: [] },
+  users: { rights: ['*:read'] },
   snapshots: { copies: {} },
 };
 
