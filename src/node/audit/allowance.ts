@@ -18,29 +18,34 @@ export function accountOf({ user, project, time }: Pick<AuditRecord, 'user' | 'p
   return `${Math.floor(time / day_s)} ${payer}`;
 }
 
+function raise(totals: Map<string, number>, account: string, bytes: number): void {
+  totals.set(account, Math.max(bytes, totals.get(account) ?? 0));
+  if (totals.size > max_accounts) totals.delete(totals.keys().next().value!);
+}
+
 export class Allowances {
-  readonly #bytes = new Map<string, number>();
+  readonly #stored = new Map<string, number>();
+  /** The highest total of any node. It may include records that this node has yet to count. */
+  readonly #highest = new Map<string, number>();
 
   /** Counts records that this node has stored for the first time, and returns the totals of their accounts. */
   count(records: readonly AuditRecord[]): Spent {
     const totals = new Map<string, number>();
     for (const record of records.filter(({ kind }) => kind !== 'refusal')) {
       const account = accountOf(record);
-      const before = totals.get(account) ?? this.#bytes.get(account) ?? 0;
-      totals.set(account, before + Buffer.byteLength(JSON.stringify(record)));
+      const bytes = (this.#stored.get(account) ?? 0) + Buffer.byteLength(JSON.stringify(record));
+      raise(this.#stored, account, bytes);
+      totals.set(account, bytes);
     }
     this.learn([...totals]);
     return [...totals];
   }
 
   learn(spent: Spent): void {
-    for (const [account, bytes] of spent) {
-      this.#bytes.set(account, Math.max(bytes, this.#bytes.get(account) ?? 0));
-      if (this.#bytes.size > max_accounts) this.#bytes.delete(this.#bytes.keys().next().value!);
-    }
+    for (const [account, bytes] of spent) raise(this.#highest, account, bytes);
   }
 
   isUsedUp(account: string, { bytes }: Retention): boolean {
-    return (this.#bytes.get(account) ?? 0) > bytes * daily_share;
+    return (this.#highest.get(account) ?? 0) > bytes * daily_share;
   }
 }
