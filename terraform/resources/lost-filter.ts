@@ -22,10 +22,12 @@ export function refuseLostNicFilters(present: Named, config: Values, is_replaced
   const describes = ({ name, previous_name }: Values, nic: Values): boolean =>
     [name, previous_name].includes(nic['name']);
   const added = blocks.filter((block) => !nics.some((nic) => describes(block, nic)));
+  // Every new NIC of a project gets a source check.
+  const implied = (config['project'] ?? present['project']) ? { source_check: true } : {};
   for (const nic of nics) {
     const own = blocks.find((block) => describes(block, nic));
     if (own && !is_replaced) continue;
     for (const block of own ? [own] : added)
-      refuseLostFilter(`NIC ${nic['name']} of ${present.name}`, nic, block);
+      refuseLostFilter(`NIC ${nic['name']} of ${present.name}`, nic, { ...block, ...implied });
   }
 }

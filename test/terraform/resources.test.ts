@@ -264,7 +264,15 @@ test('an administrator manages a realm and a project, and the token of the proje
     const disk = [{ name: 'root', size_mib: 16 }];
     const own = {
       security_group: { name: 'web', allow: ['in tcp 80'] },
-      instance: { name: 'vm', image: 'base', memory_mib: 64, disk_template: 'file', disk, nic },
+      instance: {
+        name: 'vm',
+        image: 'base',
+        cloud_init: false,
+        memory_mib: 64,
+        disk_template: 'file',
+        disk,
+        nic,
+      },
       token: { name: 'watch', role: 'viewer' },
     };
     declare(team, own);
@@ -277,6 +285,15 @@ test('an administrator manages a realm and a project, and the token of the proje
     declare(team, { ...own, instance: { ...own.instance, memory_mib: 256 } });
     await assert.rejects(team.tofu('plan'), /quota/);
     declare(team, own);
+    team.write(
+      'resource "skein_instance" "more" {\n count = 2\n name = format("more%d", count.index)\n memory_mib = 64\n}',
+    );
+    await skein(lab, 'project modify shop --quota instances=3');
+    await assert.rejects(team.tofu('plan'), /quota/);
+    await skein(lab, 'project modify shop --quota instances=4');
+    assert.match(await team.tofu('plan'), /2 to add/);
+    await skein(lab, 'project modify shop --quota instances=2');
+    team.write('');
     assert.match(await team.tofu('destroy', '-auto-approve'), /3 destroyed/);
   });
 
@@ -295,7 +312,7 @@ test('an administrator manages a realm and a project, and the token of the proje
     });
     assert.match(await converge(admin), /0 added, 3 changed, 0 destroyed/);
     assert.match(await skein(lab, 'realm list'), /cn=ops +node:read$/m);
-    await assertFields(lab, 'instance', 'old', { project: null });
+    await assertFields(lab, 'instance', 'old', { project: '' });
     await assertFields(lab, 'project', 'shop', {
       quota: { instances: 2 },
       grants: [{ member: 'group:staff:cn=db', role: 'admin' }],
