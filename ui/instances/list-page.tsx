@@ -112,6 +112,9 @@ const project_column: Column<InstanceRow> = {
   sort: ({ project }) => project,
 };
 
+/** One more column would leave no room for the names. */
+const withProject = (columns: readonly Column<InstanceRow>[]): readonly Column<InstanceRow>[] => columns.filter(({ title }) => title !== 'Disks').toSpliced(2, 0, project_column);
+
 function InstanceList({ rows }: { readonly rows: readonly InstanceRow[] }) {
   const search = useSignal(search_params.value.get('q') ?? '');
   const group = useSignal('');
@@ -128,7 +131,7 @@ function InstanceList({ rows }: { readonly rows: readonly InstanceRow[] }) {
   const cpu = useCpuUsage(rows.length);
   const has_projects = rows.some(({ project }) => project);
   const columns = useMemo(
-    () => columnsWith(cpu).toSpliced(2, 0, ...(has_projects ? [project_column] : [])),
+    () => has_projects ? withProject(columnsWith(cpu)) : columnsWith(cpu),
     [cpu, has_projects],
   );
   const found = useMemo(() => searchInstances(rows, search.value), [rows, search.value]);

@@ -139,15 +139,3 @@ export const addsJoinToken = rule<object>((who) => needLastingRights(who, ['*:*'
 
 /** Whoever controls a realm can log in with any right, for ever. */
 export const managesRealms = rule<object>((who) => needLastingRights(who, ['*:*'], 'manage realms'));
-
-/** A stored password must not reach another server, where the caller could read it. */
-export const changesRealm = rule<
-  Named & { readonly settings: Readonly<Record<string, string>>; readonly secret?: string | undefined }
->((who, { name, settings, secret }) => {
-  needLastingRights(who, ['*:*'], 'manage realms');
-  const old = who.state.get('realms', name);
-  const { url } = settings;
-  const moves = old?.settings.type === 'ldap' && url !== undefined && url !== old.settings.url;
-  if (moves && old.secret !== null && secret === undefined)
-    throw new HttpError(400, 'secret: a new server needs the password again');
-});

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { type Realm, realm as realm_schema } from '../../config/access/realm-schemas.ts';
 import type { Command } from '../../config/commands.ts';
-import { changesRealm, managesRealms } from '../access/administration.ts';
+import { managesRealms } from '../access/administration.ts';
 import { ApiFailure } from '../api/api-server.ts';
 import { propose } from '../api/member-calls.ts';
 import { clusterMethod, no_params } from '../api/method.ts';
@@ -76,6 +76,12 @@ async function needRealm(member: Member, name: string): Promise<Realm> {
   throw new ApiFailure('not-found', `there is no realm ${JSON.stringify(name)}`, 'skein realm list');
 }
 
+/** Whether the stored password would reach another server, where the caller could read it. */
+function exposesSecret(old: Realm, { settings: { url }, secret }: z.output<typeof changes>): boolean {
+  const moves = old.settings.type === 'ldap' && url !== undefined && url !== old.settings.url;
+  return moves && old.secret !== null && secret === undefined;
+}
+
 const commit = (member: Member, command: Command): Promise<null> => propose(member, command).then(() => null);
 
 export const realm_methods = {
@@ -99,10 +105,12 @@ export const realm_methods = {
     },
   }),
   'realm.set': clusterMethod({
-    params: changes,
-    access: changesRealm,
+    params: changes.extend({ is_remote: z.boolean().optional() }),
+    access: managesRealms,
     async run(member, given) {
-      const realm = await withChanges(member, await needRealm(member, given.name), given);
+const old = await needRealm(member, given.name);
+if (given.is_remote && exposesSecret(old, given)) throw invalid('secret: a new server needs the password again');
+const realm = await withChanges(member, old, given);
       return commit(member, { type: 'realm-set', time: member.env.wall_s(), realm });
     },
   }),

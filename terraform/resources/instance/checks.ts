@@ -17,7 +17,7 @@ const lacksNics = ({ nic }: Instance, failure: JobFailed | null): boolean =>
   nic.length === 0 && /nic.count/i.test(failure?.message ?? '');
 
 function reportCapacity({ session, warn }: Context, reason: string): void {
-  const message = `the cluster lacks capacity: ${reason}`;
+  const message = /exceed its quota/.test(reason) ? reason : `the cluster lacks capacity: ${reason}`;
   if (session.check_capacity)
     throw new Error(
       `${message}. If this apply frees enough, set check_capacity = false in the provider block`,
