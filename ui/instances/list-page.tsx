@@ -113,7 +113,8 @@ const project_column: Column<InstanceRow> = {
 };
 
 /** One more column would leave no room for the names. */
-const withProject = (columns: readonly Column<InstanceRow>[]): readonly Column<InstanceRow>[] => columns.filter(({ title }) => title !== 'Disks').toSpliced(2, 0, project_column);
+const withProject = (columns: readonly Column<InstanceRow>[]): readonly Column<InstanceRow>[] =>
+  columns.filter(({ title }) => title !== 'Disks').toSpliced(2, 0, project_column);
 
 function InstanceList({ rows }: { readonly rows: readonly InstanceRow[] }) {
   const search = useSignal(search_params.value.get('q') ?? '');
@@ -131,7 +132,7 @@ function InstanceList({ rows }: { readonly rows: readonly InstanceRow[] }) {
   const cpu = useCpuUsage(rows.length);
   const has_projects = rows.some(({ project }) => project);
   const columns = useMemo(
-    () => has_projects ? withProject(columnsWith(cpu)) : columnsWith(cpu),
+    () => (has_projects ? withProject(columnsWith(cpu)) : columnsWith(cpu)),
     [cpu, has_projects],
   );
   const found = useMemo(() => searchInstances(rows, search.value), [rows, search.value]);

@@ -55,7 +55,8 @@ async function start(t: TestContext) {
   };
   function grant(name: string, ...rights: string[]) {
     const { text, secret_hash } = makeToken(name, env);
-    const token = { name, uuid: env.uuid(), secret_hash, rights, expires: env.wall_s() + 60 };
+    const expires = name === 'lasting' ? null : env.wall_s() + 60;
+    const token = { name, uuid: env.uuid(), secret_hash, rights, expires };
     accept(state, { type: 'api-token-add', time: 1, token });
     return {
       text,
@@ -154,7 +155,7 @@ test('metrics are a text, of what the token may read', async (t) => {
 
 test('no resource serves a token whose rights are about something else', async (t) => {
   const { grant } = await start(t);
-  const [none, all] = [grant('none', 'network:use:x'), grant('all', '*:*', 'instance:console')];
+  const [none, all] = [grant('none', 'network:use:x'), grant('lasting', '*:*', 'instance:console')];
   await all.status('PUT /2/redistribute-config');
   const bodies: Record<string, unknown> = {
     '/2/instances': { __version__: 1, name: 'a' },

@@ -108,9 +108,10 @@ export const realm_methods = {
     params: changes.extend({ is_remote: z.boolean().optional() }),
     access: managesRealms,
     async run(member, given) {
-const old = await needRealm(member, given.name);
-if (given.is_remote && exposesSecret(old, given)) throw invalid('secret: a new server needs the password again');
-const realm = await withChanges(member, old, given);
+      const old = await needRealm(member, given.name);
+      if (given.is_remote && exposesSecret(old, given))
+        throw invalid('secret: a new server needs the password again');
+      const realm = await withChanges(member, old, given);
       return commit(member, { type: 'realm-set', time: member.env.wall_s(), realm });
     },
   }),

@@ -29,7 +29,11 @@ export const realm_resources: readonly Resource[] = [
     'Modifies a realm',
     { body: new_realm.omit({ name: true }).partial() },
     ({ signal, path }, { settings = {}, ...body }, cluster) =>
-      cluster.call('realm.set', { ...body, ...('url' in settings && { is_remote: true }), settings, name: path['name']! }, signal),
+      cluster.call(
+        'realm.set',
+        { ...body, ...('url' in settings && { is_remote: true }), settings, name: path['name']! },
+        signal,
+      ),
   ),
   typedRoute(
     `DELETE ${base}/{name}`,

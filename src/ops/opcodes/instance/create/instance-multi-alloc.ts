@@ -17,7 +17,7 @@ import { type Opcode, OpError } from '../../../types.ts';
 import { cluster_shared, findInstance, needNode } from '../../common/lookup.ts';
 import { dicts } from '../instance-spec.ts';
 import type { CreateParams } from './create-params.ts';
-import { makePlan } from './create-plan.ts';
+import { makePlan, type Plan } from './create-plan.ts';
 import { instanceCreate } from './instance-create.ts';
 
 const id = 'OP_INSTANCE_MULTI_ALLOC';
@@ -63,13 +63,35 @@ function readInstance(given: Readonly<Record<string, unknown>>, index: number): 
 const isPlacedHere = ({ pnode, commit, data_source }: CreateParams): boolean =>
   pnode === null && !commit && data_source.kind !== 'import';
 
-async function place(ctx: RunContext, given: CreateParams, opportunistic_locking: boolean): Promise<Place> {
+/** Refuses instances that exceed a quota together. NICs are left out, because each plan has chosen the same free address. */
+function checkTotalQuota({ state }: RunContext, plans: readonly Plan[]): void {
+  const commands = plans
+    .filter(({ instance }) => instance.project)
+    .map(
+      ({ instance, disks, boot }) =>
+        ({ type: 'instance-add', time: 0, instance: { ...instance, nics: [] }, disks, boot }) as const,
+    );
+  if (commands.length === 0) return;
+  const foreseen = state.foresee({ type: 'batch', time: 0, commands });
+  if (!foreseen.ok && foreseen.error.code === 'over-quota')
+    throw new OpError('OpPrereqError', foreseen.error.message, 'insufficient_resources');
+}
+
+/** Adds the plan that it makes to `plans`. */
+async function place(
+  ctx: RunContext,
+  given: CreateParams,
+  opportunistic_locking: boolean,
+  plans: Plan[],
+): Promise<Place> {
   ctx.checkCanceled();
   if (!given.commit && findInstance(ctx.state, given.name) !== undefined)
     throw new OpError('OpPrereqError', `instance ${given.name} already exists`, 'already_exists');
   if (!isPlacedHere(given)) return { params: opportunistic_locking ? { opportunistic_locking } : {} };
   try {
-    const { node_name, disks } = await makePlan(ctx, { ...given, opportunistic_locking });
+    const plan = await makePlan(ctx, { ...given, opportunistic_locking });
+    plans.push(plan);
+    const { node_name, disks } = plan;
     const second = disks[0]?.mirror?.nodes[1];
     const snode = second === undefined ? null : needNode(ctx.state, second).name;
     return { params: { pnode: node_name, snode, opportunistic_locking: false } };
@@ -123,7 +145,9 @@ export const instanceMultiAlloc: Opcode<MultiAllocParams> = {
     // With this step the room is given back, which the jobs ask for again.
     const places = await ctx.learn(plan_step, async () => {
       const found: Place[] = [];
-      for (const { given } of instances) found.push(await place(ctx, given, opportunistic_locking));
+      const plans: Plan[] = [];
+      for (const { given } of instances) found.push(await place(ctx, given, opportunistic_locking, plans));
+      if (dry_run) checkTotalQuota(ctx, plans);
       return found;
     });
     const ops: OpInput[] = [];
