@@ -233,3 +233,18 @@ test('a local VNC port is closed unless the backup is trusted, and any other add
   for (const address of ['0.0.0.0', '/run/vnc'])
     assert.match(await restoreAs('open', address), /^error.*--trust-settings/);
 });
+
+test("the backups of an instance's new project do not displace those of its former one", async () => {
+  const world = newWorld();
+  const [entry] = fakeBackupAnswer('backup.list', 'web', world.addInstance('web')) as object[];
+  const backups = [undefined, 'shop', 'blog', 'blog'].map((project, time) => ({
+    ...entry,
+    id: `20260302T021500Z-00000${time}`,
+    time,
+    ...(project && { project }),
+  }));
+  assert.match(
+    await run(world, { OP_ID: 'OP_BACKUP_PRUNE', ...of_web, keep_last: 1 }, { 'backup.list': backups }),
+    /^success \[\["20260302T021500Z-000002"\]/,
+  );
+});

@@ -109,12 +109,17 @@ export const backupPrune: Opcode<Given> = {
       const owner = series.owner ?? instance?.uuid ?? all.map(ownerOf).at(-1);
       const own = all
         .filter((entry) => ownerOf(entry) === owner)
-        .map(({ id, time, problem, verified }) => ({
+        .map(({ id, project, time, problem, verified }) => ({
           id,
+          project,
           time,
           damaged: Boolean(problem ?? verified?.error),
         }));
-      return expiredBackups(own, retention(given), given.timezone);
+      // A project that the instance has left cannot use the newer backups.
+      const by_project = Map.groupBy(own, ({ project }) => project);
+      return [...by_project.values()].flatMap((backups) =>
+        expiredBackups(backups, retention(given), given.timezone),
+      );
     });
     if (duplicate !== undefined && ids.length === 0) {
       await ctx.log(duplicateWarning(given.target, duplicate), 'warning');
