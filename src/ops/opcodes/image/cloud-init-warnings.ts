@@ -91,7 +91,8 @@ export function* creationWarnings(
     yield `secret OS parameters are not stored, so cloud-init does not get ${unstored.join(', ')}; use --user-data, --ssh-key or --dns`;
   if (usesCloudInit(guest.osparams)) return yield* networkWarnings(state, guest);
   yield* withoutVolume({ ...guest.osparams, ...guest.osparams_private });
-  if (from_image && guest.nics.some(({ ip }) => ip !== null))
+  const without_dhcp = guest.nics.filter(({ network }) => !network || !state.get('networks', network)?.dhcp);
+  if (from_image && without_dhcp.some(({ ip }) => ip !== null))
     yield 'without cloud-init, the guest is not told its IP addresses; set them in the guest or in your DHCP server';
 }
 

@@ -83,3 +83,14 @@ test('a clone with cloud-init is warned of its DHCP identity only if it shares a
   await add('db', { nics: [{ mode: 'user' }] });
   assert.match(await clone('db'), /^success(?!.*machine-id)/);
 });
+
+test('a guest that gets its address from the DHCP of its network needs no warning', async () => {
+  const { run, add } = await setUp();
+  await run('NETWORK_ADD', { network_name: 'lan', network: '192.0.2.0/24' });
+  const link = { network_mode: 'bridged', network_link: 'br0' };
+  await run('NETWORK_CONNECT', { network_name: 'lan', group_name: 'default', ...link });
+  const guest = { osparams: { 'os-image': '/a.raw' }, nics: [{ network: 'lan', ip: 'pool' }] };
+  assert.match(await add('a', guest), /not told its IP addresses/);
+  await run('NETWORK_SET_PARAMS', { network_name: 'lan', skein_dhcp: true });
+  assert.match(await add('b', guest), /^success(?!.*not told)/);
+});
