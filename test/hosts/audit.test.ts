@@ -190,6 +190,18 @@ describe('the audit trail', () => {
     assert.match(await skein('audit --project shop'), /shop1/);
   });
 
+  test("a project's trail names the instance of a member's job, and shows that it was moved away", async () => {
+    const carol = await clientOf('n4', 'carol');
+    await skein('project assign shop blog1');
+    await recorded(/INSTANCE_SET_PROJECT blog1 success/);
+    const of_blog = await skein('audit --project blog');
+    assert.match(of_blog, /INSTANCE_SET_PROJECT +blog1 +\d+ +success/);
+    assert.doesNotMatch(await skein('audit --project blog --json'), /shop/);
+    assert.equal(await carol.status('DELETE /2/instances/blog1'), 200);
+    await recorded(/INSTANCE_REMOVE blog1 success/);
+    assert.match((await carol.ask('GET /skein/v1/audit')).body.message, /the parameter project/);
+  });
+
   test('a member who floods the trail is refused on every node, and can still read', async () => {
     await skein('cluster modify --audit-size 16');
     const [carol, elsewhere] = [await clientOf('n4', 'carol'), await clientOf('n2', 'carol')];

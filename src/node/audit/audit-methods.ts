@@ -2,6 +2,7 @@
 import { administers } from '../access/administration.ts';
 import { hasRole, mayAll } from '../access/bearer.ts';
 import { ApiFailure } from '../api/api-server.ts';
+import { HttpError } from '../api/http-error.ts';
 import { clusterMethod } from '../api/method.ts';
 import type { Member } from '../member-types.ts';
 import { holdersOf } from './copies.ts';
@@ -22,6 +23,11 @@ export const audit_methods = {
       const project = who.state.get('projects', String(filter.project));
       if (project && !mayAll(who, 'cluster', 'modify') && hasRole(who, project.name, 'admin'))
         return pass({ ...filter, project: project.uuid }).then((page) => withoutNodes(page as AuditPage));
+      if (who.roles?.size && !mayAll(who, 'cluster', 'modify'))
+        throw new HttpError(
+          403,
+          'Forbidden: the parameter project must name a project in which you have the role admin',
+        );
       return administers(who, filter, pass);
     },
     async run({ state, mesh, file, options }: Member, filter, { signal }): Promise<AuditPage> {

@@ -3,16 +3,17 @@ import { join } from 'node:path';
 import type { Change } from '../../config/api.ts';
 import { clusterParameter } from '../../config/cluster/cluster-parameters.ts';
 import { cluster_key } from '../../config/keys.ts';
-import type { Cluster, Project } from '../../config/model.ts';
+import type { Cluster } from '../../config/model.ts';
 import { SyslogSender, syslogLine } from '../../drivers/syslog/syslog.ts';
 import { projectByUuid } from '../../ops/members/scope.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { within } from '../host/within.ts';
 import type { Member } from '../member-types.ts';
 import { Allowances, accountOf, type Spent } from './allowance.ts';
-import { eventProject, jobProject } from './attribution.ts';
+import { eventProject } from './attribution.ts';
 import { holdersOf, RemoteCopy } from './copies.ts';
 import { endOfJob } from './describe.ts';
+import { type JobFacts, jobFacts, jobRecords } from './job-records.ts';
 import { Outbox } from './outbox.ts';
 import { type Actor, type AuditEvent, type AuditRecord, makeRecord } from './record.ts';
 import { aggregateRefusals, type Refusals } from './refusals.ts';
@@ -31,8 +32,7 @@ export class Audit {
   readonly #files: TrailFiles;
   readonly #refusals: Refusals;
   readonly #allowances = new Allowances();
-  /** The projects of the open jobs, because a job may remove the instance that leads to its project. */
-  readonly #job_projects = new Map<string, Project>();
+  readonly #open_jobs = new Map<string, JobFacts>();
   readonly #copies = new Map<number, RemoteCopy>();
   readonly #problems = new Map<string, { readonly text: string; readonly until_ms: number }>();
   readonly #syslog = new SyslogSender((error) => this.#warn('cannot forward audit records to syslog', error));
@@ -169,12 +169,14 @@ export class Audit {
     for (const { table, key } of changes) {
       if (table !== 'jobs') continue;
       const job = state.get('jobs', key);
-      const project = this.#job_projects.get(key) ?? (job && jobProject(state, job));
-      if (project && job?.end_timestamp === null) this.#job_projects.set(key, project);
-      else this.#job_projects.delete(key);
-      if (!job || job.end_timestamp === null) continue;
-      if (this.#is_holder) void this.#local.add(endOfJob(job, project));
-      if (replica.status().role === 'leader') this.#forward(endOfJob(job, project));
+      const facts = job && jobFacts(state, job, this.#open_jobs.get(key));
+      if (facts && job.end_timestamp === null) this.#open_jobs.set(key, facts);
+      else this.#open_jobs.delete(key);
+      if (!facts || job.end_timestamp === null) continue;
+      for (const record of jobRecords(job, facts)) {
+        if (this.#is_holder) void this.#local.add(record);
+        if (replica.status().role === 'leader') this.#forward(record);
+      }
     }
   }
 
