@@ -17,6 +17,7 @@ import type { ExitStatus } from '../runtime/exit-status.ts';
 import type { Register, Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
+import { addFileCommands } from './backups/backup-files.ts';
 import { addJobCommands } from './backups/backup-jobs.ts';
 import { addListCommand } from './backups/backup-list.ts';
 import { addScheduleCommands } from './backups/backup-schedule.ts';
@@ -107,6 +108,7 @@ export function importOp(name: string, options: ImportOptions): OpInput {
 function addCommands(backup: Command, wrap: Wrap): void {
   addJobCommands(backup, wrap);
   addListCommand(backup, wrap);
+  addFileCommands(backup, wrap);
   addTargetCommands(backup, wrap);
   addScheduleCommands(backup, wrap);
   addSubmitOptions(addExamples(backup.command('export'), 'skein backup export -n n3 web1'))

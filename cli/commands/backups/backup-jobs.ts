@@ -66,7 +66,7 @@ async function findBackups(
 }
 
 /** @param id undefined: the instance's own newest backup, or the newest with its name if it has none */
-async function findBackup(
+export async function findBackup(
   session: Session,
   instance: string,
   id: string | undefined,
@@ -77,7 +77,7 @@ async function findBackup(
 }
 
 /** Whoever runs the CLI has all rights, but is told when a backup is not the instance's own. */
-function tellOwners(session: Session, backups: readonly ListedBackup[]): void {
+export function tellOwners(session: Session, backups: readonly ListedBackup[]): void {
   for (const each of backups)
     if (each.other_instance)
       session.terminal.err(`skein: backup ${each.id} belongs to ${otherOwner(each)}\n`);

@@ -86,6 +86,7 @@ const variants: Readonly<Record<string, object>> = {
 const methods: Verdicts = {
   nobody: `acme.disable acme.enable acme.renew acme.status
     agent.stop alert.list cluster.capacity cluster.follow cluster.info cluster.init cluster.join
+    backup.browse backup.extract
     cluster.leave cluster.recover config.get filter.list ha.arm ha.disarm ha.lift-brake ha.status host.check
     instance.console instance.console-log instance.dry-start job.archive job.autoarchive job.priority
     node.command node.copy-file node.report node.vouch node.vouch-look placement.cluster queue.drain queue.info

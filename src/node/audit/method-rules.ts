@@ -27,6 +27,8 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'alert.test': { objects: ['names'] },
   'api-token.add': { objects: ['name'], details: ['rights', 'role', 'expires_s'] },
   'api-token.remove': { objects: ['name'] },
+  'backup.browse': { kind: 'console', objects: ['instance'], details: ['target', 'id', 'path'] },
+  'backup.extract': { kind: 'console', objects: ['instance'], details: ['target', 'id', 'path'] },
   'cluster.follow': { ends_agent: true, objects: ['cluster_name'] },
   'cluster.init': {},
   'cluster.join': {},

@@ -3,9 +3,9 @@
 import type { BackupTarget } from '../../config/backups/backups.ts';
 import type { Series, TransferTask } from '../../drivers/backup-store/types.ts';
 import type { SeriesRef } from '../../ops/verbs/backup-verbs.ts';
-import type { ActionContext, ActionWorld } from '../steps/types.ts';
+import type { ActionContext } from '../steps/types.ts';
 import { needMounted } from './marker.ts';
-import { needTarget, openStore } from './stores.ts';
+import { needTarget, openStore, type StoreWorld } from './stores.ts';
 
 export interface OpenSeries extends Series {
   readonly target: BackupTarget;
@@ -14,9 +14,9 @@ export interface OpenSeries extends Series {
 }
 
 export async function openSeries(
-  world: ActionWorld,
+  world: StoreWorld,
   { target, name }: SeriesRef,
-  ctx: ActionContext,
+  ctx: Pick<ActionContext, 'signal' | 'progress'>,
 ): Promise<OpenSeries> {
   const found = needTarget(world.state, target);
   const store = openStore(world, found, ctx.signal);

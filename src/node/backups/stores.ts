@@ -75,14 +75,14 @@ export function openStore(
   return driver.relay(remoteDirectory(world, target));
 }
 
-type DirectoryVerb = 'backup.create' | 'backup.load' | 'backup.await-boot';
+type DirectoryVerb = 'backup.create' | 'backup.await-boot';
 
-/** The verb whose open step allows a call. Every member may list. */
+/** The verb whose open step allows a call. Every member may list and read, because browsing a backup is not a job. */
 const allowed_by: Readonly<Record<keyof RemoteDirectory, readonly DirectoryVerb[] | 'anybody'>> = {
   folders: 'anybody',
   files: 'anybody',
   readTexts: 'anybody',
-  readPiece: ['backup.load'],
+  readPiece: 'anybody',
   writeText: ['backup.create', 'backup.await-boot'],
   writePiece: ['backup.create'],
   sync: ['backup.create'],

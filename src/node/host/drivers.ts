@@ -2,6 +2,7 @@
  * The drivers of this host, by name: what the rest of node/ asks for an implementation.
  */
 
+import type { BackupFilesDriver } from '../../drivers/backup-files/types.ts';
 import type { BackupStoreDriver } from '../../drivers/backup-store/types.ts';
 import type { CommandDriver } from '../../drivers/commands/types.ts';
 import type { BackupDriver } from '../../drivers/export/types.ts';
@@ -38,6 +39,8 @@ export interface Drivers {
   readonly backup: BackupDriver;
   /** Absent in simulations. */
   readonly backup_stores?: BackupStoreDriver;
+  /** Absent in simulations. */
+  readonly backup_files?: BackupFilesDriver;
   readonly transfer: TransferDriver;
   readonly os: OsDriver;
   readonly master_ip: MasterIpDriver;

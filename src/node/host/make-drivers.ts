@@ -4,6 +4,7 @@
 
 import { join } from 'node:path';
 import type { StateView } from '../../config/api.ts';
+import { createBackupFilesDriver } from '../../drivers/backup-files/files-driver.ts';
 import { backup_store_driver } from '../../drivers/backup-store/store-driver.ts';
 import { createCommandDriver } from '../../drivers/commands/command-driver.ts';
 import { createBackupDriver } from '../../drivers/export/export-driver.ts';
@@ -104,6 +105,11 @@ export function createDrivers(
     switches: createSwitchDriver(),
     backup: createBackupDriver(join(options.data_dir, 'export')),
     backup_stores: backup_store_driver,
+    backup_files: createBackupFilesDriver({
+      scratch_dir: join(options.data_dir, 'scratch', 'open-backups'),
+      socket_dir: join(options.run_dir, 'extract'),
+      onError: ({ message }) => env.log('warn', 'cannot remove the copy of a backup', { error: message }),
+    }),
     images: createImageDriver(join(options.data_dir, 'images'), join(options.run_dir, 'cloud-init')),
     transfer: createTransferDriver(join(options.data_dir, 'transfer')),
     mirror: createMirrorDriver({
