@@ -1,12 +1,14 @@
 /** Copies disks to chains of qcow2 files in a target, and back. */
 
 import type { DiskExport } from '../nbd/disk-reader.ts';
+import { checksumsName, completeChecksums, withChecksumSources } from './chain-checksums.ts';
 import { createDirectoryStore } from './directory-store.ts';
 import { createRelayStore } from './relay-store.ts';
 import { runTransfer } from './run-transfer.ts';
 import { createS3Store } from './s3-store.ts';
 import { withServedDisk } from './serve-disk.ts';
 import type { LoadJob } from './transfer/load.ts';
+import type { Saved } from './transfer/save.ts';
 import type { BackupStoreDriver, Layer, Series, TransferTask } from './types.ts';
 
 /** Reads the files from the oldest to the newest, so that later data replaces earlier data. */
@@ -37,14 +39,23 @@ export const backup_store_driver: BackupStoreDriver = {
   directory: createDirectoryStore,
   s3: createS3Store,
   relay: createRelayStore,
+  completeChecksums,
 
-  async save({ access, size_bytes, changes = null }, { store, folder }, name, task) {
+  async save({ access, size_bytes, changes = null }, series, name, task) {
+    const { store, folder } = series;
     const saveFrom = (from: DiskExport) =>
-      store.withWriter(folder, name, (to) => runTransfer({ save: { from, size_bytes, changes, to } }, task));
+      withChecksumSources(series, changes?.checksums ?? [], (earlier) =>
+        store.withWriter(folder, checksumsName(name), (checksums_to) =>
+          store.withWriter(folder, name, (to) =>
+            runTransfer({ save: { from, size_bytes, changes, earlier, to, checksums_to } }, task),
+          ),
+        ),
+      );
     const saved = await (access.kind === 'uri' && access.capture
       ? saveFrom(access.capture)
       : withServedDisk(access, { writable: false, signal: task.signal }, saveFrom));
-    return { name, ...(saved as Omit<Layer, 'name'>) };
+    const { checksums, ...file } = saved as Saved;
+    return { name, ...file, checksums: { name: checksumsName(name), ...checksums } };
   },
 
   check: (from, chain, size_bytes, task) =>

@@ -88,9 +88,14 @@ export interface S3Settings {
   readonly secret_key: string;
 }
 
-/** One qcow2 file of a chain. */
-export interface Layer extends StoredFile {
+export interface HashedFile extends StoredFile {
   readonly sha256: string;
+}
+
+/** One qcow2 file of a chain. */
+export interface Layer extends HashedFile {
+  /** The checksums of its clusters. A restore does not need them, and earlier releases wrote none. */
+  readonly checksums?: HashedFile;
 }
 
 export interface TransferTask {
@@ -100,12 +105,20 @@ export interface TransferTask {
   progress(done_bytes: number, total_bytes: number): void;
 }
 
+/** Selects what is written, as a file on top of `backing`. */
+export interface Changes {
+  readonly backing: string;
+  /** The dirty bitmap that marks the changes. */
+  readonly bitmap?: string;
+  /** Without a bitmap, the disk is compared with these: one for each file of the chain, in its order. */
+  readonly checksums?: readonly HashedFile[];
+}
+
 /** A disk to back up. */
 export interface DiskSource {
   readonly access: DiskAccess;
   readonly size_bytes: number;
-  /** Only what the bitmap marks is written, as a file on top of `backing`. */
-  readonly changes?: { readonly bitmap: string; readonly backing: string };
+  readonly changes?: Changes;
 }
 
 /** A disk to restore to. */
@@ -133,6 +146,18 @@ export interface BackupStoreDriver {
   /** Makes a store of another node's directory. */
   relay(remote: RemoteDirectory): BackupStore;
   save(disk: DiskSource, to: Series, name: string, task: TransferTask): Promise<Layer>;
+  /**
+   * Checks the chain's checksum files, and computes those that are missing or damaged from the data.
+   * @param prefix begins the names of new files
+   * @returns the chain with checksums for every file, or why they cannot be had
+   */
+  completeChecksums(
+    series: Series,
+    chain: readonly Layer[],
+    size_bytes: number,
+    prefix: string,
+    task: TransferTask,
+  ): Promise<readonly Layer[] | string>;
   /** Rejects unless each file has its size and checksum, and is a qcow2 file of a disk with this size. */
   check(from: Series, chain: readonly Layer[], size_bytes: number, task: TransferTask): Promise<void>;
   /** Checks the files as it reads them, so a failure leaves the disk partly written. The data is durable afterwards. */

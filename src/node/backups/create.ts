@@ -5,12 +5,15 @@ import { templateOf, usesDrbd } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Instance } from '../../config/model.ts';
 import { paramsOfDisk } from '../../config/params.ts';
+import { checksumsName } from '../../drivers/backup-store/chain-checksums.ts';
 import type { Layer } from '../../drivers/backup-store/types.ts';
+import type { CreatedBackup } from '../../ops/verbs/backup-verbs.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { type Capture, disksOfGuest, withCapture } from '../disks/capture.ts';
 import { backupOf } from '../exports/backup.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../steps/types.ts';
 import { chainProblem, chooseBase, garbageOf, readCatalog, sizesByName } from './catalog.ts';
+import { type Chains, changesOf, usableChains } from './changes.ts';
 import {
   diskFileName,
   type Manifest,
@@ -30,15 +33,16 @@ async function saveDisks(
   series: OpenSeries,
   id: string,
   { disks }: Capture,
-  base: Manifest | null,
+  base: Chains | null,
 ): Promise<Layer[][]> {
   const chains: Layer[][] = [];
-  for (const [at, { spec, source, nbd }] of disks.entries()) {
-    const earlier = base?.chains[at] ?? [];
+  for (const [at, captured] of disks.entries()) {
+    const { spec, source } = captured;
+    const earlier = base?.[at] ?? [];
     const disk = {
       access: source,
       size_bytes: spec.size * bytes_per_mib,
-      ...(base && { changes: { bitmap: nbd!.bitmap!, backing: earlier.at(-1)!.name } }),
+      ...(base && { changes: changesOf(captured, earlier) }),
     };
     const task = series.task(`backing up disk ${at}`);
     chains.push([
@@ -72,7 +76,7 @@ function capture(
   instance: Instance,
   tracking: { readonly series: string; readonly id: string },
   base: Manifest | string,
-): Promise<Manifest> {
+): Promise<Manifest & Pick<CreatedBackup, 'compare_reason'>> {
   const { id } = tracking;
   const { signal } = series.task('');
   const since = typeof base === 'string' ? null : base.id;
@@ -82,13 +86,15 @@ function capture(
     if (String(await disksOfGuest(world, configured)) !== String(instance.disks))
       throw new Error(`instance ${instance.name} was restarted with other disks; repeat the backup`);
     const pending_disks = configured.disks.filter((uuid) => !instance.disks.includes(uuid));
-    const full_reason = typeof base === 'string' ? base : captured.untracked;
+    const earlier = typeof base === 'string' ? base : await usableChains(world, series, id, captured, base);
+    const full_reason = typeof earlier === 'string' ? earlier : null;
     const project = instance.project && world.state.get('projects', instance.project)?.uuid;
     return {
       format: 'skein-backup-1',
       id,
       time,
       full_reason,
+      ...(full_reason === null && { compare_reason: captured.untracked }),
       consistency: captured.consistency,
       cluster_uuid: world.state.get('cluster', cluster_key)!.uuid,
       instance_uuid: instance.uuid,
@@ -97,7 +103,7 @@ function capture(
       ...(pending_disks.length > 0 && { pending_disks }),
       inherited_params: inheritedParams(world, instance),
       instance: backupOf(world.state, instance, time),
-      chains: await saveDisks(world, series, id, captured, full_reason === null ? (base as Manifest) : null),
+      chains: await saveDisks(world, series, id, captured, typeof earlier === 'string' ? null : earlier),
     };
   });
 }
@@ -134,16 +140,20 @@ export const createBackup: Actions['backup.create'] = async (world, args, ctx) =
   const { disks } = backupOf(state, instance, started_s);
   const base = args.full ? 'a full backup was requested' : chooseBase(catalog, instance.uuid, disks);
   const id = newBackupId(started_s, env.uuid());
-  const manifest = await capture(world, series, instance, { series: args.target, id }, base).catch(
-    (error: Error) => {
-      // The target may be dead, so nobody waits for this. The next backup removes what is left.
-      const written = disks.map((_disk, at) => diskFileName(id, at));
-      openStore(world, series.target)
-        .remove(folder, written)
-        .catch(() => undefined);
-      throw error;
-    },
-  );
+  const { compare_reason, ...manifest } = await capture(
+    world,
+    series,
+    instance,
+    { series: args.target, id },
+    base,
+  ).catch((error: Error) => {
+    // The target may be dead, so nobody waits for this. The next backup removes what is left.
+    const written = disks.map((_disk, at) => diskFileName(id, at));
+    openStore(world, series.target)
+      .remove(folder, [...written, ...written.map(checksumsName)])
+      .catch(() => undefined);
+    throw error;
+  });
   await needWritable(world, series);
   await publish(series, manifest, ctx.signal);
   const { time, full_reason } = manifest;
@@ -153,5 +163,6 @@ export const createBackup: Actions['backup.create'] = async (world, args, ctx) =
     kind: full_reason === null ? 'incremental' : 'full',
     size_bytes: ownBytes(manifest),
     full_reason,
+    ...(compare_reason !== undefined && { compare_reason }),
   };
 };

@@ -34,7 +34,7 @@ export const diskFileName = (id: string, index: number): string => `${id}.disk${
 /** The backup that wrote a file. Undefined for a file that is not Skein's. */
 export function idOfFile(name: string): string | undefined {
   const [, id, rest = ''] = file_name.exec(name) ?? [];
-  return /^((verified\.)?json(\.new)?|disk\d+\.qcow2)$/.test(rest) ? id : undefined;
+  return /^((verified\.)?json(\.new)?|disk\d+\.qcow2((\.\d+)?\.sums)?)$/.test(rest) ? id : undefined;
 }
 
 const label = z.nullable(is.name);
@@ -76,11 +76,15 @@ const settings = z.object({
     .max(64),
 }) satisfies z.ZodType<InstanceBackup>;
 
-const layer = z.object({
-  name: z.string().refine((name) => name.endsWith('.qcow2') && idOfFile(name) !== undefined),
-  size_bytes: is.count,
-  sha256: z.string().regex(/^[0-9a-f]{64}$/),
-});
+const hashedFile = (suffix: string) =>
+  z.object({
+    name: z.string().refine((name) => name.endsWith(suffix) && idOfFile(name) !== undefined),
+    size_bytes: is.count,
+    sha256: z.string().regex(/^[0-9a-f]{64}$/),
+  });
+
+/** Earlier releases ignore `checksums`, and leave those files alone. */
+const layer = hashedFile('.qcow2').extend({ checksums: z.exactOptional(hashedFile('.sums')) });
 
 const manifest = z
   .object({

@@ -24,7 +24,10 @@ export interface BackupRef extends SeriesRef {
   readonly id: string;
 }
 
-export type CreatedBackup = Pick<BackupEntry, 'id' | 'time' | 'kind' | 'size_bytes' | 'full_reason'>;
+export type CreatedBackup = Pick<BackupEntry, 'id' | 'time' | 'kind' | 'size_bytes' | 'full_reason'> & {
+  /** Why an incremental backup compared checksums, or null if it used bitmaps. Earlier releases do not say. */
+  readonly compare_reason?: string | null;
+};
 
 /** Why the result could not be written to the target; null if it was. */
 type Recorded = { not_recorded: string | null };

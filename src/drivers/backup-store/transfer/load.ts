@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 import { NbdConnection, type NbdExport } from '../../nbd/nbd-connection.ts';
 import type { Endpoint, Layer } from '../types.ts';
+import { ChecksumWriter, checksumsOfPieces, type Written } from './checksum-file.ts';
 import { type ClusterMap, cluster_bytes, cluster_states } from './cluster-map.ts';
 import { openSource } from './endpoints.ts';
 import { Flusher, forEachBatch, inOrder } from './pipelining.ts';
@@ -22,6 +23,8 @@ export interface LoadJob {
   readonly to: NbdExport | null;
   /** Everything below this offset for which the file has no data is zeroed. */
   readonly clear_bytes: number;
+  /** Where to write the file's checksum file. */
+  readonly checksums_to?: Endpoint;
 }
 
 const zeroing_bytes = 64 << 20;
@@ -55,7 +58,7 @@ async function writeZeroes(
     await disk.writeZeroes({ offset, length: Math.min(zeroing_bytes, job.clear_bytes - offset) }).then(alive);
 }
 
-export async function load(job: LoadJob, report: Report): Promise<null> {
+export async function load(job: LoadJob, report: Report): Promise<Written | null> {
   const { layer } = job;
   const source = await openSource(job.from);
   const hash = createHash('sha256');
@@ -70,10 +73,15 @@ export async function load(job: LoadJob, report: Report): Promise<null> {
   const disk = job.to && (await NbdConnection.open(job.to));
   if (disk) await writeZeroes(disk, map, job, () => report(done_bytes, layer.size_bytes));
   const flusher = new Flusher(async () => disk?.flush());
+  const checksums =
+    job.checksums_to && new ChecksumWriter(job.checksums_to, map, () => report(done_bytes, layer.size_bytes));
   const [nextRead, nextHash] = [inOrder(), inOrder()];
   await forEachBatch(map, async (buffer, pieces) => {
     await nextHash(
-      async () => void hash.update(buffer),
+      async () => {
+        hash.update(buffer);
+        await checksums?.add(await checksumsOfPieces(pieces));
+      },
       nextRead(() => read(buffer)),
     );
     await Promise.all(pieces.map(({ bytes, offset }) => disk?.write(bytes, offset)));
@@ -84,5 +92,5 @@ export async function load(job: LoadJob, report: Report): Promise<null> {
   if (hash.digest('hex') !== layer.sha256) throw new Error('its SHA-256 checksum is wrong');
   await flusher.finish();
   disk?.close();
-  return null;
+  return checksums ? await checksums.end() : null;
 }

@@ -5,10 +5,14 @@
 
 import { writeSync } from 'node:fs';
 import { json } from 'node:stream/consumers';
+import { type ChecksumSource, checkChecksums } from './checksum-file.ts';
 import { type LoadJob, load } from './load.ts';
 import { type SaveJob, save } from './save.ts';
 
-export type TransferJob = { readonly save: SaveJob } | { readonly load: LoadJob };
+export type TransferJob =
+  | { readonly save: SaveJob }
+  | { readonly load: LoadJob }
+  | { readonly checksums: ChecksumSource };
 
 export type TransferLine =
   | { readonly progress: readonly [done_bytes: number, total_bytes: number] }
@@ -26,9 +30,14 @@ function report(done_bytes: number, total_bytes: number): void {
   print({ progress: [done_bytes, total_bytes] });
 }
 
+function run(job: TransferJob): Promise<unknown> {
+  if ('checksums' in job) return checkChecksums(job.checksums, () => report(0, 0));
+  return 'save' in job ? save(job.save, report) : load(job.load, report);
+}
+
 try {
   const job = (await json(process.stdin)) as TransferJob;
-  print({ result: 'save' in job ? await save(job.save, report) : await load(job.load, report) });
+  print({ result: await run(job) });
   process.exit(0);
 } catch (error) {
   print({ error: (error as Error).message });

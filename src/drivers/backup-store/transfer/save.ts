@@ -1,9 +1,18 @@
-/** Writes a disk, or the part of it that a dirty bitmap marks, as one qcow2 file, and hashes the file on the way. */
+/** Writes a disk, or what has changed on it, as one qcow2 file with its checksum file, and hashes the file on the way. */
 
 import { createHash } from 'node:crypto';
+import { type BlockChecksum, isZero } from '../../nbd/block-checksums.ts';
 import { type DiskExport, DiskReader } from '../../nbd/disk-reader.ts';
-import type { Endpoint } from '../types.ts';
+import type { Changes, Endpoint } from '../types.ts';
+import {
+  type ChecksumSource,
+  ChecksumWriter,
+  checksumsOfPieces,
+  readChecksums,
+  type Written,
+} from './checksum-file.ts';
 import { ClusterMap, type ClusterState, cluster_bytes, cluster_states } from './cluster-map.ts';
+import { keepDifferences } from './compare.ts';
 import { openSink } from './endpoints.ts';
 import { forEachBatch, inOrder, type Piece } from './pipelining.ts';
 import { layoutOf, metadata } from './qcow2.ts';
@@ -11,17 +20,21 @@ import { layoutOf, metadata } from './qcow2.ts';
 export interface SaveJob {
   readonly from: DiskExport;
   readonly size_bytes: number;
-  readonly changes: { readonly bitmap: string; readonly backing: string } | null;
+  readonly changes: Changes | null;
+  /** The files that {@link Changes.checksums} names. */
+  readonly earlier: readonly ChecksumSource[];
   readonly to: Endpoint;
+  readonly checksums_to: Endpoint;
+}
+
+export interface Saved extends Written {
+  readonly checksums: Written;
 }
 
 export type Report = (done_bytes: number, total_bytes: number) => void;
 
 const samples = 64;
 const sample_bytes = 4_096;
-const zeros = Buffer.alloc(cluster_bytes);
-
-const isZero = (bytes: Buffer): boolean => bytes.equals(zeros.subarray(0, bytes.length));
 
 async function readMap(disk: DiskReader, size_bytes: number, report: Report): Promise<ClusterMap> {
   const map = new ClusterMap(size_bytes);
@@ -57,13 +70,20 @@ function markZeros(disk: DiskReader, map: ClusterMap, state: ClusterState, repor
   });
 }
 
-export async function save(job: SaveJob, report: Report): Promise<{ size_bytes: number; sha256: string }> {
+async function* newestFirst(chain: readonly ChecksumSource[]): AsyncGenerator<BlockChecksum[]> {
+  if (chain.length === 0) throw new Error('an incremental backup needs a bitmap or checksums');
+  for (const source of chain.toReversed()) yield* readChecksums(source);
+}
+
+export async function save(job: SaveJob, report: Report): Promise<Saved> {
   const { changes } = job;
   const disk = await DiskReader.open(job.from, { changes: changes?.bitmap });
   if (disk.size_bytes < job.size_bytes)
     throw new Error(`the disk has ${disk.size_bytes} bytes, but the configuration says ${job.size_bytes}`);
   const map = await readMap(disk, job.size_bytes, report);
-  if (await hasManyZeros(disk, map))
+  if (changes && changes.bitmap === undefined)
+    await keepDifferences(disk, map, newestFirst(job.earlier), () => report(0, 0));
+  else if (await hasManyZeros(disk, map))
     await markZeros(disk, map, changes ? cluster_states.zero : cluster_states.absent, report);
   const layout = layoutOf(map);
   const size_bytes = layout.end * cluster_bytes;
@@ -81,8 +101,15 @@ export async function save(job: SaveJob, report: Report): Promise<{ size_bytes: 
   const next = inOrder();
   const take = ({ bytes, offset }: Piece): Promise<void> =>
     disk.read(bytes, offset).then(() => disk.release({ offset, length: bytes.length }));
-  await forEachBatch(map, (buffer, pieces) => next(() => append(buffer), Promise.all(pieces.map(take))));
+  const checksums = new ChecksumWriter(job.checksums_to, map, () => report(done_bytes, size_bytes));
+  await forEachBatch(map, (buffer, pieces) => {
+    const sums = Promise.all(pieces.map(take)).then(() => checksumsOfPieces(pieces));
+    return next(async () => {
+      await append(buffer);
+      await checksums.add(await sums);
+    }, sums);
+  });
   disk.close();
   await sink.end();
-  return { size_bytes, sha256: hash.digest('hex') };
+  return { size_bytes, sha256: hash.digest('hex'), checksums: await checksums.end() };
 }

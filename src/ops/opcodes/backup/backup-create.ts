@@ -29,6 +29,13 @@ function obstacle({ state }: RunContext, { instance_name, target }: CreateParams
   return node_offline ? `node ${node_name} is marked offline` : unfitSource(state, needInstance(state, uuid));
 }
 
+function wayOf({ compare_reason }: CreatedBackup): string {
+  if (compare_reason === undefined) return '';
+  return compare_reason === null
+    ? '; the changes were found with a bitmap'
+    : `; the changes were found by comparing checksums, because ${compare_reason}`;
+}
+
 export const backupCreate: Opcode<CreateParams> = {
   id: 'OP_BACKUP_CREATE',
   version: 1,
@@ -72,7 +79,7 @@ export const backupCreate: Opcode<CreateParams> = {
     ctx.pointOfNoReturn();
     if (created.full_reason !== null && !full)
       await ctx.log(`this is a full backup because ${created.full_reason}`);
-    await ctx.log(`wrote ${mebibytes(created.size_bytes)} to target ${target}`);
+    await ctx.log(`wrote ${mebibytes(created.size_bytes)} to target ${target}${wayOf(created)}`);
     for (const other of duplicateTargets(ctx.state, target))
       await ctx.log(duplicateWarning(target, other), 'warning');
     return created;

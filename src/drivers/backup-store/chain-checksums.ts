@@ -1,0 +1,62 @@
+/** Opens, checks and rebuilds the checksum files of a chain. */
+
+import { DriverError } from '../types.ts';
+import { runTransfer } from './run-transfer.ts';
+import type { ChecksumSource, Written } from './transfer/checksum-file.ts';
+import type { BackupStoreDriver, HashedFile, Layer, Series, TransferTask } from './types.ts';
+
+/** The name of the checksum file that is written together with a qcow2 file. */
+export const checksumsName = (name: string): string => `${name}.sums`;
+
+/** Nothing is downloaded until the transfer process opens a source. */
+export function withChecksumSources<T>(
+  series: Series,
+  [file, ...rest]: readonly HashedFile[],
+  use: (sources: readonly ChecksumSource[]) => Promise<T>,
+): Promise<T> {
+  if (file === undefined) return use([]);
+  return series.store.withReader(series.folder, file.name, (from) =>
+    withChecksumSources(series, rest, (others) => use([{ from, file }, ...others])),
+  );
+}
+
+/** Returns an error for which a file may be to blame, and throws one that would also stop any other transfer. */
+function faultOfFile(error: Error, task: TransferTask): Error {
+  if (task.signal.aborted || (error instanceof DriverError && error.code === 'timeout')) throw error;
+  return error;
+}
+
+async function hasChecksums(series: Series, { checksums }: Layer, task: TransferTask): Promise<boolean> {
+  if (checksums === undefined) return false;
+  const checked = withChecksumSources(series, [checksums], ([source]) =>
+    runTransfer({ checksums: source! }, task),
+  );
+  return (await checked.catch((error: Error) => faultOfFile(error, task))) === null;
+}
+
+export const completeChecksums: BackupStoreDriver['completeChecksums'] = async (
+  series,
+  chain,
+  size_bytes,
+  prefix,
+  task,
+) => {
+  const { store, folder } = series;
+  const complete = [...chain];
+  for (const [at, layer] of chain.entries()) {
+    if (await hasChecksums(series, layer, task)) continue;
+    const name = checksumsName(`${prefix}.${at}`);
+    const job = { layer, size_bytes, backing: chain[at - 1]?.name ?? null, to: null, clear_bytes: 0 };
+    const written = await store
+      .withWriter(folder, name, (checksums_to) =>
+        store.withReader(folder, layer.name, (from) =>
+          runTransfer({ load: { ...job, from, checksums_to } }, task),
+        ),
+      )
+      .catch((error: Error) => faultOfFile(error, task));
+    if (written instanceof Error)
+      return `the checksums of ${layer.name} cannot be computed: ${written.message.slice(0, 200)}`;
+    complete[at] = { ...layer, checksums: { name, ...(written as Written) } };
+  }
+  return complete;
+};

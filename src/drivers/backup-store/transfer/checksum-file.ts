@@ -1,0 +1,97 @@
+/** The file beside a qcow2 file that has a header, and a checksum for each cluster that the qcow2 file defines. */
+
+import { createHash } from 'node:crypto';
+import {
+  type BlockChecksum,
+  checksumsOf,
+  readRecords,
+  record_bytes,
+  writeRecord,
+  zero_sum,
+} from '../../nbd/block-checksums.ts';
+import type { Endpoint, HashedFile } from '../types.ts';
+import { type ClusterMap, cluster_states } from './cluster-map.ts';
+import { openSink, openSource, type Sink } from './endpoints.ts';
+import type { Piece } from './pipelining.ts';
+
+export type Written = Omit<HashedFile, 'name'>;
+
+export interface ChecksumSource {
+  readonly from: Endpoint;
+  readonly file: HashedFile;
+}
+
+const header = Buffer.from('skein-checksums-1 sha256 65536\n');
+/** Checksums arrive slowly. They are sent in large parts, because S3 drops an upload that idles. */
+const buffer_bytes = 8 << 20;
+const records_per_read = 128;
+
+export async function checksumsOfPieces(pieces: readonly Piece[]): Promise<BlockChecksum[]> {
+  return (await Promise.all(pieces.map(({ bytes, offset }) => checksumsOf(bytes, offset)))).flat();
+}
+
+/** One call at a time. */
+export class ChecksumWriter {
+  readonly #map: ClusterMap;
+  readonly #size_bytes: number;
+  readonly #open: () => Promise<Sink>;
+  readonly #hash = createHash('sha256');
+  readonly #buffer = Buffer.allocUnsafeSlow(buffer_bytes);
+  #used = header.copy(this.#buffer);
+  #sink: Sink | undefined;
+
+  constructor(to: Endpoint, map: ClusterMap, alive: () => void) {
+    this.#map = map;
+    this.#size_bytes = header.length + (map.clusters - map.count(cluster_states.absent)) * record_bytes;
+    this.#open = () => openSink(to, this.#size_bytes, alive);
+  }
+
+  async #flush(): Promise<Sink> {
+    const bytes = this.#buffer.subarray(0, this.#used);
+    this.#hash.update(bytes);
+    this.#sink ??= await this.#open();
+    await this.#sink.write(bytes);
+    this.#used = 0;
+    return this.#sink;
+  }
+
+  async add(checksums: readonly BlockChecksum[]): Promise<void> {
+    for (const checksum of checksums) {
+      if (this.#used + record_bytes > buffer_bytes) await this.#flush();
+      writeRecord(checksum, this.#buffer, this.#used);
+      this.#used += record_bytes;
+    }
+  }
+
+  /** Adds the map's zero clusters. The caller must have added all that have data. */
+  async end(): Promise<Written> {
+    for (let cluster = 0; cluster < this.#map.clusters; cluster++)
+      if (this.#map.get(cluster) === cluster_states.zero) await this.add([{ cluster, sum: zero_sum }]);
+    await (await this.#flush()).end();
+    return { size_bytes: this.#size_bytes, sha256: this.#hash.digest('hex') };
+  }
+}
+
+/** The file is untrusted, so what this yields counts only if it ends without an error. */
+export async function* readChecksums({ from, file }: ChecksumSource): AsyncGenerator<BlockChecksum[]> {
+  const damaged = new Error(`the checksum file ${file.name} is damaged`);
+  const source = await openSource(from);
+  const hash = createHash('sha256');
+  let left_bytes = file.size_bytes;
+  async function read(most_bytes: number): Promise<Buffer> {
+    const bytes = Buffer.alloc(Math.min(most_bytes, left_bytes));
+    if ((await source.read(bytes)) < bytes.length) throw damaged;
+    hash.update(bytes);
+    left_bytes -= bytes.length;
+    return bytes;
+  }
+  if (!header.equals(await read(header.length)) || left_bytes % record_bytes !== 0) throw damaged;
+  while (left_bytes > 0) yield readRecords(await read(records_per_read * record_bytes));
+  if ((await source.read(Buffer.alloc(1))) > 0 || hash.digest('hex') !== file.sha256) throw damaged;
+  await source.close();
+}
+
+export async function checkChecksums(source: ChecksumSource, alive: () => void): Promise<null> {
+  for await (const _checksums of readChecksums(source)) alive();
+  return null;
+}

@@ -1,0 +1,47 @@
+/**
+ * Checksums of a disk's clusters, which show what has changed when no dirty bitmap does. A record is the number of a
+ * cluster in four bytes, followed by its SHA-256 sum. A weaker sum would let whoever supplies a guest's data hide a change.
+ */
+
+import { hash } from 'node:crypto';
+import { cluster_bytes } from './disk-reader.ts';
+
+export const record_bytes = 36;
+
+export interface BlockChecksum {
+  readonly cluster: number;
+  readonly sum: Buffer;
+}
+
+const zeros = Buffer.alloc(cluster_bytes);
+export const zero_sum: Buffer = hash('sha256', zeros, 'buffer');
+
+/** For at most one cluster. */
+export const isZero = (bytes: Buffer): boolean => bytes.equals(zeros.subarray(0, bytes.length));
+
+/** Hashes one cluster in the thread pool, so that the copy goes on meanwhile. */
+export async function sumOf(cluster: Buffer): Promise<Buffer> {
+  if (isZero(cluster)) return zero_sum;
+  return Buffer.from(await crypto.subtle.digest('SHA-256', cluster as Buffer<ArrayBuffer>));
+}
+
+/** The checksums of whole clusters that begin at `offset` of the disk. */
+export function checksumsOf(bytes: Buffer, offset: number): Promise<BlockChecksum[]> {
+  return Promise.all(
+    Array.from({ length: bytes.length / cluster_bytes }, async (_none, at) => ({
+      cluster: offset / cluster_bytes + at,
+      sum: await sumOf(bytes.subarray(at * cluster_bytes, (at + 1) * cluster_bytes)),
+    })),
+  );
+}
+
+export function writeRecord({ cluster, sum }: BlockChecksum, into: Buffer, at: number): void {
+  sum.copy(into, into.writeUInt32BE(cluster, at));
+}
+
+export function readRecords(bytes: Buffer): BlockChecksum[] {
+  return Array.from({ length: bytes.length / record_bytes }, (_none, at) => ({
+    cluster: bytes.readUInt32BE(at * record_bytes),
+    sum: bytes.subarray(at * record_bytes + 4, (at + 1) * record_bytes),
+  }));
+}
