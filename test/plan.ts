@@ -29,6 +29,7 @@ export const needs = {
   dhcp: { packages: ['isc-dhcp-client', 'bind9-dnsutils'], seconds: 10 },
   drbd: { packages: ['drbd-utils'], seconds: 5 },
   gluster: { packages: ['glusterfs-server'], seconds: 20 },
+  guestfs: { packages: ['guestfish', 'libguestfs-xfs', 'ntfs-3g'], seconds: 45 },
   htools: { packages: ['ganeti-htools', 'python3-ganeti-rapi'], seconds: 10 },
   /** The tests unpack Debian's generic kernel. */
   kernel: { packages: ['kmod', 'systemd'], seconds: 30 },
@@ -56,6 +57,11 @@ export const subjects = {
   alerts: ['src/node/alerts', 'src/drivers/notify', 'cli/commands/alert'],
   api: ['src/drivers/sign-on', 'src/node/{api,rapi,access,query,sign-on}'],
   backups: ['{src,cli}/**/*backup*', 'src/ops/opcodes/schedule'],
+  browsing: [
+    '{src,cli}/**/backup-files*',
+    'src/node/backups/file-methods.ts',
+    'cli/commands/backups/output-file.ts',
+  ],
   capture: ['src/**/*capture*', 'src/drivers/nbd', 'src/drivers/storage/copy-source.ts'],
   commands: ['cli/{commands,options,output,runtime}', 'docs/guide/tutorial.md'],
   consensus: ['src/consensus', 'src/config/ha', 'src/node/{lease,keeper,ha,mesh,leader,store}'],
@@ -263,6 +269,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/terraform/outages.test.ts': { seconds: 60, covers: ['terraform', 'remote'], needs: ['tofu'] },
   'test/terraform/resources.test.ts': { seconds: 75, covers: ['terraform', 'api'], needs: ['tofu'] },
   'test/hosts/ansible.test.ts': { seconds: 25, covers: ['remote'], needs: ['ansible'] },
+  'test/hosts/backup-files/browse.test.ts': { seconds: 120, covers: ['browsing'], needs: ['guestfs'] },
   'test/hosts/backup-ownership.test.ts': { seconds: 90, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/backup-schedules.test.ts': { seconds: 150, covers: ['backups'] },
   'test/hosts/backup-upload-api.test.ts': { seconds: 30, covers: ['backups', 'images', 'api'], needs: ['curl'] },
