@@ -8,6 +8,8 @@ export interface Target {
   readonly node: string | null;
   readonly region: string | null;
   readonly access_key: string | null;
+  readonly encrypted?: boolean;
+  readonly compress?: boolean;
   readonly timeout: number;
   readonly warning: string | null;
 }
@@ -23,15 +25,47 @@ function placeOf({ kind, node, region, access_key, s3_key_secret }: NewTarget): 
   return [[...keyOptions(access_key), '--region', region], { region, access_key, s3_key_secret }];
 }
 
-export function addTarget(form: NewTarget): Action {
+/** Only what is to change. */
+export interface TargetEncoding {
+  readonly encryption_key_secret?: string;
+  readonly key_saved?: boolean;
+  readonly compress?: boolean;
+}
+
+const encodingOptions = ({ encryption_key_secret, compress }: TargetEncoding): string[] => [
+  ...(encryption_key_secret === undefined ? [] : ['--encryption-key-file', 'backup.key', '--key-saved']),
+  ...(compress === undefined ? [] : [compress ? '--compress' : '--no-compress']),
+];
+
+export function addTarget(form: NewTarget, encoding: TargetEncoding = {}): Action {
   const [options, params] = placeOf(form);
   const location = form.location.replace(/(?<=[^/])\/+$/, '');
   return {
     title: 'Add a backup target',
     verb: 'Add',
     text: 'Backups that are already there can be restored, also those of another cluster.',
-    commands: [['backup', 'target', 'add', ...options, ...positional(form.name, location)]],
-    jobs: [[{ OP_ID: 'OP_BACKUP_TARGET_ADD', target: form.name, kind: form.kind, location, ...params }]],
+    commands: [
+      [
+        'backup',
+        'target',
+        'add',
+        ...options,
+        ...encodingOptions(encoding),
+        ...positional(form.name, location),
+      ],
+    ],
+    jobs: [
+      [
+        {
+          OP_ID: 'OP_BACKUP_TARGET_ADD',
+          target: form.name,
+          kind: form.kind,
+          location,
+          ...params,
+          ...encoding,
+        },
+      ],
+    ],
   };
 }
 
@@ -40,6 +74,7 @@ export function modifyTarget(
   old: Target,
   timeout: number,
   { region, access_key, s3_key_secret }: S3Access,
+  encoding: TargetEncoding = {},
 ): Action {
   const moved = old.region !== null && region !== old.region;
   const options = [...(s3_key_secret ? keyOptions(access_key) : []), ...(moved ? ['--region', region] : [])];
@@ -47,15 +82,27 @@ export function modifyTarget(
   return {
     title: `Edit the target ${old.name}`,
     verb: 'Save',
-    commands: [['backup', 'target', 'modify', ...options, '--timeout', `${timeout}s`, old.name]],
-    jobs: [[{ OP_ID: 'OP_BACKUP_TARGET_SET_PARAMS', target: old.name, timeout, ...params }]],
+    commands: [
+      [
+        'backup',
+        'target',
+        'modify',
+        ...options,
+        ...encodingOptions(encoding),
+        '--timeout',
+        `${timeout}s`,
+        old.name,
+      ],
+    ],
+    jobs: [[{ OP_ID: 'OP_BACKUP_TARGET_SET_PARAMS', target: old.name, timeout, ...params, ...encoding }]],
   };
 }
 
-export const removeTarget = ({ name, location }: Target): Action => ({
+export const removeTarget = ({ name, location, encrypted }: Target): Action => ({
   title: `Remove the target ${name}`,
   verb: 'Remove',
-  text: `The backups stay in ${location}. To restore them, add the target again.`,
+  text: `The backups stay in ${location}. To restore them, add the target again.${encrypted ? ' The cluster forgets the encryption key, so you will need your own copy of it.' : ''}`,
+  ...(encrypted && { confirm: name }),
   commands: [['backup', 'target', 'remove', name]],
   jobs: [[{ OP_ID: 'OP_BACKUP_TARGET_REMOVE', target: name }]],
 });

@@ -9,6 +9,7 @@ import { closeDialog, Dialog } from '../components/dialog.tsx';
 import { CheckField, PasswordField, SelectField, TextField } from '../components/fields.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
 import { plural } from '../format.ts';
+import { useEncodingFields } from './encoding-fields.tsx';
 import { addTarget, modifyTarget, type S3Access, type Target, takeOverTarget } from './target-actions.ts';
 
 export const target_kinds: Readonly<Record<string, string>> = {
@@ -67,6 +68,7 @@ export function AddTargetDialog() {
   const [name, kind, location, node] = [useSignal(''), useSignal('shared'), useSignal(''), useSignal('')];
   const nodes = useResource('backup nodes', () => query<{ name: string }>('node', ['name'])).data ?? [];
   const s3 = useS3Fields();
+  const encoding = useEncodingFields();
   const form = {
     name: name.value.trim(),
     kind: kind.value,
@@ -77,8 +79,14 @@ export function AddTargetDialog() {
   const [is_local, is_s3] = [form.kind === 'local', form.kind === 's3'];
   return (
     <ActionDialog
-      action={addTarget(form)}
-      incomplete={!form.name || !form.location || (is_local && !form.node) || (is_s3 && !s3.complete)}
+      action={addTarget(form, encoding.changes)}
+      incomplete={
+        !encoding.complete ||
+        !form.name ||
+        !form.location ||
+        (is_local && !form.node) ||
+        (is_s3 && !s3.complete)
+      }
     >
       <TextField label="Name" value={name} param={['target', 'target_name']} required />
       <SelectField label="Kind" value={kind} options={Object.entries(target_kinds)} />
@@ -97,10 +105,8 @@ export function AddTargetDialog() {
         required
       />
       {is_s3 && s3.fields}
-      <Notice>
-        Note this location outside the cluster. Backups are not encrypted, so a new cluster needs no
-        passphrase to restore them, and anyone with access to the target can read them.
-      </Notice>
+      {encoding.fields}
+      <Notice>Note this location outside the cluster. A new cluster needs it to restore the backups.</Notice>
     </ActionDialog>
   );
 }
@@ -108,11 +114,12 @@ export function AddTargetDialog() {
 export function EditTargetDialog({ target }: { readonly target: Target }) {
   const timeout = useSignal(String(target.timeout));
   const s3 = useS3Fields(target);
+  const encoding = useEncodingFields(target);
   const error = !/^\d+$/.test(timeout.value.trim()) && 'Enter a whole number.';
   return (
     <ActionDialog
-      action={modifyTarget(target, Number(timeout.value), s3.access)}
-      incomplete={Boolean(error) || (target.kind === 's3' && !s3.complete)}
+      action={modifyTarget(target, Number(timeout.value), s3.access, encoding.changes)}
+      incomplete={!encoding.complete || Boolean(error) || (target.kind === 's3' && !s3.complete)}
     >
       {target.kind === 's3' && s3.fields}
       <TextField
@@ -123,6 +130,7 @@ export function EditTargetDialog({ target }: { readonly target: Target }) {
         error={error}
         hint="A transfer fails when it makes no progress for this long."
       />
+      {encoding.fields}
     </ActionDialog>
   );
 }

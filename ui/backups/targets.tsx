@@ -43,6 +43,8 @@ const columns: readonly Column<Target>[] = [
     cell: ({ kind, node }) => (node ? `Directory on ${node}` : target_kinds[kind]),
   },
   { title: 'Location', cell: ({ location }) => <code class="breakable">{location}</code> },
+  { title: 'Encrypted', wide: true, cell: ({ encrypted }) => (encrypted ? 'Yes' : 'No') },
+  { title: 'Compressed', wide: true, cell: ({ compress }) => (compress ? 'Yes' : 'No') },
   { title: '', cell: (target) => <Buttons target={target} /> },
 ];
 

@@ -12,8 +12,9 @@ import { type ExitStatus, exit_status, usageError } from '../../runtime/exit-sta
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
+import { addEncodingOptions, type EncodingOptions, encodingParams } from './target-encoding.ts';
 
-export interface TargetOptions {
+export interface TargetOptions extends EncodingOptions {
   readonly node?: string;
   readonly shared?: boolean;
   readonly accessKey?: string;
@@ -64,6 +65,7 @@ export function targetAddOp(target: string, given: string, options: TargetOption
     target,
     location: given.replace(/(?<=[^/])\/+$/, ''),
     ...(/^\w+:\/\//.test(given) ? s3Params(options) : directoryParams(options)),
+    ...encodingParams(options),
     ...(options.timeout !== undefined && { timeout: parseDuration(options.timeout, '--timeout') }),
   };
 }
@@ -76,9 +78,10 @@ function modify(
   const { accessKey, secretKeyFile, region, timeout } = options;
   if (accessKey !== undefined && secretKeyFile === undefined)
     throw usageError('a new access key needs its secret key', '--secret-key-file FILE');
-  if ((secretKeyFile ?? region ?? timeout) === undefined)
+  if ((secretKeyFile ?? region ?? timeout ?? options.encryptionKeyFile ?? options.compress) === undefined)
     throw usageError('nothing to change', 'skein backup target modify --help');
   const changes = {
+    ...encodingParams(options),
     ...(accessKey !== undefined && { access_key: accessKey }),
     ...(secretKeyFile !== undefined && { s3_key_secret: readSecretKey(secretKeyFile) }),
     ...(region !== undefined && { region }),
@@ -99,8 +102,9 @@ async function takeOver(
 
 function addChangeCommands(parent: Command, wrap: Wrap): void {
   const example = 'skein backup target modify offsite --access-key skein2 --secret-key-file /root/s3.key';
-  addSubmitOptions(addExamples(parent.command('modify'), example))
-    .description('change the key, the region or the timeout of a backup target')
+  addSubmitOptions(addExamples(addEncodingOptions(parent.command('modify')), example))
+    .description('change the settings of a backup target, or turn its encryption on')
+    .option('--no-compress', 'do not compress new backups')
     .argument('<backup-target>')
     .option('--access-key <key>', 'new S3 access key')
     .option('--secret-key-file <file>', 'file with the new S3 secret key, or - for standard input')
@@ -120,7 +124,7 @@ export function addTargetCommands(backup: Command, wrap: Wrap): void {
     .description('manage the directories and S3 buckets that store backups');
   addSubmitOptions(
     addExamples(
-      parent.command('add'),
+      addEncodingOptions(parent.command('add')),
       { note: 'A directory on one node', line: 'skein backup target add vault /srv/backups --node n3' },
       {
         note: 'A share that every node has mounted',
@@ -160,10 +164,17 @@ export function addTargetCommands(backup: Command, wrap: Wrap): void {
           { headers, separator }: { readonly headers: boolean; readonly separator?: string },
         ) => {
           const { targets } = await session.call('backup.list', { targets_only: true });
-          const columns = ['Target', 'Kind', 'Node', 'Location'].map(
+          const columns = ['Target', 'Kind', 'Node', 'Location', 'Encrypted', 'Compressed'].map(
             (title): Column => ({ title, align: 'left' }),
           );
-          const rows = targets.map(({ name, kind, node, location }) => [name, kind, node ?? '-', location]);
+          const rows = targets.map(({ name, kind, node, location, encrypted, compress }) => [
+            name,
+            kind,
+            node ?? '-',
+            location,
+            encrypted ? 'yes' : 'no',
+            compress ? 'yes' : 'no',
+          ]);
           if (session.globals.json)
             session.printJson(targets.map(({ error: _error, warning: _warning, ...target }) => target));
           else session.printLines(formatTable(columns, rows, { headers, separator: separator ?? null }));

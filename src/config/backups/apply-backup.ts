@@ -13,6 +13,7 @@ import {
   backupTargetChanges,
   checkTargetLocation,
   hasBucketInHost,
+  usesEncoding,
 } from './backups.ts';
 
 export const backup_commands = {
@@ -28,13 +29,14 @@ export const backup_commands = {
       const wrong = checkTargetLocation(kind, target.location);
       if (wrong !== null) refuse('invalid', wrong);
       if (hasBucketInHost(target.location)) requireLevel('a bucket in the host name', 4, feature_level);
+      if (usesEncoding(target)) requireLevel('an encrypted or compressed target', 4, feature_level);
       if ((kind === 'local') !== (node !== null) || (kind === 's3') !== (target.s3 !== undefined))
         refuse('invalid', 'only a local target has a node, and only an S3 target has credentials');
       if (node !== null) draft.node(node);
       draft.put('backup_targets', name, { ...target, ctime: time });
     },
   }),
-  /** Changes the credentials or the timeout of a target. */
+  /** Changes the settings of a target. */
   'backup-target-set': command({
     level: 4,
     fields: { name: is.name, changes: backupTargetChanges },
@@ -43,6 +45,8 @@ export const backup_commands = {
       if (target === undefined) refuse('not-found', `there is no backup target ${shown(name)}`);
       if (changes.s3 !== undefined && target.kind !== 's3')
         refuse('invalid', 'only an S3 target has credentials');
+      if (changes.encryption_key !== undefined && target.encryption_key !== undefined)
+        refuse('invalid', `backup target ${name} already has an encryption key`);
       draft.put('backup_targets', name, { ...target, ...changes });
     },
   }),

@@ -45,11 +45,23 @@ export const backupTarget = z.strictObject({
   s3: z.exactOptional(
     z.strictObject({ region: is.name, access_key: is.name, secret_key: z.string().max(limits.sealed_chars) }),
   ),
+  /** A sealed age identity. It is never changed or removed. */
+  encryption_key: z.exactOptional(z.string().max(limits.sealed_chars)),
+  compress: z.exactOptional(z.boolean()),
   /** A transfer fails when it has made no progress for this long. */
   timeout_s: is.ordinal,
 });
 
-export const backupTargetChanges = backupTarget.pick({ s3: true, timeout_s: true });
+export const backupTargetChanges = backupTarget.pick({
+  s3: true,
+  timeout_s: true,
+  encryption_key: true,
+  compress: true,
+});
+
+/** It may hold files that need feature level 4, also if its compression was turned off again. */
+export const usesEncoding = (target: Pick<BackupTarget, 'encryption_key' | 'compress'>): boolean =>
+  (target.encryption_key ?? target.compress) !== undefined;
 
 type Place = Pick<BackupTarget, 'name' | 'kind' | 'location' | 'node'>;
 

@@ -5,12 +5,14 @@ import type { Draft } from '../store/draft.ts';
 import { mergeUnique } from '../store/merge-unique.ts';
 import { backup_commands } from './apply-backup.ts';
 import { backup_schedule_commands } from './apply-backup-schedule.ts';
-import { hasBucketInHost } from './backups.ts';
+import { hasBucketInHost, usesEncoding } from './backups.ts';
 
 export const commands = mergeUnique([backup_schedule_commands, backup_commands]);
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
   if (level >= 4) return;
+  if ([...draft.values('backup_targets')].some(usesEncoding))
+    yield [16, 'backup targets with encryption or compression; remove them first'];
   for (const { location } of draft.values('backup_targets'))
     if (hasBucketInHost(location))
       yield [16, 'backup targets with the bucket in the host name; remove them first'];

@@ -18,6 +18,7 @@ const private_names = [
   'cluster_domain_secret',
   'rapi_pem_secret',
   's3_key_secret',
+  'encryption_key_secret',
 ] as const;
 
 function changed(value: unknown, name: string, change: Change, own_key = ''): unknown {

@@ -3,6 +3,7 @@
 import type { DiskExport } from '../nbd/disk-reader.ts';
 import { checksumsName, completeChecksums, withChecksumSources } from './chain-checksums.ts';
 import { createDirectoryStore } from './directory-store.ts';
+import { createEncodedStore } from './encoding/encoded-store.ts';
 import { createRelayStore } from './relay-store.ts';
 import { runTransfer } from './run-transfer.ts';
 import { createS3Store } from './s3-store.ts';
@@ -24,8 +25,11 @@ async function readChain(
     const job = { ...disk, layer, backing: chain[at - 1]?.name ?? null, ...(at > 0 && { clear_bytes: 0 }) };
     const progress = (done_bytes: number) => task.progress(before_bytes + done_bytes, total_bytes);
     await store
-      .withReader(folder, layer.name, (from) =>
-        runTransfer({ load: { ...job, from } }, { ...task, progress }),
+      .withReader(
+        folder,
+        layer.name,
+        (from) => runTransfer({ load: { ...job, from } }, { ...task, progress }),
+        layer.stored?.suffix ?? '',
       )
       .catch((error: Error) => {
         error.message = `${folder}/${layer.name}: ${error.message}`;
@@ -39,6 +43,7 @@ export const backup_store_driver: BackupStoreDriver = {
   directory: createDirectoryStore,
   s3: createS3Store,
   relay: createRelayStore,
+  encoded: createEncodedStore,
   completeChecksums,
 
   async save({ access, size_bytes, changes = null }, series, name, task) {
@@ -54,8 +59,9 @@ export const backup_store_driver: BackupStoreDriver = {
     const saved = await (access.kind === 'uri' && access.capture
       ? saveFrom(access.capture)
       : withServedDisk(access, { writable: false, signal: task.signal }, saveFrom));
-    const { checksums, ...file } = saved as Saved;
-    return { name, ...file, checksums: { name: checksumsName(name), ...checksums } };
+    const { checksums, stored_bytes, ...file } = saved as Saved;
+    const stored = store.suffix && { stored: { suffix: store.suffix, size_bytes: stored_bytes } };
+    return { name, ...file, ...stored, checksums: { name: checksumsName(name), ...checksums } };
   },
 
   check: (from, chain, size_bytes, task) =>

@@ -1,6 +1,7 @@
 /** The driver interface for backup targets: directories and S3 buckets that hold chains of qcow2 files. */
 
 import type { DiskAccess } from '../storage/types.ts';
+import type { Encoding, FileSuffix, Filters, StoredAs } from './encoding/types.ts';
 
 /** A backup as it is listed. Times are in seconds since 1970. */
 export interface BackupEntry {
@@ -48,13 +49,18 @@ export interface RcloneEndpoint {
 }
 
 /** How the transfer process reaches the data of one file. */
-export type Endpoint =
+export type Endpoint = { readonly filters?: Filters } & (
   | { readonly kind: 'file'; readonly path: string }
   | RcloneEndpoint
-  | { readonly kind: 'socket'; readonly path: string };
+  | { readonly kind: 'socket'; readonly path: string }
+);
 
 /** A target. It has one folder for each instance. Every call ends in bounded time. */
 export interface BackupStore {
+  /** Of the large files that it writes. */
+  readonly suffix?: FileSuffix;
+  /** Rejects if the key is not valid, or if this host lacks a program for writing. */
+  checkEncoding?(): Promise<void>;
   folders(): Promise<readonly string[]>;
   /** Empty if the folder does not exist. */
   files(folder: string): Promise<readonly StoredFile[]>;
@@ -64,7 +70,13 @@ export interface BackupStore {
   writeText(folder: string, name: string, text: string): Promise<void>;
   /** A file that does not exist is no error. */
   remove(folder: string, names: readonly string[]): Promise<void>;
-  withReader<T>(folder: string, name: string, use: (from: Endpoint) => Promise<T>): Promise<T>;
+  /** @param suffix that the file was written with; by default the present one */
+  withReader<T>(
+    folder: string,
+    name: string,
+    use: (from: Endpoint) => Promise<T>,
+    suffix?: FileSuffix,
+  ): Promise<T>;
   /** The file is durable when this resolves. */
   withWriter<T>(folder: string, name: string, use: (to: Endpoint) => Promise<T>): Promise<T>;
 }
@@ -79,7 +91,10 @@ export interface DirectoryStore extends BackupStore {
   sync(folder: string, name: string): Promise<void>;
 }
 
-export type RemoteDirectory = Omit<DirectoryStore, 'create' | 'withReader' | 'withWriter'>;
+export type RemoteDirectory = Omit<
+  DirectoryStore,
+  'create' | 'suffix' | 'checkEncoding' | 'withReader' | 'withWriter'
+>;
 
 export interface S3Settings {
   readonly url: string;
@@ -96,6 +111,8 @@ export interface HashedFile extends StoredFile {
 export interface Layer extends HashedFile {
   /** The checksums of its clusters. A restore does not need them, and earlier releases wrote none. */
   readonly checksums?: HashedFile;
+  /** The other fields describe the file before it was compressed or encrypted. */
+  readonly stored?: StoredAs;
 }
 
 export interface TransferTask {
@@ -145,6 +162,8 @@ export interface BackupStoreDriver {
   s3(settings: S3Settings, timeout_s: number, until?: AbortSignal): BackupStore;
   /** Makes a store of another node's directory. */
   relay(remote: RemoteDirectory): BackupStore;
+  /** Adds compression and encryption to a store. */
+  encoded(store: BackupStore, encoding: Encoding): BackupStore;
   save(disk: DiskSource, to: Series, name: string, task: TransferTask): Promise<Layer>;
   /**
    * Checks the chain's checksum files, and computes those that are missing or damaged from the data.

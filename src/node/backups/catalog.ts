@@ -11,12 +11,15 @@ import {
   ownBytes,
   parseManifest,
   parseVerification,
+  storedBytes,
   timeOfId,
   verificationName,
 } from './manifest.ts';
 
 export interface Catalog {
   readonly folder: string;
+  /** Of the files of the next backup. */
+  readonly suffix?: string;
   /** Sizes by name. */
   readonly files: ReadonlyMap<string, number>;
   /** By id. A string says why the manifest is not valid. */
@@ -34,23 +37,26 @@ export async function readCatalog({ store, folder }: Series): Promise<Catalog> {
     name.endsWith('.json') && idOfFile(name) !== undefined && size <= max_manifest_bytes ? [name] : [],
   );
   const texts = new Map((await store.readTexts(folder, names)).map((text, at) => [names[at]!, text]));
+  const { suffix = '' } = store;
+  const unreadable = suffix.endsWith('.age')
+    ? "it is damaged, or was not written with the target's key"
+    : 'it cannot be read';
   const manifests = new Map<string, Manifest | string>();
   const verifications = new Map<string, Verification>();
   for (const id of new Set([...files.keys()].flatMap((name) => idOfFile(name) ?? []))) {
     const text = texts.get(manifestName(id)) ?? null;
-    if (files.has(manifestName(id)))
-      manifests.set(id, text === null ? 'it cannot be read' : parseManifest(id, text));
+    if (files.has(manifestName(id))) manifests.set(id, text === null ? unreadable : parseManifest(id, text));
     const verification = parseVerification(texts.get(verificationName(id)) ?? '');
     if (verification !== null) verifications.set(id, verification);
   }
-  return { folder, files, manifests, verifications };
+  return { folder, suffix, files, manifests, verifications };
 }
 
 /** Why the backup's chain is broken, as far as names and sizes show that. */
 export function chainProblem(files: Catalog['files'], { chains }: Manifest): string | null {
-  const wrong = chains.flat().find(({ name, size_bytes }) => files.get(name) !== size_bytes);
+  const wrong = chains.flat().find((layer) => files.get(layer.name) !== storedBytes(layer));
   if (wrong === undefined) return null;
-  return `the file ${wrong.name} ${files.has(wrong.name) ? 'has the wrong size' : 'is missing'}`;
+  return `the file ${wrong.name}${wrong.stored?.suffix ?? ''} ${files.has(wrong.name) ? 'has the wrong size' : 'is missing'}`;
 }
 
 function entryOf(
@@ -111,6 +117,8 @@ export function chooseBase(
   const base = catalog.manifests.get(last.id) as Manifest;
   if (base.instance_uuid !== instance_uuid)
     return 'the instance was re-created after the previous backup, or that backup is of another instance';
+  if (base.chains.flat().some(({ stored }) => (stored?.suffix ?? '') !== (catalog.suffix ?? '')))
+    return "the target's encryption or compression was changed";
   const shapeOf = (all: typeof disks): string => all.map(({ uuid, size }) => `${uuid}:${size}`).join();
   if (shapeOf(base.instance.disks) !== shapeOf(disks))
     return 'disks were added, removed, replaced or resized';

@@ -115,8 +115,10 @@ async function publish(
   signal: AbortSignal,
 ): Promise<void> {
   const text = `${JSON.stringify(manifest, null, 2)}\n`;
+  // An encrypted text is stored in base64.
+  const growth = store.suffix?.endsWith('.age') ? 1.4 : 1;
   const again =
-    Buffer.byteLength(text) > max_manifest_bytes
+    Buffer.byteLength(text) * growth > max_manifest_bytes
       ? 'its manifest is too large'
       : parseManifest(manifest.id, text);
   const problem =

@@ -7,7 +7,8 @@ import * as z from 'zod';
 import { disk_roles } from '../../config/disks/state-disks.ts';
 import * as is from '../../config/field-schemas.ts';
 import { osParams, privateOsParams } from '../../config/instances/cloud-init-values.ts';
-import type { Verification } from '../../drivers/backup-store/types.ts';
+import { file_suffixes } from '../../drivers/backup-store/encoding/types.ts';
+import type { Layer, Verification } from '../../drivers/backup-store/types.ts';
 import type { InstanceBackup } from '../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 
@@ -84,7 +85,10 @@ const hashedFile = (suffix: string) =>
   });
 
 /** Earlier releases ignore `checksums`, and leave those files alone. */
-const layer = hashedFile('.qcow2').extend({ checksums: z.exactOptional(hashedFile('.sums')) });
+const layer = hashedFile('.qcow2').extend({
+  checksums: z.exactOptional(hashedFile('.sums')),
+  stored: z.exactOptional(z.object({ suffix: z.enum(file_suffixes), size_bytes: is.count })),
+});
 
 const manifest = z
   .object({
@@ -141,6 +145,8 @@ export function parseVerification(text: string): Verification | null {
 export const disksOf = ({ instance, chains }: Manifest) =>
   instance.disks.map((disk, at) => ({ ...disk, size_bytes: disk.size * bytes_per_mib, chain: chains[at]! }));
 
+export const storedBytes = (file: Layer): number => (file.stored ?? file).size_bytes;
+
 /** Of the files that this backup wrote itself. */
 export const ownBytes = ({ chains }: Manifest): number =>
-  chains.reduce((sum, chain) => sum + chain.at(-1)!.size_bytes, 0);
+  chains.reduce((sum, chain) => sum + storedBytes(chain.at(-1)!), 0);

@@ -20,6 +20,7 @@ import { entriesOf, readCatalog } from './catalog.ts';
 import { needMounted } from './marker.ts';
 import { hiddenLocation, type ListingScope, listingScope } from './member-listing.ts';
 import { openStore, type StoreWorld } from './stores.ts';
+import { checkKey } from './target-key.ts';
 
 /** Somebody is waiting for a listing, so a dead target gets less time than during a backup. */
 const listing_timeout_s = 20;
@@ -35,6 +36,7 @@ export async function listTarget(
 ): Promise<readonly BackupEntry[]> {
   const store = openForListing(world, target);
   await needMounted(store, target);
+  await checkKey(store, target);
   const folders =
     names === undefined
       ? (await store.folders()).filter((each) => checkInstanceName(each) === null).sort()
@@ -170,8 +172,8 @@ export const backup_methods = {
           )
           .filter(({ other_instance }) => !(own_only && other_instance))
           .sort((a, b) => a.instance.localeCompare(b.instance) || a.time - b.time),
-        targets: targets.map(({ name, kind, location, node }, at) => ({
-          ...{ name, kind, location },
+        targets: targets.map(({ name, kind, location, node, encryption_key, compress = false }, at) => ({
+          ...{ name, kind, location, encrypted: encryption_key !== undefined, compress },
           node: node === null ? null : (state.get('nodes', node)?.name ?? node),
           warning: warningOf(state, targets[at]!),
           error: listings[at]!.status === 'rejected' ? (listings[at]!.reason as Error).message : null,

@@ -3,8 +3,9 @@
 import { duplicateRefusal } from '../../config/backups/backups.ts';
 import type { Actions } from '../steps/types.ts';
 import { findDuplicate } from './duplicates.ts';
-import { marker_name, markerText } from './marker.ts';
+import { marker_name, markerText, needMounted } from './marker.ts';
 import { openStore, storeDriver } from './stores.ts';
+import { installKey } from './target-key.ts';
 import { whyReadOnly } from './target-owner.ts';
 
 /** A target that has its marker already need not be writable. This never claims a target. */
@@ -19,6 +20,12 @@ export const probeTarget: Actions['backup.probe'] = async (world, { target, mode
       await store.remove('', [marker_name]);
     return null;
   }
+  await store.checkEncoding?.();
+  if (mode === 'encrypt') {
+    await needMounted(store, { ...target, ctime: 0 });
+    await installKey(world, target, true, await whyReadOnly(world, store, name));
+    return null;
+  }
   const has_marker = (await store.files('')).some((file) => file.name === marker_name);
   if (mode === 'check') {
     if (has_marker || kind === 's3') return null;
@@ -28,5 +35,6 @@ export const probeTarget: Actions['backup.probe'] = async (world, { target, mode
   const read_only = await whyReadOnly(world, store, name);
   const duplicate = await findDuplicate(world, target, read_only === null);
   if (duplicate !== null) throw new Error(duplicateRefusal(duplicate));
+  await installKey(world, target, false, read_only);
   return read_only === null ? null : { read_only };
 };

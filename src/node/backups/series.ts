@@ -6,6 +6,7 @@ import type { SeriesRef } from '../../ops/verbs/backup-verbs.ts';
 import type { ActionContext } from '../steps/types.ts';
 import { needMounted } from './marker.ts';
 import { needTarget, openStore, type StoreWorld } from './stores.ts';
+import { checkKey } from './target-key.ts';
 
 export interface OpenSeries extends Series {
   readonly target: BackupTarget;
@@ -21,6 +22,7 @@ export async function openSeries(
   const found = needTarget(world.state, target);
   const store = openStore(world, found, ctx.signal);
   await needMounted(store, found);
+  await checkKey(store, found);
   return {
     target: found,
     store,

@@ -6,6 +6,7 @@ import { cluster_key } from '../../config/keys.ts';
 import type { BackupStore, BackupStoreDriver, RemoteDirectory } from '../../drivers/backup-store/types.ts';
 import { DriverError } from '../../drivers/types.ts';
 import type { SeriesRef } from '../../ops/verbs/backup-verbs.ts';
+import { age_key_expected, parseAgeKey } from '../../text/age-key.ts';
 import { catchUpToJudge } from '../disks/disk-copy.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
@@ -63,6 +64,18 @@ function remoteDirectory(
 
 /** @param until its calls outlast an outage of an S3 service, until this signal ends them */
 export function openStore(
+  world: StoreWorld,
+  target: Omit<BackupTarget, 'ctime'>,
+  until?: AbortSignal,
+): BackupStore {
+  const { encryption_key, compress = false } = target;
+  const key = encryption_key === undefined ? null : parseAgeKey(world.unseal(encryption_key));
+  if (encryption_key !== undefined && key === null)
+    throw new Error(`invalid encryption key: ${age_key_expected}`);
+  return storeDriver(world.drivers).encoded(openLocation(world, target, until), { key, compress });
+}
+
+function openLocation(
   world: StoreWorld,
   target: Omit<BackupTarget, 'ctime'>,
   until?: AbortSignal,

@@ -15,6 +15,8 @@ export interface TargetSettings extends Pick<BackupTarget, 'name' | 'kind' | 'lo
   readonly node: string | null;
   readonly region: string | null;
   readonly access_key: string | null;
+  readonly encrypted: boolean;
+  readonly compress: boolean;
   /** In seconds. */
   readonly timeout: number;
   readonly warning: string | null;
@@ -39,6 +41,8 @@ function settingsOf(state: StateView, target: BackupTarget): TargetSettings {
     node: node === null ? null : (state.get('nodes', node)?.name ?? node),
     region: s3?.region ?? null,
     access_key: s3?.access_key ?? null,
+    encrypted: target.encryption_key !== undefined,
+    compress: target.compress ?? false,
     timeout: timeout_s,
     warning: warningOf(state, target),
   };

@@ -56,7 +56,7 @@ export const backup_verbs = {
    * the marker if it was written with this `token`.
    */
   'backup.probe': verb<
-    { target: Omit<BackupTarget, 'ctime'>; mode: 'create' | 'check' | 'undo'; token: string },
+    { target: Omit<BackupTarget, 'ctime'>; mode: 'create' | 'check' | 'undo' | 'encrypt'; token: string },
     /** `read_only` says why this cluster cannot back up to it. */
     { read_only: string } | null
   >({ lease: false }),

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { connect } from 'node:net';
+import { filterFrom, filterTo, filterToFile } from '../encoding/filters.ts';
 import type { Endpoint } from '../types.ts';
 import { Flusher } from './pipelining.ts';
 import { type Channel, download, startUpload } from './rclone-streams.ts';
@@ -11,8 +12,8 @@ import { type Channel, download, startUpload } from './rclone-streams.ts';
 export interface Sink {
   /** One call at a time. The bytes may be reused when it resolves. */
   write(bytes: Buffer): Promise<void>;
-  /** Resolves when the target has everything. */
-  end(): Promise<void>;
+  /** Resolves when the target has everything: to the size of the file there, or to null if that is what was written. */
+  end(): Promise<number | null>;
 }
 
 export interface Source {
@@ -39,6 +40,11 @@ async function* receive(path: string): AsyncGenerator<Buffer> {
 
 /** @param alive is called while the target takes data that was written earlier */
 export async function openSink(endpoint: Endpoint, size_bytes: number, alive: () => void): Promise<Sink> {
+  const { filters = [], ...unfiltered } = endpoint;
+  if (filters.length > 0)
+    return endpoint.kind === 'file'
+      ? filterToFile(filters, endpoint.path)
+      : filterTo(filters, await openSink(unfiltered, size_bytes, alive), alive);
   if (endpoint.kind === 'file') {
     const file = await open(endpoint.path, 'wx', 0o600);
     const flusher = new Flusher(() => file.datasync());
@@ -47,7 +53,11 @@ export async function openSink(endpoint: Endpoint, size_bytes: number, alive: ()
         for (let done = 0; done < bytes.length; ) done += (await file.write(bytes, done)).bytesWritten;
         await flusher.wrote(bytes.length);
       },
-      end: () => flusher.finish().then(() => file.close()),
+      async end() {
+        await flusher.finish();
+        await file.close();
+        return null;
+      },
     };
   }
   const { input, output, ended } =
@@ -62,12 +72,21 @@ export async function openSink(endpoint: Endpoint, size_bytes: number, alive: ()
       input.end();
       const error = await ended;
       if (error) throw error;
+      return null;
     },
   };
 }
 
+async function* chunksOf(endpoint: Endpoint): AsyncGenerator<Buffer> {
+  if (endpoint.kind !== 'file')
+    return yield* endpoint.kind === 'socket' ? receive(endpoint.path) : download(endpoint);
+  const file = await open(endpoint.path, constants.O_RDONLY | constants.O_NOFOLLOW);
+  yield* file.createReadStream({ highWaterMark: 1 << 20 });
+}
+
 export async function openSource(endpoint: Endpoint): Promise<Source> {
-  if (endpoint.kind === 'file') {
+  const { filters = [] } = endpoint;
+  if (endpoint.kind === 'file' && filters.length === 0) {
     const file = await open(endpoint.path, constants.O_RDONLY | constants.O_NOFOLLOW);
     return {
       async read(into) {
@@ -79,7 +98,7 @@ export async function openSource(endpoint: Endpoint): Promise<Source> {
       close: () => file.close(),
     };
   }
-  const chunks = endpoint.kind === 'socket' ? receive(endpoint.path) : download(endpoint);
+  const chunks = filters.length > 0 ? filterFrom(filters, chunksOf(endpoint)) : chunksOf(endpoint);
   let rest: Buffer = Buffer.alloc(0);
   return {
     async read(into) {

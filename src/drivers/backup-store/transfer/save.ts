@@ -28,6 +28,8 @@ export interface SaveJob {
 }
 
 export interface Saved extends Written {
+  /** After compression and encryption. */
+  readonly stored_bytes: number;
   readonly checksums: Written;
 }
 
@@ -110,6 +112,6 @@ export async function save(job: SaveJob, report: Report): Promise<Saved> {
     }, sums);
   });
   disk.close();
-  await sink.end();
-  return { size_bytes, sha256: hash.digest('hex'), checksums: await checksums.end() };
+  const stored_bytes = (await sink.end()) ?? size_bytes;
+  return { size_bytes, stored_bytes, sha256: hash.digest('hex'), checksums: await checksums.end() };
 }

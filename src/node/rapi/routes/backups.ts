@@ -36,6 +36,8 @@ const target: Schemas<Listing['targets'][number]> = {
   kind: { enum: backup_target_kinds },
   location: text,
   node: text_or_null,
+  encrypted: { type: 'boolean' },
+  compress: { type: 'boolean' },
   warning: text_or_null,
   error: text_or_null,
 };

@@ -11,11 +11,26 @@ import {
 } from '../../../config/backups/backups.ts';
 import { levelHasCommand } from '../../../config/commands.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import { integer, name, nullable, oneOf, optional, parser, text, wrongInput } from '../../params.ts';
+import { flag, integer, name, nullable, oneOf, optional, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, clusterOf, needNode, unavailableText } from '../common/lookup.ts';
 import { isUsable, needTarget, nodeForTarget, targetLock } from './target-lookup.ts';
+
+const encoding_params = {
+  /** An age identity. */
+  encryption_key_secret: nullable(text),
+  /** The caller confirms that a copy of the key is kept outside the cluster. */
+  key_saved: optional(flag, false),
+  compress: nullable(flag),
+};
+
+function needSavedKey(given: { encryption_key_secret: string | null; key_saved: boolean }): void {
+  if (given.encryption_key_secret === null || given.key_saved) return;
+  throw wrongInput(
+    'nobody can restore these backups without the encryption key; save it outside the cluster, and confirm that with key_saved',
+  );
+}
 
 const parseAdd = parser({
   target: name,
@@ -26,13 +41,17 @@ const parseAdd = parser({
   access_key: nullable(name),
   s3_key_secret: nullable(text),
   timeout: optional(integer(1, 86_400), 120),
+  ...encoding_params,
 });
 
 type AddParams = ReturnType<typeof parseAdd>;
 
 /** The nodes that try the target. The first one prepares it. */
-function probingNodes(ctx: RunContext, { target, kind, location, node_name }: AddParams): readonly string[] {
+function probingNodes(ctx: RunContext, given: AddParams): readonly string[] {
   const { state } = ctx;
+  const { target, kind, location, node_name } = given;
+  if (given.encryption_key_secret !== null || given.compress)
+    needLevel(ctx, 'an encrypted or compressed target');
   if (hasBucketInHost(location)) needLevel(ctx, 'a bucket in the host name');
   if (!levelHasCommand(clusterOf(state).feature_level, 'backup-target-add'))
     throw wrongInput('backup targets need feature level 3; run skein cluster upgrade');
@@ -61,6 +80,7 @@ export const backupTargetAdd: Opcode<AddParams> = {
   rights: 'cluster',
   parse(input) {
     const given = parseAdd(input);
+    needSavedKey(given);
     const { kind, access_key, s3_key_secret } = given;
     const wrong = checkTargetName(given.target) ?? checkTargetLocation(kind, given.location);
     if (wrong !== null) throw wrongInput(wrong);
@@ -83,6 +103,8 @@ export const backupTargetAdd: Opcode<AddParams> = {
       node: kind === 'local' ? first! : null,
       ...(kind === 's3' && { s3: { region, access_key: access_key!, secret_key: s3_key_secret! } }),
       timeout_s: given.timeout,
+      ...(given.encryption_key_secret !== null && { encryption_key: given.encryption_key_secret }),
+      ...(given.compress && { compress: true }),
     };
     const probe = { target, token: await ctx.uuid('token') };
     const undo = { verb: 'backup.probe', args: { ...probe, mode: 'undo' } } as const;
@@ -112,9 +134,43 @@ const parseModify = parser({
   access_key: nullable(name),
   s3_key_secret: nullable(text),
   timeout: nullable(integer(1, 86_400)),
+  ...encoding_params,
 });
 
 type ModifyParams = ReturnType<typeof parseModify>;
+
+/** The key is only set once, because the backups that it has encrypted would be lost with it. */
+function encodingChanges(
+  old: Omit<BackupTarget, 'ctime'>,
+  { encryption_key_secret, compress }: ModifyParams,
+): Pick<BackupTarget, 'encryption_key' | 'compress'> {
+  if (encryption_key_secret !== null && old.encryption_key !== undefined)
+    throw wrongInput(
+      `backup target ${old.name} already has an encryption key; for a new key, add a target in another location`,
+    );
+  return {
+    ...(encryption_key_secret !== null && { encryption_key: encryption_key_secret }),
+    ...(compress !== null && compress !== (old.compress ?? false) && { compress }),
+  };
+}
+
+/** Every node that may write a backup needs the programs. The target is changed only after they were found. */
+async function prepareEncoding(
+  ctx: RunContext,
+  target: Omit<BackupTarget, 'ctime'>,
+  encrypt: boolean,
+): Promise<void> {
+  const { first, all } = await ctx.learn('encoding-nodes', () => ({
+    first: nodeForTarget(ctx, target.name),
+    all: ctx.state.list('nodes').flatMap((node) => (node.vm_capable && isUsable(node) ? node.uuid : [])),
+  }));
+  const probe = { target, token: '' };
+  await Promise.all(
+    all.map((node, at) => ctx.step(`programs-${at}`, node, 'backup.probe', { ...probe, mode: 'check' })),
+  );
+  ctx.pointOfNoReturn();
+  if (encrypt) await ctx.step('encrypt', first, 'backup.probe', { ...probe, mode: 'encrypt' });
+}
 
 /** The target as it is to be, and the node that tries its new credentials. */
 function planModify(
@@ -125,7 +181,7 @@ function planModify(
   // The node of a directory may be down, because only the configuration changes.
   const { ctime: _ctime, ...old } =
     ctx.state.get('backup_targets', given.target) ?? needTarget(ctx.state, given.target);
-  const target = { ...old, timeout_s: given.timeout ?? old.timeout_s };
+  const target = { ...old, ...encodingChanges(old, given), timeout_s: given.timeout ?? old.timeout_s };
   const { region, access_key, s3_key_secret } = given;
   if ((region ?? s3_key_secret) === null) return { target, node: null };
   if (old.s3 === undefined)
@@ -144,10 +200,17 @@ export const backupTargetSetParams: Opcode<ModifyParams> = {
   rights: 'cluster',
   parse(input) {
     const given = parseModify(input);
+    needSavedKey(given);
     if (given.access_key !== null && given.s3_key_secret === null)
       throw wrongInput('a new access_key needs its s3_key_secret');
-    if ((given.region ?? given.s3_key_secret ?? given.timeout) === null)
-      throw wrongInput('nothing to change: expected a key, a region or a timeout');
+    if (
+      (given.region ??
+        given.s3_key_secret ??
+        given.timeout ??
+        given.encryption_key_secret ??
+        given.compress) === null
+    )
+      throw wrongInput('nothing to change: expected a key, a region, a timeout or compress');
     return given;
   },
   summary: ({ target }) => summary('OP_BACKUP_TARGET_SET_PARAMS', target),
@@ -155,8 +218,16 @@ export const backupTargetSetParams: Opcode<ModifyParams> = {
   async run(ctx: RunContext, given) {
     const { target, node } = await ctx.learn('plan', () => planModify(ctx, given));
     if (node !== null) await ctx.step('check', node, 'backup.probe', { target, mode: 'check', token: '' });
-    const { s3, timeout_s } = target;
-    const changes = { timeout_s, ...(s3 && { s3 }) };
+    const { encryption_key_secret: encryption_key } = given;
+    if (encryption_key !== null || given.compress)
+      await prepareEncoding(ctx, target, encryption_key !== null);
+    const { s3, timeout_s, compress } = target;
+    const changes = {
+      timeout_s,
+      ...(s3 && { s3 }),
+      ...(encryption_key !== null && { encryption_key }),
+      ...(compress !== undefined && { compress }),
+    };
     ctx.pointOfNoReturn();
     await ctx.commit('set', [{ type: 'backup-target-set', time: ctx.wall(), name: target.name, changes }]);
     return null;

@@ -17,6 +17,8 @@ const target: Readonly<Record<keyof TargetSettings, object>> = {
   node: text_or_null,
   region: text_or_null,
   access_key: text_or_null,
+  encrypted: { type: 'boolean' },
+  compress: { type: 'boolean' },
   timeout: integer,
   warning: text_or_null,
 };
@@ -59,7 +61,7 @@ export const target_resources: readonly Resource[] = [
   ),
   submits('PUT', `${base}/{name}`, {
     opcode: 'OP_BACKUP_TARGET_SET_PARAMS',
-    about: 'Changes the key, the region or the timeout of a backup target',
+    about: 'Changes the settings of a backup target',
     fixed,
     body: true,
   }),
