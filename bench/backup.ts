@@ -69,6 +69,37 @@ async function peakMib(node: LabNode, work: () => Promise<unknown>): Promise<num
   return peak_kib / 1024;
 }
 
+/** The disk has random data, so compression only costs time here. */
+async function measureEncrypted(
+  context: BenchContext,
+  { dir }: Lab,
+  skein: (line: string) => Promise<number>,
+): Promise<void> {
+  execFileSync('age-keygen', ['-o', `${dir}/key`], { stdio: 'ignore' });
+  const key = ` --encryption-key-file ${dir}/key --key-saved`;
+  const targets = Object.entries({ plain: '', age: key, 'zstd-age': `${key} --compress` }).map(
+    ([name, options]) => ({
+      name,
+      options,
+      times: measureSeries(context, `backup/full, ${name}`, 'ms'),
+    }),
+  );
+  for (const { name, options } of targets)
+    await skein(`backup target add ${name} ${dir}/${name} --shared${options}`);
+  for (let round = 0; round < context.trials; round++)
+    for (const { name, times } of targets) {
+      context.signal.throwIfAborted();
+      times.add(await skein(`backup create web --full --target ${name}`));
+      await skein(`backup delete web --all -f --target ${name}`);
+    }
+  for (const { name } of targets) await skein(`backup target remove ${name}`);
+  const [plain_ms, encrypted_ms] = targets.map(({ times }) => times.emit());
+  emitRatio(context, 'backup/speed of encrypted ÷ plain', plain_ms! / encrypted_ms!, {
+    kind: 'at-least',
+    value: 0.7,
+  });
+}
+
 async function measure(context: BenchContext, lab: Lab): Promise<void> {
   const { leader } = await settled(lab);
   const size_mib = context.quick ? 256 : 2_048;
@@ -115,6 +146,7 @@ async function measure(context: BenchContext, lab: Lab): Promise<void> {
     await skein('instance remove -f copy');
     await skein('backup delete web --all -f');
   }
+  await measureEncrypted(context, lab, skein);
   const memory = measureSeries(context, 'backup/peak memory', 'MiB');
   memory.add(await peakMib(leader, () => skein('backup create web --full')));
   memory.emit(`of the transfer process, for a disk of ${size_mib} MiB`);
@@ -136,6 +168,8 @@ export const backup: Figure = {
   summary: 'backups and a restore of a running guest with 2 GiB of data, beside qemu-img convert',
   root: false,
   needs: [
+    ['age', 'age'],
+    ['zstd', 'zstd'],
     ['qemu-img', 'qemu-utils'],
     ['qemu-system-x86_64', 'qemu-system-x86'],
   ],

@@ -30,6 +30,10 @@ export class S3Server {
     mkdirSync(join(this.#dir, 'data', 'backups'), { recursive: true });
   }
 
+  get directory(): string {
+    return this.#dir;
+  }
+
   async start(): Promise<void> {
     const { namespace, address } = this.#lab.client!;
     const env = {
