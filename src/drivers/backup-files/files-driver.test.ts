@@ -24,12 +24,12 @@ await inNamespaces(import.meta.url, ['mount'], () => {
     disk: Partial<BackupDisk>,
     signal = new AbortController().signal,
   ): Promise<unknown> {
-    const disks = [{ index: 0, size_bytes: 1 << 20, data_bytes: 0, load: async () => {}, ...disk }];
-    return driver.list({ key, disks, path: '/', use_kvm: false, signal, notify() {} });
+    const disks = [{ index: 0, size_bytes: 1 << 20, data_bytes: 0, load: async () => undefined, ...disk }];
+    return driver.list({ key, disks, path: '/', use_kvm: false, signal, notify: () => undefined });
   }
 
   async function hang(signal: AbortSignal): Promise<void> {
-    const keep_alive = setInterval(() => {}, 1_000);
+    const keep_alive = setInterval(() => undefined, 1_000);
     await once(signal, 'abort');
     clearInterval(keep_alive);
     signal.throwIfAborted();

@@ -1,4 +1,4 @@
-/** Lists and extracts files from real file systems, in backups whose target is on another node. */
+/** Lists and extracts files from real file systems, in encrypted backups whose target is on another node. */
 
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
@@ -51,7 +51,9 @@ function parsersOf(lab: Lab): string[] {
 
 async function backUpBothVersions(lab: Lab): Promise<string> {
   await makeGuestDisks(lab.dir);
-  await skein(lab, `backup target add vault ${lab.dir}/vault --node n3`);
+  execFileSync('age-keygen', ['-o', join(lab.dir, 'key')], { stdio: 'ignore' });
+  const encoding = '--compress --encryption-key-file key --key-saved';
+  await skein(lab, `backup target add vault ${lab.dir}/vault --node n3 ${encoding}`);
   await skein(
     lab,
     `instance add -t sharedfile -s ${disk_mib} -n n3 --no-install --no-start --no-nics -B memory=128 web`,
@@ -62,7 +64,7 @@ async function backUpBothVersions(lab: Lab): Promise<string> {
     await skein(lab, 'backup create web');
   }
   const { backups } = await lab.node('n1').call('backup.list', {});
-  //KINDS
+  assert.equal(backups.map(({ kind }) => kind).join(), 'full,incremental');
   return backups[0]!.id;
 }
 
@@ -122,8 +124,10 @@ test('single files from a backup', { skip }, async (t: TestContext) => {
     assert.equal(fs.readFileSync(join(lab.dir, 'out'), 'utf8'), 'mine');
   });
 
-  await t.test('the parser has no privileges and no network', () => {
+  await t.test('the parser has no privileges, no network and no keys', () => {
     const read = (proc: string, file: string): string => fs.readFileSync(join(proc, file), 'utf8');
+    for (const dir of [lab.node('n1').data_dir, scratchOf(lab)])
+      assert.equal(fs.statSync(dir).mode & 0o077, 0, dir);
     const parsers = parsersOf(lab);
     assert.equal(parsers.filter((proc) => read(proc, 'comm').startsWith('qemu')).length, 2);
     for (const proc of parsers) {
@@ -144,12 +148,12 @@ test('single files from a backup', { skip }, async (t: TestContext) => {
     await waitUntil(() => copiesOf(lab).length + parsersOf(lab).length === 0, 'the cleanup');
   });
 
-  await t.test('a backup with a wrong checksum is not opened', async () => {
+  await t.test('a damaged backup is not opened', async () => {
     const file = fs.openSync(fs.globSync(`${lab.dir}/vault/web/${first}.disk0.qcow2*`)[0]!, 'r+');
-    fs.writeSync(file, 'damage', 30 << 20);
+    fs.writeSync(file, 'damage', 10 << 20);
     fs.closeSync(file);
     await waitUntil(async () => (await cli(lab, 'n1', ['backup', 'list'])).code === 0, 'the new agent');
-    await assertFails(lab, `browse web ${first}`, /checksum is wrong/);
+    await assertFails(lab, `browse web ${first}`, /disk0\.qcow2: .*(damaged|decrypt)/);
     await waitUntil(() => copiesOf(lab).length === 0, 'the cleanup');
   });
 });
