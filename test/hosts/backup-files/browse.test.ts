@@ -149,11 +149,11 @@ test('single files from a backup', { skip }, async (t: TestContext) => {
   });
 
   await t.test('a damaged backup is not opened', async () => {
-    const file = fs.openSync(fs.globSync(`${lab.dir}/vault/web/${first}.disk0.qcow2*`)[0]!, 'r+');
+    const file = fs.openSync(`${lab.dir}/vault/web/${first}.disk0.qcow2.zst.age`, 'r+');
     fs.writeSync(file, 'damage', 10 << 20);
     fs.closeSync(file);
     await waitUntil(async () => (await cli(lab, 'n1', ['backup', 'list'])).code === 0, 'the new agent');
-    await assertFails(lab, `browse web ${first}`, /disk0\.qcow2: .*(damaged|decrypt)/);
+    await assertFails(lab, `browse web ${first}`, /disk0\.qcow2.*it is damaged/);
     await waitUntil(() => copiesOf(lab).length === 0, 'the cleanup');
   });
 });
