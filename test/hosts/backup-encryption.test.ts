@@ -58,7 +58,7 @@ test('encrypted backups', { skip: whyNoS3 }, async (t) => {
     await backUp(lab, 'far', 'full');
     await backUp(lab, 'far', 'incremental');
     assert.equal(filesWith(marker, server.directory), '');
-    await skein(lab, 'backup prune web --keep-last 1');
+    await skein(lab, 'backup prune web --target far --keep-last 1');
     await skein(lab, 'backup verify web');
     await skein(lab, 'backup restore web --as copy');
     assert.ok((await diskOf(lab, 'copy')).equals(await diskOf(lab, 'web')));
@@ -77,7 +77,7 @@ test('encrypted backups', { skip: whyNoS3 }, async (t) => {
     await backUp(lab, 'vault', 'full');
     id = await backUp(lab, 'vault', 'incremental');
     await skein(lab, `backup verify web ${plain}`);
-    await skein(lab, 'backup prune web --keep-last 1');
+    await skein(lab, 'backup prune web --target vault --keep-last 1');
     assert.equal(filesWith(marker, vault), '');
     assert.deepEqual(
       readdirSync(folder).filter((name) => !name.endsWith('.age')),
@@ -123,7 +123,7 @@ test('encrypted backups', { skip: whyNoS3 }, async (t) => {
     const add = `backup target add vault ${vault} --shared`;
     await refuses(lab, `${add} ${withKey(wrong_key)}`, /decrypts none of the backups/);
     await skein(lab, add);
-    await skein(lab, 'backup prune web --keep-last 1');
+    await skein(lab, 'backup prune web --target vault --keep-last 1');
     assert.deepEqual(readdirSync(folder), before);
   });
 });
