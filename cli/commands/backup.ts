@@ -17,6 +17,7 @@ import type { ExitStatus } from '../runtime/exit-status.ts';
 import type { Register, Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
+import { addConfigCommands } from './backups/backup-config.ts';
 import { addFileCommands } from './backups/backup-files.ts';
 import { addJobCommands } from './backups/backup-jobs.ts';
 import { addListCommand } from './backups/backup-list.ts';
@@ -110,6 +111,7 @@ function addCommands(backup: Command, wrap: Wrap): void {
   addListCommand(backup, wrap);
   addFileCommands(backup, wrap);
   addTargetCommands(backup, wrap);
+  addConfigCommands(backup, wrap);
   addScheduleCommands(backup, wrap);
   addSubmitOptions(addExamples(backup.command('export'), 'skein backup export -n n3 web1'))
     .description('export an instance to a node; a running guest is restarted first')

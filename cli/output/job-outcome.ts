@@ -54,6 +54,7 @@ const descriptions: Readonly<Record<string, Describe>> = {
   OP_BACKUP_DELETE: (op) => `deleted backups of ${op.instance_name} from target ${op.target}`,
   OP_BACKUP_TARGET_ADD: (op) => `added backup target ${op.target}`,
   OP_BACKUP_TARGET_SET_PARAMS: (op) => `modified backup target ${op.target}`,
+  OP_BACKUP_CONFIG: (op) => `saved the configuration to ${op.target}`,
   OP_BACKUP_TARGET_TAKE_OVER: (op) => `took over backup target ${op.target}`,
   OP_BACKUP_TARGET_REMOVE: (op) => `removed backup target ${op.target}; its files are kept`,
   OP_BACKUP_SCHEDULE_ADD: (op) => `added backup schedule ${op.schedule_name}`,

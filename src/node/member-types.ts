@@ -1,6 +1,6 @@
 /** What a running member of a cluster offers to the APIs. It is started in member.ts. */
 
-import type { StateView } from '../config/api.ts';
+import type { Change, StateView } from '../config/api.ts';
 import type { ReplicaApi } from '../consensus/api.ts';
 import type { LiveNode } from '../ops/types.ts';
 import type { AgentOptions } from './agent-options.ts';
@@ -62,6 +62,7 @@ export interface Member {
   unseal(sealed: string): string;
   /** Computes a secret from the cluster's key. Rejects while this host lacks that key. */
   deriveSecret(purpose: string): Promise<Uint8Array>;
+  stateEntries(): Iterable<Change>;
   stateHash(): { readonly index: number; readonly hash: string };
   /** Whether the cluster may be recovered from this host, and what would be lost (docs/internals/consensus.md). */
   surveyRecovery(): Promise<RecoverLook>;

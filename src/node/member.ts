@@ -283,6 +283,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     onChanges: (handler) => machine.onChanges(handler),
     onApplied,
     seal: node.secrets.seal,
+    stateEntries: () => state.entries(),
     unseal: node.secrets.unseal,
     deriveSecret: node.secrets.deriveSecret,
     surveyRecovery,

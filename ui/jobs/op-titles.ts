@@ -1,5 +1,6 @@
 /** The title of each opcode: a verb and its object, in the words of the buttons. A test checks that none is missing. */
 export const op_titles: Readonly<Record<string, string>> = {
+  BACKUP_CONFIG: 'Back up the configuration',
   BACKUP_CREATE: 'Back up instance',
   BACKUP_DELETE: 'Delete backup',
   BACKUP_EXPORT: 'Export instance',

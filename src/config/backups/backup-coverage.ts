@@ -18,10 +18,17 @@ export const keepsAll = (keep: Retention): boolean => retention_rules.every((rul
 
 /** Schedules with one target share an instance's backups, so none may delete what another one keeps. Null: keep all. */
 export function retentionOf(state: State, instance: Instance, target: string): Retention | null {
-  const all = state
-    .list('backup_schedules')
-    .filter((schedule) => schedule.target === target && covers(state, schedule, instance))
-    .map(({ keep }) => keep);
+  return mostKept(schedulesOf(state, target).filter((schedule) => covers(state, schedule, instance)));
+}
+
+export const configRetention = (state: State, target: string): Retention | null =>
+  mostKept(schedulesOf(state, target));
+
+export const schedulesOf = (state: State, target: string) =>
+  state.list('backup_schedules').filter((schedule) => schedule.target === target);
+
+function mostKept(schedules: readonly ScheduleSettings[]): Retention | null {
+  const all = schedules.map(({ keep }) => keep);
   if (all.length === 0 || all.some(keepsAll)) return null;
   const most = (rule: keyof Retention): number => Math.max(...all.map((keep) => keep[rule]));
   return { last: most('last'), daily: most('daily'), weekly: most('weekly'), monthly: most('monthly') };
@@ -38,7 +45,7 @@ export interface OverdueBackup {
 }
 
 /** The time that a run gets: half of the period, but between 15 minutes and 12 hours. */
-const graceOf = (period_s: number): number => Math.min(Math.max(period_s / 2, 900), 43_200);
+export const graceOf = (period_s: number): number => Math.min(Math.max(period_s / 2, 900), 43_200);
 
 /** The instances whose last successful backup is older than their schedule allows. Times are in seconds. */
 export function overdueBackups(state: State, now_s: number): readonly OverdueBackup[] {

@@ -102,6 +102,8 @@ export const backupSuccess = z.strictObject({
 });
 
 export interface BackupTarget extends Readonly<z.infer<typeof backupTarget>> {
+  /** Present while its schedules also save the configuration. `since` is the last success, or when that was turned on. */
+  readonly config_backup?: { readonly since: number; readonly failure: BackupStatus['failure'] };
   readonly ctime: number;
 }
 

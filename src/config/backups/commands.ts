@@ -6,8 +6,9 @@ import { mergeUnique } from '../store/merge-unique.ts';
 import { backup_commands } from './apply-backup.ts';
 import { backup_schedule_commands } from './apply-backup-schedule.ts';
 import { hasBucketInHost, usesEncoding } from './backups.ts';
+import { config_backup_commands } from './config-backup.ts';
 
-export const commands = mergeUnique([backup_schedule_commands, backup_commands]);
+export const commands = mergeUnique([backup_schedule_commands, backup_commands, config_backup_commands]);
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
   if (level >= 4) return;

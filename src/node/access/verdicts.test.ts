@@ -92,7 +92,7 @@ const methods: Verdicts = {
     node.command node.copy-file node.report node.vouch node.vouch-look placement.cluster queue.drain queue.info
     raft.status raft.transfer recover.look recover.word status test.crash test.flush test.propose
     realm.add realm.grant realm.list realm.remove realm.revoke realm.set
-    token.create user.totp-offer unknown constructor`,
+    config-backup.list config-backup.restore config-backup.set token.create user.totp-offer unknown constructor`,
   'admin*': 'api-token.add+reader',
   admin: 'api-token.remove+reader user.add+reader user.remove+reader user.set+reader',
   'admin* reader* planner* shop*': 'backup.list instance.consoles instance.why',
@@ -158,7 +158,7 @@ const public_ops: Verdicts = {
 };
 
 const internal_ops: Verdicts = {
-  'admin cluster': `CLUSTER_ACTIVATE_MASTER_IP CLUSTER_DEACTIVATE_MASTER_IP CLUSTER_DESTROY
+  'admin cluster': `BACKUP_CONFIG CLUSTER_ACTIVATE_MASTER_IP CLUSTER_DEACTIVATE_MASTER_IP CLUSTER_DESTROY
     CLUSTER_IMPORT CLUSTER_POST_INIT CLUSTER_REDIST_CONF CLUSTER_RENAME CLUSTER_RENEW_CRYPTO
     CLUSTER_REPAIR_DISK_SIZES CLUSTER_UPGRADE CLUSTER_VERIFY_CONFIG CLUSTER_VERIFY_DISKS
     CLUSTER_VERIFY_GROUP GROUP_VERIFY_DISKS HOOKS_RUN INSTANCE_AWAIT_SYNC INSTANCE_CONSOLE INSTANCE_RELEASE

@@ -6,6 +6,7 @@
 import { acme_methods } from '../acme/acme-methods.ts';
 import { alert_methods } from '../alerts/alert-methods.ts';
 import { audit_methods } from '../audit/audit-methods.ts';
+import { config_backup_methods } from '../backups/config/methods.ts';
 import { backup_file_methods } from '../backups/file-methods.ts';
 import { backup_methods } from '../backups/methods.ts';
 import { backup_target_methods } from '../backups/target-methods.ts';
@@ -46,6 +47,7 @@ const member_methods = {
   ...backup_file_methods,
   ...backup_methods,
   ...backup_target_methods,
+  ...config_backup_methods,
   ...upload_methods,
   ...report_methods,
   ...queue_methods,

@@ -34,6 +34,8 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'cluster.join': {},
   'cluster.leave': { ends_agent: true, details: ['force'] },
   'cluster.recover': { ends_agent: true, objects: ['cluster_name', 'off'] },
+  'config-backup.restore': { objects: ['target', 'id'], details: ['dry_run'] },
+  'config-backup.set': { objects: ['target'], details: ['enabled'] },
   'filter.delete': { objects: ['uuid'] },
   'filter.set': { objects: ['uuid'], details: ['priority', 'action'] },
   'ha.arm': {},
@@ -74,7 +76,7 @@ export const unrecorded_methods: ReadonlySet<string> = new Set(
   instance.dry-start instance.why job.watch job.why maintenance.plan metrics.node node.log node.report
   node.vouch-look placement.cluster query query.fields query2 queue.info raft.status recover.look status
   storage.pools test.flush token.list upload.append upload.get upload.list usage usage.history user.list
-  user.totp-offer realm.list`.split(/\s+/),
+  user.totp-offer realm.list config-backup.list`.split(/\s+/),
 );
 
 /** The rule for the parameters of all opcodes. */

@@ -1,6 +1,8 @@
-/** Instances whose last backup failed, or is overdue. Pure. */
-import { overdueBackups } from '../../config/backups/backup-coverage.ts';
+/** Backups that have failed or are overdue. Pure. */
+
+import { graceOf, overdueBackups, schedulesOf } from '../../config/backups/backup-coverage.ts';
 import { backupStatusKey, lastBackupFailed } from '../../config/backups/backups.ts';
+import { cluster_key } from '../../config/keys.ts';
 import { type Facts, type Finding, sentence } from './facts.ts';
 
 function failed({ state }: Facts): readonly Finding[] {
@@ -49,4 +51,35 @@ function overdue({ state, wall_s }: Facts): readonly Finding[] {
   }));
 }
 
-export const backupProblems = (facts: Facts): readonly Finding[] => [...failed(facts), ...overdue(facts)];
+function ofConfiguration({ state, wall_s }: Facts): readonly Finding[] {
+  return state.list('backup_targets').flatMap(({ name, config_backup }): Finding[] => {
+    if (config_backup === undefined) return [];
+    const { failure, since } = config_backup;
+    const active = schedulesOf(state, name).filter(({ paused }) => !paused);
+    const due = Math.min(
+      ...active.map(({ mtime, period_s }) => Math.max(mtime, since) + period_s + graceOf(period_s)),
+    );
+    if (failure === null && wall_s <= due) return [];
+    const kind = failure ? 'backup-failed' : 'backup-overdue';
+    return [
+      {
+        id: `${kind}/_config/${name}`,
+        kind,
+        severity: 'warning',
+        subject: { type: 'cluster', name: state.get('cluster', cluster_key)!.cluster_name },
+        text: `The backup of the configuration to ${name} ${failure ? 'failed' : 'is overdue'}.`,
+        detail: failure ? sentence('Error', failure.error) : 'No schedule has saved it in time.',
+        next: 'Remove the cause and save the configuration again.',
+        command: `skein backup config create ${name}`,
+        since: failure?.time ?? due,
+        alert_after_s: 0,
+      },
+    ];
+  });
+}
+
+export const backupProblems = (facts: Facts): readonly Finding[] => [
+  ...failed(facts),
+  ...overdue(facts),
+  ...ofConfiguration(facts),
+];

@@ -4,6 +4,7 @@ import { awaitCertificate, checkCertificate } from '../admin/certificate.ts';
 import { checkNode, checkSwitch, createSwitch, delay, storageOfNode, verifyNode } from '../admin/node.ts';
 import { rebootNode, runOutOfBand, testFence } from '../admin/power.ts';
 import { runRestricted } from '../admin/restricted.ts';
+import { saveConfig } from '../backups/config/files.ts';
 import { createBackup } from '../backups/create.ts';
 import { probeTarget } from '../backups/probe.ts';
 import { awaitBoot, findBackup, loadBackup, verifyBackup } from '../backups/restore.ts';
@@ -94,6 +95,7 @@ export const real_actions: Actions = {
   'backup.restore': restoreBackup,
   'backup.remove': removeBackup,
   'backup.probe': probeTarget,
+  'backup.config': saveConfig,
   'backup.take-over': takeOverTarget,
   'backup.list': listBackups,
   'backup.find': findBackup,

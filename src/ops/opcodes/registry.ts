@@ -103,6 +103,7 @@ import { projectAdd } from './project/project-add.ts';
 import { projectGrant } from './project/project-grant.ts';
 import { projectRemove } from './project/project-remove.ts';
 import { projectSetParams } from './project/project-set-params.ts';
+import { backupConfig } from './schedule/backup-config.ts';
 import { backupPrune } from './schedule/backup-prune.ts';
 import { backupScheduleAdd, backupScheduleRemove, backupScheduleSet } from './schedule/schedule-edit.ts';
 import { backupScheduleRun } from './schedule/schedule-run.ts';
@@ -118,6 +119,7 @@ const all: readonly Opcode<unknown>[] = [
   backupExport,
   backupPrepare,
   backupRemove,
+  backupConfig,
   backupCreate,
   backupDelete,
   backupRestore,

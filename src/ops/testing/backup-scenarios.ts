@@ -63,6 +63,21 @@ export const backup_scenarios: readonly Scenario[] = [
     },
   },
   {
+    name: 'back up the configuration',
+    op: { OP_ID: 'OP_BACKUP_CONFIG', target: 'vault' },
+    prepare(w) {
+      addVault(w);
+      w.apply({
+        type: 'backup-target-set',
+        time: 1,
+        name: 'vault',
+        changes: { timeout_s: 120, encryption_key: 'sealed' },
+      });
+      w.apply({ type: 'config-backup-set', time: 1, name: 'vault', enabled: true });
+    },
+    check: (w) => assert.deepEqual(verbs(w), ['backup.config']),
+  },
+  {
     name: 'take over a backup target',
     op: { OP_ID: 'OP_BACKUP_TARGET_TAKE_OVER', target: 'vault' },
     prepare: addVault,

@@ -18,6 +18,7 @@ const created = {
 export function fakeBackupAnswer(verb: BackupVerb, name: string, owner = 'gone'): unknown {
   const answers: { readonly [V in BackupVerb]: NodeVerbs[V]['result'] } = {
     'backup.probe': null,
+    'backup.config': { id: fake_backup_id, pruned: 0 },
     'backup.take-over': null,
     'backup.list': [
       {

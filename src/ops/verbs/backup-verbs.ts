@@ -1,5 +1,6 @@
 /** The verbs on backup targets. They are implemented in src/node/backups. */
 
+import type { Retention } from '../../config/backups/backup-schedule.ts';
 import type { BackupTarget } from '../../config/backups/backups.ts';
 import type { BackupEntry } from '../../drivers/backup-store/types.ts';
 import type { InstanceBackup } from './export-verbs.ts';
@@ -62,6 +63,11 @@ export const backup_verbs = {
   >({ lease: false }),
   /** Makes this cluster the only owner of the target. It needs feature level 4. */
   'backup.take-over': verb<{ target: string }>({ lease: false }),
+  /** Saves the cluster's configuration, reads it back, and then deletes the expired ones. It needs feature level 4. */
+  'backup.config': verb<
+    { target: string; retention: { keep: Retention; timezone: string } | null },
+    { id: string; pruned: number }
+  >({ lease: false, abortable: true }),
   /** Oldest first, whichever instance they belong to. */
   'backup.list': verb<SeriesRef, readonly BackupEntry[]>({ lease: false, read_only: true }),
   'backup.create': verb<SeriesRef & { instance: string; full: boolean }, CreatedBackup>({

@@ -28,7 +28,7 @@ hasVerbs(
 hasVerbs(
   'abortable',
   true,
-  `backup.await-boot backup.create backup.find backup.load backup.restore backup.verify
+  `backup.await-boot backup.config backup.create backup.find backup.load backup.restore backup.verify
     backup.write disk.compare disk.copy disk.make disk.mirror export.restore export.send
     helper.run image.copy image.fetch instance.clone instance.send instance.unplug
     node.hooks os.create os.image os.rename snapshot.copy snapshot.restore snapshot.take

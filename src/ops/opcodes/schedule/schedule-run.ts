@@ -60,6 +60,15 @@ async function runBatch(
       .flatMap((uuid) => ctx.state.get('instances', uuid) ?? [])
       .map((one) => jobOf(ctx.state, schedule, one)),
   );
+  return runJobs(ctx, step, schedule, jobs);
+}
+
+async function runJobs(
+  ctx: RunContext,
+  step: string,
+  schedule: BackupSchedule,
+  jobs: readonly (readonly OpInput[])[],
+): Promise<readonly string[]> {
   if (jobs.length === 0) return [];
   const ids = await submitChildren(ctx, step, jobs, `backup schedule ${schedule.name}`, schedule.parallel);
   const allEnded = (): boolean => ids.every((id) => hasEnded(ctx, id));
@@ -80,7 +89,7 @@ async function runBatch(
   const failed: string[] = [];
   for (const [at, problem] of problems.entries()) {
     if (problem === null) continue;
-    const instance = String(jobs[at]![0]!['instance_name']);
+    const instance = String(jobs[at]![0]!['instance_name'] ?? 'the configuration');
     failed.push(instance);
     await ctx.log(`job ${ids[at]} for ${instance} failed: ${problem}`);
   }
@@ -96,21 +105,27 @@ export const backupScheduleRun: Opcode<ReturnType<typeof parse>> = {
   summary: ({ schedule_name }) => summary('OP_BACKUP_SCHEDULE_RUN', schedule_name),
   locks: ({ schedule_name }) => [{ name: `schedule-run/${schedule_name}`, exclusive: true }],
   async run(ctx: RunContext, { schedule_name }) {
-    const { schedule, uuids } = await ctx.learn('instances', () => {
+    const { schedule, uuids, config } = await ctx.learn('instances', () => {
       const found = needSchedule(ctx.state, schedule_name);
       const covered = ctx.state.list('instances').filter((instance) => covers(ctx.state, found, instance));
-      return { schedule: found, uuids: spreadOverNodes(covered).map(({ uuid }) => uuid) };
+      return {
+        schedule: found,
+        uuids: spreadOverNodes(covered).map(({ uuid }) => uuid),
+        ...(ctx.state.get('backup_targets', found.target)?.config_backup && { config: true }),
+      };
     });
     ctx.pointOfNoReturn();
     await ctx.log(`backing up ${counted(uuids.length, 'instance')} to ${schedule.target}`);
     const failed: string[] = [];
+    const save_config = { OP_ID: 'OP_BACKUP_CONFIG', target: schedule.target, schedule_name };
+    if (config) failed.push(...(await runJobs(ctx, 'config', schedule, [[save_config]])));
     for (let first = 0; first < uuids.length; first += batch_size)
       failed.push(...(await runBatch(ctx, String(first), schedule, uuids.slice(first, first + batch_size))));
     if (failed.length === 0) return { instances: uuids.length };
     const names = `${failed.slice(0, failures_named).join(', ')}${failed.length > failures_named ? ', …' : ''}`;
     throw new OpError(
       'OpExecError',
-      `${failed.length} of ${counted(uuids.length, 'backup')} failed: ${names}`,
+      `${failed.length} of ${counted(uuids.length + (config ? 1 : 0), 'backup')} failed: ${names}`,
     );
   },
 };

@@ -63,6 +63,7 @@ export const export_verbs = {
     return { copied_bytes: 1 };
   },
   'backup.probe': askTarget,
+  'backup.config': askTarget,
   'backup.take-over': askTarget,
   'backup.list': askTarget,
   'backup.find': askTarget,

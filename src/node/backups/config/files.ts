@@ -1,0 +1,96 @@
+/**
+ * Writes, lists and reads configuration backups. Each cluster has its own folder, so a new cluster never prunes those of
+ * a lost one. The store encrypts each file, and authenticates it together with its path.
+ */
+
+import { notEncrypted } from '../../../config/backups/config-backup.ts';
+import type { BackupStore } from '../../../drivers/backup-store/types.ts';
+import { expiredBackups } from '../../../ops/opcodes/schedule/retention.ts';
+import type { Env } from '../../host/env.ts';
+import type { Actions } from '../../steps/types.ts';
+import { idOfFile, manifestName, newBackupId, timeOfId } from '../manifest.ts';
+import { openSeries } from '../series.ts';
+import { claimTarget, needWritable } from '../target-owner.ts';
+import { type ConfigDocument, documentOf, parseDocument } from './document.ts';
+import { convertSecrets } from './secrets.ts';
+
+export interface ConfigBackup {
+  readonly id: string;
+  readonly cluster_uuid: string;
+  readonly time: number;
+  readonly size_bytes: number;
+}
+
+/** No instance has a name that begins with an underscore, so every release leaves these folders alone. */
+const prefix = '_config-';
+const max_document_mib = 32;
+
+/** Thousands of secrets or objects in one turn of the event loop would delay heartbeats. */
+export const nextTurn = (env: Env): Promise<void> => new Promise((resolve) => env.after(0, resolve));
+
+/** Oldest first. */
+async function listFolder(store: BackupStore, folder: string): Promise<readonly ConfigBackup[]> {
+  const found = (await store.files(folder)).flatMap(({ name, size_bytes }) => {
+    const id = idOfFile(name);
+    if (id === undefined || name !== manifestName(id)) return [];
+    return { id, cluster_uuid: folder.slice(prefix.length), time: timeOfId(id), size_bytes };
+  });
+  return found.sort((a, b) => a.time - b.time);
+}
+
+export async function listConfigBackups(store: BackupStore): Promise<readonly ConfigBackup[]> {
+  const found: ConfigBackup[] = [];
+  for (const folder of await store.folders())
+    if (folder.startsWith(prefix) && /^[\w-]+$/.test(folder))
+      found.push(...(await listFolder(store, folder)));
+  return found.sort((a, b) => a.time - b.time);
+}
+
+/** @param store of an encrypted target */
+export async function readConfigBackup(
+  store: BackupStore,
+  { id, cluster_uuid, size_bytes }: ConfigBackup,
+): Promise<ConfigDocument> {
+  // The encrypted file is a third larger than the document.
+  const fits = size_bytes <= (2 * max_document_mib) << 20;
+  const [text] = fits ? await store.readTexts(prefix + cluster_uuid, [manifestName(id)]) : [];
+  if (text) return parseDocument(text);
+  throw new Error(
+    `configuration backup ${id} is damaged, was changed, or was not written with this target's key`,
+  );
+}
+
+export const saveConfig: Actions['backup.config'] = async (world, { target, retention }, ctx) => {
+  const { env, state } = world;
+  const sealed = documentOf(state, target, env.wall_s());
+  const series = await openSeries(world, { target, name: prefix + sealed.cluster.uuid }, ctx);
+  const { store, folder } = series;
+  if (series.target.encryption_key === undefined) throw new Error(notEncrypted(target));
+  const document = await convertSecrets(sealed, (secret) => nextTurn(env).then(() => world.unseal(secret)));
+  const text = `${JSON.stringify(document)}\n`;
+  if (Buffer.byteLength(text) > max_document_mib << 20)
+    throw new Error(
+      `the configuration, with the user data of all instances, exceeds ${max_document_mib} MiB`,
+    );
+  await claimTarget(world, series);
+  const earlier = await listFolder(store, folder);
+  // Two backups of the same second would have no order.
+  let time = Math.floor(sealed.time);
+  while (earlier.some((backup) => backup.time === time)) time++;
+  const id = newBackupId(time, env.uuid());
+  await store.writeText(folder, manifestName(id), text);
+  if ((await store.readTexts(folder, [manifestName(id)]))[0] !== text)
+    throw new Error(`configuration backup ${id} cannot be read back from the target`);
+  if (retention === null) return { id, pruned: 0 };
+  // A file with a date in the future must not displace this one.
+  const dated = [...earlier.filter((backup) => backup.time < time), { id, time }];
+  const expired = expiredBackups(
+    dated.map((each) => ({ ...each, damaged: false })),
+    retention.keep,
+    retention.timezone,
+  );
+  await needWritable(world, series);
+  ctx.signal.throwIfAborted();
+  await store.remove(folder, expired.map(manifestName));
+  return { id, pruned: expired.length };
+};

@@ -1,0 +1,59 @@
+/** Saves the cluster's configuration to an encrypted target. The node reads its own replica, so no secret enters the job. */
+
+import { configRetention } from '../../../config/backups/backup-coverage.ts';
+import { notEncrypted } from '../../../config/backups/config-backup.ts';
+import type { Command } from '../../../config/commands.ts';
+import { counted } from '../../../text/quantities.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { name, nullable, parser, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { needTarget, nodeForTarget, seriesLocks } from '../backup/target-lookup.ts';
+
+/** Only the run of a schedule applies the retention. */
+const parse = parser({ target: name, schedule_name: nullable(name) });
+
+type Given = ReturnType<typeof parse>;
+
+/** An unavailable node is returned and not thrown, so that it is recorded before the job fails. */
+function plan(ctx: RunContext, { target, schedule_name }: Given) {
+  const { state } = ctx;
+  const { encryption_key } = state.get('backup_targets', target) ?? needTarget(state, target);
+  if (encryption_key === undefined) throw wrongInput(notEncrypted(target));
+  const schedule = state.get('backup_schedules', schedule_name ?? '');
+  const keep = configRetention(state, target);
+  const retention = schedule && keep ? { keep, timezone: schedule.timezone } : null;
+  try {
+    return { retention, node: nodeForTarget(ctx, target), problem: '' };
+  } catch (error) {
+    return { retention, node: null, problem: (error as OpError).message };
+  }
+}
+
+/** No route may submit it, because whoever may add a target with a key of their own could otherwise read all secrets. */
+export const backupConfig: Opcode<Given> = {
+  id: 'OP_BACKUP_CONFIG',
+  version: 1,
+  rights: 'internal',
+  parse,
+  summary: ({ target }) => summary('OP_BACKUP_CONFIG', target),
+  locks: ({ target }, state) => seriesLocks(state, target, '_config', true),
+  async run(ctx: RunContext, given) {
+    const { target } = given;
+    const { node, retention, problem } = await ctx.learn('plan', () => plan(ctx, given));
+    const ended = (error: string | null): Command[] => [
+      { type: 'config-backup-ended', time: ctx.wall(), name: target, job: ctx.job, error },
+    ];
+    const saved = await (node === null
+      ? Promise.reject(new OpError('OpPrereqError', problem, 'wrong_state'))
+      : ctx.step('save', node, 'backup.config', { target, retention }, { commit: () => ended(null) })
+    ).catch(async (error: unknown) => {
+      if (error instanceof OpError) await ctx.commit('record-failure', ended(error.message.slice(0, 1_000)));
+      throw error;
+    });
+    ctx.pointOfNoReturn();
+    await ctx.log(`saved the configuration as ${saved.id}`);
+    if (saved.pruned > 0) await ctx.log(`deleted ${counted(saved.pruned, 'expired backup')}`);
+    return saved;
+  },
+};
