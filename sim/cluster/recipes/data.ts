@@ -15,6 +15,7 @@ const add_encrypted = recipe('BACKUP_TARGET_ADD', {
   target: 'safe',
   kind: 'shared',
   location: '/safe',
+  key_saved: true,
   encryption_key_secret: `AGE-SECRET-KEY-1${'Q'.repeat(58)}`,
 });
 const add_backup = onInstance('BACKUP_CREATE', () => ({ target }));
