@@ -36,8 +36,6 @@ function backupVerbs(backups: Set<SimBackup>, work: Work): Partial<Actions> {
     [...backups].filter((backup) => backup.target === target && backup.entry.instance === name);
   return {
     'backup.probe': (_node, _args, ctx) => work('backup.probe', ctx),
-    'backup.config': (_node, _args, ctx) =>
-      work('backup.config', ctx).then(() => ({ id: '20270101T000000Z-000000', pruned: 0 })),
     'backup.take-over': (_node, _args, ctx) => work('backup.take-over', ctx),
     'backup.list': (_node, args, ctx) =>
       work('backup.list', ctx).then(() => seriesOf(args).map(({ entry }) => entry)),

@@ -5,7 +5,6 @@ import type { SimProcess } from './sim-process.ts';
 /** This list is not taken from the job engine, so that a verb which the engine cannot interrupt is noticed. */
 export const slow_verbs = [
   'backup.probe',
-  'backup.config',
   'backup.take-over',
   'backup.list',
   'backup.find',

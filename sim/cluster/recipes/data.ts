@@ -11,13 +11,6 @@ const image = { image_name: 'debian' };
 const unknown_id = '20270101T000000Z-000000';
 
 const add_spare = recipe('BACKUP_TARGET_ADD', { ...spare, kind: 'shared', location: '/spare' });
-const add_encrypted = recipe('BACKUP_TARGET_ADD', {
-  target: 'safe',
-  kind: 'shared',
-  location: '/safe',
-  key_saved: true,
-  encryption_key_secret: `AGE-SECRET-KEY-1${'Q'.repeat(58)}`,
-});
 const add_backup = onInstance('BACKUP_CREATE', () => ({ target }));
 const add_schedule = recipe('BACKUP_SCHEDULE_ADD', {
   ...schedule,
@@ -44,11 +37,6 @@ export const data_recipes: readonly Recipe[] = [
   ),
   recipe('BACKUP_TARGET_SET_PARAMS', ({ knobs }) => ({ target, timeout: knobs.integer(60, 600) })),
   recipe('BACKUP_TARGET_TAKE_OVER', { target }),
-  recipe(
-    'BACKUP_CONFIG',
-    { target: 'safe' },
-    needing(({ state }) => state.get('backup_targets', 'safe') !== undefined, add_encrypted),
-  ),
   add_backup,
   onInstance('BACKUP_VERIFY', () => ({ target }), withBackup),
   onInstance('BACKUP_VERIFY', () => ({ target, boot: true }), withBackup),

@@ -25,6 +25,7 @@ export const exemptions: Readonly<Record<string, string>> = {
   OP_CLUSTER_DESTROY: 'It needs a cluster of one node without instances, and ends it.',
   OP_CLUSTER_RENAME: 'The simulated operator confirms a recovery with a fixed cluster name.',
   OP_TEST_OS_PARAMS: 'It needs sealed secrets, and simulated hosts have no keys.',
+  OP_BACKUP_CONFIG: 'It needs an encrypted target, and simulated hosts have no keys.',
   OP_PROJECT_GRANT: 'It needs a user or a realm, and simulated clusters have neither.',
   OP_INSTANCE_EJECT: 'The simulated hypervisor has no CD-ROM drive.',
   OP_CLUSTER_IMPORT: 'It needs a Ganeti cluster, which is not simulated.',
