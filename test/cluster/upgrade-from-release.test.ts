@@ -45,9 +45,11 @@ test('everything is intact after an upgrade from the release', {
     for (const backup of backups) await assertRestores(lab, 'records', backup);
   });
 
-  await t.test('its target takes a new backup', async () => {
+  await t.test('its chain, which has no checksums, is continued', async () => {
     await skein(lab, 'instance startup records');
-    await assertRestores(lab, 'records', await backUp(lab, 'records', 'vault'));
+    const next = await backUp(lab, 'records', 'vault');
+    assert.equal(next.kind, 'incremental');
+    await assertRestores(lab, 'records', next);
   });
 
   await t.test('its snapshot rolls back', async () => {

@@ -139,8 +139,10 @@ test('a mirrored guest and a directory on another node', async (t: TestContext) 
 
   await t.test('a damaged backup overwrites nothing, and the next backup is full', async () => {
     const fresh = await backUp(lab, 'web', 'vault');
-    assert.equal(fresh.kind, 'full');
-    overwrite(join(folder, `${fresh.id}.disk0.qcow2`), Buffer.from('damage'), 4 << 20);
+    assert.equal(fresh.kind, 'incremental');
+    assert.ok(fresh.compare_reason, 'no bitmap outlasts a restore');
+    await assertRestores(lab, 'web', fresh);
+    overwrite(join(folder, `${fresh.id}.disk0.qcow2`), Buffer.from('damage'), fresh.size_bytes - 100);
     assert.match(await fails(lab, 'backup verify web'), /checksum is wrong/);
     const next = await backUp(lab, 'web', 'vault');
     assert.equal(next.full_reason, `backup ${fresh.id} failed its verification`);
@@ -177,7 +179,7 @@ test('a node with a target dies during a backup, and another cluster restores fr
   assert.deepEqual(await idsOf(lab), []);
   await backUp(lab, 'web', 'vault');
   const last = await backUp(lab, 'web', 'vault');
-  assert.equal(readdirSync(folder).length, 4, 'the partial file is gone');
+  assert.equal(readdirSync(folder).length, 6, 'the partial file is gone');
   const original = await diskOf(lab, 'web');
   for (const { name } of lab.nodes) await labPowerOff(lab, name);
 
@@ -246,20 +248,23 @@ test('an S3 server', { skip: whyNoS3 }, async (t: TestContext) => {
     assert.deepEqual(await idsOf(lab), before);
   });
 
-  await t.test('a backup fails when the host dies, and the next one after the failover is full', async () => {
-    const before = await idsOf(lab);
-    const job = await interrupted();
-    await labPowerOff(lab, 'n3');
-    s3.resume();
-    await leaderOf(lab, { among: othersThan(lab, 'n3') });
-    assert.equal((await waitForJob(lab, 'n1', job)).status, 'error');
-    assert.deepEqual(await idsOf(lab), before);
-    const next = await backUp(lab, 'web', 's3');
-    assert.equal(next.kind, 'full');
-    await assertRestores(lab, 'web', next);
-    await skein(lab, `backup delete web ${before.join(' ')} -f`);
-    assert.deepEqual(await idsOf(lab), [next.id]);
-  });
+  await t.test(
+    'a backup fails when the host dies, and the next one after the failover is incremental',
+    async () => {
+      const before = await idsOf(lab);
+      const job = await interrupted();
+      await labPowerOff(lab, 'n3');
+      s3.resume();
+      await leaderOf(lab, { among: othersThan(lab, 'n3') });
+      assert.equal((await waitForJob(lab, 'n1', job)).status, 'error');
+      assert.deepEqual(await idsOf(lab), before);
+      const next = await backUp(lab, 'web', 's3');
+      assert.equal(next.kind, 'incremental');
+      await assertRestores(lab, 'web', next);
+      await skein(lab, `backup delete web ${before.join(' ')} -f`);
+      assert.deepEqual(await idsOf(lab), [next.id]);
+    },
+  );
 
   await t.test('the secret key is in no file of the cluster', () => {
     const grep = () => execFileSync('grep', ['-rlF', '-D', 'skip', s3.secret_key, lab.dir]);

@@ -127,7 +127,9 @@ export interface Changes {
   readonly backing: string;
   /** The dirty bitmap that marks the changes. */
   readonly bitmap?: string;
-  /** Without a bitmap, the disk is compared with these: one for each file of the chain, in its order. */
+  /** The changes themselves, in bytes. */
+  readonly ranges?: readonly (readonly [offset: number, length: number])[];
+  /** Without a bitmap or ranges, the disk is compared with these: one for each file of the chain, in its order. */
   readonly checksums?: readonly HashedFile[];
 }
 

@@ -3,8 +3,8 @@
 import type { DiskExport } from '../nbd/disk-reader.ts';
 
 /**
- * Asks the hypervisor to record writes from the instant of a capture. The records live in the guest's process, so they
- * exist only as long as they have seen every write.
+ * Asks the hypervisor to record writes from the instant of a capture. The records exist only as long as they have seen
+ * every write.
  */
 export interface Tracking {
   /** Names an independent sequence of captures, such as the backups to one target. Letters, digits, `-` and `_`. */
@@ -35,8 +35,33 @@ export interface Instant {
   readonly paused_ms: number;
 }
 
+/** In bytes. */
+export type ChangedRange = [offset: number, length: number];
+
+/** For all bitmaps of a guest. It bounds the agent's memory, and the message to another host. */
+export const max_changed_ranges = 100_000;
+
+export interface DiskPath {
+  readonly uuid: string;
+  readonly path: string;
+}
+
+/** The records of {@link Tracking} outside a guest's process. No call rejects, and null means that the changes are unknown. */
+export interface CarriedChanges {
+  /** Of a guest that the migration with this key has just sent. They are for {@link receive} on the target. */
+  ofSent(name: string, migration_key: string): Promise<Uint8Array | null>;
+  receive(name: string, changes: Uint8Array): Promise<void>;
+  /** The changes of each disk of a stopped guest. It also begins the record for {@link Tracking.id}. */
+  ofStopped(
+    name: string,
+    disks: readonly DiskPath[],
+    tracking: Tracking,
+  ): Promise<readonly (readonly ChangedRange[])[] | null>;
+}
+
 /** A guest has at most one capture. A slow or absent reader never slows the guest down. */
 export interface DiskCapture {
+  readonly carried?: CarriedChanges;
   /** The uuids of the disks that the guest has, in its order. Only these can be captured. */
   disks(name: string): Promise<readonly string[]>;
   /**

@@ -20,7 +20,7 @@ export async function usableChains(
   const driver = storeDriver(world.drivers);
   const chains: (readonly Layer[])[] = [];
   for (const [at, { chain, size_bytes }] of disksOf(base).entries()) {
-    if (disks[at]!.nbd?.bitmap !== undefined) {
+    if (disks[at]!.nbd?.bitmap !== undefined || disks[at]!.changed !== undefined) {
       chains.push(chain);
       continue;
     }
@@ -33,8 +33,9 @@ export async function usableChains(
 }
 
 /** @param chain from {@link usableChains} */
-export function changesOf({ nbd }: CapturedDisk, chain: readonly Layer[]): Changes {
+export function changesOf({ nbd, changed }: CapturedDisk, chain: readonly Layer[]): Changes {
   const backing = chain.at(-1)!.name;
   if (nbd?.bitmap !== undefined) return { backing, bitmap: nbd.bitmap };
+  if (changed !== undefined) return { backing, ranges: changed };
   return { backing, checksums: chain.map(({ checksums }) => checksums!) };
 }

@@ -2,9 +2,14 @@
 
 import { unfitSource } from '../../config/ha/good-replica.ts';
 import type { Instance } from '../../config/model.ts';
-import type { CaptureExport, ServeOptions, Tracking } from '../../drivers/hypervisor/capture-types.ts';
+import type {
+  CaptureExport,
+  ChangedRange,
+  ServeOptions,
+  Tracking,
+} from '../../drivers/hypervisor/capture-types.ts';
 import { featureOf } from '../../drivers/hypervisor/features.ts';
-import type { DiskAccess, DiskSpec } from '../../drivers/storage/types.ts';
+import { accessPath, type DiskAccess, type DiskSpec } from '../../drivers/storage/types.ts';
 import { deactivateDisks, heldDisks, withActiveDisks } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
@@ -16,6 +21,8 @@ export interface CapturedDisk {
   readonly source: DiskAccess;
   /** Undefined if the volume itself is read, because no guest writes to it. */
   readonly nbd?: CaptureExport;
+  /** What a guest that is now stopped wrote after {@link Tracking.since}, if nothing else has written. */
+  readonly changed?: readonly ChangedRange[];
 }
 
 export interface Capture {
@@ -23,7 +30,7 @@ export interface Capture {
   readonly disks: readonly CapturedDisk[];
   /** `stopped`: no guest was running. `frozen`: it had flushed its file systems. `crash`: like after a power failure. */
   readonly consistency: 'stopped' | 'frozen' | 'crash';
-  /** Why the changes after {@link Tracking.since} are unknown. Null if every disk has {@link CaptureExport.bitmap}. */
+  /** Why the changes after {@link Tracking.since} are unknown. Null if every disk has a bitmap or `changed`. */
   readonly untracked: string | null;
   readonly paused_ms: number;
 }
@@ -73,13 +80,32 @@ export async function disksOfGuest(world: ActionWorld, instance: Instance): Prom
   return has_retired ? open : instance.disks.filter((uuid) => open.includes(uuid));
 }
 
-async function readStopped<T>(world: ActionWorld, instance: Instance, use: Use<T>): Promise<T> {
+async function withSavedChanges(
+  world: ActionWorld,
+  instance: Instance,
+  disks: readonly CapturedDisk[],
+  tracking: Tracking | undefined,
+): Promise<Pick<Capture, 'disks' | 'untracked'>> {
+  const carried = hypervisorOf(world.drivers, instance.hypervisor).capture?.carried;
+  const paths = disks.map(({ spec, source }) => ({ uuid: spec.uuid, path: accessPath(source) }));
+  const changes = tracking && (await carried?.ofStopped(instance.name, paths, tracking));
+  if (!changes) return { disks, untracked: 'the guest is stopped and has no valid saved bitmap' };
+  return { disks: disks.map((disk, at) => ({ ...disk, changed: changes[at]! })), untracked: null };
+}
+
+async function readStopped<T>(
+  world: ActionWorld,
+  instance: Instance,
+  { tracking }: CaptureOptions,
+  use: Use<T>,
+): Promise<T> {
   const specs = diskSpecs(world.state, instance);
   const placed = specs.map((spec) => ({ template: instance.disk_template, spec }));
   const value = await withActiveDisks(world, placed, async () => {
     const disks: CapturedDisk[] = [];
     for (const spec of specs) disks.push(await volumeOf(world, instance, spec));
-    return await use({ disks, consistency: 'stopped', untracked: 'the guest is stopped', paused_ms: 0 });
+    const tracked = await withSavedChanges(world, instance, disks, tracking);
+    return await use({ ...tracked, consistency: 'stopped', paused_ms: 0 });
   });
   if (await hasGuest(world, instance))
     throw new Error(`instance ${instance.name} was started while its disks were being read`);
@@ -155,7 +181,7 @@ export async function withCapture<T>(
   const value = await world.captures.run(instance.uuid, async () =>
     (await hasGuest(world, instance))
       ? readRunning(world, instance, options, use)
-      : readStopped(world, instance, use),
+      : readStopped(world, instance, options, use),
   );
   needSource(world, instance);
   return value;

@@ -49,6 +49,12 @@ export function serveMigrationEndpoints({
     const { name, driver } = incoming(from, params.instance);
     return (await driver.loadProblem?.(name, load_timeout_ms)) ?? null;
   });
+  mesh.handle('migration.changes', async (from, { instance, changes }) => {
+    const { name } = incoming(from, instance);
+    const { capture } = hypervisorOf(drivers, state.get('instances', instance)!.hypervisor);
+    await capture?.carried?.receive(name, changes);
+    return null;
+  });
   mesh.handle('migration.listen', async (from, params) => {
     const instance = state.get('instances', params.instance);
     const { owner, memory_from } = instance ?? {};

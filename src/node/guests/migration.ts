@@ -12,6 +12,7 @@ import type { NicSpec } from '../../drivers/network/types.ts';
 import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
 import { isRunningAs } from '../../ops/opcodes/instance/retired-devices.ts';
 import { exclusiveOn } from '../../ops/planning/exclusive.ts';
+import { sendChanges } from '../backups/migrate-changes.ts';
 import { clientRecorder, hasClients } from '../disks/disk-clients.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { withOwnMedia, withoutOwnMedia } from '../images/media.ts';
@@ -187,7 +188,11 @@ export const sendInstance: Actions['instance.send'] = async (
     ctx.signal,
   );
   const [differs, problem] = await Promise.all([
-    proveDrained(world, instance, driver),
+    // Both need the guest's monitor, and the replicas matter more.
+    proveDrained(world, instance, driver).then(async (found) => {
+      await sendChanges(world, instance, migration.node, endpoint.key);
+      return found;
+    }),
     // Without an answer the migration goes on, and a copy that has failed is restarted by its new owner.
     sent.postcopy
       ? null

@@ -107,6 +107,8 @@ export interface PeerMethods {
   'migration.door': { params: OfInstance; result: MigrationEndpoint };
   /** Returns why the target node could not load the state that was sent, or null. Older releases lack this method. */
   'migration.load-problem': { params: OfInstance; result: string | null };
+  /** Gives the target node the blocks that changed since recent backups. Older releases lack this method. */
+  'migration.changes': { params: OfInstance & { changes: Uint8Array }; result: null };
   /** Gives the target node some of a NIC's tracked connections. */
   'migration.connections': { params: OfInstance & { nic: string; entries: readonly string[] }; result: null };
   /** Returns the port on which an interrupted post-copy migration can resume. */

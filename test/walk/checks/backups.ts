@@ -11,7 +11,10 @@ import type { Walk } from '../walk.ts';
 type Located = Pick<Backup, 'target' | 'name' | 'id'>;
 
 interface Manifest {
-  readonly chains: readonly (readonly { readonly name: string }[])[];
+  readonly chains: readonly (readonly {
+    readonly name: string;
+    readonly checksums?: { readonly name: string };
+  }[])[];
 }
 
 const folderOf = ({ site }: Walk, { target, name }: Located): string =>
@@ -64,6 +67,7 @@ export function strayBackupFiles(walk: Walk): readonly string[] {
   const needed = walk.model.backups.flatMap((backup) =>
     manifestOf(walk, backup)
       .chains.flat()
+      .flatMap((layer) => (layer.checksums ? [layer, layer.checksums] : [layer]))
       .map(({ name }) => join(folderOf(walk, backup), name)),
   );
   return walk.site.targets

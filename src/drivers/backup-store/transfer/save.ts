@@ -38,8 +38,16 @@ export type Report = (done_bytes: number, total_bytes: number) => void;
 const samples = 64;
 const sample_bytes = 4_096;
 
-async function readMap(disk: DiskReader, size_bytes: number, report: Report): Promise<ClusterMap> {
+async function readMap(
+  disk: DiskReader,
+  { size_bytes, changes }: SaveJob,
+  report: Report,
+): Promise<ClusterMap> {
   const map = new ClusterMap(size_bytes);
+  if (changes?.ranges) {
+    for (const [offset, length] of changes.ranges) map.mark({ offset, length }, cluster_states.data);
+    return map;
+  }
   for await (const extent of disk.wanted({ offset: 0, length: size_bytes }, () => report(0, 0)))
     map.mark(extent, cluster_states.data);
   return map;
@@ -82,8 +90,8 @@ export async function save(job: SaveJob, report: Report): Promise<Saved> {
   const disk = await DiskReader.open(job.from, { changes: changes?.bitmap });
   if (disk.size_bytes < job.size_bytes)
     throw new Error(`the disk has ${disk.size_bytes} bytes, but the configuration says ${job.size_bytes}`);
-  const map = await readMap(disk, job.size_bytes, report);
-  if (changes && changes.bitmap === undefined)
+  const map = await readMap(disk, job, report);
+  if (changes && changes.bitmap === undefined && changes.ranges === undefined)
     await keepDifferences(disk, map, newestFirst(job.earlier), () => report(0, 0));
   else if (await hasManyZeros(disk, map))
     await markZeros(disk, map, changes ? cluster_states.zero : cluster_states.absent, report);

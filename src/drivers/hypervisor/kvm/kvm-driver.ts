@@ -10,6 +10,7 @@ import type { ProcessKeeper } from '../../process/types.ts';
 import { type Capabilities, DriverError } from '../../types.ts';
 import { linuxResources } from '../linux-resources.ts';
 import type { ConsoleInfo, HypervisorDriver } from '../types.ts';
+import { ChangeCarrier } from './capture/change-carrier.ts';
 import { KvmCapture } from './capture/disk-capture.ts';
 import { createDiskMoves } from './disks/disk-moves.ts';
 import { growDisk } from './disks/grow-disk.ts';
@@ -178,7 +179,9 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   const users = createPoolUsers(async () => (await claims(guests)).map(({ uid }) => uid));
   const rescue = createRescueMonitors();
   const status = new GuestStatus(guests, options.query_timeout_ms ?? default_query_timeout_ms);
+  const changes = new ChangeCarrier(guests, onWarning);
   const starter = new GuestStarter({
+    changes,
     guests,
     status,
     networks,
@@ -191,13 +194,14 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   });
   const hotplug = new KvmHotplug(guests, networks, options.unplug_timeout_ms ?? default_unplug_timeout_ms);
   const agents = new GuestAgents(guests, onWarning);
-  const stopping: StopDeps = { agents, guests, status, networks };
+  const stopping: StopDeps = { agents, changes, guests, status, networks };
   const resize = new KvmResize(guests, options.unplug_timeout_ms ?? default_unplug_timeout_ms);
-  const capture = new KvmCapture(guests, options.scratch_dir ?? run_dir);
+  const capture = new KvmCapture(guests, options.scratch_dir ?? run_dir, changes);
   const usage = new KvmUsage(guests);
   const live_emulated = options.live_emulated === true;
   const sent = createSentGuests(guests);
   const migrating: MigrationDeps = {
+    changes,
     sent,
     guests,
     starter,

@@ -10,6 +10,7 @@ import type { KeptProcess } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
 import { otherGuestRunning, stoppedMeanwhile } from '../errors.ts';
 import type { DisksOpened, GuestSpec } from '../types.ts';
+import type { ChangeCarrier } from './capture/change-carrier.ts';
 import { confine } from './confinement.ts';
 import { beginReplicas } from './disks/replica-disks.ts';
 import { limitNewDisks } from './disks/throttle.ts';
@@ -51,6 +52,7 @@ const image_lock_hint =
   'make sure that no other process uses the image; on NFS the lock of a dead host stays until the server releases it (docs/reference/kvm.md)';
 
 export interface StarterDeps {
+  readonly changes: Pick<ChangeCarrier, 'booting'>;
   readonly guests: GuestProcesses;
   readonly status: Pick<GuestStatus, 'noteNewProcess' | 'noteRunning'>;
   readonly networks: Networks;
@@ -208,7 +210,10 @@ export class GuestStarter {
     const state = (): Promise<string> => queryStatus(client, command_timeout_ms);
     // The record has the replicas that the process was started with.
     const disks = (await readGuestRecord(files))?.guest.disks ?? guest.disks;
-    if ((await state()) === 'prelaunch') await beginReplicas(client, disks);
+    if ((await state()) === 'prelaunch') {
+      await this.#deps.changes.booting(guest.name, client);
+      await beginReplicas(client, disks);
+    }
     await exportTpmDisk(client, files);
     if ((await state()) === 'prelaunch') await sendTarget(client, guest, command_timeout_ms);
     if (paused) return;

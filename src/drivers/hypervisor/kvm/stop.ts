@@ -7,6 +7,7 @@ import type { MirrorJob } from '../../mirror/types.ts';
 import { DriverError } from '../../types.ts';
 import { stillRunning } from '../errors.ts';
 import type { GuestSpec } from '../types.ts';
+import { type ChangeCarrier, save_timeout_ms } from './capture/change-carrier.ts';
 import { pauseAndReport } from './disks/replica-disks.ts';
 import type { GuestAgents } from './guest-agent/guest-agents.ts';
 import { removeSockets } from './guest-directory.ts';
@@ -26,6 +27,7 @@ const agent_patience_ms = 2_000;
 const report_timeout_ms = 5_000;
 
 export interface StopDeps {
+  readonly changes: Pick<ChangeCarrier, 'isTracked' | 'save' | 'cleanUp'>;
   readonly guests: GuestProcesses;
   readonly agents: Pick<GuestAgents, 'find'>;
   readonly status: Pick<GuestStatus, 'currentState' | 'forget'>;
@@ -58,7 +60,7 @@ interface PowerOffRequest {
   readonly name: string;
   readonly pid: number;
   readonly left_ms: number;
-  /** QEMU stays after the guest has powered off, so that it can report on the replicas. */
+  /** QEMU stays after the guest has powered off, so that it can report on the replicas and the bitmaps. */
   readonly keep_qemu: boolean;
   readonly is_first: boolean;
   /** Aborted when nobody waits for the guest any more. */
@@ -126,8 +128,14 @@ async function powerDown(
   }
 }
 
-/** Pauses a guest, reads the state of its replicas, and kills it in the same turn, so that nothing can resume it. */
-function reportAndKill(guests: GuestProcesses, guest: GuestSpec, pid: number): Promise<readonly MirrorJob[]> {
+const isMirrored = ({ disks }: GuestSpec): boolean => disks.some(({ mirror }) => mirror !== undefined);
+
+/** Pauses a guest, reads its replicas' state and its bitmaps, and kills it in the same turn, so that nothing can resume it. */
+function reportAndKill(
+  { guests, changes }: StopDeps,
+  guest: GuestSpec,
+  pid: number,
+): Promise<readonly MirrorJob[]> {
   const { name } = guest;
   return guests.turns.take(name, async () => {
     // The turn may have come after the caller stopped waiting.
@@ -139,6 +147,8 @@ function reportAndKill(guests: GuestProcesses, guest: GuestSpec, pid: number): P
       if (!(error instanceof DriverError)) throw error;
       return [];
     });
+    // A mirrored guest is paused by now, unless that would wait for a replica.
+    await changes.save(name, !isMirrored(guest));
     await guests.kill(name);
     return jobs;
   });
@@ -153,12 +163,14 @@ export async function stopGuest(
   const { guests, status, networks } = deps;
   const before = await guests.find(name);
   const guest = (await guests.record(name))?.guest;
-  const mirrored = guest?.disks.some(({ mirror }) => mirror !== undefined) === true;
-  if (before !== undefined && timeout_ms > 0) await powerDown(deps, name, timeout_ms, mirrored);
-  const left = pause_first && mirrored ? await guests.find(name) : undefined;
+  const tracked = deps.changes.isTracked(name);
+  const reports = tracked || (guest !== undefined && isMirrored(guest));
+  const patience_ms = report_timeout_ms + (tracked ? save_timeout_ms : 0);
+  if (before !== undefined && timeout_ms > 0) await powerDown(deps, name, timeout_ms, reports);
+  const left = pause_first && reports ? await guests.find(name) : undefined;
   const jobs =
     guest !== undefined && left !== undefined && left.pid === before?.pid && !left.frozen
-      ? await Promise.race([reportAndKill(guests, guest, left.pid), pause(report_timeout_ms).then(() => [])])
+      ? await Promise.race([reportAndKill(deps, guest, left.pid), pause(patience_ms).then(() => [])])
       : [];
   // This kill is out of turn, because whoever holds the turn may be waiting for a guest that does not answer.
   const now = await guests.find(name);
@@ -195,13 +207,14 @@ export async function stopHelper(
   });
 }
 
-export function cleanUp({ guests, networks }: StopDeps, name: string): Promise<void> {
+export function cleanUp({ guests, changes, networks }: StopDeps, name: string): Promise<void> {
   return guests.turns.take(name, async () => {
     const files = guests.files(name);
     if (await guests.exists(name)) throw stillRunning(name);
     const record = await guests.record(name);
     if (record !== null) await nicsDown(networks, record.guest);
     await removeSockets(files);
+    await changes.cleanUp(name);
     await rm(files.directory, { recursive: true, force: true });
   });
 }

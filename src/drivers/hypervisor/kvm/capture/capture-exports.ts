@@ -22,7 +22,7 @@ export interface CapturedVolume {
   readonly is_tracked: boolean;
 }
 
-async function addExport(
+export async function addExport(
   client: QmpClient,
   files: GuestFiles,
   node: string,

@@ -3,7 +3,8 @@
  *
  * Each capture of a series starts a bitmap just before its instant, and its successor copies that bitmap just after its
  * own instant. The copy therefore covers at least every write between the two, without a pause of the guest. Bitmaps
- * are never stored or migrated, and their names include the disk and its size, so one that is found has seen every write.
+ * reach another process only through carried-bitmaps.ts, and their names include the disk and its size, so one that is
+ * found has seen every write.
  */
 
 import type { Tracking } from '../../capture-types.ts';
@@ -24,12 +25,15 @@ export interface TrackingPlan {
   readonly untracked: string | null;
 }
 
-const action = (verb: string, data: object): object => ({ type: `block-dirty-bitmap-${verb}`, data });
+export const action = (verb: string, data: object): object => ({ type: `block-dirty-bitmap-${verb}`, data });
 
-const bitmapName = (series: string, id: string, { uuid, node }: TrackedVolume): string =>
-  `${series}/${id}/${uuid}/${node.image['virtual-size']}`;
+export const volumeSuffix = ({ uuid, node }: TrackedVolume): string =>
+  `/${uuid}/${node.image['virtual-size']}`;
 
-const recordingBitmaps = ({ node }: TrackedVolume): readonly string[] =>
+const bitmapName = (series: string, id: string, volume: TrackedVolume): string =>
+  `${series}/${id}${volumeSuffix(volume)}`;
+
+export const recordingBitmaps = ({ node }: TrackedVolume): readonly string[] =>
   (node['dirty-bitmaps'] ?? []).flatMap(({ name, recording }) => (name && recording ? [name] : []));
 
 function whyUntracked({ series, since }: Tracking, volumes: readonly TrackedVolume[]): string | null {
@@ -38,7 +42,7 @@ function whyUntracked({ series, since }: Tracking, volumes: readonly TrackedVolu
     return null;
   return volumes.flatMap(recordingBitmaps).some((name) => name.startsWith(`${series}/${since}/`))
     ? 'a disk was added, resized or replaced after the previous backup'
-    : 'the guest was restarted or moved after the previous backup';
+    : 'the guest was restarted or moved without its bitmaps';
 }
 
 export function planTracking(tracking: Tracking | null, volumes: readonly TrackedVolume[]): TrackingPlan {

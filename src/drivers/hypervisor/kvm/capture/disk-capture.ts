@@ -13,7 +13,6 @@ import type { CaptureExport, DiskCapture, Instant, ServeOptions, Tracking } from
 import type { GuestSpec } from '../../types.ts';
 import { io_timeout_ms } from '../disks/moving-disk.ts';
 import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
-import { command_timeout_ms } from '../guest-monitor.ts';
 import type { GuestProcesses } from '../guest-processes.ts';
 import type { QmpClient } from '../qmp.ts';
 import { type CapturedVolume, exportDisk, exportView } from './capture-exports.ts';
@@ -24,11 +23,12 @@ import {
   insertFilters,
   nodeNames,
   removeExports,
-  removeFilters,
 } from './capture-graph.ts';
-import { changes_bitmap, planTracking } from './change-tracking.ts';
+import type { ChangeCarrier } from './change-carrier.ts';
+import { planTracking } from './change-tracking.ts';
 import { dropUnneeded, type ViewExports } from './drop-unneeded.ts';
-import { removeServerFiles, startServer, stopServer } from './nbd-server.ts';
+import { removeServerFiles, startServer } from './nbd-server.ts';
+import { removeCapture } from './remove-capture.ts';
 
 const space_poll_ms = 250;
 const flush_timeout_ms = 120_000;
@@ -78,19 +78,6 @@ async function flushAhead({ disks }: GuestSpec): Promise<void> {
     });
 }
 
-async function removeCapture(client: QmpClient, files: GuestFiles): Promise<void> {
-  const { capture, ...record } = await needGuestRecord(files);
-  if (capture === undefined) return;
-  await removeExports(client);
-  await removeFilters(client, record.guest);
-  for (const [node, { 'dirty-bitmaps': bitmaps = [] }] of await blockNodes(client))
-    if (bitmaps.some(({ name }) => name === changes_bitmap))
-      await client.execute('block-dirty-bitmap-remove', { node, name: changes_bitmap }, command_timeout_ms);
-  await stopServer(client, files);
-  for (const path of capture.scratch) await rm(path, { force: true });
-  await writeGuestRecord(files, record);
-}
-
 async function beginCapture(
   client: QmpClient,
   files: GuestFiles,
@@ -121,12 +108,14 @@ async function removeScratchFiles(dir: string): Promise<void> {
 }
 
 export class KvmCapture implements DiskCapture {
+  readonly carried: ChangeCarrier;
   readonly #guests: GuestProcesses;
   readonly #scratch_dir: string;
   readonly #own = new Map<string, OwnCapture>();
   #tidied: Promise<void> | undefined;
 
-  constructor(guests: GuestProcesses, scratch_dir: string) {
+  constructor(guests: GuestProcesses, scratch_dir: string, carried: ChangeCarrier) {
+    this.carried = carried;
     this.#guests = guests;
     this.#scratch_dir = scratch_dir;
   }
@@ -160,6 +149,7 @@ export class KvmCapture implements DiskCapture {
       (client, files) => this.#addFilters(client, files, disks),
       io_timeout_ms,
     );
+    await this.carried.adopt(name);
     await flushAhead(record.guest);
   }
 
@@ -216,8 +206,9 @@ export class KvmCapture implements DiskCapture {
     return own;
   }
 
-  begin(name: string, tracking: Tracking | null): Promise<Instant> {
-    return this.#guests.monitor(
+  async begin(name: string, tracking: Tracking | null): Promise<Instant> {
+    if (tracking !== null) await this.carried.noteTracked(name);
+    return await this.#guests.monitor(
       name,
       (client, files) => beginCapture(client, files, this.#need(name), tracking),
       io_timeout_ms,

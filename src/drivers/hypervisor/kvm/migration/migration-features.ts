@@ -1,6 +1,7 @@
 /** The driver's features `migration` and `postcopy`. They apply migration.ts and postcopy.ts to the guests of this host. */
 import { DriverError } from '../../../types.ts';
 import type { GuestSpec, Migration, Postcopy } from '../../types.ts';
+import type { ChangeCarrier } from '../capture/change-carrier.ts';
 import { mirrorFromHere } from '../disks/mirroring.ts';
 import { type GuestFiles, readGuestRecord, writeGuestRecord } from '../guest-directory.ts';
 import { announce, command_timeout_ms, pause, qemuSaid, queryStatus } from '../guest-monitor.ts';
@@ -20,6 +21,7 @@ import type { SentGuests } from './sent-guests.ts';
 const arrival_poll_ms = 10;
 
 export interface MigrationDeps {
+  readonly changes: Pick<ChangeCarrier, 'arriving'>;
   readonly sent: SentGuests;
   readonly guests: GuestProcesses;
   readonly starter: Pick<GuestStarter, 'incoming'>;
@@ -92,6 +94,9 @@ export function createMigration(deps: MigrationDeps): Migration {
         const disks = with_disks ? diskNames(guest.disks) : [];
         const multifd = String(guest.hvparams['migration_caps']).includes('multifd');
         const refusal = await openEndpoint(client, files, disks, host, port, postcopy, multifd);
+        // Disks that are copied would count as changed from end to end.
+        if (!with_disks)
+          await deps.changes.arriving(guest.name, client, async () => (await endpointOf(client, files)).key);
         if (postcopy && refusal === null) await rescue.hold(files);
         return refusal;
       }),

@@ -1,0 +1,36 @@
+/**
+ * Proves that nothing has written to a disk, whichever program or release might have. The kernel advances a file's
+ * ctime at every write, and no call sets it back. Block devices and network file systems give no such proof.
+ */
+
+import { readFile } from 'node:fs/promises';
+import { runCommand } from '../../../process/run-command.ts';
+import { pause } from '../guest-monitor.ts';
+
+/** As `stat` names them. The first includes ext4. */
+const local_file_systems = ['ext2/ext3', 'xfs', 'btrfs', 'zfs'];
+/** Two ticks of the slowest kernel clock. Writes within one tick may get the same ctime. */
+const tick_ms = 20;
+
+/** It is a process of its own, because a share may hang. */
+async function stat(options: readonly string[], paths: readonly string[]): Promise<string[]> {
+  const { stdout } = await runCommand(['stat', ...options, '--', ...paths], { timeout_ms: 1_000 });
+  return stdout.trimEnd().split('\n');
+}
+
+/** For each path, a text that differs after any later write. Null unless all of them have one. */
+export async function stampsOf(paths: readonly string[]): Promise<readonly string[] | null> {
+  if (paths.length === 0 || !paths.every((path) => path.startsWith('/'))) return null;
+  const [types, stamps, boot] = await Promise.all([
+    stat(['--file-system', '--format=%T'], paths),
+    stat(['--dereference', '--format=%F %d %i %s %.9Z'], paths),
+    // A crash of the host can lose a write or its ctime.
+    readFile('/proc/sys/kernel/random/boot_id', 'utf8'),
+  ]);
+  if (!types.every((type) => local_file_systems.includes(type))) return null;
+  // Some file systems record only whole seconds.
+  if (!stamps.every((stamp) => stamp.startsWith('regular file ') && !stamp.endsWith('.000000000')))
+    return null;
+  await pause(tick_ms);
+  return stamps.map((stamp) => `${boot.trim()} ${stamp}`);
+}
