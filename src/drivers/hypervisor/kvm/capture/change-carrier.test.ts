@@ -17,7 +17,8 @@ const nothing = () => undefined;
 
 function write({ dir }: Side, { name }: GuestSpec, cluster: number): Promise<void> {
   return withMonitor(guestFiles(dir, name), 30_000, async (client) => {
-    const [{ qdev }] = (await client.execute('query-block')) as [{ qdev: string }];
+    const devices = (await client.execute('query-block')) as { qdev: string }[];
+    const { qdev } = devices.find((device) => /dev-disk/.test(device.qdev))!;
     const line = `qemu-io -d ${qdev} "write ${cluster * cluster_bytes} 4k"`;
     assert.equal(await client.execute('human-monitor-command', { 'command-line': line }), '');
   });
