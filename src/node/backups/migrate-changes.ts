@@ -16,14 +16,12 @@ export async function sendChanges(
 ): Promise<void> {
   const changes = await hypervisorOf(world.drivers, hypervisor).capture?.carried?.ofSent(name, migration_key);
   if (!changes) return;
-  const sent = world
-    .ask(target, 'migration.changes', { instance: uuid, changes })
-    .catch((error: Error) =>
-      world.env.log('info', 'the target node did not take the dirty bitmaps', {
-        instance: name,
-        error: error.message,
-      }),
-    );
+  const sent = world.ask(target, 'migration.changes', { instance: uuid, changes }).catch((error: Error) =>
+    world.env.log('info', 'the target node did not take the dirty bitmaps', {
+      instance: name,
+      error: error.message,
+    }),
+  );
   const timeout = Promise.withResolvers<void>();
   const cancel = world.env.after(longest_wait_ms, timeout.resolve);
   await Promise.race([sent, timeout.promise]);
