@@ -274,7 +274,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/backup-ownership.test.ts': { seconds: 90, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/backup-schedules.test.ts': { seconds: 150, covers: ['backups'] },
   'test/hosts/backup-upload-api.test.ts': { seconds: 30, covers: ['backups', 'images', 'api'], needs: ['curl'] },
-  'test/hosts/backups/stay-incremental.test.ts': { seconds: 60, covers: ['backups', 'capture'] },
+  'test/hosts/backups/stay-incremental.test.ts': { seconds: 70, covers: ['backups', 'capture'] },
   'test/hosts/backups.test.ts': { seconds: 130, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/ballooning.test.ts': { seconds: 110, covers: ['memory'], needs: ['uml'], alone: true },
   'test/hosts/cloud-init.test.ts': { seconds: 400, covers: ['images'], needs: ['containers'], alone: true },
