@@ -271,6 +271,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/ansible.test.ts': { seconds: 25, covers: ['remote'], needs: ['ansible'] },
   'test/hosts/backup-files/browse.test.ts': { seconds: 120, covers: ['browsing'], needs: ['guestfs'] },
   'test/hosts/backup-encryption.test.ts': { seconds: 55, covers: ['backups'], needs: ['s3'] },
+  'test/hosts/backup-config.test.ts': { seconds: 20, covers: ['backups'] },
   'test/hosts/backup-ownership.test.ts': { seconds: 90, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/backup-schedules.test.ts': { seconds: 150, covers: ['backups'] },
   'test/hosts/backup-upload-api.test.ts': { seconds: 30, covers: ['backups', 'images', 'api'], needs: ['curl'] },
