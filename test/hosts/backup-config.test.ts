@@ -51,7 +51,7 @@ async function configure(lab: Lab): Promise<void> {
     start: false,
     disks: [{ size: 16 }],
     nics: [{ network: 'lan', ip: '10.9.0.77', firewall: 'web' }],
-    osparams: { 'cloud-init-user-data': `#cloud-config\n# ${user_data}` },
+    osparams_private: { 'cloud-init-user-data': `#cloud-config\n# ${user_data}` },
   });
 }
 
@@ -131,7 +131,7 @@ test('a lost cluster is rebuilt from its configuration backup', async (t: TestCo
     assert.ok(decrypt((await filesOf(lab, true))[0]!).includes(user_data));
     assert.equal((await skein(lab, `${restore} --dry-run`)).split('\n')[0], report.split('\n')[0]);
     const leaks = spawnSync('grep', [
-      '-rlID',
+      '-rlD',
       'skip',
       '-e',
       user_data,
