@@ -25,6 +25,8 @@ for (const action of [
   targets.addTarget(form),
   targets.addTarget({ ...form, kind: 'local' }),
   targets.modifyTarget(target, 300, { ...form, region: 'us' }),
+  targets.addTarget(form, { compress: true }),
+  targets.modifyTarget(target, 300, { ...form, region: 'eu' }, { compress: false }),
   targets.takeOverTarget('nas'),
   targets.removeTarget(target),
   schedules.addSchedule('nightly', {
@@ -44,6 +46,17 @@ test('a secret key is in the job, but not in the command', () => {
   for (const { commands, jobs } of [targets.addTarget(s3), targets.modifyTarget(target, 120, s3)]) {
     assert.doesNotMatch(commands.join(), /hunter2/);
     assert.equal(jobs[0]?.[0]?.['s3_key_secret'], 'hunter2');
+  }
+});
+
+test('an encryption key is in the job, but not in the command', () => {
+  const encoding = { encryption_key_secret: 'hunter2', key_saved: true };
+  for (const { commands, jobs } of [
+    targets.addTarget(form, encoding),
+    targets.modifyTarget(target, 120, form, encoding),
+  ]) {
+    assert.doesNotMatch(commands.join(), /hunter2/);
+    assert.partialDeepStrictEqual(jobs[0]?.[0], encoding);
   }
 });
 

@@ -78,6 +78,28 @@ export const backup_scenarios: readonly Scenario[] = [
     check: (w) => assert.deepEqual(verbs(w), ['backup.config']),
   },
   {
+    name: 'encrypt a backup target',
+    op: {
+      OP_ID: 'OP_BACKUP_TARGET_SET_PARAMS',
+      target: 'nas',
+      encryption_key_secret: 'sealed',
+      key_saved: true,
+    },
+    prepare(w) {
+      const target = {
+        name: 'nas',
+        kind: 'shared',
+        location: '/mnt/nas',
+        node: null,
+        timeout_s: 60,
+      } as const;
+      w.apply({ type: 'backup-target-add', time: 1, target });
+    },
+    check(w) {
+      assert.equal(w.state.get('backup_targets', 'nas')?.encryption_key, 'sealed');
+    },
+  },
+  {
     name: 'take over a backup target',
     op: { OP_ID: 'OP_BACKUP_TARGET_TAKE_OVER', target: 'vault' },
     prepare: addVault,
