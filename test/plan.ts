@@ -269,7 +269,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/terraform/outages.test.ts': { seconds: 60, covers: ['terraform', 'remote'], needs: ['tofu'] },
   'test/terraform/resources.test.ts': { seconds: 75, covers: ['terraform', 'api'], needs: ['tofu'] },
   'test/hosts/ansible.test.ts': { seconds: 25, covers: ['remote'], needs: ['ansible'] },
-  'test/hosts/backup-files/browse.test.ts': { seconds: 120, covers: ['browsing'], needs: ['guestfs'] },
+  'test/hosts/backup-files/browse.test.ts': { seconds: 160, covers: ['browsing'], needs: ['guestfs'] },
   'test/hosts/backup-encryption.test.ts': { seconds: 55, covers: ['backups'], needs: ['s3'] },
   'test/hosts/backup-config.test.ts': { seconds: 20, covers: ['backups'] },
   'test/hosts/backup-ownership.test.ts': { seconds: 90, covers: ['backups', 'capture'], needs: ['s3'] },
