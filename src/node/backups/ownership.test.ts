@@ -190,3 +190,13 @@ test('locations are compared across kinds of directories and spellings of a URL'
   assert.deepEqual(duplicatesOf(place('new', 's3', 'https://S3.example.org:443/bucket'), all), ['far']);
   assert.deepEqual(duplicatesOf(place('new', 's3', 'https://s3.example.org/bucket/b'), all), []);
 });
+
+test("pruning keeps a project's last good backup, although the instance has one in another project", async (t) => {
+  const vault = await newVault(t);
+  for (const n of [1, 2]) writeBackup(vault, n, { project: 'shop' });
+  writeBackup(vault, 3, { project: 'blog' });
+  rmSync(join(vault.location, 'web', diskFileName(id(2), 0)));
+  const before = filesIn(vault);
+  await deleteBackups(clusterWith('first', vault), { ...series, pruning: true, ids: [id(1)] }, ctx);
+  assert.deepEqual(filesIn(vault), before);
+});

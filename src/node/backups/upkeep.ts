@@ -15,11 +15,14 @@ export const listBackups: Actions['backup.list'] = async (world, args, ctx) =>
 
 const isGood = ({ problem, verified }: BackupEntry): boolean => problem === null && !verified?.error;
 
+/** Retention counts the backups of each instance separately in each project. */
+const groupOf = (entry: BackupEntry): string => `${ownerOf(entry)} ${entry.project ?? ''}`;
+
 /** The backups that retention chose to keep may have been lost since it listed them. */
 function takesLastGood(entries: readonly BackupEntry[], ids: readonly string[]): boolean {
   const good = entries.filter(isGood);
-  const kept = new Set(good.filter(({ id }) => !ids.includes(id)).map(ownerOf));
-  return good.some((entry) => !kept.has(ownerOf(entry)));
+  const kept = new Set(good.filter(({ id }) => !ids.includes(id)).map(groupOf));
+  return good.some((entry) => !kept.has(groupOf(entry)));
 }
 
 /** The manifests go first, so an interruption leaves only files that the next backup or deletion removes. */

@@ -248,3 +248,18 @@ test("the backups of an instance's new project do not displace those of its form
     /^success \[\["20260302T021500Z-000002"\]/,
   );
 });
+
+test('pruning leaves the unreadable backups of a removed instance alone', async () => {
+  const world = newWorld();
+  const backups = [0, 1].map((time) => ({
+    id: `20260302T021500Z-00000${time}`,
+    time,
+    instance_uuid: '',
+    problem: 'its manifest is not valid',
+  }));
+  assert.match(
+    await run(world, { OP_ID: 'OP_BACKUP_PRUNE', ...of_web, keep_last: 1 }, { 'backup.list': backups }),
+    /^success \[\[\]/,
+  );
+  assert.equal(called(world, 'backup.delete'), false);
+});

@@ -107,6 +107,8 @@ export const backupPrune: Opcode<Given> = {
         return [];
       // The backups of an earlier instance with the same name may be all that is left of it.
       const owner = series.owner ?? instance?.uuid ?? all.map(ownerOf).at(-1);
+      // A manifest that cannot be read has no owner. It may be from a newer release.
+      if (owner === '') return [];
       const own = all
         .filter((entry) => ownerOf(entry) === owner)
         .map(({ id, project, time, problem, verified }) => ({
