@@ -20,6 +20,7 @@ import * as jobs from './jobs/commands.ts';
 import * as networks from './networks/commands.ts';
 import * as nodes from './nodes/commands.ts';
 import * as projects from './projects/commands.ts';
+import * as sites from './sites/commands.ts';
 import * as snapshots from './snapshots/commands.ts';
 import { checkShape } from './store/check-shape.ts';
 import { type CommandDeclaration, type CommandWith, command, type Subject } from './store/declare-command.ts';
@@ -45,6 +46,7 @@ export const subjects = [
   networks,
   nodes,
   projects,
+  sites,
   snapshots,
 ] as const satisfies readonly Subject[];
 

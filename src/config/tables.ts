@@ -14,6 +14,7 @@ import { job_tables } from './jobs/tables.ts';
 import { network_tables } from './networks/tables.ts';
 import { node_tables } from './nodes/tables.ts';
 import { project_tables } from './projects/tables.ts';
+import { site_tables } from './sites/tables.ts';
 import { snapshot_tables } from './snapshots/tables.ts';
 import type { TableDeclaration } from './store/declare-table.ts';
 import { mergeUnique } from './store/merge-unique.ts';
@@ -33,6 +34,7 @@ const declared = mergeUnique([
   network_tables,
   node_tables,
   project_tables,
+  site_tables,
   snapshot_tables,
 ]);
 
@@ -66,6 +68,9 @@ export const table_names = [
   'realms',
   'external_users',
   'projects',
+  'sites',
+  'replication_rules',
+  'site_replicas',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

@@ -43,6 +43,9 @@ export const other_tables: Readonly<Record<Exclude<TableName, SavedTable>, strin
   failovers: 'They are history.',
   alerts: 'They are history.',
   backup_status: 'It is history.',
+  sites: 'A new cluster must be paired again.',
+  replication_rules: 'They belong to a pairing.',
+  site_replicas: 'They belong to a pairing.',
   meta: 'Each cluster has its own counters.',
 };
 

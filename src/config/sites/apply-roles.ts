@@ -1,0 +1,3 @@
+/** Which instances are replicated, and which site is their primary. */
+
+export const role_commands = {};

@@ -1,0 +1,3 @@
+/** Adding, pairing, changing and removing sites. */
+
+export const site_commands = {};

@@ -1,0 +1,3 @@
+/** The beginning and the end of a transfer between sites. */
+
+export const transfer_commands = {};

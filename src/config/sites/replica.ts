@@ -1,0 +1,89 @@
+/** What one site knows about an instance that exists at two sites (docs/internals/sites.md). Pure. */
+
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import type { Immutable } from '../table-schema.ts';
+import type { ReplicationSchedule } from './site.ts';
+
+/** A recovery point is a backup in the site's target, and has that backup's id. */
+export const pointId = z.string().regex(/^\d{8}T\d{6}Z-[0-9a-f]{6}$/);
+
+export const recoveryPoint = z.strictObject({
+  id: pointId,
+  /** When its transfer began, by this site's clock. */
+  time: is.time,
+  /** It is deleted only when this time has passed and `keep` newer points exist. Neither value ever changes. */
+  keep_until: is.time,
+  keep: is.ordinal,
+  size_bytes: is.count,
+});
+
+export type RecoveryPoint = Readonly<z.infer<typeof recoveryPoint>>;
+
+/** The former primary's guest has stopped for good, and this point has its last write. */
+export const handover = z.strictObject({ point: pointId, start: z.boolean() });
+
+/** What the sites tell each other about an instance. It is untrusted, and may arrive late or twice. */
+export const replicaReport = z.object({
+  instance: is.id,
+  /** Only a primary may run. A diverged one was a primary, and its disks may have writes that the other site lacks. */
+  role: z.enum(['primary', 'standby', 'diverged']),
+  /** It counts the changes of the primary site, so one site is primary in the odd epochs and the other in the even ones. */
+  epoch: is.ordinal.max(1e9),
+  handover: z.nullable(handover),
+  /** The point that its disks had when it last became primary. */
+  promoted_from: z.nullable(pointId),
+  /** The point that a standby's disks are equal to. It is null while they are being written. */
+  applied: z.nullable(pointId),
+  /** Why the last transfer has failed. */
+  error: z.nullable(z.string().max(1_000)),
+});
+
+export type ReplicaReport = Immutable<z.infer<typeof replicaReport>>;
+
+/** Its key is the instance's UUID, which is the same at both sites. A standby's instance is created from its first point. */
+export interface SiteReplica extends ReplicaReport {
+  readonly site: string;
+  /** The instance's name when the record was created. Its points are filed under it. */
+  readonly folder: string;
+  /** The rule that covers it. Without one, a promoted instance keeps the schedule that it arrived with. */
+  readonly rule: string | null;
+  /** Null if it is no longer replicated. */
+  readonly schedule: ReplicationSchedule | null;
+  /** The points in this site's target, oldest first. */
+  readonly points: readonly RecoveryPoint[];
+  /** The only point whose files the other site may write, until it is `complete`. */
+  readonly incoming: { readonly id: string; readonly time: number; readonly complete: boolean } | null;
+  /** Whether the original was meant to be running at the newest point. */
+  readonly was_running: boolean;
+  /** On a primary: the newest point that the other site has confirmed, and when it was captured. */
+  readonly sent: { readonly id: string; readonly time: number; readonly size_bytes: number } | null;
+  readonly rehearsal: { readonly time: number; readonly point: string; readonly error: string | null } | null;
+  /** The other site's last report. */
+  readonly peer: ReplicaReport | null;
+}
+
+export function newReplica(
+  given: Pick<SiteReplica, 'instance' | 'site' | 'folder' | 'role' | 'epoch'>,
+): SiteReplica {
+  return {
+    handover: null,
+    promoted_from: null,
+    applied: null,
+    error: null,
+    rule: null,
+    schedule: null,
+    points: [],
+    incoming: null,
+    was_running: false,
+    sent: null,
+    rehearsal: null,
+    peer: null,
+    ...given,
+  };
+}
+
+export function reportOf(replica: SiteReplica): ReplicaReport {
+  const { instance, role, epoch, handover, promoted_from, applied, error } = replica;
+  return { instance, role, epoch, handover, promoted_from, applied, error };
+}

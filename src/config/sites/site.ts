@@ -1,0 +1,55 @@
+/** Another cluster that this one is paired with, and the rules that choose what is replicated to it. */
+
+import * as z from 'zod';
+import { checkTargetName } from '../backups/backups.ts';
+import * as is from '../field-schemas.ts';
+import type { Immutable } from '../table-schema.ts';
+
+export const siteName = z.string().refine((name) => checkTargetName(name) === null);
+
+/** What this cluster's administrator decides. The other site can change none of it. */
+export const siteSettings = z.strictObject({
+  /** `HOST:PORT` of some of the other site's nodes. */
+  addresses: z.array(is.name).max(16),
+  /** The backup target that stores the recovery points from that site, and nothing else. */
+  target: is.name,
+  /** Of standby instances. With null, they get the original's if it is enabled here, and otherwise the default. */
+  disk_template: z.nullable(is.name),
+  /** From the other site's network or link to the one here. */
+  networks: z.record(is.name, is.name),
+  /** For all transfers to that site together; 0 means unlimited. */
+  bandwidth_mbit: is.count,
+  /** How long a cold start waits for that site's answer before it starts replicated guests. */
+  start_wait_s: is.count,
+  /** Every recovery point is kept at least this long, whatever the other site asks for. */
+  min_keep_s: is.count,
+  /** Nothing is sent to that site, and nothing is accepted from it. */
+  paused: z.boolean(),
+});
+
+export interface Site extends Immutable<z.infer<typeof siteSettings>> {
+  readonly name: string;
+  /** Null until the other cluster has joined. */
+  readonly cluster_uuid: string | null;
+  /** The sealed key of the link. */
+  readonly key: string;
+  readonly ctime: number;
+}
+
+export const replicationSchedule = z.strictObject({
+  every_s: z.int().min(10).max(604_800),
+  /** The number of recovery points. */
+  keep: z.int().min(1).max(100),
+});
+
+export type ReplicationSchedule = Readonly<z.infer<typeof replicationSchedule>>;
+
+export const replicationRule = replicationSchedule.extend({
+  name: siteName,
+  site: siteName,
+  /** It covers the instances that have one of the tags, or all if the list is empty. */
+  tags: z.array(is.tag).max(64),
+  paused: z.boolean(),
+});
+
+export type ReplicationRule = Immutable<z.infer<typeof replicationRule>>;

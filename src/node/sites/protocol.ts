@@ -1,0 +1,36 @@
+/** Everything that one site can ask of another, besides the files of a transfer. Both directions are untrusted. */
+
+import * as z from 'zod';
+import * as is from '../../config/field-schemas.ts';
+import { pointId, replicaReport } from '../../config/sites/replica.ts';
+import { replicationSchedule } from '../../config/sites/site.ts';
+
+const reports = z.object({ replicas: z.array(replicaReport).max(2_000) });
+const sender = replicaReport.pick({ instance: true, epoch: true });
+
+export const site_calls = {
+  /** Each side tells the other its roles. The answer follows a read barrier, so it is never stale. */
+  exchange: { params: reports, result: reports },
+  /** The receiver names the new point, and the point that it may build on. `wait` says why it is not ready yet. */
+  begin: {
+    params: sender.extend({ name: is.instanceName }),
+    result: z.union([z.object({ id: pointId, base: z.nullable(pointId) }), z.object({ wait: is.text })]),
+  },
+  /** All files of the point are durable. The receiver starts the job that checks and applies them. */
+  complete: {
+    params: sender.extend({ id: pointId, schedule: replicationSchedule, running: z.boolean() }),
+    result: z.null(),
+  },
+};
+
+export type SiteCall = keyof typeof site_calls;
+export type CallParams<C extends SiteCall> = z.infer<(typeof site_calls)[C]['params']>;
+export type CallResult<C extends SiteCall> = z.infer<(typeof site_calls)[C]['result']>;
+
+/** Asks any node of a site that answers. It ends in bounded time, and its result has been validated. */
+export type AskSite = <C extends SiteCall>(
+  site: string,
+  call: C,
+  params: CallParams<C>,
+  signal?: AbortSignal,
+) => Promise<CallResult<C>>;
