@@ -158,6 +158,7 @@ test('after a recovery: jobs that the survivor had are promised still, others ar
     const host = { name: `host of ${generation}` } as SimHost;
     const member = {
       file: { generation },
+      state: stateWith(),
       stateHash: () => ({ index: 7, hash }),
       replica: { status: () => ({ role: 'follower', term: 1 }) },
     } as unknown as Member;
