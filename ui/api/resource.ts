@@ -15,6 +15,8 @@ export interface Refresh {
   /** The kinds of events that cause a reload, or a function that decides. */
   readonly on?: readonly string[] | ((event: ClusterEvent) => boolean);
   readonly every_ms?: number;
+  /** Only time changes the data, so it is not reloaded after an action, which may have removed its object. */
+  readonly timer_only?: true;
 }
 
 const retry_ms = 1_500;
@@ -84,7 +86,8 @@ export function useResource<T>(key: string, load: () => Promise<T>, refresh: Ref
   useEffect(() => {
     state.reload();
     const stop = onEvent((event) => {
-      const { on = [] } = latest.current.refresh;
+      const { on = [], timer_only } = latest.current.refresh;
+      if (timer_only) return;
       if (event.kind === 'resync' || (typeof on === 'function' ? on(event) : on.includes(event.kind)))
         state.reload();
     });

@@ -27,7 +27,7 @@ const period_s = signal(600);
 
 export function HistoryGraphs({ kind, name, graphs }: Props) {
   const url = path`/skein/v1/${kind}/${name}/history?seconds=${period_s.value}`;
-  const history = useResource(url, () => get<History>(url), { every_ms: 10_000 });
+  const history = useResource(url, () => get<History>(url), { every_ms: 10_000, timer_only: true });
   const picker = (
     <fieldset class="segments" aria-label="Period">
       {Object.entries(periods).map(([label, seconds]) => (
