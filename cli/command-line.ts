@@ -117,6 +117,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/backup.ts')).register,
   },
   {
+    name: 'site',
+    summary: 'pair with a second site, rehearse its use and switch to it',
+    load: async () => (await import('./commands/sites/site.ts')).register,
+  },
+  {
     name: 'image',
     summary: 'manage the catalog of disk images and ISOs',
     load: async () => (await import('./commands/image.ts')).register,

@@ -17,6 +17,7 @@ import type { LeaseLoop } from './lease/lease-loop.ts';
 import type { ReleaseRecord } from './lease/release-record.ts';
 import type { MemberFile } from './membership/member-file.ts';
 import type { Mesh } from './mesh/mesh-types.ts';
+import type { SiteClient } from './sites/link/client.ts';
 import type { ChangesHandler } from './store/machine.ts';
 import type { SharedArchive } from './store/shared-archive.ts';
 
@@ -27,6 +28,7 @@ export interface Member {
   readonly mesh: Mesh;
   readonly replica: ReplicaApi;
   readonly leader: LeaderClient;
+  readonly sites: Pick<SiteClient, 'ask'>;
   readonly state: StateView;
   /** Writes the state image, as a compaction of the log does. */
   flush(): Promise<unknown>;

@@ -257,6 +257,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
   return {
     ...{ options, env, drivers, mesh, replica, leader, state, events, master },
     flush: () => machine.flush(),
+    sites: node.world.sites,
     lease: node.lease,
     releases: node.releases,
     get file() {

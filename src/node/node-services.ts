@@ -148,6 +148,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     measures: host.measures,
     memory,
     ask,
+    sites: { ask: () => Promise.reject(new Error('this node cannot reach other sites')) },
     propose,
     masterIpProblem: deps.masterIpProblem,
     flush: deps.flush,

@@ -17,6 +17,7 @@ import type { NetworkDriver, SwitchDriver } from '../../drivers/network/types.ts
 import type { OsDriver } from '../../drivers/os/types.ts';
 import type { PowerDriver } from '../../drivers/power/types.ts';
 import type { ProcessKeeper } from '../../drivers/process/types.ts';
+import type { SiteLinkDriver } from '../../drivers/site-link/types.ts';
 import type { Takeover } from '../../drivers/storage/takeover/types.ts';
 import type { StorageDriver } from '../../drivers/storage/types.ts';
 import type { TransferDriver } from '../../drivers/transfer/types.ts';
@@ -41,6 +42,8 @@ export interface Drivers {
   readonly backup_stores?: BackupStoreDriver;
   /** Absent in simulations. */
   readonly backup_files?: BackupFilesDriver;
+  /** Absent in simulations of one cluster. */
+  readonly site_link?: SiteLinkDriver;
   readonly transfer: TransferDriver;
   readonly os: OsDriver;
   readonly master_ip: MasterIpDriver;

@@ -15,6 +15,7 @@ import type { Measures } from '../host/host.ts';
 import type { VolumeGuard } from '../host/volume-guard.ts';
 import type { HostMemory } from '../memory/host-memory.ts';
 import type { AskNode } from '../mesh/methods.ts';
+import type { AskSite } from '../sites/protocol.ts';
 
 export interface ActionWorld {
   readonly env: Env;
@@ -42,6 +43,7 @@ export interface ActionWorld {
   unseal(sealed: string): string;
   /** Asks another node; ends in bounded time. */
   readonly ask: AskNode;
+  readonly sites: { readonly ask: AskSite };
   /** Resolves when it is applied here; rejects when it was refused, or its outcome is not known. */
   propose(command: Command): Promise<void>;
   /** null: this host has no remote API that needs one. */

@@ -1,0 +1,36 @@
+/** The driver interface for the link between two sites: calls over connections that a shared key protects. */
+
+export interface LinkKey {
+  readonly secret: string;
+  /** The UUID of the cluster that accepts the connection, so that nobody can send a cluster's calls back to it. */
+  readonly server: string;
+}
+
+/** The other side has answered with an error. After any other error, it is unknown whether the call has run. */
+export class CallRefused extends Error {}
+
+/** Parameters and results are JSON. An object may also have one field `bytes` with a Uint8Array. */
+export interface LinkConnection {
+  /** Rejects when the connection ends, which it does by itself if the other side falls silent. */
+  call(name: string, params: unknown): Promise<unknown>;
+  isOpen(): boolean;
+  close(): void;
+}
+
+export interface LinkService {
+  /** The keys that are accepted now. */
+  keys(): readonly LinkKey[];
+  /** The caller gets the message of a rejection as a `CallRefused`. */
+  answer(key: LinkKey, name: string, params: unknown): Promise<unknown>;
+}
+
+export interface LinkListener {
+  /** Also ends its connections. */
+  close(): void;
+}
+
+export interface SiteLinkDriver {
+  listen(service: LinkService): Promise<LinkListener>;
+  /** Ends in bounded time. @param address `HOST:PORT` */
+  connect(address: string, key: LinkKey): Promise<LinkConnection>;
+}

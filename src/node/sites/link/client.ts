@@ -1,0 +1,5 @@
+import type { AskSite } from '../protocol.ts';
+
+export interface SiteClient {
+  readonly ask: AskSite;
+}
