@@ -40,6 +40,15 @@ export interface Meta {
   readonly queue_drained?: true;
   /** Absent while high availability is armed. */
   readonly disarmed?: Disarmed;
+  readonly cold_start?: ColdStart;
+}
+
+/** What guests still wait for after the whole cluster was down. */
+export interface ColdStart {
+  /** The sites that have not answered yet. */
+  readonly sites: readonly string[];
+  /** Guests with a lower priority wait. */
+  readonly priority: number | null;
 }
 
 /** For a limited time, nothing is paused, killed, fenced or failed over. */

@@ -5,10 +5,25 @@ import * as is from '../field-schemas.ts';
 import { meta_key } from '../keys.ts';
 import { watchdogTest } from '../nodes/node-schemas.ts';
 import { command } from '../store/declare-command.ts';
-import { touched } from '../store/draft.ts';
+import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 
+export function forgetAbove(draft: Draft, level: number): void {
+  const { cold_start, ...meta } = draft.meta();
+  if (level < 4 && cold_start !== undefined) draft.put('meta', meta_key, meta);
+}
+
 export const commands = {
+  /** Records what guests wait for after a cold start. If that is nothing, the cold start is over. */
+  'cold-start': command({
+    level: 4,
+    fields: { sites: z.array(is.name).max(64), priority: z.nullable(z.number()) },
+    apply(draft, { sites, priority }): void {
+      const { cold_start: _earlier, ...meta } = draft.meta();
+      const is_over = sites.length === 0 && priority === null;
+      draft.put('meta', meta_key, is_over ? meta : { ...meta, cold_start: { sites, priority } });
+    },
+  }),
   /** Turns high availability off on every node for a limited time. From here on no node's silence proves anything. */
   'ha-disarm': command({
     level: 1,

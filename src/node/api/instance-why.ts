@@ -10,6 +10,7 @@ import { isLocal, usesDiskGate } from '../../config/disk-templates.ts';
 import { doubtedCopy } from '../../config/disks/apply-mirror.ts';
 import { keptReplicas } from '../../config/disks/kept-replicas.ts';
 import { stoppedSyncObstacle } from '../../config/disks/stopped-sync.ts';
+import { waitForSite, waitForTurn } from '../../config/ha/cold-start.ts';
 import { openChoice } from '../../config/ha/good-replica.ts';
 import {
   type AutorepairPolicy,
@@ -68,6 +69,8 @@ export function whyLines(state: StateView, instance: Instance, time: number): re
       `node ${node.name} was shut down cleanly: the instance starts when the node is back; to start it elsewhere now: skein instance failover ${instance.name}`,
     );
   if (instance.released !== undefined) lines.push(`released: ${instance.released.text}`);
+  const wait = waitForSite(state, instance) ?? waitForTurn(state, instance);
+  if (wait !== null && instance.admin_state === 'up') lines.push(wait);
   const delay = instance.admin_state === 'up' ? jobInTheWay(instanceJobs(state), instance.uuid) : null;
   if (delay !== null) lines.push(delay);
   const reasons = staying(state, instance, node, time);

@@ -3,14 +3,14 @@
 import { ownerOf } from '../../config/backups/backup-owner.ts';
 import { isLocal } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
-import type { Instance } from '../../config/model.ts';
 import type { Verification } from '../../drivers/backup-store/types.ts';
 import { matchDisks } from '../../ops/opcodes/backup/restore-checks.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { clientRecorder, placedDisks } from '../disks/disk-clients.ts';
 import { claimDisks } from '../disks/overwrite.ts';
 import { withActiveDisks } from '../guests/disk-activation.ts';
-import { hypervisorOf, storageOf } from '../host/drivers.ts';
+import { awaitReady } from '../guests/readiness.ts';
+import { storageOf } from '../host/drivers.ts';
 import { fenceProgram } from '../steps/fence-program.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../steps/types.ts';
 import { entriesOf, needBackup, readCatalog } from './catalog.ts';
@@ -18,8 +18,6 @@ import { disksOf, verificationName } from './manifest.ts';
 import { type OpenSeries, openSeries } from './series.ts';
 import { storeDriver } from './stores.ts';
 import { needWritable } from './target-owner.ts';
-
-const boot_poll_ms = 1_000;
 
 export const findBackup: Actions['backup.find'] = async (world, args, ctx) => {
   const catalog = await readCatalog(await openSeries(world, args, ctx));
@@ -107,33 +105,14 @@ export const loadBackup: Actions['backup.load'] = async (world, args, ctx) => {
   return null;
 };
 
-/** Firmware that finds nothing to boot keeps running too, but it writes to no data disk. */
-async function bootState(
-  { drivers, state }: ActionWorld,
-  instance: Instance,
-): Promise<'ended' | 'booting' | 'booted'> {
-  const driver = hypervisorOf(drivers, instance.hypervisor);
-  const guest = (await driver.list()).find(({ uuid }) => uuid === instance.uuid);
-  if (guest === undefined || guest.state === 'shutdown') return 'ended';
-  const counters = (await driver.usage?.())?.find(({ uuid }) => uuid === instance.uuid)?.disks ?? [];
-  const isData = (index: string): boolean => !state.get('disks', instance.disks[Number(index)] ?? '')?.role;
-  return counters.some(({ disk, written_bytes }) => written_bytes > 0 && isData(disk)) ? 'booted' : 'booting';
-}
-
 export const awaitBoot: Actions['backup.await-boot'] = async (world, args, ctx) => {
   const { env } = world;
-  const instance = instanceOf(world, args.instance);
-  const deadline_ms = env.now_ms() + args.timeout_s * 1000;
-  let found = await bootState(world, instance);
-  while (found === 'booting' && env.now_ms() < deadline_ms) {
-    await new Promise<void>((resolve) => void env.after(boot_poll_ms, resolve));
-    ctx.signal.throwIfAborted();
-    found = await bootState(world, instance);
-  }
+  const found = await awaitReady(world, { ...args, until_write: true }, ctx);
   const error = {
-    booted: null,
+    agent: null,
+    wrote: null,
     ended: 'the restored copy stopped while it was booting',
-    booting: `the restored copy did not boot: it wrote nothing to its disks in ${args.timeout_s} s`,
+    silent: `the restored copy did not boot: it wrote nothing to its disks in ${args.timeout_s} s`,
   }[found];
   const not_recorded = await openSeries(world, args, ctx)
     .then((series) =>

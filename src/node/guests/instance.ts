@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { isLocal, usesDiskGate } from '../../config/disk-templates.ts';
 import { halfWritten } from '../../config/disks/overwrite.ts';
+import { waitForSite } from '../../config/ha/cold-start.ts';
 import { limits } from '../../config/limits.ts';
 import type { Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
@@ -67,7 +68,7 @@ export function checkOwner(world: ActionWorld, instance: Instance, epoch: number
 function mayStart(world: ActionWorld, instance: Instance): void {
   const incomplete = halfWritten(instance);
   if (incomplete !== null) throw new Error(incomplete);
-  const refusal = world.mayStart();
+  const refusal = world.mayStart() ?? waitForSite(world.state, instance);
   if (refusal) throw new Error(`cannot start ${instance.name} on this node now: ${refusal}`);
 }
 

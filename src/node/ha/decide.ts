@@ -4,10 +4,12 @@
  * and the entry carries `if epoch`. It must never act on an instance without evidence against its owner's boot, nor
  * twice at a time on one.
  */
+
 import { byUuid } from '../../config/by-uuid.ts';
 import { soundNode } from '../../config/ha/good-replica.ts';
 import { isProtected, nodesInSync } from '../../config/ha/protected.ts';
 import { remakeProblem } from '../../config/ha/recreate.ts';
+import { instancePriority } from '../../config/ha/start-order.ts';
 import { waitsForHost } from '../../config/ha/waits-for-host.ts';
 import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
 import type { Evidence, Instance, Node } from '../../config/model.ts';
@@ -19,6 +21,7 @@ import type { HaAction, HaView } from './ha-types.ts';
 import { calmMs, no_memory, observe } from './observe.ts';
 import type { HaWorld } from './world.ts';
 
+export { instancePriority } from '../../config/ha/start-order.ts';
 export { retryDelayMs } from './attempts.ts';
 export { evidenceFor, evidenceOn, isHealthy, isSuspect } from './evidence.ts';
 export { calmMs, type HaMemory, no_memory, observe, stormThreshold } from './observe.ts';
@@ -28,14 +31,6 @@ export type { HaWorld } from './world.ts';
 export const max_starts_per_node = 4;
 /** A guest whose disk answers errors may never get to the end of its shutdown. */
 const failed_shutdown_s = 10;
-const priority_tag = 'skein:priority:';
-
-/** From the tag `skein:priority:N`; higher goes first, 0 without one. */
-export function instancePriority(instance: Pick<Instance, 'tags'>): number {
-  const tag = instance.tags.find((candidate) => candidate.startsWith(priority_tag));
-  const value = tag === undefined ? 0 : Number(tag.slice(priority_tag.length));
-  return Number.isFinite(value) ? value : 0;
-}
 
 /** Sorts by priority, then by name. */
 export function inRepairOrder(a: Instance, b: Instance): number {

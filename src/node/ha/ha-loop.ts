@@ -11,6 +11,7 @@ import { CommandRefused } from '../leader/command-refused.ts';
 import type { LeaseGranter } from '../lease/lease-granter.ts';
 import type { Machine } from '../store/machine.ts';
 import { createActions } from './actions.ts';
+import { type ColdStartDeps, createColdStartWatch } from './cold-start.ts';
 import {
   decide,
   evidenceFor,
@@ -77,6 +78,8 @@ export interface HaLoopDeps {
   onSilence?(): void;
   /** Whether many nodes lack CPU time. Absent: never. */
   isOverloaded?(): boolean;
+  /** Absent: no guest waits after a cold start. */
+  readonly cold_start?: ColdStartDeps;
 }
 
 const tick_ms = 250;
@@ -88,6 +91,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
   let memory: HaMemory = no_memory;
   const ports: HaPorts = { env, state, propose: (command) => deps.propose(command), stopped: () => stopped };
   const jobs = createRepairJobs(ports, deps.term);
+  const cold_start = deps.cold_start && createColdStartWatch(ports, deps.cold_start);
   const admit = createRepairWaves();
   const { act, holdEnded } = createActions(ports, granter, jobs);
   const power = createPowerWatch({ now_ms: env.now_ms, log: env.log, isPowered: deps.isPowered });
@@ -137,6 +141,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     byUuid(instances, uuid)?.owner.epoch !== state.get('instances', uuid)?.owner.epoch;
 
   async function pass(): Promise<void> {
+    const waiting = cold_start?.isActive() ? await cold_start.look() : [];
     await recordHeartbeats();
     await armWhenDue();
     const cluster = state.get('cluster', 'cluster');
@@ -147,7 +152,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     const known = view.world(cluster);
     const seen: HaWorld = { ...known, failures: jobs.review(known) };
     memory = observe(memory, seen);
-    const actions = decide({ ...seen, memory });
+    const actions = decide({ ...seen, memory, busy: new Set([...seen.busy, ...waiting]) });
     power_off.look();
     if (!actions.some((action) => action.type === 'hold')) holdEnded();
     const perform = (action: HaAction): Promise<void> => attempt(ports, action.type, () => act(action));

@@ -19,6 +19,7 @@ import { createBackupScheduler } from '../../ops/planning/backup-scheduler.ts';
 import { createBalancer } from '../../ops/planning/balancer.ts';
 import type { PlacementEngine } from '../../ops/planning/placement-queue.ts';
 import type { JobEngine, LiveNode, OpsPorts } from '../../ops/types.ts';
+import { answeringGuests } from '../guests/readiness.ts';
 import { createClockRates } from '../ha/clock-rates.ts';
 import { createHaLoop, type HaLoop } from '../ha/ha-loop.ts';
 import type { CrashPoint } from '../host/crash-point.ts';
@@ -66,6 +67,8 @@ export interface LeaderDutiesDeps {
   readonly mesh: Mesh;
   readonly self_member: number;
   readonly self_boot: number;
+  /** {@link ColdStartDeps.is_cold} */
+  readonly is_cold: boolean;
   readonly placement: PlacementEngine;
   /** Since when this agent's mesh listens, on its own clock. */
   readonly mesh_since_ms: number;
@@ -144,6 +147,15 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     isPowered: deps.isPowered,
     powerOff: deps.powerOff,
     onSilence: nodesChanged,
+    cold_start: {
+      is_cold: deps.is_cold,
+      live: () => granter.live(),
+      answered: () => false,
+      readyGuests: async (node) =>
+        answeringGuests(
+          await mesh.call(state.get('nodes', node)!.member, 'guest.details', {}, { timeout_ms: 5_000 }),
+        ),
+    },
     isOverloaded,
   });
   const { awaitsPeer } = ha;

@@ -27,6 +27,9 @@ const address_head_start_ms = 50;
 /** For that, and for the commit of the term's first entry. */
 const takeover_ms = 500;
 
+/** No election takes this long, so the cluster had no quorum. */
+const outage_ms = 30_000;
+
 export interface LeadershipDeps
   extends Pick<
     LeaderDutiesDeps,
@@ -57,6 +60,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
   const { state } = machine;
   let duties: LeaderDuties | null = null;
   let closing = false;
+  let leaderless_since_ms: number | null = env.now_ms();
   /** When a predecessor that is cut off has removed the master IP. */
   let address_free_ms = 0;
   let head_start = { term: 0, is_over: true };
@@ -106,6 +110,12 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
     return !head_start.is_over;
   }
 
+  /** A working leader would have recorded this host's boot. */
+  function isColdStart(): boolean {
+    const is_new_boot = keeper.boot > (state.get('nodes', file.node_uuid)?.boot ?? Infinity);
+    return is_new_boot || env.now_ms() - (leaderless_since_ms ?? Infinity) > outage_ms;
+  }
+
   const isTakingOver = (): boolean => duties === null && !closing && replica.status().role === 'leader';
 
   function takingOver(): Promise<void> | null {
@@ -142,6 +152,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
           mesh,
           self_member: file.member,
           self_boot: keeper.boot,
+          is_cold: isColdStart(),
           placement: deps.placement,
           mesh_since_ms: deps.mesh_since_ms,
           memberRemoved: (member) => tellRemoved({ env, mesh }, member),
@@ -153,6 +164,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
         },
         status.term,
       );
+      leaderless_since_ms = null;
       // Only the duties know whether a lone voter may hold the address.
       master.wake();
       env.log('info', 'leader', { term: status.term });
@@ -165,6 +177,8 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
 
   let last_leader = 0;
   replica.on('role', ({ leader: leading, term }) => {
+    if (leading === 0) leaderless_since_ms ??= env.now_ms();
+    else if (leading !== file.member) leaderless_since_ms = null;
     reconcile();
     if (leading !== last_leader && leading !== 0) {
       const name = state.list('nodes').find((node) => node.member === leading)?.name ?? `member ${leading}`;

@@ -58,6 +58,7 @@ import {
   stayInstance,
   unreceiveInstance,
 } from '../guests/migration.ts';
+import { awaitReady } from '../guests/readiness.ts';
 import { runHooks } from '../hooks/hooks.ts';
 import { copyImage, fetchImage, pruneImages } from '../images/images.ts';
 import { ejectMedium } from '../images/media.ts';
@@ -134,6 +135,7 @@ export const real_actions: Actions = {
   'instance.resize': resizeInstance,
   'instance.balloon': balloonInstance,
   'instance.start': startInstance,
+  'instance.await-ready': awaitReady,
   'instance.stop': stopInstance,
   'helper.run': runHelper,
   'helper.end': endHelper,

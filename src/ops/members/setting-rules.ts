@@ -28,7 +28,7 @@ export const timeout: Rule = (seconds, _scope, what) => {
   return seconds;
 };
 
-/** Whether placement, repair, ballooning or a backup schedule acts on this tag of an instance. */
+/** Whether placement, repair, ballooning, replication or a backup schedule acts on this tag of an instance. */
 export function isControlTag(state: StateView, tag: string): boolean {
   const prefixes = clusterOf(state).tags.flatMap(
     (each) => /^htools:(?:iextags|desiredlocation):(.+)/.exec(each)?.[1] ?? [],
@@ -36,7 +36,9 @@ export function isControlTag(state: StateView, tag: string): boolean {
   return (
     /^(skein|ganeti|htools):/i.test(tag) ||
     prefixes.some((prefix) => tag.startsWith(prefix)) ||
-    state.list('backup_schedules').some(({ tags }) => tags.includes(tag))
+    [...state.list('backup_schedules'), ...state.list('replication_rules')].some(({ tags }) =>
+      tags.includes(tag),
+    )
   );
 }
 

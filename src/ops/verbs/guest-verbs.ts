@@ -5,6 +5,9 @@ import type { Helper, PlugChange, Resized } from '../../drivers/hypervisor/types
 import type { PlacedDisk } from './disk-verbs.ts';
 import { verb } from './verb.ts';
 
+/** Its guest agent answers; it has written to a data disk; it has done neither; or it is not running. */
+export type Readiness = 'agent' | 'wrote' | 'silent' | 'ended';
+
 export const guest_verbs = {
   /** `disks`: in the place of those that the instance has. */
   'os.create': verb<{
@@ -71,6 +74,12 @@ export const guest_verbs = {
     /** For this start, on top of its own. */
     beparams?: Params;
   }>({ lease: true, repeatable: true }),
+  /** Waits until the guest agent answers, the guest ends or the timeout expires. It needs feature level 4. */
+  'instance.await-ready': verb<{ instance: string; timeout_s: number; until_write?: boolean }, Readiness>({
+    lease: false,
+    abortable: true,
+    attempt_minutes: 60,
+  }),
   /** As `instance.start`, from another image; over when that has ended, or was shut down after `timeout_ms`. */
   'helper.run': verb<
     {

@@ -30,7 +30,7 @@ hasVerbs(
   true,
   `backup.await-boot backup.config backup.create backup.find backup.load backup.restore backup.verify
     backup.write disk.compare disk.copy disk.make disk.mirror export.restore export.send
-    helper.run image.copy image.fetch instance.clone instance.send instance.unplug
+    helper.run image.copy image.fetch instance.await-ready instance.clone instance.send instance.unplug
     node.hooks os.create os.image os.rename snapshot.copy snapshot.restore snapshot.take
     test.delay transfer.receive transfer.send`,
 );
@@ -49,7 +49,7 @@ hasVerbs(
   'attempt_minutes',
   60,
   `backup.await-boot backup.create backup.load backup.verify disk.copy helper.run
-    image.copy image.fetch instance.send instance.stop os.create os.image os.rename
+    image.copy image.fetch instance.await-ready instance.send instance.stop os.create os.image os.rename
     test.delay`,
 );
 

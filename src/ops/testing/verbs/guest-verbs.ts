@@ -45,6 +45,7 @@ export const guest_verbs = {
   'instance.state': ({ node, instance }) => ({
     runs: instance !== undefined && node.guests.has(instance.name),
   }),
+  'instance.await-ready': ({ node, instance }) => (node.guests.has(instance?.name ?? '') ? 'agent' : 'ended'),
   'instance.may-plug': ({ args }) => ({
     problem: args.hypervisor === 'lxc' ? 'nothing is plugged into a container' : null,
     able: ['mirrored', 'reconnect'],

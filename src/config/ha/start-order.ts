@@ -1,0 +1,24 @@
+/** The order in which guests start, as their tags state it. Pure. */
+
+import type { Instance } from '../instances/tables.ts';
+
+type Tagged = Pick<Instance, 'tags'>;
+
+const max_start_wait_s = 1_800;
+
+function numberInTag({ tags }: Tagged, prefix: string): number {
+  const value = Number(tags.find((tag) => tag.startsWith(prefix))?.slice(prefix.length));
+  return Number.isFinite(value) ? value : 0;
+}
+
+/** From the tag `skein:priority:N`. Higher goes first, and the default is 0. */
+export const instancePriority = (instance: Tagged): number => numberInTag(instance, 'skein:priority:');
+
+/** From the tag `skein:start-wait:SECONDS`: how long lower priorities wait for this guest to be ready. */
+export const startWaitS = (instance: Tagged): number =>
+  Math.min(max_start_wait_s, Math.max(0, numberInTag(instance, 'skein:start-wait:')));
+
+/** The instances of each priority, the highest first. */
+export function startGroups<T extends Tagged>(instances: readonly T[]): T[][] {
+  return [...Map.groupBy(instances, instancePriority)].sort(([a], [b]) => b - a).map(([, group]) => group);
+}
