@@ -1,3 +1,140 @@
 /** The beginning and the end of a transfer between sites. */
 
-export const transfer_commands = {};
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import { applyJobSubmit } from '../jobs/apply-job.ts';
+import { command } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+import { newReplica, pointId, recoveryPoint, replicaReport, type SiteReplica } from './replica.ts';
+import { replicationSchedule, siteName } from './site.ts';
+
+/** The other site can add records and points, so both are limited. */
+const max_first_transfers = 200;
+const max_points = 1_000;
+
+const sender_fields = { site: siteName, instance: is.id, epoch: replicaReport.shape.epoch, id: pointId };
+
+type Sender = Pick<SiteReplica, 'site' | 'instance' | 'epoch'>;
+
+/** Why that site may not send points of the instance. The text is shown there. */
+export function whyNotReceiving(replica: SiteReplica | undefined, { site, epoch }: Sender): string | null {
+  if (replica?.site !== site) return 'it has no standby of this instance';
+  if (replica.role === 'primary') return 'it is the primary of this instance';
+  if (replica.role === 'diverged')
+    return 'its copy of this instance has diverged; run skein site release there';
+  if (replica.handover !== null || replica.epoch !== epoch)
+    return 'the sites do not yet agree on which of them is the primary';
+  return null;
+}
+
+function needReceiving(replica: SiteReplica | undefined, sender: Sender): SiteReplica {
+  const why = whyNotReceiving(replica, sender);
+  return why === null ? replica! : refuse('stale', why);
+}
+
+function firstRecord(draft: Draft, { site, instance, epoch }: Sender, name: string): SiteReplica {
+  const taken = [instance, name.toLowerCase()];
+  if (
+    [...draft.values('instances')].some(
+      (each) => taken.includes(each.uuid) || taken.includes(each.name.toLowerCase()),
+    )
+  )
+    refuse('exists', `it has another instance with the name or the UUID of ${name}`);
+  const empty = [...draft.values('site_replicas')].filter(
+    (each) => each.site === site && each.role === 'standby' && each.points.length === 0,
+  );
+  if (empty.length >= max_first_transfers)
+    refuse('full', `the first transfers of ${max_first_transfers} other instances are not complete`);
+  draft.checkLimit('site_replicas');
+  return newReplica({ instance, site, folder: name, role: 'standby', epoch });
+}
+
+/** @param applied the point that the other site's standby has */
+export function confirmDelivery(replica: SiteReplica, applied: string | null): SiteReplica {
+  const { delivered } = replica;
+  return delivered?.id === applied ? { ...replica, sent: delivered, delivered: null } : replica;
+}
+
+/** The role may have changed during the transfer, whose outcome then means nothing. */
+function updatePrimary(draft: Draft, instance: string, change: (replica: SiteReplica) => SiteReplica): void {
+  const replica = draft.get('site_replicas', instance);
+  if (replica?.role === 'primary') draft.put('site_replicas', instance, change(replica));
+}
+
+export const transfer_commands = {
+  /** It replaces a transfer that is not complete. */
+  'replica-begin': command({
+    level: 4,
+    fields: { ...sender_fields, name: is.instanceName },
+    apply(draft, given): void {
+      const { site, instance, id, time } = given;
+      if (draft.get('sites', site)?.paused !== false) refuse('stale', 'it has paused replication');
+      const replica = needReceiving(
+        draft.get('site_replicas', instance) ?? firstRecord(draft, given, given.name),
+        given,
+      );
+      if (replica.incoming?.complete) refuse('in-use', 'it is still applying the previous recovery point');
+      if (replica.points.some((point) => point.id === id))
+        refuse('exists', `it already has recovery point ${id}`);
+      if (replica.points.length >= max_points)
+        refuse('full', `it already keeps ${max_points} recovery points of this instance`);
+      draft.put('site_replicas', instance, {
+        ...replica,
+        error: null,
+        incoming: { id, time, complete: false },
+      });
+    },
+  }),
+  /** Submits the job that applies the point. A repetition changes nothing. */
+  'replica-complete': command({
+    level: 4,
+    fields: { ...sender_fields, schedule: replicationSchedule, running: z.boolean(), request_id: is.id },
+    apply(draft, given): void {
+      const { site, instance, id, schedule, running, request_id, time } = given;
+      const replica = needReceiving(draft.get('site_replicas', instance), given);
+      if (replica.points.some((point) => point.id === id)) return;
+      if (replica.incoming?.id !== id) refuse('stale', `it no longer expects recovery point ${id}`);
+      if (replica.incoming.complete) return;
+      const incoming = { ...replica.incoming, complete: true };
+      draft.put('site_replicas', instance, {
+        ...replica,
+        incoming,
+        schedule,
+        was_running: running,
+        error: null,
+      });
+      const ops = [{ OP_ID: 'OP_REPLICA_RECEIVE', instance_uuid: instance }];
+      const reason = [
+        ['skein:replication', `site ${site} has sent recovery point ${id}`, time * 1e9],
+      ] as const;
+      applyJobSubmit(draft, {
+        type: 'job-submit',
+        time,
+        request_id,
+        jobs: [{ ops, priority: 0, depends: [], reason }],
+      });
+    },
+  }),
+  'replica-delivered': command({
+    level: 4,
+    fields: { instance: is.id, point: recoveryPoint.pick({ id: true, time: true, size_bytes: true }) },
+    apply: (draft, { instance, point }): void =>
+      // The other site's report may have come first.
+      updatePrimary(draft, instance, (replica) =>
+        confirmDelivery({ ...replica, delivered: point, error: null }, replica.peer?.applied ?? null),
+      ),
+  }),
+  'replica-confirmed': command({
+    level: 4,
+    fields: { instance: is.id, id: pointId },
+    apply: (draft, { instance, id }): void =>
+      updatePrimary(draft, instance, (replica) => confirmDelivery(replica, id)),
+  }),
+  'replica-send-failed': command({
+    level: 4,
+    fields: { instance: is.id, error: replicaReport.shape.error },
+    apply: (draft, { instance, error }): void =>
+      updatePrimary(draft, instance, (replica) => ({ ...replica, error })),
+  }),
+};

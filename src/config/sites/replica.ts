@@ -58,6 +58,8 @@ export interface SiteReplica extends ReplicaReport {
   readonly was_running: boolean;
   /** On a primary: the newest point that the other site has confirmed, and when it was captured. */
   readonly sent: { readonly id: string; readonly time: number; readonly size_bytes: number } | null;
+  /** On a primary: a later point whose files the other site has, but which it has not confirmed. */
+  readonly delivered: SiteReplica['sent'];
   readonly rehearsal: { readonly time: number; readonly point: string; readonly error: string | null } | null;
   /** The other site's last report. */
   readonly peer: ReplicaReport | null;
@@ -77,6 +79,7 @@ export function newReplica(
     incoming: null,
     was_running: false,
     sent: null,
+    delivered: null,
     rehearsal: null,
     peer: null,
     ...given,

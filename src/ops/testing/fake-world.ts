@@ -30,6 +30,7 @@ import { disk_verbs } from './verbs/disk-verbs.ts';
 import { export_verbs } from './verbs/export-verbs.ts';
 import { guest_verbs } from './verbs/guest-verbs.ts';
 import { host_verbs } from './verbs/host-verbs.ts';
+import { replica_verbs } from './verbs/replica-verbs.ts';
 
 /** What happens to one proposal: applied and answered; lost; applied but the answer lost; as if in another's term. */
 export type ProposalFate = 'apply' | 'lose' | 'apply-then-lose';
@@ -81,7 +82,7 @@ export interface Hooks {
   readonly placement?: PlacementEngine;
 }
 
-const verbs: FakeVerbs = { ...disk_verbs, ...export_verbs, ...guest_verbs, ...host_verbs };
+const verbs: FakeVerbs = { ...disk_verbs, ...export_verbs, ...guest_verbs, ...host_verbs, ...replica_verbs };
 
 export const node_uuid = (n: number): string => `node-${n}`;
 

@@ -1,0 +1,122 @@
+/** Sends one recovery point of an instance to the other site. */
+
+import type { StateView } from '../../../config/api.ts';
+import type { Command } from '../../../config/commands.ts';
+import { unfitSource } from '../../../config/ha/good-replica.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { flag, name, optional, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import type { NodeVerbs } from '../../verbs/node-verbs.ts';
+import { mebibytes } from '../backup/target-lookup.ts';
+import { instanceFacts, instanceLocks, needInstance } from '../common/lookup.ts';
+
+const parse = parser({ instance_name: name, wait: optional(flag, false) });
+
+/** A periodic job holds the instance's lock, so it gives up soon and leaves the transfer to the next one. */
+const periodic = { wait_s: 3, urgent: false };
+/** The other site may first have to save all of its disks. */
+const default_wait_s = 3_600;
+
+type SendArgs = NodeVerbs['replica.send']['args'];
+type SendResult = NodeVerbs['replica.send']['result'];
+
+const wrongState = (text: string): OpError => new OpError('OpPrereqError', text, 'wrong_state');
+
+function planTransfer(state: StateView, uuid: string): { name: string; node: string; site: string } {
+  const { name, owner, node_name, node_offline } = instanceFacts(state, uuid);
+  const replica = state.get('site_replicas', uuid);
+  if (!replica?.schedule) throw wrongState(`instance ${name} is not replicated; see skein replication add`);
+  const { role, site } = replica;
+  if (role !== 'primary') throw wrongState(`this site is not the primary of instance ${name}`);
+  if (state.get('sites', site)?.paused) throw wrongState(`replication with site ${site} is paused`);
+  const unfit = node_offline
+    ? `node ${node_name} is marked offline`
+    : unfitSource(state, needInstance(state, uuid));
+  if (unfit !== null) throw wrongState(unfit);
+  return { name, node: owner.node, site };
+}
+
+async function deliver(ctx: RunContext, prefix: string, args: SendArgs) {
+  const { instance } = args;
+  const plan = await ctx.learn(`${prefix}-plan`, () => planTransfer(ctx.state, instance));
+  const commit = (sent: SendResult): Command[] => {
+    if ('wait' in sent) return [];
+    const { id, time, size_bytes } = sent;
+    return [{ type: 'replica-delivered', time: ctx.wall(), instance, point: { id, time, size_bytes } }];
+  };
+  const sent = await ctx.step(`${prefix}-send`, plan.node, 'replica.send', args, { commit });
+  const text =
+    'wait' in sent
+      ? `site ${plan.site} is not ready for instance ${plan.name}: ${sent.wait}`
+      : `sent ${mebibytes(sent.size_bytes)} of instance ${plan.name} to site ${plan.site} as recovery point ${sent.id}; ${sent.method}`;
+  return { node: plan.node, id: 'wait' in sent ? null : sent.id, text };
+}
+
+/** Keeps the error in the instance's record, where `site status` finds it. */
+function recordingFailure<T>(
+  ctx: RunContext,
+  instance: string,
+  prefix: string,
+  work: Promise<T>,
+): Promise<T> {
+  return work.catch(async (error: unknown) => {
+    if (error instanceof OpError)
+      await ctx.commitNow(`${prefix}-failed`, () => [
+        { type: 'replica-send-failed', time: ctx.wall(), instance, error: error.message.slice(0, 1_000) },
+      ]);
+    throw error;
+  });
+}
+
+async function deliverAndConfirm(ctx: RunContext, prefix: string, args: SendArgs): Promise<string> {
+  const { instance } = args;
+  const { node, id, text } = await deliver(ctx, prefix, args);
+  if (id === null) throw new OpError('OpExecError', text, 'wrong_state');
+  await ctx.log(text);
+  const commit = (): Command[] => [{ type: 'replica-confirmed', time: ctx.wall(), instance, id }];
+  await ctx.step(`${prefix}-confirm`, node, 'replica.confirm', { instance, id }, { commit });
+  return id;
+}
+
+/**
+ * Resolves to the id of a new point once the other site's standby has it. The job must hold the instance's lock.
+ * @param prefix begins the names of its steps
+ * @param wait_s how long the other site may take to become ready for the transfer
+ */
+export function sendPoint(
+  ctx: RunContext,
+  instance: string,
+  prefix: string,
+  wait_s = default_wait_s,
+): Promise<string> {
+  return recordingFailure(
+    ctx,
+    instance,
+    prefix,
+    deliverAndConfirm(ctx, prefix, { instance, wait_s, urgent: true }),
+  );
+}
+
+/** Its result is the point's id, or null if the other site was not ready. Without `wait`, it ends once that site has the files. */
+export const replicaSend: Opcode<ReturnType<typeof parse>> = {
+  id: 'OP_REPLICA_SEND',
+  version: 1,
+  rights: 'cluster',
+  parse,
+  summary: ({ instance_name }) => summary('OP_REPLICA_SEND', instance_name),
+  locks: ({ instance_name }, state) => instanceLocks(state, instance_name),
+  effectOnGuest: () => 'none',
+  async run(ctx: RunContext, { instance_name, wait }) {
+    const instance = await ctx.learn('instance', () => needInstance(ctx.state, instance_name).uuid);
+    if (wait) return sendPoint(ctx, instance, 'point');
+    const { id, text } = await recordingFailure(
+      ctx,
+      instance,
+      'point',
+      deliver(ctx, 'point', { instance, ...periodic }),
+    );
+    await ctx.log(text);
+    return id;
+  },
+};

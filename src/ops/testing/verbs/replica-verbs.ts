@@ -1,0 +1,27 @@
+/** What a fake node answers to the verbs on replicated instances, unless its `backup_answers` say otherwise. */
+
+import type { StoredBackup } from '../../verbs/backup-verbs.ts';
+import type { VerbName } from '../../verbs/node-verbs.ts';
+import { fake_backup_id, fakeBackupAnswer } from '../fake-backups.ts';
+import type { FakeCall, FakeVerbs } from '../fake-node.ts';
+
+const point = { id: fake_backup_id, time: 1, size_bytes: 1 << 20 };
+
+const answers =
+  (usual: unknown) =>
+  ({ node, verb }: Pick<FakeCall<VerbName>, 'node' | 'verb'>): unknown =>
+    node.backup_answers?.[verb] ?? usual;
+
+export const replica_verbs = {
+  'replica.send': answers({ ...point, method: 'it is a full copy' }),
+  'replica.confirm': answers(null),
+  'replica.accept': (call) => {
+    const { folder } = call.state.get('site_replicas', call.args.instance)!;
+    const { settings } = fakeBackupAnswer('backup.find', folder) as StoredBackup;
+    return answers({ size_bytes: point.size_bytes, settings, compact: false })(call);
+  },
+  'replica.load': answers(null),
+  'replica.compact': answers({ intact: true }),
+  'replica.seed': answers({ ...point, id: '20260301T021600Z-5eed00' }),
+  'replica.prune': answers(null),
+} satisfies Partial<FakeVerbs>;
