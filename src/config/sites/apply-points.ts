@@ -1,3 +1,121 @@
 /** The recovery points of a standby instance, and which of them its disks have. */
 
-export const point_commands = {};
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import { command } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+import { pointId, type RecoveryPoint, replicaReport, type SiteReplica } from './replica.ts';
+import { expiredPoints } from './standby.ts';
+
+const { error } = replicaReport.shape;
+
+function needStandby(draft: Draft, uuid: string): SiteReplica {
+  const replica = draft.get('site_replicas', uuid);
+  if (replica?.role === 'standby') return replica;
+  return refuse('stale', `instance ${replica?.folder ?? uuid} is not a standby`);
+}
+
+/** The terms are fixed now, so that the other site cannot push a point out with a new schedule or with many new points. */
+function retention(
+  draft: Draft,
+  replica: SiteReplica,
+  time: number,
+): Pick<RecoveryPoint, 'time' | 'keep' | 'keep_until'> {
+  const { every_s, keep } = replica.schedule ?? { every_s: 0, keep: 1 };
+  const min_keep_s = draft.get('sites', replica.site)?.min_keep_s ?? 0;
+  return { time, keep, keep_until: time + Math.max(min_keep_s, every_s * (keep - 1)) };
+}
+
+export const point_commands = {
+  /** The incoming point has been checked, and is a backup in the site's target. */
+  'replica-point-add': command({
+    level: 4,
+    fields: { instance: is.id, id: pointId, size_bytes: is.count },
+    apply(draft, { instance, id, size_bytes }): void {
+      const { seed: _superseded, ...replica } = needStandby(draft, instance);
+      const { incoming, points } = replica;
+      if (incoming?.id !== id || !incoming.complete || points.some((point) => point.id === id))
+        refuse('stale', `recovery point ${id} of ${replica.folder} is no longer expected`);
+      const point = { id, size_bytes, ...retention(draft, replica, incoming.time) };
+      draft.put('site_replicas', instance, { ...replica, points: [...points, point] });
+    },
+  }),
+  /** A former primary has saved its own disks as a point, or (null) could not. */
+  'replica-seeded': command({
+    level: 4,
+    fields: { instance: is.id, saved: z.nullable(z.strictObject({ id: pointId, size_bytes: is.count })) },
+    apply(draft, { instance, saved, time }): void {
+      const { seed, ...replica } = needStandby(draft, instance);
+      if (seed !== 'wanted') refuse('stale', `the disks of ${replica.folder} need not be saved`);
+      const point = saved && { ...saved, ...retention(draft, replica, time), local: true as const };
+      draft.put(
+        'site_replicas',
+        instance,
+        point
+          ? { ...replica, points: [...replica.points, point], applied: point.id }
+          : { ...replica, seed: 'failed' },
+      );
+    },
+  }),
+  /** The disks are about to be written. With `created`, the instance is new. */
+  'replica-load-begin': command({
+    level: 4,
+    fields: { instance: is.id, id: pointId, from: z.nullable(pointId), created: z.boolean() },
+    apply(draft, { instance, id, from, created }): void {
+      const { seed: _overwritten, ...replica } = needStandby(draft, instance);
+      if (!replica.points.some((point) => point.id === id))
+        refuse('not-found', `instance ${replica.folder} has no recovery point ${id}`);
+      draft.put('site_replicas', instance, {
+        ...replica,
+        applied: null,
+        loading: { from, to: id },
+        ...(created && { created }),
+      });
+    },
+  }),
+  /** Refused if the disks may have lost data since the load began. */
+  'replica-load-end': command({
+    level: 4,
+    fields: { instance: is.id, id: pointId, warnings: z.array(is.text).max(32) },
+    apply(draft, { instance, id, warnings }): void {
+      const { loading, ...replica } = needStandby(draft, instance);
+      if (loading?.to !== id)
+        refuse(
+          'stale',
+          `the disks of ${replica.folder} were changed while recovery point ${id} was written to them`,
+        );
+      draft.put('site_replicas', instance, { ...replica, applied: id, warnings });
+    },
+  }),
+  /** Forgets those of the points that have expired. Their files are deleted afterwards. */
+  'replica-points-expire': command({
+    level: 4,
+    fields: { instance: is.id },
+    apply(draft, { instance, time }): void {
+      const replica = needStandby(draft, instance);
+      const expired = expiredPoints(replica, time);
+      const points = replica.points.filter((point) => !expired.includes(point));
+      draft.put('site_replicas', instance, { ...replica, points });
+    },
+  }),
+  /** The job that took the point `id` has ended, so the next transfer may begin. */
+  'replica-received': command({
+    level: 4,
+    fields: { instance: is.id, id: z.nullable(pointId), error },
+    apply(draft, { instance, id, error }): void {
+      const replica = draft.get('site_replicas', instance);
+      // The sender would take the error for that of a transfer that has begun since.
+      if (replica?.role !== 'standby' || (replica.incoming?.id ?? null) !== id) return;
+      draft.put('site_replicas', instance, { ...replica, incoming: null, error });
+    },
+  }),
+  'replica-rehearsed': command({
+    level: 4,
+    fields: { instance: is.id, point: pointId, error },
+    apply(draft, { instance, point, error, time }): void {
+      const replica = draft.get('site_replicas', instance);
+      if (replica) draft.put('site_replicas', instance, { ...replica, rehearsal: { time, point, error } });
+    },
+  }),
+};

@@ -1,0 +1,51 @@
+/** The rules for standby and diverged instances that hold whatever the command. They are checked after it was applied to its draft. */
+
+import type { Instance } from '../model.ts';
+import { changed, type Transition } from '../projects/changes.ts';
+import type { Draft } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+import { inactiveReason } from './standby.ts';
+
+function forgetApplied(draft: Draft, uuid: string): void {
+  const replica = draft.get('site_replicas', uuid);
+  if (replica?.role !== 'standby') return;
+  const { loading: _unknown, ...rest } = replica;
+  draft.put('site_replicas', uuid, { ...rest, applied: null });
+}
+
+function mayHaveLostData(before: Draft, was: Instance, is: Instance | undefined): boolean {
+  if (is === undefined || String(was.disks) !== String(is.disks)) return true;
+  return was.disks.some(
+    (uuid) => before.get('disks', uuid)?.mirror?.in_sync.includes(is.owner.node) === false,
+  );
+}
+
+function refuseRunning(draft: Draft, uuid: string): void {
+  const instance = draft.get('instances', uuid);
+  const reason = instance?.admin_state === 'up' ? inactiveReason(draft, instance) : null;
+  if (reason !== null) refuse('denied', reason);
+}
+
+/** @throws Refused */
+export function enforceSites(change: Transition): void {
+  const { before, after } = change;
+  if (after.count('site_replicas') === 0) return;
+  for (const [was, is] of changed(change, 'site_replicas')) {
+    if (was === undefined || is === undefined || was.role === is.role) continue;
+    const { seed: _seed, loading: _loading, ...rest } = is;
+    after.put(
+      'site_replicas',
+      is.instance,
+      is.role === 'standby' ? { ...rest, applied: null, seed: 'wanted' } : rest,
+    );
+    refuseRunning(after, is.instance);
+  }
+  for (const [was, is] of changed(change, 'instances')) {
+    if (is !== undefined) refuseRunning(after, is.uuid);
+    if (was !== undefined && mayHaveLostData(before, was, is)) forgetApplied(after, was.uuid);
+  }
+  // A recovered cluster may have lost the entries of later writes to the disks.
+  for (const [was, is] of changed(change, 'cluster'))
+    if (was?.generation !== is?.generation)
+      for (const { instance } of [...after.values('site_replicas')]) forgetApplied(after, instance);
+}
