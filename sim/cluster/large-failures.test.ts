@@ -117,3 +117,44 @@ test('a guest that waits for other repairs says so', async () => {
     /other instances are being repaired first, for example by job \d+/,
   );
 });
+
+async function startOrdered() {
+  const started = await start((at) => `n${1 + (at % 7)}`);
+  const { cluster, state } = started;
+  const tag = (name: string, ...tags: string[]) => ({ OP_ID: 'OP_TAGS_SET', kind: 'instance', name, tags });
+  const ops = [
+    tag('vm0', 'skein:priority:2', 'skein:start-wait:100'),
+    tag('vm1', 'skein:priority:1', 'skein:start-wait:50'),
+  ];
+  const submitted = cluster.leader()!.host.agent!.call('submit', { request_id: 'tags', jobs: [{ ops }] });
+  await cluster.done('tags', 30_000, submitted);
+  await cluster.run(2_000);
+  const all = state().list('instances');
+  const running = () =>
+    all.flatMap(({ uuid, name }) => (cluster.oracles.hostsRunning(uuid).size > 0 ? name : [])).sort();
+  return { ...started, running };
+}
+
+test('a cold start keeps the start order, also if its leader dies', async () => {
+  const { cluster, state, running, untilRepaired } = await startOrdered();
+  for (const host of cluster.hosts) host.powerOff();
+  await cluster.run(1_000);
+  for (const host of cluster.hosts) host.powerOn();
+  await cluster.run(90_000);
+  assert.deepEqual(running(), ['vm0']);
+  const waiting = state().find('instances', 'name vm9')[0];
+  assert.match(whyLines(state(), waiting, 0).join(), /waits for the instances with priority 2/);
+  await cluster.until('the second guest', 30_000, () => running().length > 1);
+  cluster.leader()!.host.powerOff();
+  await cluster.run(45_000);
+  assert.deepEqual(running(), ['vm0', 'vm1']);
+  await untilRepaired(90_000);
+  assert.equal(state().list('meta')[0].cold_start, undefined);
+});
+
+test('the start order does not delay the failover of the leader and its guests', async () => {
+  const { cluster, untilRepaired } = await startOrdered();
+  assert.equal(cluster.leader()!.host, cluster.hosts[0]);
+  cluster.hosts[0]!.powerOff();
+  await untilRepaired(failover_ms);
+});
