@@ -126,7 +126,7 @@ async function startOrdered() {
     tag('vm0', 'skein:priority:2', 'skein:start-wait:100'),
     tag('vm1', 'skein:priority:1', 'skein:start-wait:50'),
   ];
-  const submitted = cluster.leader()!.host.agent!.call('submit', { request_id: 'tags', jobs: [{ ops }] });
+  const submitted = cluster.leader()!.host.agent!.call('submit', { request_id: 'set-tags', jobs: [{ ops }] });
   await cluster.done('tags', 30_000, submitted);
   await cluster.run(2_000);
   const all = state().list('instances');
