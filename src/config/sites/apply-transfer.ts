@@ -74,6 +74,7 @@ export const transfer_commands = {
         draft.get('site_replicas', instance) ?? firstRecord(draft, given, given.name),
         given,
       );
+      if (replica.seed === 'wanted') refuse('in-use', 'it is saving its own disks');
       if (replica.incoming?.complete) refuse('in-use', 'it is still applying the previous recovery point');
       if (replica.points.some((point) => point.id === id))
         refuse('exists', `it already has recovery point ${id}`);

@@ -46,7 +46,13 @@ export const completeChecksums: BackupStoreDriver['completeChecksums'] = async (
   for (const [at, layer] of chain.entries()) {
     if (await hasChecksums(series, layer, task)) continue;
     const name = checksumsName(`${prefix}.${at}`);
-    const job = { layer, size_bytes, backing: chain[at - 1]?.name ?? null, to: null, clear_bytes: 0 };
+    const job = {
+      layer,
+      size_bytes: layer.disk_bytes ?? size_bytes,
+      backing: chain[at - 1]?.name ?? null,
+      to: null,
+      clear_bytes: 0,
+    };
     const written = await store
       .withWriter(folder, name, (checksums_to) =>
         store.withReader(folder, layer.name, (from) =>

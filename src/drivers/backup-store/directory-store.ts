@@ -106,6 +106,14 @@ export function createDirectoryStore(root: string, timeout_s: number): Directory
       const flags = constants.O_WRONLY | constants.O_NOFOLLOW | (offset === 0 ? constants.O_CREAT : 0);
       await fs.withFile(pathOf(folder, name), flags, (file) => file.write(bytes, offset));
     },
+    async rename(folder, from, to) {
+      await fs.rename(pathOf(folder, from), pathOf(folder, to));
+      await fs.syncDirectory(pathOf(folder));
+    },
+    async space() {
+      const { bavail, blocks, bsize } = await fs.statfs(root);
+      return { free_bytes: bavail * bsize, total_bytes: blocks * bsize };
+    },
     async sync(folder, name) {
       await fs.withFile(pathOf(folder, name), constants.O_WRONLY | constants.O_NOFOLLOW, (file) =>
         file.sync(),

@@ -18,11 +18,19 @@ async function readChain(
   chain: readonly Layer[],
   disk: Pick<LoadJob, 'size_bytes' | 'to' | 'clear_bytes'>,
   task: TransferTask,
+  first = 0,
 ): Promise<void> {
-  const total_bytes = chain.reduce((sum, { size_bytes }) => sum + size_bytes, 0);
+  const total_bytes = chain.slice(first).reduce((sum, { size_bytes }) => sum + size_bytes, 0);
   let before_bytes = 0;
   for (const [at, layer] of chain.entries()) {
-    const job = { ...disk, layer, backing: chain[at - 1]?.name ?? null, ...(at > 0 && { clear_bytes: 0 }) };
+    if (at < first) continue;
+    const job = {
+      ...disk,
+      size_bytes: layer.disk_bytes ?? disk.size_bytes,
+      layer,
+      backing: chain[at - 1]?.name ?? null,
+      ...(at > 0 && { clear_bytes: 0 }),
+    };
     const progress = (done_bytes: number) => task.progress(before_bytes + done_bytes, total_bytes);
     await store
       .withReader(
@@ -64,12 +72,18 @@ export const backup_store_driver: BackupStoreDriver = {
     return { name, ...file, ...stored, checksums: { name: checksumsName(name), ...checksums } };
   },
 
-  check: (from, chain, size_bytes, task) =>
-    readChain(from, chain, { size_bytes, to: null, clear_bytes: 0 }, task),
+  digest: (from, checksums, size_bytes, task) =>
+    withChecksumSources(from, checksums, (chain) =>
+      runTransfer({ digest: { chain, size_bytes } }, task).then(String),
+    ),
+
+  check: (from, chain, size_bytes, task, first) =>
+    readChain(from, chain, { size_bytes, to: null, clear_bytes: 0 }, task, first),
 
   load: (from, chain, size_bytes, disk, task) =>
     withServedDisk(disk.access, { writable: true, signal: task.signal, admit: disk.admit }, async (to) => {
       await disk.opened?.();
-      await readChain(from, chain, { size_bytes, to, clear_bytes: disk.is_new ? 0 : disk.size_bytes }, task);
+      const clear_bytes = disk.is_new ? 0 : disk.size_bytes;
+      await readChain(from, chain, { size_bytes, to, clear_bytes }, task, disk.first);
     }),
 };

@@ -89,6 +89,10 @@ export interface DirectoryStore extends BackupStore {
   /** The first piece creates the file, and must be complete before others are written. */
   writePiece(folder: string, name: string, offset: number, bytes: Uint8Array): Promise<void>;
   sync(folder: string, name: string): Promise<void>;
+  /** It is durable when this resolves. */
+  rename(folder: string, from: string, to: string): Promise<void>;
+  /** Of the target's file system. */
+  space(): Promise<{ readonly free_bytes: number; readonly total_bytes: number }>;
 }
 
 export type RemoteDirectory = Omit<
@@ -113,6 +117,8 @@ export interface Layer extends HashedFile {
   readonly checksums?: HashedFile;
   /** The other fields describe the file before it was compressed or encrypted. */
   readonly stored?: StoredAs;
+  /** The size of the disk when the file was written, if it has grown since. Only recovery points have such files. */
+  readonly disk_bytes?: number;
 }
 
 export interface TransferTask {
@@ -131,6 +137,8 @@ export interface Changes {
   readonly ranges?: readonly (readonly [offset: number, length: number])[];
   /** Without a bitmap or ranges, the disk is compared with these: one for each file of the chain, in its order. */
   readonly checksums?: readonly HashedFile[];
+  /** Nothing is compared. Every cluster that `checksums` name is written, so the file can replace their files. */
+  readonly merge?: boolean;
 }
 
 /** A disk to back up. */
@@ -146,6 +154,8 @@ export interface DiskDestination {
   readonly size_bytes: number;
   /** It was just created, and reads as zeros. */
   readonly is_new: boolean;
+  /** The index of the first file to write, if it has those before it already. */
+  readonly first?: number;
   /** Fences the process that writes it. */
   readonly admit?: (pid: number) => Promise<void>;
   /** Runs when the disk is open, before the first write. */
@@ -179,8 +189,21 @@ export interface BackupStoreDriver {
     prefix: string,
     task: TransferTask,
   ): Promise<readonly Layer[] | string>;
-  /** Rejects unless each file has its size and checksum, and is a qcow2 file of a disk with this size. */
-  check(from: Series, chain: readonly Layer[], size_bytes: number, task: TransferTask): Promise<void>;
+  /** From the checksum files of a chain. It is equal for chains that have the same data. */
+  digest(
+    from: Series,
+    checksums: readonly HashedFile[],
+    size_bytes: number,
+    task: TransferTask,
+  ): Promise<string>;
+  /** Rejects unless each file from the index `first` on has its size and checksum, and is a qcow2 file of a disk with this size. */
+  check(
+    from: Series,
+    chain: readonly Layer[],
+    size_bytes: number,
+    task: TransferTask,
+    first?: number,
+  ): Promise<void>;
   /** Checks the files as it reads them, so a failure leaves the disk partly written. The data is durable afterwards. */
   load(
     from: Series,

@@ -54,7 +54,10 @@ async function saveDisks(
 }
 
 /** A disk stores its pool even if it has only inherited it, but a restore should then inherit it again. */
-function inheritedParams({ state }: ActionWorld, { disks, disk_template, owner }: Instance): string[][] {
+export function inheritedParams(
+  { state }: ActionWorld,
+  { disks, disk_template, owner }: Instance,
+): string[][] {
   const { fixed_params = [] } = templateOf(disk_template);
   const inherited = paramsOfDisk(state, { dev_type: disk_template }, owner.node);
   const vg = clusterParameter(state.get('cluster', cluster_key)!, 'volume_group_name');
@@ -109,7 +112,7 @@ function capture(
 }
 
 /** Makes the backup exist, but only if it could be listed and has all of its files. */
-async function publish(
+export async function publish(
   { store, folder }: OpenSeries,
   manifest: Manifest,
   signal: AbortSignal,

@@ -87,6 +87,7 @@ const hashedFile = (suffix: string) =>
 /** Earlier releases ignore `checksums`, and leave those files alone. */
 const layer = hashedFile('.qcow2').extend({
   checksums: z.exactOptional(hashedFile('.sums')),
+  disk_bytes: z.exactOptional(is.ordinal.max(max_disk_mib * bytes_per_mib)),
   stored: z.exactOptional(z.object({ suffix: z.enum(file_suffixes), size_bytes: is.count })),
 });
 
@@ -119,7 +120,7 @@ export type Manifest = Omit<z.infer<typeof manifest>, 'instance'> & { readonly i
 
 const verification = z.object({ time: is.time, booted: z.boolean(), error: z.nullable(is.text) });
 
-function parsed<T>(schema: z.ZodType<T>, text: string): T | string {
+export function parsed<T>(schema: z.ZodType<T>, text: string): T | string {
   try {
     const result = schema.safeParse(JSON.parse(text.replace(/^\uFEFF/, '')));
     if (result.success) return result.data;

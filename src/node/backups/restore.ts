@@ -3,7 +3,7 @@
 import { ownerOf } from '../../config/backups/backup-owner.ts';
 import { isLocal } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
-import type { Verification } from '../../drivers/backup-store/types.ts';
+import type { DiskDestination, Layer, Verification } from '../../drivers/backup-store/types.ts';
 import { matchDisks } from '../../ops/opcodes/backup/restore-checks.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { clientRecorder, placedDisks } from '../disks/disk-clients.ts';
@@ -67,6 +67,41 @@ export const verifyBackup: Actions['backup.verify'] = async (world, args, ctx) =
   return { not_recorded: args.record ? await note(null) : null };
 };
 
+interface DiskLoad extends Required<Pick<DiskDestination, 'is_new' | 'first'>> {
+  readonly chain: readonly Layer[];
+  readonly size_bytes: number;
+  /** Of the instance's disk. */
+  readonly index: number;
+}
+
+/** The disks must be new, or have been claimed. */
+export async function writeDisks(
+  world: ActionWorld,
+  series: OpenSeries,
+  instance: Instance,
+  loads: readonly DiskLoad[],
+): Promise<void> {
+  const disks = placedDisks(world, instance);
+  await withActiveDisks(world, disks, async () => {
+    for (const [at, { chain, size_bytes, index, is_new, first }] of loads.entries()) {
+      const task = series.task(`restoring disk ${at}`);
+      const placed = disks[index]!;
+      const { template, spec } = placed;
+      const storage = storageOf(world.drivers, template);
+      const opened = clientRecorder(world, [placed]);
+      const destination = {
+        access: await storage.activate(spec, 'exclusive'),
+        size_bytes: spec.size * bytes_per_mib,
+        is_new,
+        first,
+        ...(!isLocal(template) && { admit: (pid: number) => fenceProgram(world, pid, task.signal) }),
+        ...(opened && { opened }),
+      };
+      await storeDriver(world.drivers).load(series, chain, size_bytes, destination, task);
+    }
+  });
+}
+
 /** A repeated call starts from the beginning. */
 export const loadBackup: Actions['backup.load'] = async (world, args, ctx) => {
   const series = await openSeries(world, args, ctx);
@@ -79,29 +114,8 @@ export const loadBackup: Actions['backup.load'] = async (world, args, ctx) => {
     manifest.pending_disks,
   );
   if (!args.new_disks) await claimDisks(world, instance, ctx.signal);
-  const disks = placedDisks(world, instance);
-  await withActiveDisks(world, disks, async () => {
-    for (const [at, { chain, size_bytes }] of saved.entries()) {
-      const placed = disks[indexes[at]!]!;
-      const { template, spec } = placed;
-      const storage = storageOf(world.drivers, template);
-      const opened = clientRecorder(world, [placed]);
-      const destination = {
-        access: await storage.activate(spec, 'exclusive'),
-        size_bytes: spec.size * bytes_per_mib,
-        is_new: args.new_disks,
-        ...(!isLocal(template) && { admit: (pid: number) => fenceProgram(world, pid, ctx.signal) }),
-        ...(opened && { opened }),
-      };
-      await storeDriver(world.drivers).load(
-        series,
-        chain,
-        size_bytes,
-        destination,
-        series.task(`restoring disk ${at}`),
-      );
-    }
-  });
+  const loads = saved.map((disk, at) => ({ ...disk, index: indexes[at]!, is_new: args.new_disks, first: 0 }));
+  await writeDisks(world, series, instance, loads);
   return null;
 };
 

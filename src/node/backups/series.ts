@@ -27,17 +27,19 @@ export async function openSeries(
     target: found,
     store,
     folder: name,
-    task: (text) => ({
-      signal: ctx.signal,
-      timeout_s: found.timeout_s,
-      progress: (done, total) =>
-        ctx.progress({
-          text,
-          done: total > 0 ? done : null,
-          total: total || null,
-          unit: 'bytes',
-          eta_s: null,
-        }),
-    }),
+    task: (text) => transferTask(ctx, found.timeout_s, text),
+  };
+}
+
+export function transferTask(
+  { signal, progress }: ActionContext,
+  timeout_s: number,
+  text: string,
+): TransferTask {
+  return {
+    signal,
+    timeout_s,
+    progress: (done, total) =>
+      progress({ text, done: total > 0 ? done : null, total: total || null, unit: 'bytes', eta_s: null }),
   };
 }

@@ -11,6 +11,7 @@ import { catchUpToJudge } from '../disks/disk-copy.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import type { DirectoryCall } from '../mesh/methods.ts';
+import { isPartCall } from '../sites/transfer/part-files.ts';
 import { findOpenStep } from '../steps/open-step.ts';
 import type { ActionWorld } from '../steps/types.ts';
 import { ownerFileName } from './marker.ts';
@@ -59,7 +60,16 @@ function remoteDirectory(
     readPiece: forward('readPiece'),
     writePiece: forward('writePiece'),
     sync: forward('sync'),
+    rename: forward('rename'),
+    space: forward('space'),
   };
+}
+
+/** The files of a target that is a directory, as they are stored. */
+export function openDirectory(world: StoreWorld, target: BackupTarget): RemoteDirectory {
+  const { location, node, timeout_s } = target;
+  if (node !== null && node !== world.node_uuid) return remoteDirectory(world, target);
+  return storeDriver(world.drivers).directory(location, timeout_s);
 }
 
 /** @param until its calls outlast an outage of an S3 service, until this signal ends them */
@@ -88,7 +98,14 @@ function openLocation(
   return driver.relay(remoteDirectory(world, target));
 }
 
-type DirectoryVerb = 'backup.create' | 'backup.await-boot';
+type DirectoryVerb =
+  | 'backup.create'
+  | 'backup.await-boot'
+  | 'replica.seed'
+  | 'replica.compact'
+  | 'replica.load';
+
+const savers: readonly DirectoryVerb[] = ['backup.create', 'replica.seed', 'replica.compact'];
 
 /** The verb whose open step allows a call. Every member may list and read, because browsing a backup is not a job. */
 const allowed_by: Readonly<Record<keyof RemoteDirectory, readonly DirectoryVerb[] | 'anybody'>> = {
@@ -96,24 +113,33 @@ const allowed_by: Readonly<Record<keyof RemoteDirectory, readonly DirectoryVerb[
   files: 'anybody',
   readTexts: 'anybody',
   readPiece: 'anybody',
-  writeText: ['backup.create', 'backup.await-boot'],
-  writePiece: ['backup.create'],
-  sync: ['backup.create'],
+  writeText: [...savers, 'backup.await-boot', 'replica.load'],
+  writePiece: savers,
+  sync: savers,
+  space: 'anybody',
+  rename: [],
   remove: ['backup.create'],
 };
 
-function isAllowed(
-  state: StateView,
-  member: number,
-  { target, call, args: [folder, file] }: DirectoryCall,
-): boolean {
+function seriesOf(state: StateView, args: SeriesRef | { readonly instance: string }): SeriesRef | undefined {
+  if ('target' in args) return args;
+  const replica = state.get('site_replicas', args.instance);
+  const site = replica && state.get('sites', replica.site);
+  return site && { target: site.target, name: replica.folder };
+}
+
+function isAllowed(state: StateView, member: number, asked: DirectoryCall): boolean {
+  const { target, call } = asked;
+  const [folder, file] = asked.args;
   const verbs = Object.hasOwn(allowed_by, call) ? allowed_by[call] : [];
-  if (verbs === 'anybody') return true;
+  if (verbs === 'anybody' || isPartCall(state, asked)) return true;
   const is_claim =
     call === 'writeText' && folder === '' && file === ownerFileName(state.get('cluster', cluster_key)!.uuid);
-  const matches = (series: SeriesRef, verb: DirectoryVerb): boolean =>
-    series.target === target && (is_claim ? verb === 'backup.create' : series.name === folder);
-  return findOpenStep(state, member, verbs, matches) !== undefined;
+  const matches = (series: SeriesRef | undefined, verb: DirectoryVerb): boolean =>
+    series?.target === target && (is_claim ? savers.includes(verb) : series.name === folder);
+  return (
+    findOpenStep(state, member, verbs, (args, verb) => matches(seriesOf(state, args), verb)) !== undefined
+  );
 }
 
 export function serveBackupDirectories(deps: {

@@ -1,5 +1,7 @@
 /** The handler of each call in protocol.ts. */
 
+import { file_handlers } from './transfer/file-handlers.ts';
+import { transfer_handlers } from './transfer/transfer-handlers.ts';
 import type { SiteHandlers } from './types.ts';
 
-export const site_handlers: Partial<SiteHandlers> = {};
+export const site_handlers: Partial<SiteHandlers> = { ...transfer_handlers, ...file_handlers };

@@ -1,9 +1,10 @@
-/** Everything that one site can ask of another, besides the files of a transfer. Both directions are untrusted. */
+/** Everything that one site can ask of another. Both directions are untrusted. */
 
 import * as z from 'zod';
 import * as is from '../../config/field-schemas.ts';
 import { pointId, replicaReport } from '../../config/sites/replica.ts';
 import { replicationSchedule } from '../../config/sites/site.ts';
+import { file_calls, transfer } from './transfer/file-calls.ts';
 
 const reports = z.object({ replicas: z.array(replicaReport).max(2_000) });
 const sender = replicaReport.pick({ instance: true, epoch: true });
@@ -21,6 +22,12 @@ export const site_calls = {
     params: sender.extend({ id: pointId, schedule: replicationSchedule, running: z.boolean() }),
     result: z.null(),
   },
+  /** What has become of a complete transfer. */
+  outcome: {
+    params: transfer,
+    result: z.union([z.enum(['pending', 'applied']), z.object({ error: is.text })]),
+  },
+  ...file_calls,
 };
 
 export type SiteCall = keyof typeof site_calls;

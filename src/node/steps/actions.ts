@@ -63,6 +63,13 @@ import { runHooks } from '../hooks/hooks.ts';
 import { copyImage, fetchImage, pruneImages } from '../images/images.ts';
 import { ejectMedium } from '../images/media.ts';
 import { writeOsImage } from '../images/os-image.ts';
+import { acceptPoint } from '../sites/points/accept.ts';
+import { compactPoint } from '../sites/points/compact.ts';
+import { loadPoint } from '../sites/points/load.ts';
+import { prunePoints } from '../sites/points/prune.ts';
+import { seedPoint } from '../sites/points/seed.ts';
+import { confirmPoint, createSend } from '../sites/transfer/send.ts';
+import { uploadPoint } from '../sites/transfer/upload.ts';
 import { cloneDisks, restoreSnapshot } from '../snapshots/restore.ts';
 import { chooseMethod, takeSnapshot } from '../snapshots/take.ts';
 import { copySnapshot, findSnapshot } from '../snapshots/transfer.ts';
@@ -105,6 +112,13 @@ export const real_actions: Actions = {
   'backup.load': loadBackup,
   'backup.await-boot': awaitBoot,
   'backup.delete': deleteBackups,
+  'replica.send': createSend(uploadPoint),
+  'replica.confirm': confirmPoint,
+  'replica.accept': acceptPoint,
+  'replica.load': loadPoint,
+  'replica.compact': compactPoint,
+  'replica.seed': seedPoint,
+  'replica.prune': prunePoints,
   'export.discard': discardExport,
   'export.send': sendDisks,
   'export.complete': completeExport,

@@ -42,7 +42,7 @@ export const replica_verbs = {
   ),
   /** Waits until the other site's standby has the point, and fails with that site's error. */
   'replica.confirm': verb<PointRef>(without_disks),
-  /** Checks the files of the complete incoming point, and makes it a backup in the target. */
+  /** Checks the files of the complete incoming point, and makes it a backup. It runs on a node that has the target's directory. */
   'replica.accept': verb<PointRef, AcceptedPoint>(without_disks),
   /**
    * Writes a point to the instance's disks, which must be in the point's order and at least as large.

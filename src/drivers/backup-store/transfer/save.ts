@@ -40,12 +40,17 @@ const sample_bytes = 4_096;
 
 async function readMap(
   disk: DiskReader,
-  { size_bytes, changes }: SaveJob,
+  { size_bytes, changes, earlier }: SaveJob,
   report: Report,
 ): Promise<ClusterMap> {
   const map = new ClusterMap(size_bytes);
   if (changes?.ranges) {
     for (const [offset, length] of changes.ranges) map.mark({ offset, length }, cluster_states.data);
+    return map;
+  }
+  if (changes?.merge) {
+    for await (const checksums of newestFirst(earlier))
+      for (const { cluster } of checksums) map.set(cluster, cluster_states.data);
     return map;
   }
   for await (const extent of disk.wanted({ offset: 0, length: size_bytes }, () => report(0, 0)))
@@ -91,7 +96,7 @@ export async function save(job: SaveJob, report: Report): Promise<Saved> {
   if (disk.size_bytes < job.size_bytes)
     throw new Error(`the disk has ${disk.size_bytes} bytes, but the configuration says ${job.size_bytes}`);
   const map = await readMap(disk, job, report);
-  if (changes && changes.bitmap === undefined && changes.ranges === undefined)
+  if (changes && !changes.merge && changes.bitmap === undefined && changes.ranges === undefined)
     await keepDifferences(disk, map, newestFirst(job.earlier), () => report(0, 0));
   else if (await hasManyZeros(disk, map))
     await markZeros(disk, map, changes ? cluster_states.zero : cluster_states.absent, report);

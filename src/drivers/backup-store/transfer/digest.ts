@@ -1,0 +1,28 @@
+/** Tells from their checksum files whether two chains have the same data. */
+
+import { createHash } from 'node:crypto';
+import { zero_sum } from '../../nbd/block-checksums.ts';
+import { type ChecksumSource, readChecksums } from './checksum-file.ts';
+import { ClusterMap, cluster_states } from './cluster-map.ts';
+
+export interface DigestJob {
+  readonly chain: readonly ChecksumSource[];
+  readonly size_bytes: number;
+}
+
+/** It adds up a hash for each cluster with data, so neither their order nor their files matter. It detects accidents only. */
+export async function digest({ chain, size_bytes }: DigestJob, alive: () => void): Promise<string> {
+  const seen = new ClusterMap(size_bytes);
+  let total = 0n;
+  for (const source of chain.toReversed())
+    for await (const checksums of readChecksums(source)) {
+      alive();
+      for (const { cluster, sum } of checksums) {
+        if (seen.get(cluster) !== cluster_states.absent) continue;
+        seen.set(cluster, cluster_states.data);
+        if (!sum.equals(zero_sum))
+          total += createHash('sha256').update(sum).update(String(cluster)).digest().readBigUInt64BE();
+      }
+    }
+  return total.toString(16);
+}

@@ -1,0 +1,40 @@
+/** The provisional files of a transfer, which are the only ones that the other site can write. Pure. */
+
+import type { StateView } from '../../../config/api.ts';
+import type { DirectoryCall } from '../../mesh/methods.ts';
+
+export const partName = (name: string): string => `${name}.part`;
+
+/** A transfer has one manifest, and two files for each of at most 64 disks. */
+export const idOfPart = (name: string): string | undefined =>
+  /^(\d{8}T\d{6}Z-[0-9a-f]{6})\.(json|disk([1-5]?\d|6[0-3])\.qcow2(\.sums)?)\.part$/.exec(name)?.[1];
+
+/** @param state must be at least as new as the names */
+export function abandonedParts(state: StateView, names: readonly string[]): readonly string[] {
+  const expected = new Set(
+    state
+      .list('site_replicas')
+      .flatMap(({ incoming, points }) =>
+        incoming === null || incoming.id === points.at(-1)?.id ? [] : incoming.id,
+      ),
+  );
+  return names.filter((name) => idOfPart(name) !== undefined && !expected.has(idOfPart(name)!));
+}
+
+/** Whether a node is only passing on a call of the other site to the node that has the target. */
+export function isPartCall(
+  state: StateView,
+  { target, call, args: [folder, files] }: DirectoryCall,
+): boolean {
+  if (!['writePiece', 'sync', 'remove'].includes(call)) return false;
+  const open = state
+    .list('site_replicas')
+    .filter(
+      (each) =>
+        each.folder === folder &&
+        each.incoming?.complete === false &&
+        state.get('sites', each.site)?.target === target,
+    );
+  if (call !== 'remove') return open.some(({ incoming }) => incoming!.id === idOfPart(String(files)));
+  return open.length > 0 && Array.isArray(files) && abandonedParts(state, files).length === files.length;
+}

@@ -1,0 +1,71 @@
+/** The sender's part of a transfer that moves data. */
+
+import type { RemoteDirectory } from '../../../drivers/backup-store/types.ts';
+import { manifestName, ownBytes, parseManifest } from '../../backups/manifest.ts';
+import { transferTask } from '../../backups/series.ts';
+import { storeDriver } from '../../backups/stores.ts';
+import type { Offer } from '../points/accept.ts';
+import { savePoint } from '../points/save-point.ts';
+import type { AskSite } from '../protocol.ts';
+import type { Transfer } from './file-calls.ts';
+import type { Upload } from './send.ts';
+import { packZeros } from './zero-runs.ts';
+
+const stall_timeout_s = 600;
+
+const notOffered = (): Promise<never> =>
+  Promise.reject(new Error('the link between sites does not allow this'));
+
+/** The other site knows the folder. */
+function linkDirectory(ask: AskSite, site: string, transfer: Transfer, signal: AbortSignal): RemoteDirectory {
+  return {
+    folders: notOffered,
+    files: notOffered,
+    readTexts: notOffered,
+    writeText: notOffered,
+    remove: notOffered,
+    rename: notOffered,
+    space: notOffered,
+    async readPiece(_folder, name, offset, length) {
+      return (await ask(site, 'read', { ...transfer, name, offset, length }, signal)).bytes;
+    },
+    async writePiece(_folder, name, offset, bytes) {
+      await ask(
+        site,
+        'write',
+        { ...transfer, name, offset, length: bytes.length, bytes: packZeros(bytes) },
+        signal,
+      );
+    },
+    async sync(_folder, name) {
+      await ask(site, 'sync', { ...transfer, name }, signal);
+    },
+  };
+}
+
+function methodOf({ continues }: Pick<Offer, 'continues'>, untracked: string | null): string {
+  if (continues.every((index) => index === null)) return 'it is a full copy';
+  return `the changes were found ${untracked === null ? 'with a bitmap' : `by comparing checksums, because ${untracked}`}`;
+}
+
+export const uploadPoint: Upload = async (world, { site, transfer, base: base_id, urgent }, ctx) => {
+  const { instance, id } = transfer;
+  const opened = await world.sites.ask(site, 'open', transfer, ctx.signal);
+  const base = base_id === null || opened.base === null ? null : parseManifest(base_id, opened.base);
+  if (typeof base === 'string')
+    throw new Error(`site ${site} has sent a manifest that is not valid: ${base}`);
+  const directory = linkDirectory(world.sites.ask, site, transfer, ctx.signal);
+  const store = storeDriver(world.drivers).relay(directory);
+  const to = { store, folder: '', task: (text: string) => transferTask(ctx, stall_timeout_s, text) };
+  // No backup target can have this name, so backups keep their own bitmaps.
+  const { untracked, ...increment } = await savePoint(world, to, { instance, id, base, series: `@${site}` });
+  const offer: Offer = { ...increment, urgent };
+  await directory.writePiece('', manifestName(id), 0, Buffer.from(JSON.stringify(offer)));
+  await directory.sync('', manifestName(id));
+  return {
+    id,
+    time: offer.manifest.time,
+    size_bytes: ownBytes(offer.manifest),
+    method: methodOf(offer, untracked),
+  };
+};
