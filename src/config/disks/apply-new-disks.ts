@@ -76,6 +76,9 @@ export const new_disks_commands = {
 
 /** @throws a refusal if a host that has any of the data may come back with it */
 function checkLost(draft: Draft, instance: Instance, { kind }: Evidence): void {
+  const replica = draft.get('site_replicas', instance.uuid);
+  // Its recovery points have all of its data.
+  if (replica?.role === 'standby' && replica.seed === undefined && replica.points.length > 0) return;
   const disks = instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? []);
   // Evidence by a higher boot: it is back already, though that is not recorded yet.
   if (kind !== 'boot' && isDataLost(instance, disks, (uuid) => draft.get('nodes', uuid))) return;

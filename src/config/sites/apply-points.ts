@@ -6,7 +6,6 @@ import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { pointId, type RecoveryPoint, replicaReport, type SiteReplica } from './replica.ts';
-import { expiredPoints } from './standby.ts';
 
 const { error } = replicaReport.shape;
 
@@ -88,14 +87,14 @@ export const point_commands = {
       draft.put('site_replicas', instance, { ...replica, applied: id, warnings });
     },
   }),
-  /** Forgets those of the points that have expired. Their files are deleted afterwards. */
-  'replica-points-expire': command({
+  /** The files of these points have been deleted. */
+  'replica-points-remove': command({
     level: 4,
-    fields: { instance: is.id },
-    apply(draft, { instance, time }): void {
-      const replica = needStandby(draft, instance);
-      const expired = expiredPoints(replica, time);
-      const points = replica.points.filter((point) => !expired.includes(point));
+    fields: { instance: is.id, ids: z.array(pointId).max(2_000) },
+    apply(draft, { instance, ids }): void {
+      const replica = draft.get('site_replicas', instance);
+      if (replica === undefined) return;
+      const points = replica.points.filter(({ id }) => !ids.includes(id));
       draft.put('site_replicas', instance, { ...replica, points });
     },
   }),

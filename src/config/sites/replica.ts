@@ -16,6 +16,8 @@ export const recoveryPoint = z.strictObject({
   keep_until: is.time,
   keep: is.ordinal,
   size_bytes: is.count,
+  /** It was saved from this site's own disks, when the instance became a standby. */
+  local: z.exactOptional(z.literal(true)),
 });
 
 export type RecoveryPoint = Readonly<z.infer<typeof recoveryPoint>>;
@@ -54,6 +56,14 @@ export interface SiteReplica extends ReplicaReport {
   readonly points: readonly RecoveryPoint[];
   /** The only point whose files the other site may write, until it is `complete`. */
   readonly incoming: { readonly id: string; readonly time: number; readonly complete: boolean } | null;
+  /** The disks of this former primary are newer than its points, so only a new point may overwrite them. */
+  readonly seed?: 'wanted' | 'failed';
+  /** The disks had the point `from` when the writing of `to` began. */
+  readonly loading?: { readonly from: string | null; readonly to: string };
+  /** The instance here was created from a recovery point, so it is not the original. */
+  readonly created?: true;
+  /** The settings of the applied point that the standby does not have. */
+  readonly warnings?: readonly string[];
   /** Whether the original was meant to be running at the newest point. */
   readonly was_running: boolean;
   /** On a primary: the newest point that the other site has confirmed, and when it was captured. */

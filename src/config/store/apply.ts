@@ -12,6 +12,7 @@ import { type Command, checkCommand, declarations } from '../commands.ts';
 import { requireLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import { enforceProjects, hasSeparateParts } from '../projects/enforce.ts';
+import { enforceSites } from '../sites/enforce.ts';
 import { downgrade } from './downgrade.ts';
 import type { Draft } from './draft.ts';
 import { refuse } from './refused.ts';
@@ -27,6 +28,7 @@ export function applyCommand(draft: Draft, command: Command, depth = 0): unknown
   const before = draft.copy();
   const value = applyWith(applyPart, draft, command, depth);
   enforceProjects({ before, after: draft }, command);
+  enforceSites({ before, after: draft });
   return value;
 }
 

@@ -7,6 +7,7 @@ import * as z from 'zod';
 import { disk_roles } from '../../config/disks/state-disks.ts';
 import * as is from '../../config/field-schemas.ts';
 import { osParams, privateOsParams } from '../../config/instances/cloud-init-values.ts';
+import { type GuestSettings, guest_settings } from '../../config/sites/guest-settings.ts';
 import { file_suffixes } from '../../drivers/backup-store/encoding/types.ts';
 import type { Layer, Verification } from '../../drivers/backup-store/types.ts';
 import type { InstanceBackup } from '../../ops/verbs/export-verbs.ts';
@@ -108,6 +109,7 @@ const manifest = z
     pending_disks: z.exactOptional(z.array(is.id).max(64)),
     inherited_params: z.exactOptional(z.array(z.array(is.name).max(64)).max(64)),
     instance: settings,
+    guest: z.exactOptional(guest_settings),
     /** For each of the instance's disks, its files from the full backup to this one. */
     chains: z.array(z.array(layer).min(1).max(1_000)),
   })
@@ -116,7 +118,10 @@ const manifest = z
     'expected one chain for each disk',
   );
 
-export type Manifest = Omit<z.infer<typeof manifest>, 'instance'> & { readonly instance: InstanceBackup };
+export type Manifest = Omit<z.infer<typeof manifest>, 'instance' | 'guest'> & {
+  readonly instance: InstanceBackup;
+  readonly guest?: GuestSettings;
+};
 
 const verification = z.object({ time: is.time, booted: z.boolean(), error: z.nullable(is.text) });
 

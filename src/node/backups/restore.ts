@@ -27,6 +27,7 @@ export const findBackup: Actions['backup.find'] = async (world, args, ctx) => {
   return {
     id,
     settings: instance,
+    ...(manifest.guest && { guest: manifest.guest }),
     same_cluster: cluster_uuid === world.state.get('cluster', cluster_key)?.uuid,
     owner: ownerOf(manifest),
     ...(project && { project }),

@@ -10,6 +10,7 @@ import { waitForSite } from '../../config/ha/cold-start.ts';
 import { limits } from '../../config/limits.ts';
 import type { Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
+import { inactiveReason } from '../../config/sites/standby.ts';
 import type { GuestDisk, Helper, HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { OsRun } from '../../drivers/os/types.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
@@ -66,8 +67,8 @@ export function checkOwner(world: ActionWorld, instance: Instance, epoch: number
 }
 
 function mayStart(world: ActionWorld, instance: Instance): void {
-  const incomplete = halfWritten(instance);
-  if (incomplete !== null) throw new Error(incomplete);
+  const obstacle = inactiveReason(world.state, instance) ?? halfWritten(instance);
+  if (obstacle !== null) throw new Error(obstacle);
   const refusal = world.mayStart() ?? waitForSite(world.state, instance);
   if (refusal) throw new Error(`cannot start ${instance.name} on this node now: ${refusal}`);
 }

@@ -107,6 +107,7 @@ import { backupConfig } from './schedule/backup-config.ts';
 import { backupPrune } from './schedule/backup-prune.ts';
 import { backupScheduleAdd, backupScheduleRemove, backupScheduleSet } from './schedule/schedule-edit.ts';
 import { backupScheduleRun } from './schedule/schedule-run.ts';
+import { replicaReceive } from './site/replica-receive.ts';
 import { replicaSend } from './site/replica-send.ts';
 import { instanceClone } from './snapshot/instance-clone.ts';
 import { snapshotCreate } from './snapshot/snapshot-create.ts';
@@ -179,6 +180,7 @@ const all: readonly Opcode<unknown>[] = [
   instanceConsole,
   instanceEject,
   instanceClone,
+  replicaReceive,
   replicaSend,
   snapshotCreate,
   snapshotRollback,

@@ -2,6 +2,7 @@
 
 import type { Retention } from '../../config/backups/backup-schedule.ts';
 import type { BackupTarget } from '../../config/backups/backups.ts';
+import type { GuestSettings } from '../../config/sites/guest-settings.ts';
 import type { BackupEntry } from '../../drivers/backup-store/types.ts';
 import type { InstanceBackup } from './export-verbs.ts';
 import { verb } from './verb.ts';
@@ -37,6 +38,8 @@ type Recorded = { not_recorded: string | null };
 export interface StoredBackup {
   readonly id: string;
   readonly settings: InstanceBackup;
+  /** Only recovery points have it. */
+  readonly guest?: GuestSettings;
   /** This cluster made it, and can read its private OS parameters. */
   readonly same_cluster: boolean;
   /** The identity of its instance. Agents of earlier releases do not report it. */

@@ -32,6 +32,8 @@ export interface DiskRequest {
   readonly params?: Params;
   /** Only state disks have it. Users cannot set it. */
   readonly role?: DiskRole;
+  /** The beginning of its UUID, so that a guest recognizes it (`diskSerial`). Users cannot set it. */
+  readonly serial?: string;
 }
 
 export interface NicRequest {
@@ -45,6 +47,7 @@ export interface NicRequest {
   readonly network: string | null;
   readonly name: string | null;
   readonly nicparams: Params;
+  readonly slot?: number;
 }
 
 export const max_disks = 16;
@@ -231,8 +234,8 @@ export function planDisks(
   }
   const home = { location, sub_directory: instance.sub_directory, instance_name: instance.name };
   return requests.map((request, index) => {
-    const id = uuid();
-    const { adopt } = request;
+    const { adopt, serial = '' } = request;
+    const id = serial + uuid().slice(serial.length);
     if (adopt === undefined && templateOf(template).adoption === 'only')
       throw wrongInput(
         `disk template ${template} can only adopt existing devices; use --disk ${index}:adopt=/dev/disk/by-id/NAME`,
@@ -297,7 +300,7 @@ export function planNics(
   drawn: Set<string>,
   draw: { uuid(): string; random(): number },
 ): readonly Nic[] {
-  return requests.map(({ name, mac, ips, default_ips, network: ref, nicparams }) => {
+  return requests.map(({ name, mac, ips, default_ips, network: ref, nicparams, slot }) => {
     const network = ref === null ? null : needNetwork(state, ref);
     const prefix = network?.mac_prefix ?? clusterOf(state).mac_prefix;
     const nic: Nic = {
@@ -307,6 +310,7 @@ export function planNics(
       ip: null,
       network: network?.uuid ?? null,
       nicparams,
+      ...(slot !== undefined && { slot }),
     };
     const served = network !== null && (network.dhcp || network.vni !== undefined);
     return withAddresses(nic, default_ips && served ? eachFamily(network) : ips);

@@ -123,6 +123,8 @@ export interface CreateSettings extends NameChecks, HelperTimeouts {
   readonly skein_no_nics: boolean;
   readonly skein_description?: string | null;
   readonly project?: string | null;
+  /** A standby has the UUID of its original. */
+  readonly uuid?: string;
   /** It takes the place of a removed instance with this identity. */
   readonly original_uuid?: string;
   readonly pnode: string | null;

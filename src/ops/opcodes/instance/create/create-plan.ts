@@ -98,7 +98,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   const tags = [...new Set(given.tags)].sort();
   const wrong_rule = newRuleProblem(state, { kind: 'instance', uuid: given.name, add: tags, remove: [] });
   if (wrong_rule !== null) throw wrongInput(wrong_rule);
-  const uuid = ctx.draw.uuid();
+  const uuid = given.uuid ?? ctx.draw.uuid();
   const networks = given.nics.map(({ network }) => ({
     network: network === null ? null : needNetwork(state, network).uuid,
   }));

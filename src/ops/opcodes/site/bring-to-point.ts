@@ -1,0 +1,167 @@
+/** Makes a standby equal to one of its recovery points, and creates it first if it does not exist. */
+
+import type { StateView } from '../../../config/api.ts';
+import type { Command } from '../../../config/commands.ts';
+import type { LockRequest } from '../../../config/model.ts';
+import type { SiteReplica } from '../../../config/sites/replica.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { shorten, wrongInput } from '../../params.ts';
+import { OpError } from '../../types.ts';
+import type { BackupRef } from '../../verbs/backup-verbs.ts';
+import { nodeForTarget } from '../backup/target-lookup.ts';
+import {
+  diskLocks,
+  findInstance,
+  type InstanceFacts,
+  instanceFacts,
+  moveLocks,
+  needInstance,
+} from '../common/lookup.ts';
+import { createInstance } from '../instance/create/instance-create.ts';
+import { creationOf, standbyTemplate } from './standby/create.ts';
+import { changeDisks, type DiskPlan, keepsLayout, planStandbyDisks } from './standby/disks.ts';
+import { isHostDown, leaveDeadHost } from './standby/relocate.ts';
+import { settingChanges } from './standby/setting-changes.ts';
+import { type Point, standbySettings } from './standby/settings.ts';
+
+export interface PointPlace {
+  readonly backup: BackupRef;
+  /** It can read the site's target. */
+  readonly node: string;
+}
+
+interface Update {
+  readonly facts: InstanceFacts;
+  readonly name: string;
+  readonly warnings: readonly string[];
+  readonly changes: readonly Command[];
+  readonly disks: DiskPlan;
+  readonly from: string | null;
+  /** The disks have a complete state, which a damaged point must not cost. */
+  readonly is_whole: boolean;
+}
+
+export interface BringOptions {
+  /** False while a dead host may still return with the standby's disks. */
+  readonly may_rebuild?: boolean;
+  /** The point's own files have just been verified. */
+  readonly accepted?: boolean;
+}
+
+/** The lock on the UUID also holds while the instance is created or renamed. */
+export function standbyLocks(state: StateView, uuid: string): readonly LockRequest[] {
+  const instance = state.get('instances', uuid);
+  const name = instance?.name ?? state.get('site_replicas', uuid)?.folder ?? uuid;
+  const stays = instance !== undefined && !isHostDown(state, instance.owner.node);
+  return [
+    { name: `replica/${uuid}`, exclusive: true },
+    ...(stays ? diskLocks(state, name) : moveLocks(state, name, null)),
+  ];
+}
+
+export function needStandby(state: StateView, uuid: string): SiteReplica {
+  const replica = state.get('site_replicas', uuid);
+  if (replica?.role === 'standby') return replica;
+  throw new OpError('OpPrereqError', `instance ${replica?.folder ?? uuid} is not a standby`, 'wrong_state');
+}
+
+/** For use inside `learn`. */
+export function placePoint(ctx: RunContext, uuid: string, id: string): PointPlace {
+  const { site, folder } = needStandby(ctx.state, uuid);
+  const { target } = ctx.state.get('sites', site)!;
+  const node = nodeForTarget(ctx, target, ctx.state.get('instances', uuid)?.owner.node);
+  return { backup: { target, name: folder, id }, node };
+}
+
+async function createStandby(ctx: RunContext, uuid: string, point: Point): Promise<void> {
+  const { state } = ctx;
+  const settings = await ctx.learn('creation', () => {
+    const replica = needStandby(state, uuid);
+    const wanted = standbySettings(state, replica, point);
+    // The job has the lock of the first name.
+    const name = findInstance(state, replica.folder) ? wanted.name : replica.folder;
+    return creationOf(
+      { ...wanted, name },
+      point.settings,
+      standbyTemplate(state, replica.site, point.settings),
+    );
+  });
+  await ctx.log(`creating the standby instance ${settings.name}`);
+  await createInstance(ctx, {
+    ...settings,
+    uuid,
+    data_source: { kind: 'backup', fill: () => Promise.resolve() },
+  });
+}
+
+function planUpdate(ctx: RunContext, uuid: string, point: Point, created: boolean): Update {
+  const { state } = ctx;
+  const replica = { ...needStandby(state, uuid), ...(created && { created }) };
+  const { applied, loading, seed, points } = replica;
+  const instance = needInstance(state, uuid);
+  const wanted = standbySettings(state, replica, point);
+  const disks = planStandbyDisks(ctx, instance, point.settings);
+  const from = loading?.to === point.id ? loading.from : applied;
+  const ids = points.map(({ id }) => id);
+  const is_forward = ids.slice(0, ids.indexOf(point.id)).includes(from ?? '');
+  return {
+    facts: instanceFacts(state, uuid),
+    name: wanted.name,
+    warnings: wanted.warnings,
+    changes: settingChanges(ctx, instance, wanted),
+    disks,
+    from: is_forward && keepsLayout(instance, disks) ? from : null,
+    is_whole: applied !== null || seed !== undefined,
+  };
+}
+
+async function write(ctx: RunContext, id: string, update: Update, created: boolean): Promise<void> {
+  const { facts, from, name, warnings } = update;
+  const { uuid, owner } = facts;
+  const subject = () => ({ time: ctx.wall(), uuid, if_epoch: owner.epoch });
+  const begin: Command = { type: 'replica-load-begin', time: ctx.wall(), instance: uuid, id, from, created };
+  const overwrite: Command = {
+    type: 'instance-overwrite',
+    ...subject(),
+    by: `the writing of recovery point ${id}`,
+  };
+  await changeDisks(ctx, facts, update.disks, [begin, overwrite, ...update.changes]);
+  // A change of the disks has erased that record.
+  if (from === null) await ctx.commit('load-begin', [begin]);
+  await ctx.step('load', owner.node, 'replica.load', { instance: uuid, id, from });
+  for (const text of warnings) await ctx.log(`${name}: ${text}`, 'warning');
+  // A later failure would otherwise remove an instance that the other site relies on.
+  if (created) ctx.pointOfNoReturn();
+  await ctx.commit('loaded', [
+    { type: 'replica-load-end', time: ctx.wall(), instance: uuid, id, warnings },
+    { type: 'instance-overwrite', ...subject(), by: null },
+    ...(name === facts.name ? [] : [{ type: 'instance-rename', ...subject(), name } as const]),
+  ]);
+}
+
+/** The job must hold `standbyLocks`. If the standby had to be created, the job is past its point of no return afterwards. */
+export async function bringToPoint(
+  ctx: RunContext,
+  uuid: string,
+  id: string,
+  { may_rebuild = true, accepted = false }: BringOptions = {},
+): Promise<void> {
+  const { state } = ctx;
+  const host = await ctx.learn('standby', () => {
+    const { folder, points } = needStandby(state, uuid);
+    if (!points.some((point) => point.id === id))
+      throw wrongInput(`instance ${folder} has no recovery point ${shorten(id)}`);
+    return state.get('instances', uuid)?.owner.node ?? null;
+  });
+  if (host !== null) await leaveDeadHost(ctx, uuid, host, may_rebuild);
+  const place = await ctx.learn('point', () =>
+    needStandby(state, uuid).applied === id ? null : placePoint(ctx, uuid, id),
+  );
+  if (place === null) return;
+  const point = await ctx.step('find', place.node, 'backup.find', place.backup);
+  if (host === null) await createStandby(ctx, uuid, point);
+  const update = await ctx.learn('update', () => planUpdate(ctx, uuid, point, host === null));
+  if (update.is_whole && !(accepted && update.from !== null))
+    await ctx.step('verify', place.node, 'backup.verify', { ...place.backup, record: false });
+  await write(ctx, id, update, host === null);
+}

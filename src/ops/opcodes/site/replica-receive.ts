@@ -1,0 +1,155 @@
+/** Takes a recovery point that has arrived, and writes it to the standby. Without one, it finishes what an earlier job has left. */
+
+import type { StateView } from '../../../config/api.ts';
+import type { LockRequest } from '../../../config/model.ts';
+import { expiredPoints, needsReceive } from '../../../config/sites/standby.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { name, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { seriesLocks } from '../backup/target-lookup.ts';
+import { bringToPoint, needStandby, placePoint, standbyLocks } from './bring-to-point.ts';
+
+const parse = parser({ instance_uuid: name });
+
+type ReceiveParams = ReturnType<typeof parse>;
+
+/** A host that only restarts is not worth copying all of a standby's data. */
+const rebuild_after_s = 600;
+
+interface Work {
+  /** The complete incoming point. */
+  readonly incoming: string | null;
+  /** The point to write. Null: the disks are to be saved instead. */
+  readonly id: string | null;
+  readonly is_recorded: boolean;
+  readonly standby: { readonly name: string; readonly node: string } | null;
+  readonly may_rebuild: boolean;
+}
+
+function findWork(ctx: RunContext, uuid: string): Work | null {
+  const replica = ctx.state.get('site_replicas', uuid);
+  if (replica === undefined || !needsReceive(ctx.state, replica)) return null;
+  const { points, applied, loading, seed } = replica;
+  const incoming = replica.incoming?.complete ? replica.incoming.id : null;
+  const id = incoming ?? (seed ? null : points.at(-1)!.id);
+  const instance = ctx.state.get('instances', uuid);
+  const overdue = points[points.findIndex((point) => point.id === (applied ?? loading?.from)) + 1];
+  return {
+    incoming,
+    id,
+    is_recorded: points.some((point) => point.id === id),
+    standby: instance ? { name: instance.name, node: instance.owner.node } : null,
+    may_rebuild: overdue !== undefined && ctx.wall() - overdue.time > rebuild_after_s,
+  };
+}
+
+/** For work without which replication continues. */
+function orWarn<T>(ctx: RunContext, outcome: string, step: Promise<T>): Promise<T | null> {
+  return step.catch(async (error: unknown) => {
+    if (!(error instanceof OpError)) throw error;
+    await ctx.log(`${outcome}: ${error.message}`, 'warning');
+    return null;
+  });
+}
+
+async function seed(ctx: RunContext, instance: string, { standby }: Work): Promise<void> {
+  const outcome = 'the disks were not saved as a recovery point, so the next transfer may be a full one';
+  const point =
+    standby && (await orWarn(ctx, outcome, ctx.step('seed', standby.node, 'replica.seed', { instance })));
+  const saved = point && { id: point.id, size_bytes: point.size_bytes };
+  await ctx.commit('seeded', [{ type: 'replica-seeded', time: ctx.wall(), instance, saved }]);
+}
+
+/** A rehearsal takes no lock on the points, because it must delay neither a transfer nor a promotion. */
+function isBeingCopied(state: StateView, uuid: string): boolean {
+  return state
+    .list('jobs')
+    .some(
+      ({ ops, end_timestamp }) =>
+        end_timestamp === null &&
+        ops.some(({ input }) => input.OP_ID === 'OP_REPLICA_COPY' && input['instance_uuid'] === uuid),
+    );
+}
+
+/** Resolves to whether the point's chains should be compacted. */
+async function accept(ctx: RunContext, instance: string, id: string): Promise<boolean> {
+  const { node } = await ctx.learn('accept-node', () => placePoint(ctx, instance, id));
+  const { size_bytes, compact } = await ctx.step('accept', node, 'replica.accept', { instance, id });
+  await ctx.commit('accepted', [{ type: 'replica-point-add', time: ctx.wall(), instance, id, size_bytes }]);
+  return compact;
+}
+
+async function compact(ctx: RunContext, instance: string, id: string, locked_name: string): Promise<void> {
+  const node = await ctx.learn('compact-node', () => {
+    const standby = ctx.state.get('instances', instance);
+    return standby?.name === locked_name && !isBeingCopied(ctx.state, instance) ? standby.owner.node : null;
+  });
+  if (node === null) return;
+  const step = ctx.step('compact', node, 'replica.compact', { instance, id });
+  if ((await orWarn(ctx, 'the recovery points were not compacted', step))?.intact !== false) return;
+  await ctx.commit('damaged', [
+    { type: 'replica-load-begin', time: ctx.wall(), instance, id, from: null, created: false },
+  ]);
+  await ctx.log(`the standby's disks differ from recovery point ${id}, so they are written again`, 'warning');
+  await bringToPoint(ctx, instance, id);
+}
+
+async function prune(ctx: RunContext, instance: string, id: string): Promise<void> {
+  const plan = await ctx.learn('expired', () => {
+    if (isBeingCopied(ctx.state, instance)) return null;
+    const expired = expiredPoints(needStandby(ctx.state, instance), ctx.wall());
+    return { node: placePoint(ctx, instance, id).node, ids: expired.map((point) => point.id) };
+  });
+  if (plan === null) return;
+  const args = { instance, ids: plan.ids };
+  const commit = () => [{ type: 'replica-points-remove', time: ctx.wall(), ...args } as const];
+  const step = ctx.step('prune', plan.node, 'replica.prune', args, { commit });
+  await orWarn(ctx, 'expired recovery points were not deleted', step);
+}
+
+async function receive(ctx: RunContext, instance: string, work: Work): Promise<void> {
+  const { id, incoming, is_recorded, standby, may_rebuild } = work;
+  if (id === null) return seed(ctx, instance, work);
+  const is_long = !is_recorded && (await accept(ctx, instance, id));
+  // It comes first, so that the points of a standby that cannot be written expire too.
+  if (incoming !== null) await prune(ctx, instance, id);
+  await bringToPoint(ctx, instance, id, { may_rebuild, accepted: incoming !== null });
+  if (is_long && standby !== null) await compact(ctx, instance, id, standby.name);
+}
+
+function locks({ instance_uuid }: ReceiveParams, state: StateView): readonly LockRequest[] {
+  const replica = state.get('site_replicas', instance_uuid);
+  const site = replica && state.get('sites', replica.site);
+  return [
+    ...standbyLocks(state, instance_uuid),
+    ...(site ? seriesLocks(state, site.target, replica.folder, true) : []),
+  ];
+}
+
+export const replicaReceive: Opcode<ReceiveParams> = {
+  id: 'OP_REPLICA_RECEIVE',
+  version: 1,
+  rights: 'internal',
+  parse,
+  summary: ({ instance_uuid }) => summary('OP_REPLICA_RECEIVE', instance_uuid),
+  locks,
+  locksLeft: locks,
+  effectOnGuest: () => 'none',
+  async run(ctx: RunContext, { instance_uuid: instance }) {
+    const work = await ctx.learn('work', () => findWork(ctx, instance));
+    if (work === null) return null;
+    const finish = (error: string | null): Promise<unknown> =>
+      ctx.commit('received', [
+        { type: 'replica-received', time: ctx.wall(), instance, id: work.incoming, error },
+      ]);
+    try {
+      await receive(ctx, instance, work);
+    } catch (error) {
+      if (error instanceof OpError) await finish(error.message.slice(0, 1_000));
+      throw error;
+    }
+    await finish(null);
+    return work.id;
+  },
+};

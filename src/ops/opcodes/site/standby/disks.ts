@@ -1,0 +1,127 @@
+/** Gives a standby the disks of a recovery point. Where and how they are stored is for this site to decide. */
+
+import type { Command } from '../../../../config/commands.ts';
+import { volumeSpec } from '../../../../config/disks/volume.ts';
+import { limits } from '../../../../config/limits.ts';
+import type { Disk, Instance } from '../../../../config/model.ts';
+import { diskSerial } from '../../../../config/sites/standby.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import { wrongInput } from '../../../params.ts';
+import type { InstanceBackup } from '../../../verbs/export-verbs.ts';
+import type { InstanceFacts } from '../../common/lookup.ts';
+import { announceRemoval, removeFormer } from '../../disk/former-disks.ts';
+import { makeNewDisks, type NewDisk, placed } from '../../disk/new-disks.ts';
+import { carriedParams } from '../../disk/own-params.ts';
+import { inDiskOrder } from '../../disk/state-disks.ts';
+import { diskHomeOf } from '../../disk/sub-directory.ts';
+import { fitGrownDisk, fitNewDisks } from '../../disk/whole-volumes.ts';
+import { type DiskRequest, planDisks, readDisk } from '../../instance/instance-spec.ts';
+import { awaitDown } from '../../instance/need-down.ts';
+
+export interface DiskPlan {
+  /** In the point's order. Those that exist have their present sizes. */
+  readonly disks: readonly NewDisk[];
+  readonly sizes_mib: readonly number[];
+  readonly second: string | null;
+  readonly interrupted: boolean;
+}
+
+export function diskRequests({ disks }: InstanceBackup): readonly DiskRequest[] {
+  if (disks.length > limits.disks_per_instance || inDiskOrder(disks).some((disk, at) => disk !== disks[at]))
+    throw wrongInput('the recovery point has too many disks, or has them in an invalid order');
+  return disks.map(({ uuid, size, mode, name, role }, at) => ({
+    ...readDisk({ size, mode, name }, at),
+    ...(role && { role }),
+    serial: diskSerial(uuid),
+  }));
+}
+
+function kept(disk: Disk, { name, mode }: DiskRequest): NewDisk {
+  const { uuid, dev_type, size, logical_id, iv_name, instance, params } = disk;
+  return { uuid, dev_type, size, logical_id, iv_name, instance, name, mode, ...(params && { params }) };
+}
+
+/** For use inside `learn`. */
+export function planStandbyDisks(ctx: RunContext, instance: Instance, settings: InstanceBackup): DiskPlan {
+  const { state } = ctx;
+  const { disk_template, owner } = instance;
+  const present = instance.disks.map((uuid) => state.get('disks', uuid)!);
+  const unused = new Set(present);
+  const requests = diskRequests(settings);
+  const matches = requests.map(({ serial, role }) => {
+    const found = [...unused].find((disk) => diskSerial(disk.uuid) === serial && disk.role === role);
+    if (found) unused.delete(found);
+    return found;
+  });
+  const second = present[0]?.mirror?.nodes.find((node) => node !== owner.node) ?? null;
+  const nodes = second === null ? null : [owner.node, second];
+  const params = present[0] ? carriedParams(present[0], disk_template) : {};
+  const missing = requests.filter((_request, at) => !matches[at]).map((request) => ({ ...request, params }));
+  const home = diskHomeOf(state, instance);
+  const added = [...planDisks(state, owner.node, disk_template, home, missing, nodes, ctx.draw.uuid)];
+  return {
+    disks: matches.map((disk, at) => (disk ? kept(disk, requests[at]!) : added.shift()!)),
+    sizes_mib: requests.map(({ size_mib }) => size_mib),
+    second,
+    interrupted: instance.overwritten_by !== undefined,
+  };
+}
+
+export const keepsLayout = ({ disks }: Instance, plan: DiskPlan): boolean =>
+  String(disks) === String(plan.disks.map(({ uuid }) => uuid));
+
+/** A disk never shrinks, so for an older point it may be larger than it was. */
+async function growDisks(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  plan: DiskPlan,
+  nodes: readonly string[],
+): Promise<void> {
+  for (const [at, disk] of plan.disks.entries()) {
+    const wanted = plan.sizes_mib[at]!;
+    const grows = wanted > disk.size;
+    if (grows) {
+      const spec = { ...volumeSpec(disk, facts.name, at), size: wanted };
+      const size = await fitGrownDisk(ctx, nodes, { template: disk.dev_type, spec });
+      await ctx.commit(`grow-${at}`, [
+        {
+          type: 'disk-grow',
+          time: ctx.wall(),
+          uuid: facts.uuid,
+          if_epoch: facts.owner.epoch,
+          disk: disk.uuid,
+          size,
+        },
+      ]);
+    }
+    // An interrupted job may have recorded the new size without growing the volumes.
+    if (grows || plan.interrupted)
+      for (const node of nodes)
+        await ctx.step('grow-volume', node, 'disk.grow', { disk: disk.uuid }, { tolerate_lost: true });
+  }
+}
+
+/** @param first take effect in the same entry as the new list of disks, so that a refusal of either changes nothing */
+export async function changeDisks(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  plan: DiskPlan,
+  first: readonly Command[],
+): Promise<void> {
+  const { uuid, name, owner } = facts;
+  const others = plan.second === null ? [] : [plan.second];
+  const nodes = [...others, owner.node];
+  const missing = plan.disks.filter((disk) => !facts.disks.some(({ spec }) => spec.uuid === disk.uuid));
+  const former = facts.disks.filter(({ spec }) => !plan.disks.some((disk) => disk.uuid === spec.uuid));
+  if (former.length > 0 || facts.retired) await awaitDown(ctx, facts);
+  const added = await fitNewDisks(ctx, owner.node, name, missing);
+  if (added.length > 0) await makeNewDisks(ctx, facts, placed(name, added), owner.node, plan.second, null);
+  if (former.length > 0) await announceRemoval(ctx, former, nodes);
+  const disks = plan.disks.map((disk) => added.find((each) => each.uuid === disk.uuid) ?? disk);
+  await ctx.commit('change', [
+    ...first,
+    { type: 'disks-set', time: ctx.wall(), uuid, if_epoch: owner.epoch, disks },
+  ]);
+  if (former.length > 0) await removeFormer(ctx, former, owner.node, others);
+  await growDisks(ctx, facts, plan, nodes);
+}

@@ -1,0 +1,151 @@
+/** Connects the NICs of a recovery point to this site's networks. The point is untrusted. Pure. */
+
+import type { StateView } from '../../../../config/api.ts';
+import { onlyTraffic, parseFilterParams, withoutTraffic } from '../../../../config/firewall/filter-params.ts';
+import { nicFilter } from '../../../../config/firewall/nic-filter.ts';
+import type { Network, Nic, Params } from '../../../../config/model.ts';
+import { contains, parseRange } from '../../../../config/networks/addresses.ts';
+import { onlyRates } from '../../../../config/networks/nic-rates.ts';
+import { addressesOf, isInNetwork, reservedRanges } from '../../../../config/networks/pool.ts';
+import { fillNicParams } from '../../../../config/params.ts';
+import type { GuestSettings } from '../../../../config/sites/guest-settings.ts';
+import type { Site } from '../../../../config/sites/site.ts';
+import { shellWord } from '../../../../text/escape.ts';
+import { shorten, wrongInput } from '../../../params.ts';
+import type { InstanceBackup } from '../../../verbs/export-verbs.ts';
+import { clusterOf, findNetwork } from '../../common/lookup.ts';
+import { checkNicParams } from '../../common/param-check.ts';
+import { asOpError } from '../../common/refusals.ts';
+import { eachFamily, type NicRequest, readNic } from '../../instance/instance-spec.ts';
+
+export type SentNic = InstanceBackup['nics'][number] & GuestSettings['nics'][number];
+
+export interface NicScene {
+  readonly state: StateView;
+  readonly site: Pick<Site, 'name' | 'networks'>;
+  /** Of the instance. */
+  readonly uuid: string;
+  readonly in_project: boolean;
+  warn(text: string): void;
+}
+
+interface Connection {
+  readonly network?: Network;
+  readonly params: Params;
+}
+
+/** Without an entry in the site's map, a NIC reaches only a network of the same name, or the default link. */
+function connectionOf({ state, site }: NicScene, nic: SentNic): Connection {
+  const cluster = clusterOf(state);
+  const usual: Params = { ...fillNicParams(cluster, { nicparams: {} }) };
+  const vlan = String(nic.nicparams['vlan'] ?? '');
+  const key = nic.network ?? `${nic.link}${vlan}`;
+  if (Object.hasOwn(site.networks, key)) {
+    const to = site.networks[key]!;
+    const network = findNetwork(state, to);
+    if (network) return { network, params: {} };
+    // The name of a bridge may contain a dot too, so only a NIC with a VLAN is mapped to one.
+    const [, link = to, tags = ''] = (vlan && /^(.+?)([.:][\d:]+)$/.exec(to)) || [];
+    return {
+      params: checkNicParams({ link, vlan: tags, ...(usual['mode'] === 'user' && { mode: 'bridged' }) }),
+    };
+  }
+  const network = state.list('networks').find(({ name }) => name === nic.network);
+  if (network && network.name !== cluster.instance_communication_network) return { network, params: {} };
+  const is_usual = Object.entries(withoutTraffic(nic.nicparams)).every(
+    ([name, value]) => usual[name] === value,
+  );
+  if (nic.network === null && is_usual) return { params: {} };
+  throw wrongInput(
+    `the standby's site has no network for ${shorten(key)}; choose one there: skein site modify --network ${shellWord(`${key}=NETWORK`)} ${site.name}`,
+  );
+}
+
+function addressesIn(
+  scene: NicScene,
+  network: Network,
+  { ips }: SentNic,
+  had: Nic | undefined,
+): readonly string[] {
+  const kept = ips.filter((ip) => {
+    const range = parseRange(ip);
+    if (range === null || !isInNetwork(network, range)) return false;
+    if (reservedRanges(network).some((reserved) => contains(reserved, range))) return false;
+    return scene.state
+      .find('instances', `address ${network.uuid} ${ip}`)
+      .every(({ uuid }) => uuid === scene.uuid);
+  });
+  const lost = ips.filter((ip) => !kept.includes(ip));
+  if (lost.length > 0) scene.warn(`it cannot keep the address ${lost.join(', ')} in network ${network.name}`);
+  if (kept.length > 0) return kept;
+  if (had?.network === network.uuid && had.ip !== null) return addressesOf(had);
+  return ips.length > 0 ? eachFamily(network) : [];
+}
+
+/** A host routes the addresses of a routed NIC to its guest, so the other site could take over any of them. */
+function addressesOnLink(
+  { state }: NicScene,
+  nicparams: Params,
+  nic: SentNic,
+  had: Nic | undefined,
+): readonly string[] {
+  if (fillNicParams(clusterOf(state), { nicparams }).mode !== 'routed') return nic.ips;
+  if (had?.ip) return addressesOf(had);
+  throw wrongInput(
+    `NIC ${nic.mac} would be routed, so its address must be in a network; map its link to one with skein site modify --network`,
+  );
+}
+
+/** Protections travel. Exemptions do not, and those that this site's administrator has granted stay. */
+function trafficOf(
+  scene: NicScene,
+  nic: SentNic,
+  network: Network | undefined,
+  had: Nic | undefined,
+): Params {
+  const missing = nic.groups.find((name) => scene.state.get('security_groups', name) === undefined);
+  if (missing !== undefined)
+    throw wrongInput(
+      `the standby's site has no security group ${shorten(missing)}; create it there with skein firewall add`,
+    );
+  const { firewall: _replaced, ...local } = onlyTraffic(had?.nicparams ?? {});
+  const filters = {
+    firewall: nic.groups.filter((name) => !network?.firewall?.includes(name)).join('+'),
+    max_connections: nic.nicparams['max_connections'],
+    ...((nic.source_check || scene.in_project) && { source_check: true }),
+  };
+  const nicparams = {
+    ...checkNicParams(onlyRates(nic.nicparams)),
+    ...asOpError(() => parseFilterParams(filters)),
+    ...local,
+  };
+  const is_exempt = nic.nicparams['source_check'] === false || nic.nicparams['extra_sources'];
+  if (is_exempt && nicFilter({ nicparams }, network).source_check && !local['extra_sources'])
+    scene.warn(`NIC ${nic.mac} lacks the original's exemption from source checks`);
+  return nicparams;
+}
+
+/** @param had the standby's NIC with this MAC address */
+export function mapNic(scene: NicScene, nic: SentNic, index: number, had: Nic | undefined): NicRequest {
+  const { name, mac } = readNic({ name: nic.name, mac: nic.mac }, index);
+  const { network, params } = connectionOf(scene, nic);
+  const mode = network === undefined && had?.nicparams['mode'];
+  const nicparams = { ...params, ...(mode && { mode }), ...trafficOf(scene, nic, network, had) };
+  return {
+    name,
+    mac,
+    network: network?.uuid ?? null,
+    ips: network ? addressesIn(scene, network, nic, had) : addressesOnLink(scene, nicparams, nic, had),
+    nicparams,
+    ...(nic.slot !== undefined && { slot: nic.slot }),
+  };
+}
+
+/** The original keeps its NIC on a failback. */
+export function keepNic({ state, warn }: NicScene, nic: SentNic, had: Nic): NicRequest {
+  const { name, mac, network, nicparams, slot } = had;
+  const { groups, source_check } = nicFilter(had, state.get('networks', network ?? ''));
+  if (nic.groups.some((group) => !groups.includes(group)) || (nic.source_check && !source_check))
+    warn(`NIC ${mac} lacks a security group or the source check that it has at the other site`);
+  return { name, mac, network, nicparams, ips: addressesOf(had), ...(slot !== undefined && { slot }) };
+}

@@ -1,0 +1,40 @@
+/** The commands that give an existing standby the settings of a point. */
+
+import type { Command } from '../../../../config/commands.ts';
+import type { Instance } from '../../../../config/model.ts';
+import { sameData } from '../../../../config/store/canonical.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import { checkDevices } from '../../common/device-check.ts';
+import { clusterOf, groupOfNode } from '../../common/lookup.ts';
+import { checkHvConflicts } from '../../common/param-check.ts';
+import { planNics } from '../../instance/instance-spec.ts';
+import type { StandbySettings } from './settings.ts';
+
+/** For use inside `learn`. The name is not among them, because the job's lock goes by it. */
+export function settingChanges(
+  ctx: RunContext,
+  instance: Instance,
+  wanted: StandbySettings,
+): readonly Command[] {
+  const { state } = ctx;
+  const { hvparams, beparams, osparams, description, project, tags } = wanted;
+  const changes = { hvparams, beparams, osparams, description };
+  const nics = planNics(state, wanted.nics, new Set(), ctx.draw).map((nic) => ({
+    ...nic,
+    uuid: instance.nics.find(({ mac }) => mac === nic.mac)?.uuid ?? nic.uuid,
+  }));
+  const after = { ...instance, ...changes };
+  checkHvConflicts(clusterOf(state), after);
+  checkDevices(clusterOf(state), groupOfNode(state, instance.owner.node), { ...after, nics }, []);
+  const on = { time: ctx.wall(), uuid: instance.uuid };
+  const commands: Command[] = [];
+  if (!sameData(after, { description: '', ...instance }))
+    commands.push({ type: 'instance-set', ...on, if_epoch: null, changes });
+  if (!sameData(nics, instance.nics)) commands.push({ type: 'instance-nics', ...on, nics });
+  if (project !== (instance.project ?? null)) commands.push({ type: 'instance-project', ...on, project });
+  if (!sameData(tags, instance.tags)) {
+    const remove = instance.tags.filter((tag) => !tags.includes(tag));
+    commands.push({ type: 'tags', ...on, kind: 'instance', add: tags, remove });
+  }
+  return commands;
+}

@@ -1,0 +1,153 @@
+/** The settings that a standby takes from a recovery point. The point is untrusted, so only what is listed here travels. Pure. */
+
+import type { StateView } from '../../../../config/api.ts';
+import { nicFilter } from '../../../../config/firewall/nic-filter.ts';
+import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
+import { cloud_init_params } from '../../../../config/instances/os-parameters.ts';
+import type { Instance, Params } from '../../../../config/model.ts';
+import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
+import type { GuestSettings } from '../../../../config/sites/guest-settings.ts';
+import type { SiteReplica } from '../../../../config/sites/replica.ts';
+import { isControlTag } from '../../../members/setting-rules.ts';
+import { shorten, wrongInput } from '../../../params.ts';
+import type { StoredBackup } from '../../../verbs/backup-verbs.ts';
+import { clusterOf } from '../../common/lookup.ts';
+import { checkBeParams, checkHvParams } from '../../common/param-check.ts';
+import { max_nics, type NicRequest } from '../../instance/instance-spec.ts';
+import { keepNic, mapNic, type NicScene } from './nics.ts';
+
+/** The virtual hardware. None of it names a file, device, port or user of the host. */
+const guest_hvparams: readonly string[] = [
+  ...['acpi', 'boot_order', 'machine_version', 'uefi', 'secure_boot', 'tpm', 'use_localtime', 'pvh_mode'],
+  ...['cpu_type', 'cpu_cores', 'cpu_sockets', 'cpu_threads', 'hyperv', 'viridian', 'pae'],
+  ...['max_vcpus', 'max_memory', 'q35_hotplug', 'kvm_pci_reservations'],
+  ...['disk_type', 'cdrom_disk_type', 'scsi_controller_type', 'disk_discard', 'blockdev_prefix'],
+  ...['nic_type', 'vif_type', 'virtio_net_queues', 'virtio_net_vlan_filter'],
+  ...['vga', 'keymap', 'usb_mouse', 'soundhw', 'serial_console', 'serial_speed', 'use_guest_agent'],
+  ...['kernel_args', 'root_path', 'reboot_behavior', 'user_shutdown'],
+];
+
+/** These do not travel, although a guest may need them. */
+const missed_hvparams = [
+  'kernel_path',
+  'initrd_path',
+  'use_bootloader',
+  'kvm_extra',
+  'usb_devices',
+  'pci_pass',
+  'cpuid',
+];
+const guest_beparams = ['maxmem', 'minmem', 'vcpus', 'always_failover'];
+const order_tag = /^skein:(priority|start-wait):/;
+
+export interface StandbySettings
+  extends Pick<Instance, 'name' | 'hypervisor' | 'hvparams' | 'beparams' | 'osparams' | 'tags'> {
+  readonly description: string;
+  readonly project: string | null;
+  readonly nics: readonly NicRequest[];
+  readonly warnings: readonly string[];
+}
+
+export type Point = Pick<StoredBackup, 'id' | 'settings' | 'guest'>;
+
+function guestOf({ guest, settings }: Point): GuestSettings {
+  if (guest?.nics.length === settings.nics.length) return guest;
+  const nics = settings.nics.map((nic) => ({
+    ...nicFilter(nic, undefined),
+    link: String(nic.nicparams['link'] ?? ''),
+  }));
+  return { hvparams: settings.hvparams, beparams: settings.beparams, project: null, nics };
+}
+
+const only = (names: readonly string[], params: Params): Params =>
+  Object.fromEntries(
+    Object.entries(params).filter(([name, value]) => names.includes(name) && value !== null),
+  );
+
+/** A value that the instance already has or inherits is left alone, so that an original keeps following its cluster. */
+function merged(names: readonly string[], sent: Params, own: Params, filled: Params): Params {
+  return Object.fromEntries([
+    ...Object.entries(own).filter(([name]) => !names.includes(name) || name in sent),
+    ...Object.entries(sent).filter(([name, value]) => filled[name] !== value),
+  ]);
+}
+
+function paramsOf(
+  scene: NicScene,
+  point: Point,
+  had: Instance | undefined,
+): Pick<Instance, 'hvparams' | 'beparams' | 'osparams'> {
+  const cluster = clusterOf(scene.state);
+  const guest = guestOf(point);
+  const { hypervisor, osparams, osparams_private = {} } = point.settings;
+  if (!(had ? [had.hypervisor] : cluster.enabled_hypervisors).includes(hypervisor))
+    throw wrongInput(`the standby cannot use the hypervisor ${shorten(hypervisor)}`);
+  const own = had ?? { hypervisor, os: '', hvparams: {}, beparams: {}, osparams: {} };
+  const filled = fillHvParams(cluster, own);
+  for (const name of missed_hvparams)
+    if (guest.hvparams[name] && !filled[name])
+      scene.warn(
+        `${name} concerns the host and is not replicated; if the guest needs it, set it with skein instance modify -H`,
+      );
+  if (Object.keys(osparams_private).length > 0 && !had?.osparams_private)
+    scene.warn('private OS parameters, such as private user data, are not replicated');
+  const hv_names = guest_hvparams.filter((name) => hypervisorTraits(hypervisor)?.params[name]);
+  const os_names = Object.values(cloud_init_params);
+  const sent_hv = checkHvParams(hypervisor, only(hv_names, guest.hvparams));
+  const sent_be = checkBeParams(only(guest_beparams, guest.beparams));
+  return {
+    hvparams: merged(hv_names, sent_hv, own.hvparams, filled),
+    beparams: merged(guest_beparams, sent_be, own.beparams, { ...fillBeParams(cluster, own) }),
+    osparams: merged(os_names, only(os_names, osparams), own.osparams, own.osparams),
+  };
+}
+
+/** Each site decides on the tags that placement, repair and backup schedules act on. */
+function tagsOf(state: StateView, sent: readonly string[], own: readonly string[]): readonly string[] {
+  const travels = (tag: string): boolean => order_tag.test(tag) || !isControlTag(state, tag);
+  return [...new Set([...sent.filter(travels), ...own.filter((tag) => !travels(tag))])].sort();
+}
+
+function nameOf({ state, uuid, warn }: NicScene, sent: string, present: string): string {
+  if (state.find('instances', `name ${sent}`).every((other) => other.uuid === uuid)) return sent;
+  warn(`it cannot be renamed to ${sent}, because another instance has that name`);
+  return present;
+}
+
+/** @throws OpError if this site lacks a network, a security group or the project */
+export function standbySettings(state: StateView, replica: SiteReplica, point: Point): StandbySettings {
+  const { settings } = point;
+  const guest = guestOf(point);
+  const had = state.get('instances', replica.instance);
+  const original = replica.created ? undefined : had;
+  const project = original ? (original.project ?? null) : (guest.project ?? had?.project ?? null);
+  if (project !== null && state.get('projects', project) === undefined)
+    throw wrongInput(
+      `the standby's site has no project ${shorten(project)}; create it there with skein project add`,
+    );
+  if (settings.nics.length > max_nics) throw wrongInput(`an instance can have at most ${max_nics} NICs`);
+  const is_local = replica.points.some(({ id, local }) => id === point.id && local);
+  const warnings: string[] = [];
+  const scene: NicScene = {
+    state,
+    site: { name: replica.site, networks: state.get('sites', replica.site)?.networks ?? {} },
+    uuid: replica.instance,
+    in_project: project !== null,
+    warn: (text) => void warnings.push(text),
+  };
+  const nics = settings.nics.map((saved, at) => {
+    const nic = { ...saved, ...guest.nics[at]! };
+    const present = had?.nics.find(({ mac }) => mac === nic.mac);
+    return present && (original || is_local) ? keepNic(scene, nic, present) : mapNic(scene, nic, at, present);
+  });
+  return {
+    ...paramsOf(scene, point, had),
+    name: original?.name ?? nameOf(scene, settings.name, had?.name ?? replica.folder),
+    hypervisor: settings.hypervisor,
+    description: settings.description ?? '',
+    tags: original?.tags ?? tagsOf(state, settings.tags, had?.tags ?? []),
+    project,
+    nics,
+    warnings,
+  };
+}
