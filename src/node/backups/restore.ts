@@ -3,6 +3,7 @@
 import { ownerOf } from '../../config/backups/backup-owner.ts';
 import { isLocal } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
+import type { Instance } from '../../config/model.ts';
 import type { DiskDestination, Layer, Verification } from '../../drivers/backup-store/types.ts';
 import { matchDisks } from '../../ops/opcodes/backup/restore-checks.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';

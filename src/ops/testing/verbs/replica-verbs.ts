@@ -1,4 +1,4 @@
-/** What a fake node answers to the verbs on replicated instances, unless its `backup_answers` say otherwise. */
+/** What a fake node answers to the verbs on replicated instances, unless the world's `backup_answers` say otherwise. */
 
 import type { StoredBackup } from '../../verbs/backup-verbs.ts';
 import type { VerbName } from '../../verbs/node-verbs.ts';
@@ -9,8 +9,8 @@ const point = { id: fake_backup_id, time: 1, size_bytes: 1 << 20 };
 
 const answers =
   (usual: unknown) =>
-  ({ node, verb }: Pick<FakeCall<VerbName>, 'node' | 'verb'>): unknown =>
-    node.backup_answers?.[verb] ?? usual;
+  ({ backup_answers, verb }: Pick<FakeCall<VerbName>, 'backup_answers' | 'verb'>): unknown =>
+    backup_answers?.[verb] ?? usual;
 
 export const replica_verbs = {
   'replica.send': answers({ ...point, method: 'it is a full copy' }),
