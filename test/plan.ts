@@ -97,6 +97,7 @@ export const subjects = {
   rbd: ['src/drivers/storage/rbd'],
   remote: ['cli/remote', 'docs/guide/ansible.md'],
   simulator: ['sim'],
+  sites: ['{src,cli,ui}/**/{site,sites,site-link}'],
   snapshots: ['{cli,src/node,src/ops,src/drivers}/**/*snapshot*'],
   /** Mutants quote lines from all over the source. */
   source: ['src', 'sim/mutants'],
@@ -275,6 +276,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/backup-ownership.test.ts': { seconds: 90, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/backup-schedules.test.ts': { seconds: 150, covers: ['backups'] },
   'test/hosts/backup-upload-api.test.ts': { seconds: 30, covers: ['backups', 'images', 'api'], needs: ['curl'] },
+  'test/hosts/sites/pairing.test.ts': { seconds: 30, covers: ['sites'] },
   'test/hosts/backups/stay-incremental.test.ts': { seconds: 70, covers: ['backups', 'capture'] },
   'test/hosts/backups.test.ts': { seconds: 130, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/ballooning.test.ts': { seconds: 110, covers: ['memory'], needs: ['uml'], alone: true },

@@ -34,6 +34,8 @@ import { type NodeServices, startNodeServices } from './node-services.ts';
 import { meshCluster } from './recovery/mesh-cluster.ts';
 import { serveSurvey } from './recovery/recover-survey.ts';
 import { watchLog } from './recovery/recover-watch.ts';
+import { site_handlers } from './sites/handlers.ts';
+import { startSiteServer } from './sites/link/server.ts';
 import { openJournal } from './steps/journal.ts';
 import { serveNodeMethods } from './steps/peer-methods.ts';
 import type { ActionWorld } from './steps/types.ts';
@@ -213,6 +215,11 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     journal,
     isCurrent: () => node.lease.mayStart() === null,
   });
+  const site_server = startSiteServer(
+    { ...node.world, ...reads, leader, placement, seal: node.secrets.seal },
+    site_handlers,
+  );
+  onApplied(site_server.wake);
   const hook_deps = hookDeps(parts, onApplied);
   const event_hooks = createEventHooks(hook_deps);
   const leadership: Leadership = startLeadership({ ...parts, event_hooks, placement, mesh_since_ms });
@@ -310,6 +317,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       directory.stop();
       const written = own_number.stop();
       leftovers.stop();
+      site_server.stop();
       node.stopProposing();
       leadership.reconcile();
       await master.close();

@@ -25,6 +25,7 @@ import { createMirrorLoop, type MirrorLoop } from './mirror/loop.ts';
 import { createStoppedLoop } from './mirror/stopped-loop.ts';
 import { type NetworkLoop, startNetworkLoop } from './networks/network-loop.ts';
 import { type ClusterKey, createClusterKey } from './secrets/cluster-key.ts';
+import { createSiteClient } from './sites/link/client.ts';
 import { createStaleCopyRemover } from './snapshots/stale-copies.ts';
 import type { Journal } from './steps/journal.ts';
 import { createStepServer, type StepServer } from './steps/step-server.ts';
@@ -131,6 +132,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     drivers.guest_networks && startNetworkLoop({ ...deps, node_uuid, isCurrent }, drivers.guest_networks);
   const runWatcherHooks = createWatcherHooks(env, state, drivers.hooks);
   const secrets = createClusterKey({ ...node, sealer: host.sealer, propose });
+  const sites = createSiteClient({ ...node, unseal: secrets.unseal });
 
   const world: ActionWorld = {
     ...node,
@@ -148,7 +150,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     measures: host.measures,
     memory,
     ask,
-    sites: { ask: () => Promise.reject(new Error('this node cannot reach other sites')) },
+    sites,
     propose,
     masterIpProblem: deps.masterIpProblem,
     flush: deps.flush,
@@ -205,6 +207,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     wake() {
       for (const part of [lease, guard, watchdog, releases, disarm, ...mirrors, drbd, steps, stale_snapshots])
         part.wake();
+      sites.wake();
     },
     enforcedNics: async () => networks?.enforced() ?? [],
     retire(reason) {
@@ -217,7 +220,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
         part.stop();
     },
     stop() {
-      for (const part of [lease, report, guard, networks]) part?.stop();
+      for (const part of [lease, report, guard, networks, sites]) part?.stop();
     },
   };
 }

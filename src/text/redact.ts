@@ -10,7 +10,7 @@ const secret_name = new RegExp(`^cloud-init-user-data|(?:${secret_words})(?:[_-]
 const secret_assignment = new RegExp(`((?:${secret_words})=)[^\\s,]+`, 'gi');
 /** User data has spaces and line breaks, so nothing tells where it ends. */
 const quoted_user_data = /(cloud[_-]init[_-]user[_-]data[\w-]{0,32}(?:=|\\?":)).+/is;
-const encrypted = /sealed1:[\w-]+/g;
+const encrypted = /(?:sealed1|skein-site-1):[\w-]+/g;
 
 /** Whether a parameter of this name holds user data, a password or the like. */
 export const isSecretName = (name: string): boolean => secret_name.test(name);

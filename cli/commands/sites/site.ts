@@ -2,8 +2,10 @@
 
 import type { Command } from 'commander';
 import type { Register, Wrap } from '../../runtime/register.ts';
+import { addEditCommands } from './site-edit.ts';
+import { addPairCommands } from './site-pair.ts';
 
-const parts: readonly ((site: Command, wrap: Wrap) => void)[] = [];
+const parts: readonly ((site: Command, wrap: Wrap) => void)[] = [addPairCommands, addEditCommands];
 
 export const register: Register = (program, wrap) => {
   const site = program

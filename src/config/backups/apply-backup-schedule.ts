@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { applyJobSubmit } from '../jobs/apply-job.ts';
+import { refuseReserved } from '../sites/site-target.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
@@ -22,6 +23,7 @@ export const backup_schedule_commands = {
     apply(draft, { schedule, time }): void {
       const earlier = draft.get('backup_schedules', schedule.name);
       if (earlier === undefined) draft.checkLimit('backup_schedules');
+      refuseReserved(draft, schedule.target);
       if (draft.get('backup_targets', schedule.target) === undefined)
         refuse('not-found', `there is no backup target ${shown(schedule.target)}`);
       const last_run = earlier?.last_run ?? null;

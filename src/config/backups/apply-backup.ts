@@ -2,6 +2,7 @@
 
 import * as is from '../field-schemas.ts';
 import { requireLevel } from '../levels.ts';
+import { refuseReserved } from '../sites/site-target.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
@@ -43,6 +44,7 @@ export const backup_commands = {
     apply(draft, { name, changes }): void {
       const target = draft.get('backup_targets', name);
       if (target === undefined) refuse('not-found', `there is no backup target ${shown(name)}`);
+      if (usesEncoding(changes)) refuseReserved(draft, name);
       if (changes.s3 !== undefined && target.kind !== 's3')
         refuse('invalid', 'only an S3 target has credentials');
       if (changes.encryption_key !== undefined && target.encryption_key !== undefined)
@@ -56,6 +58,7 @@ export const backup_commands = {
     apply(draft, { name }): void {
       if (draft.get('backup_targets', name) === undefined)
         refuse('not-found', `there is no backup target ${shown(name)}`);
+      refuseReserved(draft, name);
       for (const schedule of draft.values('backup_schedules'))
         if (schedule.target === name)
           refuse('in-use', `backup target ${name} is used by schedule ${schedule.name}`);

@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
+import { refuseReserved } from '../sites/site-target.ts';
 import { command } from '../store/declare-command.ts';
 import { refuse, shown } from '../store/refused.ts';
 
@@ -15,6 +16,7 @@ export const config_backup_commands = {
     apply(draft, { name, enabled, time }): void {
       const { config_backup = { since: time, failure: null }, ...target } =
         draft.get('backup_targets', name) ?? refuse('not-found', `there is no backup target ${shown(name)}`);
+      if (enabled) refuseReserved(draft, name);
       if (enabled && target.encryption_key === undefined) refuse('invalid', notEncrypted(name));
       draft.put('backup_targets', name, enabled ? { ...target, config_backup } : target);
     },

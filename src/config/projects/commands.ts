@@ -4,6 +4,7 @@ import * as z from 'zod';
 import { enforceRoles } from '../access/ownership.ts';
 import * as is from '../field-schemas.ts';
 import { opAt } from '../jobs/job-schemas.ts';
+import { refuseReserved } from '../sites/site-target.ts';
 import { command } from '../store/declare-command.ts';
 import { born, type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
@@ -97,6 +98,7 @@ function put(draft: Draft, project: Project): void {
   for (const name of project.backup_targets)
     if (draft.get('backup_targets', name) === undefined)
       refuse('not-found', `there is no backup target ${shown(name)}`);
+  for (const name of project.backup_targets) refuseReserved(draft, name);
   draft.put('projects', project.name, project);
 }
 

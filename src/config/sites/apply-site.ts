@@ -1,3 +1,129 @@
 /** Adding, pairing, changing and removing sites. */
 
-export const site_commands = {};
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import { limits } from '../limits.ts';
+import { command } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
+import { refuse, shown } from '../store/refused.ts';
+import type { SiteReplica } from './replica.ts';
+import { type Site, siteName, siteSettings } from './site.ts';
+import { whyUnfitTarget } from './site-target.ts';
+
+export const default_site_settings: Omit<z.infer<typeof siteSettings>, 'target'> = {
+  addresses: [],
+  disk_template: null,
+  networks: {},
+  bandwidth_mbit: 0,
+  start_wait_s: 60,
+  min_keep_s: 0,
+  paused: false,
+};
+
+const sealedKey = z.string().max(limits.sealed_chars);
+
+const needSite = (draft: Draft, name: string): Site =>
+  draft.get('sites', name) ?? refuse('not-found', `there is no site ${shown(name)}`);
+
+const replicasOf = (draft: Draft, name: string): readonly SiteReplica[] =>
+  [...draft.values('site_replicas')].filter(({ site }) => site === name);
+
+function checkTarget(draft: Draft, site: string, target: string): void {
+  const why = whyUnfitTarget({ list: (table) => [...draft.values(table)] }, site, target);
+  if (why !== null) refuse('invalid', why);
+}
+
+/** The points stay in the old target, where they are ordinary backups. */
+function leaveTarget(draft: Draft, site: string): void {
+  for (const replica of replicasOf(draft, site)) {
+    if (replica.incoming?.complete)
+      refuse(
+        'in-use',
+        `a recovery point of ${replica.folder} is being applied; try again when its job has ended`,
+      );
+    const has_instance = draft.get('instances', replica.instance) !== undefined;
+    if (replica.role === 'standby' && has_instance && replica.applied === null && replica.points.length > 0)
+      refuse(
+        'in-use',
+        `the disks of standby instance ${replica.folder} are incomplete without the present target; wait for its job, or remove the instance`,
+      );
+    draft.put('site_replicas', replica.instance, { ...replica, points: [], incoming: null });
+  }
+}
+
+export const site_commands = {
+  /** It replaces a site that has not been paired, which revokes that site's token. */
+  'site-add': command({
+    level: 4,
+    fields: { name: siteName, key: sealedKey, settings: siteSettings, token_expires: z.nullable(is.time) },
+    apply(draft, { name, key, settings, token_expires, time }): void {
+      const old = draft.get('sites', name);
+      if (old?.cluster_uuid) refuse('exists', `site ${name} already exists`);
+      if (old === undefined) draft.checkLimit('sites');
+      checkTarget(draft, name, settings.target);
+      const token = token_expires !== null && { token_expires };
+      draft.put('sites', name, { ...settings, ...token, name, key, cluster_uuid: null, ctime: time });
+    },
+  }),
+  /** Replaces the token's key. The addresses count only if the administrator has given none. */
+  'site-pair': command({
+    level: 4,
+    fields: {
+      name: siteName,
+      old_key: sealedKey,
+      key: sealedKey,
+      cluster_uuid: is.id,
+      addresses: siteSettings.shape.addresses,
+    },
+    apply(draft, { name, old_key, key, cluster_uuid, addresses, time }): void {
+      const { token_expires = time, ...site } = needSite(draft, name);
+      if (site.cluster_uuid !== null || site.key !== old_key)
+        refuse('stale', 'the token has been used or replaced');
+      if (time > token_expires) refuse('denied', 'the token has expired');
+      if (cluster_uuid === draft.cluster().uuid) refuse('invalid', 'a cluster cannot be paired with itself');
+      for (const other of draft.values('sites'))
+        if (other.cluster_uuid === cluster_uuid)
+          refuse('exists', `these clusters are already paired, as site ${other.name}`);
+      draft.put('sites', name, {
+        ...site,
+        key,
+        cluster_uuid,
+        ...(site.addresses.length === 0 && { addresses }),
+      });
+    },
+  }),
+  'site-set': command({
+    level: 4,
+    fields: { name: is.name, changes: siteSettings.partial() },
+    apply(draft, { name, changes }): void {
+      const old = needSite(draft, name);
+      const given = Object.entries(changes).filter(([, value]) => value !== undefined);
+      const site: Site = { ...old, ...Object.fromEntries(given) };
+      if (site.target !== old.target) {
+        checkTarget(draft, name, site.target);
+        leaveTarget(draft, name);
+      }
+      draft.put('sites', name, site);
+    },
+  }),
+  /** Its rules go with it. Its target stays, with the recovery points as ordinary backups. */
+  'site-remove': command({
+    level: 4,
+    fields: { name: is.name },
+    apply(draft, { name }): void {
+      needSite(draft, name);
+      for (const { instance, role, incoming, folder } of replicasOf(draft, name)) {
+        const found = draft.get('instances', instance);
+        if (role !== 'primary' && (found || incoming?.complete))
+          refuse(
+            'in-use',
+            `site ${name} still has the ${role} instance ${found?.name ?? folder} here; promote or remove it first`,
+          );
+        draft.delete('site_replicas', instance);
+      }
+      for (const rule of [...draft.values('replication_rules')])
+        if (rule.site === name) draft.delete('replication_rules', rule.name);
+      draft.delete('sites', name);
+    },
+  }),
+};

@@ -33,6 +33,8 @@ export interface Site extends Immutable<z.infer<typeof siteSettings>> {
   readonly cluster_uuid: string | null;
   /** The sealed key of the link. */
   readonly key: string;
+  /** Present while `key` is that of the token, which allows only pairing. */
+  readonly token_expires?: number;
   readonly ctime: number;
 }
 

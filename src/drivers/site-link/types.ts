@@ -34,3 +34,6 @@ export interface SiteLinkDriver {
   /** Ends in bounded time. @param address `HOST:PORT` */
   connect(address: string, key: LinkKey): Promise<LinkConnection>;
 }
+
+/** The message with which `connect` fails if the other side does not have the key. */
+export const key_refused = 'the key was not accepted';

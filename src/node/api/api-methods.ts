@@ -18,6 +18,7 @@ import { usage_methods } from '../monitor/usage-methods.ts';
 import { query_methods } from '../query/methods.ts';
 import { recover_methods, superseded_next, supersededText } from '../recovery/recover-api.ts';
 import { realm_methods } from '../sign-on/realm-methods.ts';
+import { site_methods } from '../sites/site-methods.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import { bindMethods } from './method.ts';
 import { api_token_methods } from './methods/api-token-methods.ts';
@@ -48,6 +49,7 @@ const member_methods = {
   ...backup_methods,
   ...backup_target_methods,
   ...config_backup_methods,
+  ...site_methods,
   ...upload_methods,
   ...report_methods,
   ...queue_methods,

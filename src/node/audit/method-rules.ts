@@ -57,6 +57,10 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'realm.revoke': { objects: ['name', 'group'], details: ['rights'] },
   'realm.set': { objects: ['name'], details: ['valid_s'] },
   'recover.word': { objects: ['node'] },
+  'site.add': { objects: ['name'], details: ['expires_s'] },
+  'site.join': { objects: ['name'] },
+  'site.remove': { objects: ['name'] },
+  'site.set': { objects: ['name', 'target'], details: ['paused', 'addresses', 'min_keep_s'] },
   'test.crash': {},
   'test.propose': {},
   'token.create': { objects: ['group'], details: ['expires_s'] },
@@ -76,7 +80,7 @@ export const unrecorded_methods: ReadonlySet<string> = new Set(
   instance.dry-start instance.why job.watch job.why maintenance.plan metrics.node node.log node.report
   node.vouch-look placement.cluster query query.fields query2 queue.info raft.status recover.look status
   storage.pools test.flush token.list upload.append upload.get upload.list usage usage.history user.list
-  user.totp-offer realm.list config-backup.list`.split(/\s+/),
+  user.totp-offer realm.list config-backup.list site.list`.split(/\s+/),
 );
 
 /** The rule for the parameters of all opcodes. */

@@ -24,6 +24,7 @@ import { createUserNetworkDriver } from '../../drivers/network/user.ts';
 import { default_os_paths } from '../../drivers/os/os-definition.ts';
 import { createOsDriver } from '../../drivers/os/os-driver.ts';
 import { createPowerDriver } from '../../drivers/power/power-driver.ts';
+import { createSiteLinkDriver } from '../../drivers/site-link/link-driver.ts';
 import { createStorageDrivers } from '../../drivers/storage/registry.ts';
 import { createTakeover } from '../../drivers/storage/takeover/takeover.ts';
 import { createTransferDriver } from '../../drivers/transfer/transfer-driver.ts';
@@ -111,6 +112,7 @@ export function createDrivers(
       onError: ({ message }) => env.log('warn', 'cannot remove the copy of a backup', { error: message }),
     }),
     images: createImageDriver(join(options.data_dir, 'images'), join(options.run_dir, 'cloud-init')),
+    site_link: createSiteLinkDriver({ ...options.gate_listen, port: options.gate_listen.port + 1 }),
     transfer: createTransferDriver(join(options.data_dir, 'transfer')),
     mirror: createMirrorDriver({
       data_dir: join(options.data_dir, 'mirror'),

@@ -9,7 +9,14 @@ import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import type { CreatedBackup } from '../../verbs/backup-verbs.ts';
 import { instanceFacts, instanceLocks, needInstance } from '../common/lookup.ts';
-import { duplicateTargets, mebibytes, needSeriesLock, needTarget, seriesLocks } from './target-lookup.ts';
+import {
+  duplicateTargets,
+  mebibytes,
+  needSeriesLock,
+  needTarget,
+  needUnreserved,
+  seriesLocks,
+} from './target-lookup.ts';
 
 const parse = parser({ instance_name: name, target: name, full: optional(flag, false) });
 
@@ -20,6 +27,7 @@ const error_chars = 1_000;
 /** Why the backup cannot begin. It is returned and not thrown, so that it is recorded before the job fails. */
 function obstacle({ state }: RunContext, { instance_name, target }: CreateParams): string | null {
   const { uuid, node_name, node_offline } = instanceFacts(state, instance_name);
+  needUnreserved(state, target);
   try {
     needTarget(state, target);
   } catch (error) {

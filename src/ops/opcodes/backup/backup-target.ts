@@ -15,7 +15,7 @@ import { flag, integer, name, nullable, oneOf, optional, parser, text, wrongInpu
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, clusterOf, needNode, unavailableText } from '../common/lookup.ts';
-import { isUsable, needTarget, nodeForTarget, targetLock } from './target-lookup.ts';
+import { isUsable, needTarget, needUnreserved, nodeForTarget, targetLock } from './target-lookup.ts';
 
 const encoding_params = {
   /** An age identity. */
@@ -178,6 +178,7 @@ function planModify(
   given: ModifyParams,
 ): { target: Omit<BackupTarget, 'ctime'>; node: string | null } {
   needLevel(ctx, 'modifying a backup target');
+  if (given.encryption_key_secret !== null || given.compress) needUnreserved(ctx.state, given.target);
   // The node of a directory may be down, because only the configuration changes.
   const { ctime: _ctime, ...old } =
     ctx.state.get('backup_targets', given.target) ?? needTarget(ctx.state, given.target);

@@ -5,6 +5,7 @@ import { identityOf } from '../../../config/backups/backup-owner.ts';
 import { type BackupTarget, duplicatesOf } from '../../../config/backups/backups.ts';
 import { jobKey } from '../../../config/keys.ts';
 import type { LockRequest, Node } from '../../../config/model.ts';
+import { whyReserved } from '../../../config/sites/site-target.ts';
 import { checkInstanceName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { projectOfJob } from '../../members/scope.ts';
@@ -88,6 +89,12 @@ export function needTarget(state: StateView, name: string): BackupTarget {
   throw new OpError('OpPrereqError', `backup target ${name} is on ${why}`, 'wrong_state');
 }
 
+/** @throws OpError if the target belongs to a site */
+export function needUnreserved(state: StateView, target: string): void {
+  const why = whyReserved(state.list('sites'), target);
+  if (why !== null) throw wrongInput(why);
+}
+
 export interface PlacedSeries {
   readonly series: SeriesRef;
   /** The node that reads and changes it. */
@@ -123,6 +130,7 @@ export interface SeriesRequest extends Pick<SeriesRef, 'pruning'> {
 export function placeSeries(ctx: RunContext, step: string, request: SeriesRequest): Promise<PlacedSeries> {
   const { instance_name, target, pruning, former_name = null } = request;
   return ctx.learn(step, () => {
+    if (pruning) needUnreserved(ctx.state, target);
     const project = projectOfJob(ctx);
     const named = findInstance(ctx.state, instance_name);
     // For a member, an instance of somebody else is like one that was removed.

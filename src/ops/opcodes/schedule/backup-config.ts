@@ -8,7 +8,7 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { name, nullable, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
-import { needTarget, nodeForTarget, seriesLocks } from '../backup/target-lookup.ts';
+import { needTarget, needUnreserved, nodeForTarget, seriesLocks } from '../backup/target-lookup.ts';
 
 /** Only the run of a schedule applies the retention. */
 const parse = parser({ target: name, schedule_name: nullable(name) });
@@ -18,6 +18,7 @@ type Given = ReturnType<typeof parse>;
 /** An unavailable node is returned and not thrown, so that it is recorded before the job fails. */
 function plan(ctx: RunContext, { target, schedule_name }: Given) {
   const { state } = ctx;
+  needUnreserved(state, target);
   const { encryption_key } = state.get('backup_targets', target) ?? needTarget(state, target);
   if (encryption_key === undefined) throw wrongInput(notEncrypted(target));
   const schedule = state.get('backup_schedules', schedule_name ?? '');

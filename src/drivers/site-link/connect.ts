@@ -1,0 +1,88 @@
+/** The calling side of a connection between sites. */
+
+import { once } from 'node:events';
+import { connect, type TLSSocket } from 'node:tls';
+import { parseHostPort } from '../../text/host-port.ts';
+import { encode, max_open_calls, runChannel } from './channel.ts';
+import { credentialsOf, handshake_timeout_ms, tls_settings } from './shared-key.ts';
+import { CallRefused, key_refused, type LinkConnection, type LinkKey } from './types.ts';
+
+const max_waiting_calls = 256;
+const max_idle_ticks = 60;
+
+function handshakeProblem({ code = '', message }: NodeJS.ErrnoException): string {
+  if (code === 'ABORT_ERR') return `no answer within ${handshake_timeout_ms / 1000} s`;
+  if (code === 'ECONNREFUSED') return 'the connection was refused';
+  if (code === 'ECONNRESET') return 'the connection was closed';
+  if (code.startsWith('ERR_SSL_'))
+    return code.includes('ALERT') ? key_refused : 'another service uses this port';
+  return message;
+}
+
+export async function openSocket(address: string, key: LinkKey): Promise<TLSSocket> {
+  const place = parseHostPort(address);
+  if (place === null) throw new Error('expected HOST:PORT');
+  const socket = connect({ ...tls_settings, ...place, pskCallback: () => credentialsOf(key) });
+  socket.setNoDelay().on('error', () => undefined);
+  try {
+    await once(socket, 'secureConnect', { signal: AbortSignal.timeout(handshake_timeout_ms) });
+    // A server may ignore the key and present a certificate. Only the use of the key counts as a reused session.
+    if (!socket.isSessionReused()) throw new Error(key_refused);
+    return socket;
+  } catch (error) {
+    socket.destroy();
+    throw new Error(handshakeProblem(error as Error));
+  }
+}
+
+interface Call {
+  readonly id: number;
+  readonly frame: Buffer;
+  resolve(value: unknown): void;
+  reject(error: Error): void;
+}
+
+export function callOver(socket: TLSSocket, tick_ms: number): LinkConnection {
+  const open = new Map<number, Call>();
+  const waiting: Call[] = [];
+  let last_id = 0;
+  let idle_ticks = 0;
+
+  function sendNext(): void {
+    const call = open.size < max_open_calls && waiting.shift();
+    if (!call) return;
+    idle_ticks = 0;
+    open.set(call.id, call);
+    socket.write(call.frame);
+  }
+
+  runChannel(socket, tick_ms, {
+    message({ id, error, value }) {
+      const call = open.get(id);
+      if (call === undefined) throw new Error('received an answer without a call');
+      open.delete(id);
+      if (error === undefined) call.resolve(value);
+      else call.reject(new CallRefused(error));
+      sendNext();
+    },
+    tick() {
+      if (open.size === 0 && ++idle_ticks > max_idle_ticks) socket.destroy();
+    },
+    closed(reason) {
+      for (const call of [...open.values(), ...waiting.splice(0)]) call.reject(reason);
+      open.clear();
+    },
+  });
+  return {
+    call: (call, value) =>
+      new Promise((resolve, reject) => {
+        if (socket.destroyed) throw new Error('the connection was closed');
+        if (waiting.length >= max_waiting_calls) throw new Error('too many calls are waiting for the link');
+        const id = ++last_id;
+        waiting.push({ id, frame: encode({ id, call, value }), resolve, reject });
+        sendNext();
+      }),
+    isOpen: () => !socket.destroyed,
+    close: () => void socket.destroy(),
+  };
+}
