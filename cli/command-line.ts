@@ -117,6 +117,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/backup.ts')).register,
   },
   {
+    name: 'replication',
+    summary: 'choose the instances that are copied to a second site',
+    load: async () => (await import('./commands/sites/replication.ts')).register,
+  },
+  {
     name: 'site',
     summary: 'pair with a second site, rehearse its use and switch to it',
     load: async () => (await import('./commands/sites/site.ts')).register,

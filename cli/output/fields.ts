@@ -29,6 +29,7 @@ const default_fields = {
   export: ['node', 'export'],
   os: ['name'],
   snapshot: ['instance', 'name', 'ctime', 'status', 'size', 'consistency', 'nodes'],
+  replication: ['name', 'site', 'selection', 'every', 'keep', 'paused', 'instances'],
   schedule: ['name', 'target', 'at', 'selection', 'keep', 'next_run', 'last_status', 'when'],
   image: ['name', 'format', 'size', 'disk_size', 'nodes'],
   extstorage: ['name', 'valid', 'dtotal', 'dfree'],

@@ -222,7 +222,13 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
   onApplied(site_server.wake);
   const hook_deps = hookDeps(parts, onApplied);
   const event_hooks = createEventHooks(hook_deps);
-  const leadership: Leadership = startLeadership({ ...parts, event_hooks, placement, mesh_since_ms });
+  const leadership: Leadership = startLeadership({
+    ...parts,
+    askSite: node.world.sites.ask,
+    event_hooks,
+    placement,
+    mesh_since_ms,
+  });
   const { master, duties, takingOver } = leadership;
 
   let closing = false;

@@ -38,6 +38,17 @@ export type Question =
       readonly filter: readonly unknown[] | null;
     };
 
+/** What jobs ask of another site. */
+export interface SitePorts {
+  /** Exchanges the roles now. It resolves with null once the answer is applied, or with the problem. */
+  contact(site: string): Promise<string | null>;
+  /** For each instance, why that site could not take it over. */
+  obstacles(
+    site: string,
+    instances: { instance: string; start: boolean }[],
+  ): Promise<readonly (string | null)[]>;
+}
+
 /** What the engine needs. `propose` rejects with ConsensusError-like errors (`code`, `outcome`). */
 export interface OpsPorts {
   /** Whether many agents get too little CPU time. If it is absent, they never do. */
@@ -61,6 +72,8 @@ export interface OpsPorts {
   ping(node_uuid: string, signal: AbortSignal): Promise<void>;
   /** Waits a few seconds for a node to apply the present filters, and says why it has not. It never rejects. */
   filterProblems(node_uuid: string): Promise<readonly string[]>;
+  /** Absent in tests without a second site. */
+  readonly sites?: SitePorts | undefined;
   /** Where instances go. */
   readonly placement: PlacementQueue;
   /** The number of CPUs that each instance keeps busy, by UUID. Absent in tests. @throws OpError */
@@ -281,6 +294,7 @@ export interface OpContext {
     | 'voters'
     | 'leader'
     | 'measuredLoad'
+    | 'sites'
   >;
 }
 

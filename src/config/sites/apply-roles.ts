@@ -1,3 +1,156 @@
 /** Which instances are replicated, and which site is their primary. */
 
-export const role_commands = {};
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import { checkEpoch } from '../instances/epoch.ts';
+import { command } from '../store/declare-command.ts';
+import { type Draft, touched } from '../store/draft.ts';
+import { refuse, shown } from '../store/refused.ts';
+import { enrolled } from './coverage.ts';
+import { handover, pointId, replicaReport, type SiteReplica } from './replica.ts';
+import { handedOver, hasOwnDisks, observed, promoted, released } from './roles.ts';
+import { replicationRule } from './site.ts';
+
+const instances = z.array(is.id).max(2_000);
+
+function replicaOf(draft: Draft, uuid: string): SiteReplica {
+  return draft.get('site_replicas', uuid) ?? refuse('not-found', `instance ${uuid} is not replicated`);
+}
+
+function put(draft: Draft, replica: SiteReplica): void {
+  draft.put('site_replicas', replica.instance, replica);
+}
+
+/** The instance is written even if it is down already, because that makes its node look for a guest to end. */
+function markStopped(draft: Draft, instance_uuid: string, time: number): void {
+  const instance = draft.get('instances', instance_uuid);
+  if (instance === undefined) return;
+  const admin_state = instance.admin_state === 'offline' ? 'offline' : 'down';
+  draft.put(
+    'instances',
+    instance_uuid,
+    touched({ ...instance, admin_state, admin_state_source: 'admin' }, time),
+  );
+}
+
+function diverge(draft: Draft, before: SiteReplica, after: SiteReplica, time: number): void {
+  const was_running = before.starting || draft.get('instances', before.instance)?.admin_state === 'up';
+  put(draft, { ...after, was_running });
+  markStopped(draft, before.instance, time);
+}
+
+export const role_commands = {
+  /** Adds or replaces a rule. */
+  'replication-rule-put': command({
+    level: 4,
+    fields: { rule: replicationRule },
+    apply(draft, { rule }): void {
+      if (draft.get('replication_rules', rule.name) === undefined) draft.checkLimit('replication_rules');
+      if (draft.get('sites', rule.site) === undefined)
+        refuse('not-found', `there is no site ${shown(rule.site)}`);
+      draft.put('replication_rules', rule.name, rule);
+    },
+  }),
+  'replication-rule-remove': command({
+    level: 4,
+    fields: { name: is.name },
+    apply(draft, { name }): void {
+      if (draft.get('replication_rules', name) === undefined)
+        refuse('not-found', `there is no replication rule ${shown(name)}`);
+      draft.delete('replication_rules', name);
+    },
+  }),
+  /** Makes the records of these instances follow the rules. */
+  'replicas-enroll': command({
+    level: 4,
+    fields: { instances },
+    apply(draft, command): void {
+      const rules = [...draft.values('replication_rules')];
+      for (const uuid of command.instances) {
+        const before = draft.get('site_replicas', uuid);
+        const after = enrolled(rules, draft.get('instances', uuid), before);
+        if (after === before) continue;
+        if (before === undefined) draft.checkLimit('site_replicas');
+        if (after === undefined) draft.delete('site_replicas', uuid);
+        else put(draft, after);
+      }
+    },
+  }),
+  /** Applies what another site has reported. It has no record of the instances in `missing`. */
+  'site-observe': command({
+    level: 4,
+    fields: { site: is.name, reports: z.array(replicaReport.strict()).max(2_000), missing: instances },
+    apply(draft, { site, reports, missing, time }): void {
+      for (const report of reports) {
+        const before = draft.get('site_replicas', report.instance);
+        if (before?.site !== site) continue;
+        const after = observed(before, report);
+        if (before.role === 'primary' && after.role === 'diverged') diverge(draft, before, after, time);
+        else put(draft, after);
+      }
+      for (const uuid of missing) {
+        const replica = draft.get('site_replicas', uuid);
+        if (replica?.site === site) put(draft, { ...replica, peer: null });
+      }
+    },
+  }),
+  /** Demotes a primary whose guest was proven stopped in the owner's epoch `if_epoch`, before `point` was captured. */
+  'replica-hand-over': command({
+    level: 4,
+    fields: { instance: is.id, if_epoch: is.ordinal, ...handover.shape, switch_job: z.nullable(is.jobId) },
+    apply(draft, { instance: uuid, if_epoch, point, start, switch_job, time }): void {
+      const replica = replicaOf(draft, uuid);
+      const instance = draft.instance(uuid);
+      if (replica.role !== 'primary')
+        refuse('stale', `this site is no longer the primary of instance ${instance.name}`);
+      checkEpoch(instance, if_epoch);
+      if (replica.sent?.id !== point)
+        refuse('stale', `${point} is not the newest recovery point of instance ${instance.name}`);
+      put(draft, { ...handedOver(replica, point, start), switch_job });
+      markStopped(draft, uuid, time);
+    },
+  }),
+  /** Lets the other site see all handovers of a switch. */
+  'replicas-announce': command({
+    level: 4,
+    fields: { switch_job: is.jobId },
+    apply(draft, { switch_job }): void {
+      for (const replica of [...draft.values('site_replicas')])
+        if (replica.switch_job === switch_job) put(draft, { ...replica, switch_job: null });
+    },
+  }),
+  /** A forced promotion. With a `point` of null, a former primary continues with its own disks. */
+  'replica-promote': command({
+    level: 4,
+    fields: { instance: is.id, point: z.nullable(pointId), start: z.boolean() },
+    apply(draft, { instance, point, start }): void {
+      const replica = replicaOf(draft, instance);
+      const { name } = draft.instance(instance);
+      if (replica.role === 'primary') refuse('stale', `this site is already the primary of instance ${name}`);
+      if (point === null ? !hasOwnDisks(replica) : replica.applied !== point)
+        refuse('stale', `the disks of instance ${name} have changed since the promotion began`);
+      put(draft, promoted(replica, start));
+    },
+  }),
+  /** The attempt to start a promoted instance is over. */
+  'replica-started': command({
+    level: 4,
+    fields: { instance: is.id, error: replicaReport.shape.error },
+    apply(draft, { instance, error }): void {
+      const replica = draft.get('site_replicas', instance);
+      if (replica?.starting) put(draft, { ...replica, starting: false, error });
+    },
+  }),
+  /** Allows the other site's data to replace diverged disks. */
+  'replicas-release': command({
+    level: 4,
+    fields: { instances },
+    apply(draft, command): void {
+      for (const uuid of command.instances) {
+        const replica = replicaOf(draft, uuid);
+        if (replica.role !== 'diverged') refuse('stale', `instance ${replica.folder} is not diverged`);
+        put(draft, released(replica));
+      }
+    },
+  }),
+};

@@ -37,6 +37,8 @@ export const replicaReport = z.object({
   promoted_from: z.nullable(pointId),
   /** The point that a standby's disks are equal to. It is null while they are being written. */
   applied: z.nullable(pointId),
+  /** It has become primary, and its guest has yet to be started. */
+  starting: z.boolean(),
   /** Why the last transfer has failed. */
   error: z.nullable(z.string().max(1_000)),
 });
@@ -71,6 +73,8 @@ export interface SiteReplica extends ReplicaReport {
   /** On a primary: a later point whose files the other site has, but which it has not confirmed. */
   readonly delivered: SiteReplica['sent'];
   readonly rehearsal: { readonly time: number; readonly point: string; readonly error: string | null } | null;
+  /** The job of a switch that has not announced this handover yet. */
+  readonly switch_job: number | null;
   /** The other site's last report. */
   readonly peer: ReplicaReport | null;
 }
@@ -91,12 +95,14 @@ export function newReplica(
     sent: null,
     delivered: null,
     rehearsal: null,
+    starting: false,
+    switch_job: null,
     peer: null,
     ...given,
   };
 }
 
 export function reportOf(replica: SiteReplica): ReplicaReport {
-  const { instance, role, epoch, handover, promoted_from, applied, error } = replica;
-  return { instance, role, epoch, handover, promoted_from, applied, error };
+  const { instance, role, epoch, handover, promoted_from, applied, starting, error } = replica;
+  return { instance, role, epoch, handover, promoted_from, applied, starting, error };
 }

@@ -27,6 +27,8 @@ import type { Env } from '../host/env.ts';
 import { createLeaseGranter, type LeaseGranter } from '../lease/lease-granter.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { holdsLeases } from '../recovery/recover-hold.ts';
+import { createSiteLoop, type SiteLoop } from '../sites/leader/site-loop.ts';
+import type { AskSite } from '../sites/protocol.ts';
 import type { Machine } from '../store/machine.ts';
 import { createVoterReconciler } from '../voters/reconciler.ts';
 import type { MemberStanding } from '../voters/standing.ts';
@@ -40,6 +42,7 @@ export interface LeaderDuties {
   readonly engine: JobEngine;
   readonly granter: LeaseGranter;
   readonly ports: OpsPorts;
+  readonly sites: SiteLoop;
   live(): ReadonlyMap<string, LiveNode>;
   evidence(node_uuid: string, instance_uuid?: string): Evidence | null;
   /** Takes an operator's word that a node is off in that boot. @throws CommandRefused while it is heard */
@@ -65,6 +68,7 @@ export interface LeaderDutiesDeps {
   readonly machine: Machine;
   readonly replica: ReplicaApi;
   readonly mesh: Mesh;
+  readonly askSite: AskSite;
   readonly self_member: number;
   readonly self_boot: number;
   /** {@link ColdStartDeps.is_cold} */
@@ -132,6 +136,8 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     checkShape(command);
     return proposeCommand(replica, command);
   };
+  const { now_ms, wall_s, after, log } = env;
+  const sites = createSiteLoop({ state, propose, ask: deps.askSite, now_ms, wall_s, after, log }, term);
   const ha: HaLoop = createHaLoop({
     env,
     machine,
@@ -150,7 +156,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     cold_start: {
       is_cold: deps.is_cold,
       live: () => granter.live(),
-      answered: () => false,
+      answered: sites.answered,
       readyGuests: async (node) =>
         answeringGuests(
           await mesh.call(state.get('nodes', node)!.member, 'guest.details', {}, { timeout_ms: 5_000 }),
@@ -187,6 +193,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
   });
   const ports: OpsPorts = {
     ...general_ports,
+    sites,
     isOverloaded,
     async removeMember(member) {
       await voters.removeMember(member);
@@ -212,6 +219,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     engine,
     granter,
     ports,
+    sites,
     live: () => granter.live(),
     evidence: (uuid, instance) => ha.evidence(uuid, instance),
     async vouch(uuid, vouch) {
@@ -229,6 +237,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     wake() {
       if (stopped) return;
       engine.wake();
+      sites.wake();
     },
     stop() {
       if (stopped) return;
@@ -239,6 +248,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
       voters.stop();
       balancer.stop();
       scheduler.stop();
+      sites.stop();
       stopArchiver();
       unwatch();
     },

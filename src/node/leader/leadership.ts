@@ -33,7 +33,7 @@ const outage_ms = 30_000;
 export interface LeadershipDeps
   extends Pick<
     LeaderDutiesDeps,
-    'env' | 'machine' | 'replica' | 'mesh' | 'placement' | 'mesh_since_ms' | 'crash'
+    'env' | 'machine' | 'replica' | 'mesh' | 'placement' | 'mesh_since_ms' | 'crash' | 'askSite'
   > {
   readonly options: Pick<AgentOptions, 'name' | 'timing' | 'master_ip_script'>;
   readonly file: Pick<MemberFile, 'member' | 'node_uuid' | 'pending_init'>;
@@ -150,6 +150,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
           machine,
           replica,
           mesh,
+          askSite: deps.askSite,
           self_member: file.member,
           self_boot: keeper.boot,
           is_cold: isColdStart(),

@@ -1,13 +1,15 @@
 /** What the configuration says about a guest process on this host. Each answer is read from the state at the time of the call. */
+
 import type { StateView } from '../../config/api.ts';
 import { isReplicated } from '../../config/disk-templates.ts';
 import { isFinal } from '../../config/jobs/job-status.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Instance } from '../../config/model.ts';
+import { inactiveReason } from '../../config/sites/standby.ts';
 import type { GuestInfo } from '../../drivers/hypervisor/types.ts';
 
 export interface GuestRoles {
-  /** Its instance, if that is given to this node, boot and epoch. */
+  /** Its instance, if that is given to this node, boot and epoch, and no other site has become its primary. */
   ours(guest: GuestInfo): Instance | null;
   isAwaited(guest: GuestInfo): boolean;
   isMirrored(guest: GuestInfo): boolean;
@@ -18,7 +20,7 @@ export interface GuestRoles {
 export function guestRoles(state: StateView, node_uuid: string, boot: number): GuestRoles {
   const ours = (guest: GuestInfo): Instance | null => {
     const instance = state.get('instances', guest.uuid);
-    if (!instance) return null;
+    if (!instance || inactiveReason(state, instance) !== null) return null;
     const { owner } = instance;
     return owner.node === node_uuid && owner.boot === boot && owner.epoch === guest.epoch ? instance : null;
   };

@@ -16,6 +16,7 @@ import { os_fields, osRows } from './fields/os-fields.ts';
 import { disk_fields, export_fields, exportRows, tag_fields, tagRows } from './fields/other-fields.ts';
 import { project_fields, projectRow } from './fields/project-fields.ts';
 import { provider_fields, providerRows } from './fields/provider-fields.ts';
+import { replication_fields } from './fields/replication-fields.ts';
 import { schedule_fields } from './fields/schedule-fields.ts';
 import { snapshot_fields, snapshotRows } from './fields/snapshot-fields.ts';
 import { InstanceRow } from './instance-row.ts';
@@ -163,6 +164,13 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
     access: 'everything',
     fields: schedule_fields,
     rows: ({ state }) => state.list('backup_schedules').map((schedule) => ({ ...schedule, state })),
+    names: ({ name }) => [name],
+  }),
+  replication: createResource({
+    what: 'replication',
+    access: 'everything',
+    fields: replication_fields,
+    rows: ({ state }) => state.list('replication_rules').map((rule) => ({ ...rule, state })),
     names: ({ name }) => [name],
   }),
   filter: createResource({

@@ -28,6 +28,7 @@ export const query_kinds = [
   'firewall',
   'project',
   'schedule',
+  'replication',
   'tag',
 ] as const;
 export type QueryKind = (typeof query_kinds)[number];

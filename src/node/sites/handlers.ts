@@ -1,7 +1,14 @@
 /** The handler of each call in protocol.ts. */
 
+import { exchange } from './exchange.ts';
+import { obstacles } from './obstacles.ts';
 import { file_handlers } from './transfer/file-handlers.ts';
 import { transfer_handlers } from './transfer/transfer-handlers.ts';
 import type { SiteHandlers } from './types.ts';
 
-export const site_handlers: Partial<SiteHandlers> = { ...transfer_handlers, ...file_handlers };
+export const site_handlers: Partial<SiteHandlers> = {
+  exchange,
+  obstacles,
+  ...transfer_handlers,
+  ...file_handlers,
+};

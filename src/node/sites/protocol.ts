@@ -12,6 +12,11 @@ const sender = replicaReport.pick({ instance: true, epoch: true });
 export const site_calls = {
   /** Each side tells the other its roles. The answer follows a read barrier, so it is never stale. */
   exchange: { params: reports, result: reports },
+  /** Before a planned switch: for each instance, why it could not be taken over and started. */
+  obstacles: {
+    params: z.object({ instances: z.array(z.object({ instance: is.id, start: z.boolean() })).max(2_000) }),
+    result: z.object({ problems: z.array(replicaReport.shape.error).max(2_000) }),
+  },
   /** The receiver names the new point, and the point that it may build on. `wait` says why it is not ready yet. */
   begin: {
     params: sender.extend({ name: is.instanceName }),

@@ -190,6 +190,8 @@ function sessionPorts(session: Session): OpContext['ports'] {
       forget: (id) => ports.placement.forget(id),
       report: (ask) => session.wait(ports.placement.report(ask)),
     },
+    // They are called only inside `learn`, which ends with the session.
+    sites: ports.sites,
     query: (question) => session.wait(ports.query(question)),
     live: (node) => ports.live(node),
     evidence: (node, instance) => ports.evidence(node, instance),

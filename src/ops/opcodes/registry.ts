@@ -107,8 +107,16 @@ import { backupConfig } from './schedule/backup-config.ts';
 import { backupPrune } from './schedule/backup-prune.ts';
 import { backupScheduleAdd, backupScheduleRemove, backupScheduleSet } from './schedule/schedule-edit.ts';
 import { backupScheduleRun } from './schedule/schedule-run.ts';
+import { replicaHandover } from './site/replica-handover.ts';
+import { replicaPromote } from './site/replica-promote.ts';
 import { replicaReceive } from './site/replica-receive.ts';
 import { replicaSend } from './site/replica-send.ts';
+import { replicationAdd, replicationRemove, replicationSet } from './site/replication-rules.ts';
+import { replicationRun } from './site/replication-run.ts';
+import { sitePromote } from './site/site-promote.ts';
+import { siteRelease } from './site/site-release.ts';
+import { siteStart } from './site/site-start.ts';
+import { siteSwitch } from './site/site-switch.ts';
 import { instanceClone } from './snapshot/instance-clone.ts';
 import { snapshotCreate } from './snapshot/snapshot-create.ts';
 import { snapshotRemove } from './snapshot/snapshot-remove.ts';
@@ -181,6 +189,16 @@ const all: readonly Opcode<unknown>[] = [
   instanceEject,
   instanceClone,
   replicaReceive,
+  replicationAdd,
+  replicationSet,
+  replicationRemove,
+  replicationRun,
+  replicaHandover,
+  replicaPromote,
+  siteSwitch,
+  sitePromote,
+  siteStart,
+  siteRelease,
   replicaSend,
   snapshotCreate,
   snapshotRollback,

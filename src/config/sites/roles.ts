@@ -1,0 +1,75 @@
+/** How the role of a replicated instance changes (docs/internals/sites.md). Pure. */
+
+import { confirmDelivery } from './apply-transfer.ts';
+import type { ReplicaReport, SiteReplica } from './replica.ts';
+
+/** Nothing that was under way in the former role continues. */
+function inRole(replica: SiteReplica, role: SiteReplica['role'], epoch: number): SiteReplica {
+  return {
+    ...replica,
+    role,
+    epoch,
+    handover: null,
+    switch_job: null,
+    starting: false,
+    applied: null,
+    incoming: null,
+    sent: null,
+    delivered: null,
+    error: null,
+  };
+}
+
+export function handedOver(replica: SiteReplica, point: string, start: boolean): SiteReplica {
+  return { ...inRole(replica, 'standby', replica.epoch + 1), handover: { point, start }, was_running: start };
+}
+
+export function promoted(replica: SiteReplica, start: boolean, epoch = replica.epoch + 1): SiteReplica {
+  return { ...inRole(replica, 'primary', epoch), promoted_from: replica.applied, starting: start };
+}
+
+export const released = (replica: SiteReplica): SiteReplica => inRole(replica, 'standby', replica.epoch);
+
+/** Whether the disks are still as this site's own guest left them. */
+export const hasOwnDisks = ({ role, seed }: SiteReplica): boolean =>
+  role === 'diverged' || seed !== undefined;
+
+/** The latest epoch in which the reporting site is known to have been primary; 0 if the report does not tell. */
+function primaryEpoch({ role, epoch, handover }: ReplicaReport): number {
+  if (role === 'primary') return epoch;
+  return handover === null ? 0 : epoch - 1;
+}
+
+function adopting(replica: SiteReplica, epoch: number): SiteReplica {
+  return epoch > replica.epoch ? { ...replica, epoch } : replica;
+}
+
+function primaryAfter(replica: SiteReplica, report: ReplicaReport): SiteReplica {
+  const theirs = primaryEpoch(report);
+  if (theirs > replica.epoch) return inRole(replica, 'diverged', theirs);
+  // Only a site that has lost its record, or the end of its log, is behind its own standby.
+  return theirs === 0 ? adopting(replica, report.epoch) : replica;
+}
+
+function handoverAfter(replica: SiteReplica, point: string, report: ReplicaReport): SiteReplica {
+  const theirs = primaryEpoch(report);
+  if (theirs < replica.epoch) return replica;
+  return inRole(replica, report.promoted_from === point ? 'standby' : 'diverged', theirs);
+}
+
+function standbyAfter(replica: SiteReplica, report: ReplicaReport): SiteReplica {
+  const { role, handover, epoch } = report;
+  if (role === 'standby' && handover?.point === replica.applied && epoch > replica.epoch)
+    return promoted(replica, handover.start, epoch);
+  return adopting(replica, primaryEpoch(report));
+}
+
+/** The record after a report of the other site. A report that is repeated, or that arrives late, changes no role. */
+export function observed(before: SiteReplica, report: ReplicaReport): SiteReplica {
+  if (report.epoch < (before.peer?.epoch ?? 0)) return before;
+  const replica = confirmDelivery({ ...before, peer: report }, report.applied);
+  if (replica.role === 'primary') return primaryAfter(replica, report);
+  if (replica.role === 'diverged') return adopting(replica, primaryEpoch(report));
+  if (replica.handover !== null) return handoverAfter(replica, replica.handover.point, report);
+  return standbyAfter(replica, report);
+}

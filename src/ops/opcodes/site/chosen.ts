@@ -1,0 +1,98 @@
+/** How the commands on a site choose their instances. */
+
+import type { StateView } from '../../../config/api.ts';
+import { cluster_key } from '../../../config/keys.ts';
+import { enrolled } from '../../../config/sites/coverage.ts';
+import type { SiteReplica } from '../../../config/sites/replica.ts';
+import { site_tables } from '../../../config/sites/tables.ts';
+import { lockedInstances } from '../../engine/guest-effects.ts';
+import { listOf, name, optional, shorten } from '../../params.ts';
+import { OpError } from '../../types.ts';
+
+const most_replicas = site_tables.site_replicas.limit!;
+
+/** If both lists are empty, all suitable instances are chosen. */
+export const choice_params = {
+  instances: optional(listOf(name, most_replicas), []),
+  tags: optional(listOf(name, 64), []),
+};
+
+export interface Choice {
+  readonly site_name: string | null;
+  readonly instances: readonly string[];
+  readonly tags: readonly string[];
+}
+
+export interface Chosen {
+  readonly uuid: string;
+  readonly name: string;
+}
+
+export const wrongState = (message: string): OpError => new OpError('OpPrereqError', message, 'wrong_state');
+
+const unknown = (message: string): OpError => new OpError('OpPrereqError', message, 'unknown_entity');
+
+export function replicaName(state: StateView, { instance, folder }: SiteReplica): string {
+  return state.get('instances', instance)?.name ?? folder;
+}
+
+/** @throws OpError if a named instance has none of the roles here, or if nothing is chosen */
+export function chooseReplicas(
+  state: StateView,
+  { site_name, instances, tags }: Choice,
+  roles: readonly SiteReplica['role'][],
+): readonly Chosen[] {
+  if (site_name !== null && !state.get('sites', site_name))
+    throw unknown(`there is no site ${shorten(site_name)}`);
+  const where = site_name === null ? 'another site' : `site ${site_name}`;
+  const all = state.list('site_replicas').filter(({ site }) => site === (site_name ?? site));
+  const named = instances.map((ref) => {
+    const found = all.find((one) => one.instance === ref || replicaName(state, one) === ref);
+    if (found === undefined) throw unknown(`instance ${shorten(ref)} is not replicated to or from ${where}`);
+    if (roles.includes(found.role)) return found;
+    throw wrongState(`instance ${ref} is ${found.role} at this site, but it must be ${roles.join(' or ')}`);
+  });
+  const matches = ({ instance }: SiteReplica): boolean =>
+    instances.length + tags.length === 0 ||
+    tags.some((tag) => state.get('instances', instance)?.tags.includes(tag));
+  const isSuitable = ({ role, schedule }: SiteReplica): boolean =>
+    roles.includes(role) && (role !== 'primary' || schedule !== null);
+  const chosen = all.filter((one) => named.includes(one) || (isSuitable(one) && matches(one)));
+  if (chosen.length === 0) {
+    const which = tags.length > 0 ? ' with these tags' : '';
+    throw wrongState(
+      `this site has no ${roles.join(' or ')} instance${which} that is replicated to or from ${where}`,
+    );
+  }
+  return chosen
+    .map((one) => ({ uuid: one.instance, name: replicaName(state, one) }))
+    .sort((a, b) => a.name.localeCompare(b.name));
+}
+
+/** How many transfers run at a time. They leave most of the job slots to other work. */
+export function transferSlots(state: StateView): number {
+  const job_slots = state.get('cluster', cluster_key)?.max_running_jobs ?? 20;
+  return Math.max(1, Math.floor(job_slots / 5));
+}
+
+/** The instances whose records do not follow the rules. A locked instance waits, since it may be unfinished or a temporary copy. */
+export function toEnroll(state: StateView): readonly string[] {
+  const rules = state.list('replication_rules');
+  const locked = new Set(state.find('jobs', 'open').flatMap(lockedInstances));
+  const changed = state
+    .list('site_replicas')
+    .filter((replica) => enrolled(rules, state.get('instances', replica.instance), replica) !== replica);
+  const added = state
+    .list('instances')
+    .filter(
+      (one) =>
+        !state.get('site_replicas', one.uuid) && !locked.has(one.name) && enrolled(rules, one, undefined),
+    )
+    .slice(0, most_replicas - state.count('site_replicas'));
+  return [...changed.map(({ instance }) => instance), ...added.map(({ uuid }) => uuid)];
+}
+
+export function namesOf(chosen: readonly Pick<Chosen, 'name'>[]): string {
+  const shown = chosen.slice(0, 100).map((one) => one.name);
+  return `${shown.join(', ')}${chosen.length > shown.length ? ` and ${chosen.length - shown.length} more` : ''}`;
+}

@@ -1,0 +1,72 @@
+/** Makes this site the primary of one instance, without the other site. The instance's lock keeps transfers off its disks. */
+
+import type { StateView } from '../../../config/api.ts';
+import type { RecoveryPoint, SiteReplica } from '../../../config/sites/replica.ts';
+import { hasOwnDisks } from '../../../config/sites/roles.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { flag, name, nullable, number, optional, parser, shorten } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { bringToPoint, standbyLocks } from './bring-to-point.ts';
+import { wrongState } from './chosen.ts';
+
+export const promotion_params = {
+  point: nullable(name),
+  /** Chooses the newest point that is not later than this time. */
+  before: nullable(number(0, 1e11)),
+  start: optional(flag, true),
+};
+
+const parse = parser({ instance_name: name, instance_uuid: name, ...promotion_params });
+
+type Given = ReturnType<typeof parse>;
+
+/** A point of null stands for the instance's own disks. */
+export type PointChoice = { readonly point: RecoveryPoint | null } | { readonly problem: string };
+
+export function choosePoint(
+  replica: SiteReplica,
+  { point, before }: Pick<Given, 'point' | 'before'>,
+): PointChoice {
+  if (hasOwnDisks(replica))
+    return point === null && before === null
+      ? { point: null }
+      : { problem: 'its disks have writes that no recovery point has; promote it without choosing a point' };
+  const found = replica.points.findLast(({ id, time }) => id === (point ?? id) && time <= (before ?? time));
+  if (found !== undefined) return { point: found };
+  if (point !== null) return { problem: `it has no recovery point ${shorten(point)}` };
+  return {
+    problem: before === null ? 'it has no recovery point yet' : 'it has no recovery point that is so old',
+  };
+}
+
+function planPromotion(state: StateView, given: Given): { point: RecoveryPoint | null; start: boolean } {
+  const replica = state.get('site_replicas', given.instance_uuid);
+  if (replica === undefined) throw wrongState(`instance ${given.instance_name} is not replicated`);
+  if (replica.role === 'primary')
+    throw wrongState(`this site is already the primary of instance ${given.instance_name}`);
+  const choice = choosePoint(replica, given);
+  if ('problem' in choice) throw wrongState(choice.problem);
+  return { point: choice.point, start: given.start && replica.was_running };
+}
+
+/** Its result is the recovery point, or null if the instance has kept its own disks. */
+export const replicaPromote: Opcode<Given> = {
+  id: 'OP_REPLICA_PROMOTE',
+  version: 1,
+  rights: 'internal',
+  parse,
+  summary: ({ instance_name }) => summary('OP_REPLICA_PROMOTE', instance_name),
+  locks: ({ instance_uuid }, state) => standbyLocks(state, instance_uuid),
+  effectOnGuest: () => 'none',
+  async run(ctx: RunContext, given) {
+    const instance = given.instance_uuid;
+    const { point, start } = await ctx.learn('point', () => planPromotion(ctx.state, given));
+    if (point !== null) await bringToPoint(ctx, instance, point.id);
+    await ctx.commit('promote', [
+      { type: 'replica-promote', time: ctx.wall(), instance, point: point?.id ?? null, start },
+    ]);
+    ctx.pointOfNoReturn();
+    return point;
+  },
+};

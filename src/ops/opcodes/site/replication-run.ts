@@ -1,0 +1,39 @@
+/** Sends a recovery point of several instances now, and waits until their standbys have it. */
+
+import { counted } from '../../../text/quantities.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { name, nullable, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { type Choice, type Chosen, choice_params, chooseReplicas, namesOf, transferSlots } from './chosen.ts';
+import { awaitEach, type Failure, submitEach, throwFailures } from './each-instance.ts';
+
+export async function sendEach(ctx: RunContext, chosen: readonly Chosen[]): Promise<readonly Failure[]> {
+  const slots = await ctx.learn('slots', () => transferSlots(ctx.state));
+  const children = await submitEach(
+    ctx,
+    'send',
+    chosen,
+    () => ({ OP_ID: 'OP_REPLICA_SEND', wait: true }),
+    slots,
+  );
+  return awaitEach(ctx, 'send', children, `the transfers, beginning with job ${children[0]?.job}`);
+}
+
+export const replicationRun: Opcode<Choice> = {
+  id: 'OP_REPLICATION_RUN',
+  version: 1,
+  rights: 'cluster',
+  waits_for_jobs: true,
+  parse: parser({ site_name: nullable(name), ...choice_params }),
+  summary: ({ site_name }) => summary('OP_REPLICATION_RUN', site_name),
+  locks: () => [],
+  async run(ctx: RunContext, given) {
+    const chosen = await ctx.learn('instances', () => chooseReplicas(ctx.state, given, ['primary']));
+    await ctx.log(`instances to send: ${namesOf(chosen)}`);
+    ctx.pointOfNoReturn();
+    await throwFailures(ctx, await sendEach(ctx, chosen), 'could not be sent');
+    await ctx.log(`the other site has a new recovery point of ${counted(chosen.length, 'instance')}`);
+    return null;
+  },
+};

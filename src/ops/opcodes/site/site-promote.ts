@@ -1,0 +1,142 @@
+/** A forced promotion after a disaster. It is always a person's decision. */
+
+import { jobKey } from '../../../config/keys.ts';
+import type { RecoveryPoint } from '../../../config/sites/replica.ts';
+import { counted } from '../../../text/quantities.ts';
+import { hasEnded } from '../../engine/child-jobs.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { cancelWanted } from '../../maintenance/hold.ts';
+import { flag, name, optional, parser, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { type Chosen, choice_params, chooseReplicas, namesOf, wrongState } from './chosen.ts';
+import { awaitEach, type Child, cancelOpen, submitEach, throwFailures } from './each-instance.ts';
+import { contactSite } from './replica-handover.ts';
+import { choosePoint, promotion_params } from './replica-promote.ts';
+import { startPromoted } from './site-start.ts';
+
+const parse = parser({
+  site_name: name,
+  ...choice_params,
+  ...promotion_params,
+  ignore_peer: optional(flag, false),
+});
+
+type Given = ReturnType<typeof parse>;
+
+/** For a point that has arrived to be applied. */
+const receive_patience_ms = 60_000;
+/** After this time the start order no longer waits for an instance whose disks are still being written. */
+const order_patience_ms = 300_000;
+
+function ageText(age_s: number): string {
+  if (age_s < 120) return counted(Math.max(0, Math.round(age_s)), 'second');
+  if (age_s < 7_200) return counted(Math.round(age_s / 60), 'minute');
+  return age_s < 172_800
+    ? counted(Math.round(age_s / 3_600), 'hour')
+    : counted(Math.round(age_s / 86_400), 'day');
+}
+
+function pointText(ctx: RunContext, point: RecoveryPoint | null): string {
+  if (point === null) return 'its own disks, as they were when it last ran here';
+  return `recovery point ${point.id}, which is ${ageText(ctx.wall() - point.time)} old`;
+}
+
+async function choose(ctx: RunContext, given: Given): Promise<readonly Chosen[]> {
+  const { state } = ctx;
+  const site = given.site_name;
+  // The exchange comes first, because it may complete a planned switch.
+  const answers =
+    !given.ignore_peer && state.get('sites', site) !== undefined && (await contactSite(ctx, site)) === null;
+  const chosen = chooseReplicas(state, given, ['standby', 'diverged']);
+  if (given.point !== null && chosen.length > 1)
+    throw wrongInput(
+      'a recovery point belongs to one instance; name that instance, or choose the points with --before',
+    );
+  const theirs = chosen.filter(({ uuid }) => state.get('site_replicas', uuid)?.peer?.role === 'primary');
+  if (answers && theirs.length > 0)
+    throw wrongState(
+      `site ${site} answers, and is the primary of ${namesOf(theirs)}; run skein site switch there, which loses nothing, or use --ignore-peer`,
+    );
+  return chosen;
+}
+
+/** Says what would be promoted, and fails if that is nothing. */
+async function preview(ctx: RunContext, given: Given, chosen: readonly Chosen[]): Promise<void> {
+  const choices = await ctx.learn('points', () =>
+    chosen.flatMap((one) => {
+      const replica = ctx.state.get('site_replicas', one.uuid);
+      return replica ? [{ name: one.name, ...choosePoint(replica, given) }] : [];
+    }),
+  );
+  const failures = choices.filter((choice) => 'problem' in choice);
+  if (failures.length === choices.length) await throwFailures(ctx, failures, 'cannot be promoted');
+  for (const choice of choices) {
+    if ('problem' in choice) await ctx.log(`${choice.name} cannot be promoted: ${choice.problem}`, 'warning');
+    else await ctx.log(`${choice.name} can continue from ${pointText(ctx, choice.point)}`);
+  }
+}
+
+/** A job that only checks, compacts or prunes must not hold up a standby whose disks are complete. */
+function needlessReceives({ state }: RunContext, chosen: readonly Chosen[]): readonly number[] {
+  const complete = new Set<unknown>(
+    chosen.map(({ uuid }) => uuid).filter((uuid) => state.get('site_replicas', uuid)?.applied),
+  );
+  return state
+    .find('jobs', 'open')
+    .filter(
+      ({ ops: [op] }) => op!.input.OP_ID === 'OP_REPLICA_RECEIVE' && complete.has(op!.input['instance_uuid']),
+    )
+    .map(({ id }) => id);
+}
+
+async function tellPoints(ctx: RunContext, children: readonly Child[]): Promise<void> {
+  for (const child of children) {
+    const op = ctx.state.get('jobs', jobKey(child.job))?.ops[0];
+    if (op?.status === 'success')
+      await ctx.log(`${child.name} was promoted with ${pointText(ctx, op.result as RecoveryPoint | null)}`);
+  }
+}
+
+export const sitePromote: Opcode<Given> = {
+  id: 'OP_SITE_PROMOTE',
+  version: 1,
+  rights: 'cluster',
+  waits_for_jobs: true,
+  parse(input) {
+    const given = parse(input);
+    if (given.point !== null && given.before !== null)
+      throw wrongInput('point cannot be combined with before');
+    return given;
+  },
+  summary: ({ site_name }) => summary('OP_SITE_PROMOTE', site_name),
+  locks: () => [],
+  async run(ctx: RunContext, given) {
+    const { point, before, start } = given;
+    const chosen = await ctx.learn('instances', () => choose(ctx, given));
+    if (ctx.state.get('jobs', jobKey(ctx.job))?.ops[ctx.op]?.input['dry_run'])
+      await preview(ctx, given, chosen);
+    ctx.pointOfNoReturn();
+    const opFor = ({ uuid }: Chosen) => ({
+      OP_ID: 'OP_REPLICA_PROMOTE',
+      instance_uuid: uuid,
+      point,
+      before,
+      start,
+    });
+    const children = await submitEach(ctx, 'promote', chosen, opFor, chosen.length);
+    const isOver = (): boolean => cancelWanted(ctx) || children.every(({ job }) => hasEnded(ctx, job));
+    const what = 'the disks to be brought to their recovery points';
+    await ctx.until(isOver, receive_patience_ms, what);
+    await cancelOpen(ctx, 'end-receives', () => needlessReceives(ctx, chosen));
+    await ctx.until(isOver, order_patience_ms, what);
+    const failures = [
+      ...(await startPromoted(ctx, 'start')),
+      ...(await awaitEach(ctx, 'promote', children, what)),
+      ...(await startPromoted(ctx, 'start-late')),
+    ];
+    await tellPoints(ctx, children);
+    await throwFailures(ctx, failures, 'did not complete the promotion');
+    return null;
+  },
+};

@@ -1,0 +1,31 @@
+/** Turns diverged instances into standbys, so that the other site's data may replace their disks. */
+
+import type { RunContext } from '../../engine/op-context.ts';
+import { name, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { cluster_shared } from '../common/lookup.ts';
+import { choice_params, chooseReplicas, namesOf } from './chosen.ts';
+
+const parse = parser({ site_name: name, ...choice_params });
+
+export const siteRelease: Opcode<ReturnType<typeof parse>> = {
+  id: 'OP_SITE_RELEASE',
+  version: 1,
+  rights: 'cluster',
+  parse,
+  summary: ({ site_name }) => summary('OP_SITE_RELEASE', site_name),
+  // A job that is copying the disks holds the instance's lock, so the first transfer waits for it.
+  locks: () => [cluster_shared],
+  async run(ctx: RunContext, given) {
+    const chosen = await ctx.learn('instances', () => chooseReplicas(ctx.state, given, ['diverged']));
+    await ctx.log(`instances to release: ${namesOf(chosen)}`);
+    ctx.pointOfNoReturn();
+    const instances = chosen.map(({ uuid }) => uuid);
+    await ctx.commit('release', [{ type: 'replicas-release', time: ctx.wall(), instances }]);
+    await ctx.log(
+      `site ${given.site_name} now replicates to this site; to move the guests back, run skein site switch there`,
+    );
+    return null;
+  },
+};
