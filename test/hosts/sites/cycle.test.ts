@@ -1,0 +1,70 @@
+/** Replication of running guests between two labs, whose recovery points are on another node than some standbys. */
+
+import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { readdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { test } from 'node:test';
+import { type Lab, submitAndWait } from '../../cluster/support.ts';
+import { backUp, moreRecords, skein } from '../support/record-backups.ts';
+import { withTwoSites } from '../support/two-sites.ts';
+import { addTwoDiskGuest, assertOneInstant, diskPaths, disksOf } from './rounds/two-disk-guest.ts';
+
+/** Of all files in the instance's directory, which include its state disks. */
+async function sumsOfDisks(lab: Lab, name: string): Promise<readonly string[]> {
+  const dir = dirname((await diskPaths(lab, name))[0]!);
+  return readdirSync(dir)
+    .map((file) => hash('sha256', readFileSync(join(dir, file))))
+    .sort();
+}
+
+/** Returns the job's log. */
+async function send(lab: Lab, instance_name: string): Promise<string> {
+  const { status, ops } = await submitAndWait(lab, 'n1', {
+    OP_ID: 'OP_REPLICA_SEND',
+    instance_name,
+    wait: true,
+  });
+  assert.equal(status, 'success', JSON.stringify(ops[0]!.result));
+  return JSON.stringify(ops[0]!.log);
+}
+
+test('transfers stay incremental beside backups, and after a migration, a new disk and a switch', async (t) => {
+  const { prod, dr, addresses } = await withTwoSites(t, { nodes: 2, hypervisor: 'kvm', lease: 'default' });
+  await addTwoDiskGuest(prod, 'web', '-t sharedfile -n n1');
+  await skein(prod, `site modify dr --address ${addresses.dr[1]}`);
+  await skein(prod, `backup target add dr ${prod.dir}/vault --shared`);
+  await skein(prod, 'replication add --to dr --all --every 1h --keep 3');
+
+  async function cycle(method: RegExp): Promise<void> {
+    const acknowledged = await moreRecords(prod, 'web');
+    assert.match(await send(prod, 'web'), method);
+    assert.ok(assertOneInstant((await disksOf(dr, 'web')).slice(0, 2)) >= acknowledged);
+  }
+  await cycle(/sent/);
+  await backUp(prod, 'web', 'dr');
+  await cycle(/with a bitmap/);
+  await skein(prod, 'instance migrate -f -n n2 web');
+  await cycle(/with a bitmap/);
+  assert.equal((await backUp(prod, 'web', 'dr')).compare_reason, null);
+  await skein(prod, 'instance grow-disk web 1 4');
+  await cycle(/comparing checksums/);
+
+  await skein(prod, 'instance shutdown --timeout 0 web');
+  await skein(prod, 'instance modify --disk add:size=4 web');
+  await skein(prod, 'site switch -f dr');
+  assert.match(await send(dr, 'web'), /sent 0\.\d MiB.*comparing checksums/);
+  assert.ok(Buffer.concat(await disksOf(dr, 'web')).equals(Buffer.concat(await disksOf(prod, 'web'))));
+
+  await skein(
+    prod,
+    'instance add -t sharedfile -s 4 -n n1 -B memory=64m -H kvm:uefi=true,tpm=true --no-nics --no-install --no-start secure',
+  );
+  await skein(prod, 'instance startup secure');
+  await skein(prod, 'replication run secure');
+  await skein(prod, 'instance shutdown --timeout 0 secure');
+  await send(prod, 'secure');
+  const sums = await sumsOfDisks(prod, 'secure');
+  assert.equal(sums.length, 3);
+  assert.deepEqual(await sumsOfDisks(dr, 'secure'), sums);
+});
