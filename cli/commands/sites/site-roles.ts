@@ -55,7 +55,7 @@ async function confirmAndSubmit(
 }
 
 /** In seconds. A date without a zone is in this host's time. */
-function parseBefore(text: string, now_ms: number): number {
+export function parseBefore(text: string, now_ms: number): number {
   if (/^\d+[smhdw]$/.test(text)) return now_ms / 1000 - parseDuration(text, '--before');
   const time_ms = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/.test(text)
     ? Date.parse(text.replace(' ', 'T'))

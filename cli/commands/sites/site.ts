@@ -4,11 +4,13 @@ import type { Command } from 'commander';
 import type { Register, Wrap } from '../../runtime/register.ts';
 import { addEditCommands } from './site-edit.ts';
 import { addPairCommands } from './site-pair.ts';
+import { addRehearseCommand } from './site-rehearse.ts';
 import { addRoleCommands } from './site-roles.ts';
 
 const parts: readonly ((site: Command, wrap: Wrap) => void)[] = [
   addPairCommands,
   addEditCommands,
+  addRehearseCommand,
   addRoleCommands,
 ];
 

@@ -1,6 +1,7 @@
 /** Which instances the schedules cover, what they keep, and which backups are overdue. */
 
 import type { Instance } from '../model.ts';
+import { isRehearsalCopy, isStandby } from '../sites/standby.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { type Retention, retention_rules, type ScheduleSettings } from './backup-schedule.ts';
 import { backupStatusKey } from './backups.ts';
@@ -9,6 +10,7 @@ type State = Pick<TableReader, 'get' | 'list'>;
 
 export function covers(state: State, { tags, groups }: ScheduleSettings, instance: Instance): boolean {
   if (instance.disks.length === 0 || instance.forthcoming) return false;
+  if (isStandby(state, instance.uuid) || isRehearsalCopy(instance)) return false;
   if (tags.length + groups.length === 0) return true;
   const group = state.get('nodes', instance.owner.node)?.group ?? '';
   return groups.includes(group) || tags.some((tag) => instance.tags.includes(tag));

@@ -405,10 +405,14 @@ function checkNewNames(draft: Draft, instance: Infer<typeof schemas.newInstance>
   refuseTakenMacs(draft, instance);
 }
 
-function refuseTakenMacs(draft: Draft, instance: Pick<Instance, 'uuid' | 'name' | 'nics'>): void {
+function refuseTakenMacs(
+  draft: Draft,
+  instance: Pick<Instance, 'uuid' | 'name' | 'nics' | 'rehearsal'>,
+): void {
   const macs = new Set(instance.nics.map((nic) => nic.mac));
   if (macs.size !== instance.nics.length)
     refuse('exists', `two NICs of ${instance.name} have the same MAC address`);
+  if (instance.rehearsal !== undefined) return;
   for (const mac of macs) {
     const owner = draft.holder('instances', `mac ${mac}`);
     if (owner !== undefined && owner.uuid !== instance.uuid)

@@ -66,6 +66,8 @@ export const newInstance = z.strictObject({
   osparams_private: z.exactOptional(privateOsParams),
   /** Set if it was re-created from a backup of a removed instance: the uuid that it had first (backup-owner.ts). */
   original_uuid: z.exactOptional(is.id),
+  /** It is a temporary copy for a rehearsal of that site. Its guest is told the original's name and identity. */
+  rehearsal: z.exactOptional(z.strictObject({ site: is.name, name: is.instanceName, identity: is.id })),
   /** It is only a reservation: no host has its disks or anything else of it, and it is never up. */
   forthcoming: z.exactOptional(z.literal(true)),
   admin_state: adminState,

@@ -2,6 +2,8 @@
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
+import { network_commands } from '../networks/apply-network.ts';
+import { newNetwork } from '../networks/network-schemas.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
@@ -107,6 +109,15 @@ export const point_commands = {
       // The sender would take the error for that of a transfer that has begun since.
       if (replica?.role !== 'standby' || (replica.incoming?.id ?? null) !== id) return;
       draft.put('site_replicas', instance, { ...replica, incoming: null, error });
+    },
+  }),
+  /** Adds a private network, unless the job of another copy has done so. */
+  'rehearsal-network': command({
+    level: 4,
+    fields: { network: newNetwork },
+    apply(draft, given, context): void {
+      if ([...draft.values('networks')].some(({ name }) => name === given.network.name)) return;
+      network_commands['network-add'].apply(draft, { ...given, overlay: true }, context);
     },
   }),
   'replica-rehearsed': command({

@@ -4,6 +4,7 @@ import type { Instance } from '../model.ts';
 import { changed, type Transition } from '../projects/changes.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
+import { enforceRehearsals } from './rehearsal.ts';
 import { inactiveReason } from './standby.ts';
 
 function forgetApplied(draft: Draft, uuid: string): void {
@@ -29,6 +30,7 @@ function refuseRunning(draft: Draft, uuid: string): void {
 /** @throws Refused */
 export function enforceSites(change: Transition): void {
   const { before, after } = change;
+  enforceRehearsals(change);
   if (after.count('site_replicas') === 0) return;
   for (const [was, is] of changed(change, 'site_replicas')) {
     if (was === undefined || is === undefined || was.role === is.role) continue;

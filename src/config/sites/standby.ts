@@ -46,8 +46,5 @@ export function expiredPoints(
 /** The part of a disk's UUID that a guest sees as its serial number. It is the same at both sites. */
 export const diskSerial = (uuid: string): string => /^[\da-f]{8}-(?:[\da-f]{4}-){3}/.exec(uuid)?.[0] ?? '';
 
-/** With the name of a site, it marks the instances and networks of a rehearsal. */
-export const rehearsal_tag = 'skein:rehearsal:';
-
-export const isRehearsalCopy = ({ tags }: Pick<Instance, 'tags'>): boolean =>
-  tags.some((tag) => tag.startsWith(rehearsal_tag));
+export const isRehearsalCopy = ({ rehearsal }: Pick<Instance, 'rehearsal'>): boolean =>
+  rehearsal !== undefined;

@@ -36,7 +36,7 @@ function instanceTerms(instance: Instance): readonly Term[] {
   if (migration !== undefined) terms.push(`incoming ${migration.node}`);
   for (const { index } of name.matchAll(/\./g)) terms.push(`short ${name.slice(0, index)}`);
   for (const nic of heldNics(instance)) {
-    terms.push(`mac ${nic.mac}`);
+    if (instance.rehearsal === undefined) terms.push(`mac ${nic.mac}`);
     for (const group of ownGroups(nic)) terms.push(`firewall ${group}`);
     if (nic.network === null) {
       if (addressesOf(nic).length > 0) terms.push('unmanaged');

@@ -41,7 +41,11 @@ async function newContents(world: ActionWorld, instance: Instance, guest: GuestS
   );
   // With a new instance ID, cloud-init would repeat the first boot of a re-created instance and replace its host keys.
   const files = seedFiles(
-    { name: guest.name, uuid: identityOf(instance), nics },
+    {
+      name: instance.rehearsal?.name ?? guest.name,
+      uuid: instance.rehearsal?.identity ?? identityOf(instance),
+      nics,
+    },
     fillOsParams(cluster, instance),
   );
   for (const sealed of [instance.osparams_private ?? {}, fillPrivateOsParams(cluster, instance)]) {

@@ -1,10 +1,12 @@
 /** Computes from the state what this host must enforce and serve. Pure. */
+
 import { needsFilter, nicFilter } from '../../config/firewall/nic-filter.ts';
 import { memberAddresses, networkOfNic, policyOf } from '../../config/firewall/policy.ts';
 import type { Instance, Network } from '../../config/model.ts';
 import { parseRange } from '../../config/networks/addresses.ts';
 import { default_dns_domain, default_overlay_mtu } from '../../config/networks/network-schemas.ts';
 import { addressesOf } from '../../config/networks/pool.ts';
+import { isRehearsalNetwork } from '../../config/sites/rehearsal.ts';
 import type { AttachedNic, FilterPlan } from '../../drivers/network/filter/types.ts';
 import type { Plans } from '../../drivers/network/guest-networks.ts';
 import {
@@ -63,9 +65,12 @@ function filterPlan(
 /** An instance's entries in the plans of networks, by the network's uuid. */
 type Memberships = ReadonlyMap<string | null, readonly NetworkMember[]>;
 
-function membershipsOf({ name, owner, migration, retired, nics }: Instance, node_uuid: string): Memberships {
+function membershipsOf(
+  { name, owner, migration, retired, nics, rehearsal }: Instance,
+  node_uuid: string,
+): Memberships {
   const common = {
-    instance_name: name,
+    instance_name: rehearsal?.name ?? name,
     node: owner.node,
     is_local: [owner.node, migration?.node].includes(node_uuid),
     ...(retired && { has_pending_change: true as const }),
@@ -99,7 +104,9 @@ function networkPlan(
     members: state
       .find('instances', `network ${uuid}`)
       .flatMap((instance) => memberships(instance).get(uuid) ?? []),
-    ...(stored.dhcp && { dhcp: { dns_servers, dns_domain } }),
+    ...(stored.dhcp && {
+      dhcp: { dns_servers, dns_domain, ...(isRehearsalNetwork(stored) && { isolated: true as const }) },
+    }),
     ...(vni !== undefined && { overlay: overlayPlan(host, stored, vni) }),
   };
 }

@@ -14,6 +14,7 @@ import { runHooked } from '../hooks/run-hooked.ts';
 import { confine } from '../members/member-ops.ts';
 import { memberFailure } from '../members/member-text.ts';
 import { projectOfJob } from '../members/scope.ts';
+import { guardStandby } from '../opcodes/site/standby/guard.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { toPlain } from './args-hash.ts';
 import { DryRunEnds, dryContext } from './dry-run.ts';
@@ -125,6 +126,7 @@ export function runJob(
     // Its objects may have changed hands while it waited. An opcode that has recorded a step has passed this check.
     const project = run.upcoming() === null ? projectOfJob(run.context) : undefined;
     if (project) confine(opcode, { state: ports.state, project, op: input });
+    if (run.upcoming() === null) guardStandby(ports.state, input);
     const context = input['dry_run'] === true ? dryContext(run.context) : run.context;
     const result = toPlain(
       await runHooked(opcode.hooks, run, context, input, (ctx) => opcode.run(ctx, opcode.parse(input))),

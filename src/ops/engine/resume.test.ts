@@ -23,6 +23,7 @@ import { project_scenarios } from '../testing/project-scenarios.ts';
 import { create, loseNode1, runsOn, type Scenario, web } from '../testing/scenario.ts';
 import { schedule_scenarios } from '../testing/schedule-scenarios.ts';
 import { snapshot_scenarios } from '../testing/snapshot-scenarios.ts';
+import { standby_scenarios } from '../testing/standby-scenarios.ts';
 import { takeover_scenarios } from '../testing/takeover-scenarios.ts';
 import { type JobEngine, NodeCallError } from '../types.ts';
 
@@ -33,6 +34,7 @@ const scenarios: readonly Scenario[] = [
   ...drbd_scenarios,
   ...takeover_scenarios,
   ...snapshot_scenarios,
+  ...standby_scenarios,
   ...instance_scenarios,
   ...export_scenarios,
   ...disk_scenarios,

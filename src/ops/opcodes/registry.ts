@@ -107,6 +107,8 @@ import { backupConfig } from './schedule/backup-config.ts';
 import { backupPrune } from './schedule/backup-prune.ts';
 import { backupScheduleAdd, backupScheduleRemove, backupScheduleSet } from './schedule/schedule-edit.ts';
 import { backupScheduleRun } from './schedule/schedule-run.ts';
+import { replicaCopy } from './site/rehearsal/replica-copy.ts';
+import { siteRehearse } from './site/rehearsal/site-rehearse.ts';
 import { replicaHandover } from './site/replica-handover.ts';
 import { replicaPromote } from './site/replica-promote.ts';
 import { replicaReceive } from './site/replica-receive.ts';
@@ -189,6 +191,8 @@ const all: readonly Opcode<unknown>[] = [
   instanceEject,
   instanceClone,
   replicaReceive,
+  replicaCopy,
+  siteRehearse,
   replicationAdd,
   replicationSet,
   replicationRemove,

@@ -112,13 +112,13 @@ export function serverSettings(
 }
 
 /** For the process that asks other name servers. Without `no-resolv`, it follows the host's /etc/resolv.conf. */
-export function forwarderSettings({ dns_servers }: DhcpPlan, device: string): readonly string[] {
+export function forwarderSettings({ dns_servers, isolated }: DhcpPlan, device: string): readonly string[] {
   return [
     `interface=${device}`,
     'bind-interfaces',
     `port=${forwarder_port}`,
     'cache-size=0',
-    ...(dns_servers.length > 0 ? ['no-resolv'] : []),
+    ...(dns_servers.length > 0 || isolated ? ['no-resolv'] : []),
     ...dns_servers.map((address) => `server=${address}`),
   ];
 }

@@ -29,6 +29,8 @@ export interface NetworkMember {
 export interface DhcpPlan {
   /** An empty list means the host's own name servers. */
   readonly dns_servers: readonly string[];
+  /** The host's own name servers are never asked. */
+  readonly isolated?: true;
   readonly dns_domain: string;
 }
 

@@ -64,11 +64,9 @@ async function seed(ctx: RunContext, instance: string, { standby }: Work): Promi
 /** A rehearsal takes no lock on the points, because it must delay neither a transfer nor a promotion. */
 function isBeingCopied(state: StateView, uuid: string): boolean {
   return state
-    .list('jobs')
-    .some(
-      ({ ops, end_timestamp }) =>
-        end_timestamp === null &&
-        ops.some(({ input }) => input.OP_ID === 'OP_REPLICA_COPY' && input['instance_uuid'] === uuid),
+    .find('jobs', 'open')
+    .some(({ ops }) =>
+      ops.some(({ input }) => input.OP_ID === 'OP_REPLICA_COPY' && input['instance_uuid'] === uuid),
     );
 }
 

@@ -11,6 +11,7 @@ import { setAdminState } from '../instance/instance-steps.ts';
 import { startInOrder } from '../instance/start-order.ts';
 import { type Chosen, namesOf, replicaName } from './chosen.ts';
 import { type Failure, throwFailures } from './each-instance.ts';
+import { endRehearsals } from './rehearsal/clean-up.ts';
 
 /** Repair trusts that an instance which is marked as up has its memory, unless it must find another node anyway. */
 async function suitsRepair(ctx: RunContext, uuid: string): Promise<boolean> {
@@ -52,6 +53,7 @@ export async function startPromoted(ctx: RunContext, step: string): Promise<read
   );
   if (due.length === 0) return [];
   const uuids = due.map(({ uuid }) => uuid);
+  await endRehearsals(ctx, step, uuids);
   const mayStart = (): boolean =>
     uuids
       .flatMap((uuid) => state.get('instances', uuid) ?? [])

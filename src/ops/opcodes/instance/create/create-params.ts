@@ -2,7 +2,7 @@
 
 import { hasDisks, isReplicated, template_names } from '../../../../config/disk-templates.ts';
 import { hypervisor_names } from '../../../../config/hypervisors/index.ts';
-import type { Params } from '../../../../config/model.ts';
+import type { Instance, Params } from '../../../../config/model.ts';
 import { checkImageName, checkInstanceName, checkTag } from '../../../../config/validate.ts';
 import {
   flag,
@@ -125,6 +125,7 @@ export interface CreateSettings extends NameChecks, HelperTimeouts {
   readonly project?: string | null;
   /** A standby has the UUID of its original. */
   readonly uuid?: string;
+  readonly rehearsal?: Instance['rehearsal'];
   /** It takes the place of a removed instance with this identity. */
   readonly original_uuid?: string;
   readonly pnode: string | null;

@@ -160,6 +160,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
       name: given.name,
       ...descriptionOf(cluster, given),
       ...(given.original_uuid && { original_uuid: given.original_uuid }),
+      ...(given.rehearsal && { rehearsal: given.rehearsal }),
       primary_node: node.uuid,
       osparams: given.osparams,
       ...(Object.keys(osparams_private).length === 0 ? {} : { osparams_private }),

@@ -1,6 +1,7 @@
 /** The settings that a standby takes from a recovery point. The point is untrusted, so only what is listed here travels. Pure. */
 
 import type { StateView } from '../../../../config/api.ts';
+import { findByIdentity } from '../../../../config/backups/backup-owner.ts';
 import { nicFilter } from '../../../../config/firewall/nic-filter.ts';
 import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
 import { cloud_init_params } from '../../../../config/instances/os-parameters.ts';
@@ -38,17 +39,20 @@ const missed_hvparams = [
   'cpuid',
 ];
 const guest_beparams = ['maxmem', 'minmem', 'vcpus', 'always_failover'];
-const order_tag = /^skein:(priority|start-wait):/;
+export const order_tag = /^skein:(priority|start-wait):/;
 
 export interface StandbySettings
-  extends Pick<Instance, 'name' | 'hypervisor' | 'hvparams' | 'beparams' | 'osparams' | 'tags'> {
+  extends Pick<
+    Instance,
+    'name' | 'hypervisor' | 'hvparams' | 'beparams' | 'osparams' | 'tags' | 'original_uuid'
+  > {
   readonly description: string;
   readonly project: string | null;
   readonly nics: readonly NicRequest[];
   readonly warnings: readonly string[];
 }
 
-export type Point = Pick<StoredBackup, 'id' | 'settings' | 'guest'>;
+export type Point = Pick<StoredBackup, 'id' | 'settings' | 'guest' | 'owner'>;
 
 function guestOf({ guest, settings }: Point): GuestSettings {
   if (guest?.nics.length === settings.nics.length) return guest;
@@ -114,6 +118,17 @@ function nameOf({ state, uuid, warn }: NicScene, sent: string, present: string):
   return present;
 }
 
+/** Cloud-init knows a re-created instance by its first UUID. That also owns backups, so it must not be another instance's. */
+function identityFor(
+  state: StateView,
+  uuid: string,
+  { owner = uuid }: Point,
+): Pick<Instance, 'original_uuid'> {
+  return owner !== uuid && (findByIdentity(state, owner)?.uuid ?? uuid) === uuid
+    ? { original_uuid: owner }
+    : {};
+}
+
 /** @throws OpError if this site lacks a network, a security group or the project */
 export function standbySettings(state: StateView, replica: SiteReplica, point: Point): StandbySettings {
   const { settings } = point;
@@ -146,6 +161,7 @@ export function standbySettings(state: StateView, replica: SiteReplica, point: P
     hypervisor: settings.hypervisor,
     description: settings.description ?? '',
     tags: original?.tags ?? tagsOf(state, settings.tags, had?.tags ?? []),
+    ...identityFor(state, replica.instance, point),
     project,
     nics,
     warnings,

@@ -1,0 +1,41 @@
+/** The copies and the networks of a rehearsal. A copy has its original's MAC addresses, so it must never leave those networks. */
+
+import type { Instance, Network } from '../model.ts';
+import { changed, type Transition } from '../projects/changes.ts';
+import { sameData } from '../store/canonical.ts';
+import type { Draft } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+
+export const rehearsalTag = (site: string): string => `skein:rehearsal:${site}`;
+
+/** @param site by default any */
+export function isRehearsalNetwork({ vni, tags }: Network, site?: string): boolean {
+  return (
+    vni !== undefined &&
+    tags.some((tag) => (site ? tag === rehearsalTag(site) : tag.startsWith(rehearsalTag(''))))
+  );
+}
+
+function checkCopy(draft: Draft, { name, nics, rehearsal }: Instance): void {
+  if (rehearsal === undefined) return;
+  const { site } = rehearsal;
+  if (draft.get('sites', site) === undefined)
+    refuse(
+      'in-use',
+      `instance ${name} belongs to a rehearsal; end it first: skein site rehearse --clean-up ${site}`,
+    );
+  if (nics.some(({ network }) => network === null || !isRehearsalNetwork(draft.network(network))))
+    refuse(
+      'denied',
+      `instance ${name} is a copy for a rehearsal, so its NICs must stay in the rehearsal's networks`,
+    );
+}
+
+/** @throws Refused */
+export function enforceRehearsals(change: Transition): void {
+  const { after } = change;
+  for (const [was, is] of changed(change, 'instances'))
+    if (is?.rehearsal && !sameData(was?.nics, is.nics)) checkCopy(after, is);
+  for (const [, site] of changed(change, 'sites'))
+    if (site === undefined) for (const instance of after.values('instances')) checkCopy(after, instance);
+}

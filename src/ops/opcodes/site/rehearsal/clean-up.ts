@@ -1,0 +1,109 @@
+/** Removes the copies and the networks of a site's rehearsal. */
+
+import type { StateView } from '../../../../config/api.ts';
+import type { Command } from '../../../../config/commands.ts';
+import type { Instance, Job } from '../../../../config/model.ts';
+import { isRehearsalNetwork } from '../../../../config/sites/rehearsal.ts';
+import { awaitChild, hasEnded, submitChildren } from '../../../engine/child-jobs.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+
+const removals_at_a_time = 8;
+const stop_patience_ms = 15_000;
+
+export const copiesOf = (state: StateView, site: string): readonly Instance[] =>
+  state.list('instances').filter(({ rehearsal }) => rehearsal?.site === site);
+
+const openJobs = (state: StateView, id: string, site: string): readonly Job[] =>
+  state
+    .find('jobs', 'open')
+    .filter(({ ops }) =>
+      ops.some(({ input }) => input.OP_ID === id && input['site_name'] === site && !input['clean_up']),
+    );
+
+const cancel = (ctx: RunContext, job: number): Command => ({
+  type: 'job-cancel',
+  time: ctx.wall(),
+  job,
+  or_ended: true,
+});
+
+export function submitCleanUp(ctx: RunContext, step: string, site_name: string): Command {
+  const ops = [{ OP_ID: 'OP_SITE_REHEARSE', site_name, clean_up: true }];
+  const reason = [['skein', `job ${ctx.job} has ended the rehearsal`, 0] as const];
+  const request_id = `job-${ctx.job}-${ctx.op}-${step}-clean-up`;
+  return {
+    type: 'job-submit',
+    time: ctx.wall(),
+    request_id,
+    jobs: [{ ops, priority: 0, depends: [], reason }],
+  };
+}
+
+async function removeCopies(ctx: RunContext, step: string, site: string): Promise<void> {
+  // Copies are named by UUID, so that no other instance can be meant by the time a job runs.
+  const ops = await ctx.learn(step, () =>
+    copiesOf(ctx.state, site).map(({ uuid }) => ({
+      OP_ID: 'OP_INSTANCE_REMOVE',
+      instance_name: uuid,
+      shutdown_timeout: 0,
+      ignore_failures: true,
+    })),
+  );
+  if (ops.length === 0) return;
+  const jobs = await submitChildren(ctx, step, ops, 'the rehearsal has ended', removals_at_a_time);
+  for (const [at, job] of jobs.entries()) await awaitChild(ctx, `${step}-${at}`, job);
+}
+
+/** Resolves to the names of the copies that could not be removed. @param step unique within the op */
+export async function cleanUp(ctx: RunContext, step: string, site: string): Promise<readonly string[]> {
+  const { state } = ctx;
+  const copying = await ctx.learn(`${step}-jobs`, () =>
+    openJobs(state, 'OP_REPLICA_COPY', site).map(({ id }) => id),
+  );
+  if (copying.length > 0)
+    await ctx.commit(
+      `${step}-cancel`,
+      copying.map((job) => cancel(ctx, job)),
+    );
+  await ctx.until(
+    () => copying.every((job) => hasEnded(ctx, job)),
+    undefined,
+    'the canceled copies to be removed',
+  );
+  await removeCopies(ctx, step, site);
+  // A network to which the administrator has connected another instance stays for the next rehearsal.
+  await ctx.commitNow(`${step}-networks`, () =>
+    state
+      .list('networks')
+      .filter(
+        (network) =>
+          isRehearsalNetwork(network, site) &&
+          state.find('instances', `network ${network.uuid}`).length === 0,
+      )
+      .map(({ uuid }) => ({ type: 'network-remove', time: ctx.wall(), uuid })),
+  );
+  return ctx.learn(`${step}-left`, () => copiesOf(state, site).map(({ name }) => name));
+}
+
+/** It waits only briefly, and only for copies that run. */
+async function endRehearsal(ctx: RunContext, step: string, site: string): Promise<void> {
+  const { state } = ctx;
+  const { jobs, exists, running } = await ctx.learn('rehearsal', () => ({
+    jobs: openJobs(state, 'OP_SITE_REHEARSE', site).map(({ id }) => id),
+    exists: copiesOf(state, site).length > 0,
+    running: copiesOf(state, site).some(({ admin_state }) => admin_state === 'up'),
+  }));
+  if (jobs.length === 0 && !exists) return;
+  await ctx.log(`ending the rehearsal of site ${site}, because its copies use memory`);
+  await ctx.commit('end-rehearsal', [...jobs.map((job) => cancel(ctx, job)), submitCleanUp(ctx, step, site)]);
+  if (running)
+    await ctx.until(() => copiesOf(state, site).length === 0, stop_patience_ms, 'the copies to be removed');
+}
+
+/** For promoted instances that are about to start, and may need the memory of the copies. @param step unique within the op */
+export async function endRehearsals(ctx: RunContext, step: string, uuids: readonly string[]): Promise<void> {
+  const sites = await ctx.learn('rehearsed-sites', () => [
+    ...new Set(uuids.flatMap((uuid) => ctx.state.get('site_replicas', uuid)?.site ?? [])),
+  ]);
+  for (const [at, site] of sites.entries()) await endRehearsal(ctx, `${step}-${at}`, site);
+}

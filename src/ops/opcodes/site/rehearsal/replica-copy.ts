@@ -1,0 +1,109 @@
+/** Creates the stopped copy of one recovery point for a rehearsal. It locks neither the standby nor its points. */
+
+import type { StateView } from '../../../../config/api.ts';
+import { isLocal, isReplicated } from '../../../../config/disk-templates.ts';
+import type { Instance, LockRequest, Params } from '../../../../config/model.ts';
+import { fillHvParams } from '../../../../config/params.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import { name, parser } from '../../../params.ts';
+import { whyUnusable } from '../../../planning/pick-node.ts';
+import { summary } from '../../../summary.ts';
+import { type Opcode, OpError } from '../../../types.ts';
+import { backup_id } from '../../backup/target-lookup.ts';
+import { clusterOf, diskLocks, findInstance, moveLocks } from '../../common/lookup.ts';
+import type { CreateSettings } from '../../instance/create/create-params.ts';
+import type { FillTarget } from '../../instance/create/data-source.ts';
+import { createInstance } from '../../instance/create/instance-create.ts';
+import { needStandby, placePoint } from '../bring-to-point.ts';
+import { creationOf, standbyTemplate, usableTemplates } from '../standby/create.ts';
+import { order_tag, type Point, standbySettings } from '../standby/settings.ts';
+import { canIsolate, isolate, type NewNetwork } from './networks.ts';
+
+const parse = parser({ site_name: name, instance_uuid: name, point: backup_id, new_name: name });
+
+type Given = ReturnType<typeof parse>;
+
+interface CopyPlan {
+  readonly settings: CreateSettings;
+  readonly networks: readonly NewNetwork[];
+}
+
+/** These could connect the copy to a real network or device. */
+function withoutHostDevices(
+  state: StateView,
+  guest: Pick<Instance, 'hypervisor' | 'os' | 'hvparams'>,
+): Params {
+  const filled = fillHvParams(clusterOf(state), guest);
+  const set = ['usb_devices', 'pci_pass', 'kvm_extra'].filter((each) => filled[each]);
+  return { ...guest.hvparams, ...Object.fromEntries(set.map((each) => [each, ''])) };
+}
+
+/** A copy needs no redundancy. */
+function copyTemplate(state: StateView, usual: string): string {
+  const usable = usableTemplates(state);
+  if (usable.includes(usual) && !isReplicated(usual)) return usual;
+  return usable.find(isLocal) ?? usual;
+}
+
+function planCopy(ctx: RunContext, given: Given, point: Point): CopyPlan {
+  const { state } = ctx;
+  const replica = needStandby(state, given.instance_uuid);
+  const { site } = replica;
+  const standby = state.get('instances', replica.instance);
+  const { original_uuid, ...wanted } = standbySettings(state, replica, point);
+  const isolated = canIsolate(wanted.hypervisor) ? wanted.nics.map((nic) => isolate(ctx, site, nic)) : [];
+  const usual = standby?.disk_template ?? standbyTemplate(state, site, point.settings);
+  const template = point.settings.disks.length > 0 ? copyTemplate(state, usual) : usual;
+  // That node has memory set aside for the standby, and is the one that a promotion would use.
+  const node = state.get('nodes', standby?.owner.node ?? '');
+  const settings: CreateSettings = {
+    ...creationOf({ ...wanted, name: given.new_name }, point.settings, template),
+    pnode: node && whyUnusable(node).length === 0 && !isReplicated(template) ? node.uuid : null,
+    os_type: standby?.os || null,
+    hvparams: withoutHostDevices(state, { ...wanted, os: standby?.os ?? '' }),
+    nics: isolated.map(({ nic }) => nic),
+    tags: wanted.tags.filter((tag) => order_tag.test(tag)),
+    project: null,
+    rehearsal: { site, name: wanted.name, identity: original_uuid ?? replica.instance },
+  };
+  return { settings, networks: isolated.map(({ network }) => network) };
+}
+
+const locks = ({ new_name }: Given, state: StateView): readonly LockRequest[] =>
+  findInstance(state, new_name) ? diskLocks(state, new_name) : moveLocks(state, new_name, null);
+
+export const replicaCopy: Opcode<Given> = {
+  id: 'OP_REPLICA_COPY',
+  version: 1,
+  rights: 'internal',
+  parse,
+  summary: ({ new_name }) => summary('OP_REPLICA_COPY', new_name),
+  locks,
+  locksLeft: locks,
+  effectOnGuest: () => 'none',
+  async run(ctx: RunContext, given) {
+    const { backup, node } = await ctx.learn('point', () =>
+      placePoint(ctx, given.instance_uuid, given.point),
+    );
+    const point = await ctx.step('find', node, 'backup.find', backup);
+    const { settings, networks } = await ctx.learn('copy', () => planCopy(ctx, given, point));
+    await ctx.commit(
+      'networks',
+      networks.map((network) => ({ type: 'rehearsal-network', time: ctx.wall(), network })),
+    );
+    async function fill({ instance }: FillTarget): Promise<void> {
+      const load = (new_disks: boolean): Promise<unknown> =>
+        ctx.step('load', instance.primary_node, 'backup.load', {
+          ...backup,
+          instance: instance.uuid,
+          new_disks,
+        });
+      // A compaction that had already begun may have replaced the point's files.
+      await load(true).catch((error: unknown) =>
+        error instanceof OpError ? load(false) : Promise.reject(error),
+      );
+    }
+    await createInstance(ctx, { ...settings, data_source: { kind: 'backup', fill } });
+    return null;
+  },
+};

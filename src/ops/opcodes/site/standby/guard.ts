@@ -1,0 +1,43 @@
+/** Keeps jobs from writing the disks of a standby or diverged instance. An opcode that is not listed here is refused. Pure. */
+
+import type { StateView } from '../../../../config/api.ts';
+import type { OpInput } from '../../../../config/model.ts';
+import type { SiteReplica } from '../../../../config/sites/replica.ts';
+import { inactiveReason } from '../../../../config/sites/standby.ts';
+import { OpError } from '../../../types.ts';
+import { findInstance } from '../../common/lookup.ts';
+
+type Rule = (input: OpInput, replica: SiteReplica) => boolean;
+
+/** They leave the data alone, move it intact, or remove the whole instance at a person's request. */
+const harmless = `
+  INSTANCE_SHUTDOWN INSTANCE_REMOVE INSTANCE_CREATE INSTANCE_CONSOLE INSTANCE_EJECT INSTANCE_SET_PROJECT
+  INSTANCE_FAILOVER INSTANCE_MIGRATE INSTANCE_MOVE INSTANCE_CHANGE_GROUP INSTANCE_REPLACE_DISKS
+  INSTANCE_AWAIT_SYNC INSTANCE_VERIFY_DISKS INSTANCE_DEACTIVATE_DISKS INSTANCE_CLONE SNAPSHOT_REMOVE
+  BACKUP_CREATE BACKUP_VERIFY BACKUP_DELETE BACKUP_PRUNE BACKUP_PREPARE BACKUP_REMOVE
+  REPLICA_RECEIVE REPLICA_PROMOTE REPLICA_COPY`
+  .trim()
+  .split(/\s+/)
+  .map((name) => `OP_${name}`);
+
+const isEmpty = (list: unknown): boolean => list == null || (Array.isArray(list) && list.length === 0);
+
+const conditional: Readonly<Record<string, Rule>> = {
+  OP_BACKUP_RESTORE: ({ new_name }) => Boolean(new_name),
+  OP_BACKUP_EXPORT: ({ zero_free_space }) => !zero_free_space,
+  // An instance that is marked offline could not be started after its promotion.
+  OP_INSTANCE_SET_PARAMS: ({ disks, offline }) => isEmpty(disks) && !offline,
+  // A snapshot would keep a later point from removing a disk.
+  OP_SNAPSHOT_CREATE: (_input, { role }) => role === 'diverged',
+};
+
+/** Call it when the job has its locks. @throws OpError */
+export function guardStandby(state: StateView, input: OpInput): void {
+  if (state.count('site_replicas') === 0 || harmless.includes(input.OP_ID)) return;
+  for (const ref of [input['instance_uuid'], input['instance_name']]) {
+    const instance = typeof ref === 'string' ? findInstance(state, ref) : undefined;
+    const reason = instance && inactiveReason(state, instance);
+    if (reason && !conditional[input.OP_ID]?.(input, state.get('site_replicas', instance.uuid)!))
+      throw new OpError('OpPrereqError', reason, 'wrong_state');
+  }
+}

@@ -1,0 +1,240 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import type { OpInput } from '../../../../config/model.ts';
+import { expiredPoints, needsReceive } from '../../../../config/sites/standby.ts';
+import { createFakeWorld, type FakeWorld, type Hooks, leftovers } from '../../../testing/fake-world.ts';
+import { lead, runOp, settle } from '../../../testing/harness.ts';
+import { web } from '../../../testing/scenario.ts';
+import {
+  addProd,
+  addStandby,
+  deliver,
+  pointNumber,
+  receive,
+  rehearse,
+  replicaOf,
+  sent_nic,
+} from '../../../testing/standby-scenarios.ts';
+import { NodeCallError } from '../../../types.ts';
+import { opcodes } from '../../registry.ts';
+import { guardStandby } from './guard.ts';
+
+function world(t: TestContext, prepare: (w: FakeWorld) => void = addStandby, hooks: Hooks = {}): FakeWorld {
+  const w = createFakeWorld();
+  prepare(w);
+  t.after(lead(w, 1, hooks).stop);
+  return w;
+}
+
+const idle = (w: FakeWorld): Promise<void> => settle(w, () => w.state.find('jobs', 'open').length === 0);
+const counts = ({ state }: FakeWorld): readonly number[] => [
+  state.count('instances'),
+  state.count('networks'),
+];
+const refuses = async (w: FakeWorld, op: OpInput, text: RegExp): Promise<void> =>
+  assert.match(String(await runOp(w, op)), text);
+const advice = /is a standby for site prod.*skein site promote prod web/;
+
+test('every opcode on an instance is either allowed or refused on a standby', async (t) => {
+  const w = world(t);
+  const refused: string[] = [];
+  for (const { id } of opcodes.values()) {
+    if (!/^OP_(INSTANCE|SNAPSHOT|REPLICA)_|^OP_BACKUP_(?!TARGET|SCHEDULE|CONFIG)/.test(id)) continue;
+    try {
+      guardStandby(w.state, { OP_ID: id, instance_name: 'web' });
+    } catch (error) {
+      assert.match(String(error), advice);
+      refused.push(id.slice(3));
+    }
+  }
+  // The last three have no parameter that names an existing instance, so the guard never sees one.
+  const expected = `BACKUP_RESTORE INSTANCE_ACTIVATE_DISKS INSTANCE_GROW_DISK INSTANCE_REBOOT INSTANCE_RECREATE_DISKS
+    INSTANCE_REINSTALL INSTANCE_RELEASE INSTANCE_REMAKE INSTANCE_RENAME INSTANCE_STARTUP REPLICA_HANDOVER REPLICA_SEND
+    SNAPSHOT_CREATE SNAPSHOT_ROLLBACK INSTANCE_MULTI_ALLOC INSTANCE_QUERY_DATA INSTANCE_TAKE_OVER`;
+  assert.deepEqual(refused.sort(), expected.split(/\s+/).sort());
+  for (const op of [
+    { OP_ID: 'OP_INSTANCE_STARTUP', no_remember: true },
+    { OP_ID: 'OP_INSTANCE_REINSTALL' },
+    { OP_ID: 'OP_INSTANCE_SET_PARAMS', disks: [['detach', 0, {}]] },
+  ])
+    for (const subject of [{ instance_name: 'web' }, { instance_uuid: 'inst-web' }])
+      await refuses(w, { ...op, ...subject }, advice);
+  assert.deepEqual(w.calls, []);
+  const changes = { admin_state: 'up' } as const;
+  assert.throws(
+    () => w.apply({ type: 'instance-set', time: 1, uuid: 'inst-web', if_epoch: null, changes }),
+    advice,
+  );
+});
+
+test("a point sets the guest's hardware, but nothing of the host, and this site's host settings stay", async (t) => {
+  const w = world(t, addProd);
+  w.apply({ type: 'cluster-set', time: 1, changes: { enabled_hypervisors: ['kvm'] } });
+  const hvparams = {
+    kernel_path: '/boot/other',
+    kvm_extra: '-hda /dev/sda',
+    sandbox: false,
+    nic_type: 'e1000',
+  };
+  const nics = [{ link: 'br9', slot: 13, groups: [], source_check: false }];
+  const guest = { hvparams, beparams: { maxmem: 256, minmem: 256 }, project: null, nics };
+  const settings = {
+    hypervisor: 'kvm',
+    tags: ['shop', 'skein:priority:5', 'ganeti:watcher:autorepair:reinstall'],
+  };
+  deliver(w, 1, settings, { guest });
+  assert.equal(await runOp(w, receive), pointNumber(1));
+  const { os, osparams, tags, beparams } = web(w)!;
+  assert.deepEqual(web(w)!.hvparams, { nic_type: 'e1000', sandbox: true });
+  assert.deepEqual([os, osparams, tags, beparams['maxmem']], ['', {}, ['shop', 'skein:priority:5'], 256]);
+  assert.deepEqual([web(w)!.nics[0]!.slot, web(w)!.nics[0]!.nicparams], [13, {}]);
+  assert.match(String(replicaOf(w).warnings), /kernel_path.*kvm_extra/);
+  await runOp(w, {
+    OP_ID: 'OP_INSTANCE_SET_PARAMS',
+    instance_name: 'web',
+    hvparams: { kernel_path: '/boot/own' },
+  });
+  deliver(w, 2, { ...settings, name: 'www' }, { guest });
+  await runOp(w, receive);
+  const renamed = w.state.get('instances', 'inst-web')!;
+  assert.deepEqual([renamed.name, renamed.hvparams['kernel_path']], ['www', '/boot/own']);
+});
+
+test('a missing link, network, security group or project is reported, and costs neither the point nor the standby', async (t) => {
+  const w = world(t);
+  const cases = [
+    [{ nicparams: { link: 'storage', vlan: '.7' } }, /no network for "storage.7"/],
+    [{ nicparams: { mode: 'routed' } }, /no network for/],
+    [{ network: 'office' }, /--network office=NETWORK prod/],
+    [{ nicparams: { firewall: 'web' } }, /no security group "web"/],
+  ] as const;
+  for (const [at, [nic, text]] of cases.entries()) {
+    deliver(w, at + 2, { nics: [{ ...sent_nic, ...nic }] });
+    await refuses(w, receive, text);
+    const { applied, incoming, points, error } = replicaOf(w);
+    assert.deepEqual([applied, incoming, points.at(-1)!.id], [pointNumber(1), null, pointNumber(at + 2)]);
+    assert.match(error!, text);
+  }
+  deliver(w, 6, { nics: [] }, { guest: { hvparams: {}, beparams: {}, nics: [], project: 'shop' } });
+  await refuses(w, receive, /no project "shop"/);
+});
+
+test('a NIC keeps an address that fits the mapped network, and otherwise keeps the one that it was given', async (t) => {
+  const w = world(t);
+  await runOp(w, {
+    OP_ID: 'OP_NETWORK_ADD',
+    network_name: 'here',
+    network: '10.1.0.0/24',
+    skein_overlay: true,
+  });
+  w.apply({ type: 'site-set', time: 1, name: 'prod', changes: { networks: { office: 'here' } } });
+  const addresses: unknown[] = [];
+  for (const [at, ip] of ['10.2.0.9', '10.1.0.1', '10.1.0.9', '10.2.0.9'].entries()) {
+    const nicparams = { source_check: false, extra_sources: '0.0.0.0/0' };
+    deliver(w, at + 2, { nics: [{ ...sent_nic, network: 'office', ips: [ip], nicparams }] });
+    await runOp(w, receive);
+    addresses.push(web(w)!.nics[0]!.ip);
+  }
+  assert.deepEqual(addresses, ['10.1.0.2', '10.1.0.2', '10.1.0.9', '10.1.0.9']);
+  assert.deepEqual(web(w)!.nics[0]!.nicparams, {});
+});
+
+test('on a failback the original keeps its name, tags, NICs and OS', async (t) => {
+  const w = world(t, (each) => addStandby(each, 'file', false));
+  await runOp(w, {
+    OP_ID: 'OP_INSTANCE_SET_PARAMS',
+    instance_name: 'web',
+    nics: [['add', { mac: sent_nic.mac, link: 'br7', ip: '10.3.0.1' }]],
+  });
+  const { nics } = web(w)!;
+  deliver(w, 2, {
+    name: 'www',
+    os: '',
+    tags: ['new'],
+    beparams: { vcpus: 2 },
+    nics: [{ ...sent_nic, network: 'theirs' }],
+  });
+  assert.equal(await runOp(w, receive), pointNumber(2));
+  assert.deepEqual(web(w), { ...web(w), nics, os: 'noop', tags: [], beparams: { vcpus: 2 } });
+});
+
+test('a failed load is repeated incrementally, and new disks are written in full', async (t) => {
+  const loads: unknown[] = [];
+  const w = world(t, addStandby, {
+    call({ verb, args }) {
+      if (verb === 'replica.load' && loads.push(args['from']) === 1)
+        throw new NodeCallError('failed', 'no space');
+    },
+  });
+  deliver(w, 2);
+  await refuses(w, receive, /no space/);
+  assert.equal(replicaOf(w).applied, null);
+  await refuses(w, { OP_ID: 'OP_INSTANCE_CLONE', instance_name: 'web', new_name: 'copy' }, /incomplete/);
+  await runOp(w, receive);
+  await runOp(w, { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: 'web', disk_template: 'file' });
+  assert.equal(replicaOf(w).applied, null);
+  await runOp(w, receive);
+  assert.deepEqual(loads, [pointNumber(1), pointNumber(1), null]);
+  await runOp(w, { OP_ID: 'OP_INSTANCE_REMOVE', instance_name: 'web' });
+  assert.deepEqual([replicaOf(w).applied, needsReceive(w.state, replicaOf(w))], [null, false]);
+});
+
+test('a point expires only after its time, when enough newer ones exist, and unless the disks need it', (t) => {
+  const points = [1, 2, 3, 4, 5].map((n) => ({
+    id: `${n}`,
+    time: n,
+    keep: 2,
+    keep_until: 10 * n,
+    size_bytes: 1,
+  }));
+  const replica = { ...replicaOf(world(t)), points, applied: '1' };
+  assert.deepEqual(
+    [19, 20, 99].map((time) => expiredPoints(replica, time).map(({ id }) => id)),
+    [[], ['2'], ['2', '3']],
+  );
+});
+
+test('a rehearsal that is canceled at any moment leaves nothing behind', async (t) => {
+  for (let at = 0, was_reached = true; was_reached; at++) {
+    was_reached = false;
+    const w: FakeWorld = world(t, addStandby, {
+      proposal(_command, count) {
+        if (count === at) queueMicrotask(() => w.apply({ type: 'job-cancel', time: 2, job, or_ended: true }));
+        was_reached ||= count === at;
+        return 'apply';
+      },
+    });
+    const job: number = w.submit([rehearse])[0]!;
+    await idle(w);
+    assert.deepEqual([counts(w), leftovers(w)], [[1, 0], []], `canceled at proposal ${at}`);
+  }
+});
+
+test('kept copies stay isolated, and a promotion removes them', async (t) => {
+  const w = world(t);
+  deliver(w, 2);
+  await runOp(w, receive);
+  await runOp(w, { ...rehearse, keep: true });
+  assert.deepEqual(counts(w), [2, 1]);
+  const change = { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: 'rehearsal.web', nics: [['add', {}]] };
+  await refuses(w, change, /must stay in the rehearsal's networks/);
+  assert.equal(await runOp(w, { OP_ID: 'OP_SITE_PROMOTE', site_name: 'prod', ignore_peer: true }), null);
+  await idle(w);
+  assert.deepEqual([counts(w), web(w)!.admin_state], [[1, 0], 'up']);
+});
+
+test('a copy that hangs delays neither a transfer nor a promotion, and keeps its point', async (t) => {
+  const hang = Promise.withResolvers<void>();
+  const w = world(t, addStandby, { call: ({ verb }) => (verb === 'backup.load' ? hang.promise : undefined) });
+  const [job] = w.submit([rehearse]);
+  await settle(w, () => w.calls.some(({ verb }) => verb === 'backup.load'));
+  for (const n of [2, 3]) {
+    deliver(w, n);
+    assert.equal(await runOp(w, receive), pointNumber(n));
+  }
+  assert.equal(replicaOf(w).points.length, 3);
+  assert.equal(await runOp(w, { OP_ID: 'OP_SITE_PROMOTE', site_name: 'prod', ignore_peer: true }), null);
+  hang.resolve();
+  await idle(w);
+  assert.deepEqual([w.job(job!).status, counts(w)], ['canceled', [1, 0]]);
+});
