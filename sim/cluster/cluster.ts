@@ -34,7 +34,7 @@ import { ReportedOrphans } from './reported-orphans.ts';
 import type { Turn } from './virtual-time.ts';
 import { VirtualTime } from './virtual-time.ts';
 import { Weather } from './weather.ts';
-import type { HostHabits, Leading, World } from './world.ts';
+import type { HostHabits, Leading, SiteParts, World } from './world.ts';
 
 export const cluster_name = 'sim';
 export const master_ip = '10.9.9.9';
@@ -63,6 +63,8 @@ export interface ClusterOptions {
   readonly postcopy?: boolean;
   /** The template `drbd` is enabled. */
   readonly drbd?: boolean;
+  /** Two sites share their time, and a breach at one ends the run of both. */
+  readonly site?: SiteParts & { readonly time: VirtualTime; peer(): SimCluster };
 }
 
 /** As src/node/keeper/release.ts. */
@@ -117,7 +119,7 @@ export class SimCluster {
     this.#habits = { ...options.habits };
     this.knobs = new Knobs(options.seed);
     this.#boards = new Knobs(options.seed ^ 0x0b0a);
-    this.time = new VirtualTime(options.turn);
+    this.time = options.site?.time ?? new VirtualTime(options.turn);
     this.oracles = new Oracles(this.time, (what) => this.fail(what));
     this.oracles.actingOn = (name) => this.hosts.find((host) => host.name === name)?.member;
     this.oracles.frozen = (name) => this.hosts.some((host) => host.name === name && host.acts_on_nothing);
@@ -144,6 +146,7 @@ export class SimCluster {
         return drbd;
       },
       time,
+      site: options.site,
       trace: options.trace,
       marks,
       links,
@@ -281,6 +284,8 @@ export class SimCluster {
   fail(what: string): void {
     this.note('breach', what);
     this.#breach ??= new Breach(`${what} (at ${Math.round(this.time.now_ms)} ms)`);
+    const peer = this.options.site?.peer();
+    if (peer) peer.#breach ??= this.#breach;
   }
 
   #leading(name: string, what: Leading): void {

@@ -2,7 +2,7 @@
 import type { Job, OpInput } from '../../src/config/model.ts';
 import { Trace } from '../kit/trace.ts';
 import { Acts } from './acts.ts';
-import { SimCluster } from './cluster.ts';
+import { type ClusterOptions, SimCluster } from './cluster.ts';
 import { RecipeJobs } from './recipe-jobs.ts';
 import type { Turn } from './virtual-time.ts';
 
@@ -16,13 +16,8 @@ export interface QuietCluster {
   finish(ops: readonly OpInput[]): Promise<Job>;
 }
 
-export async function startQuietCluster(
-  seed: number,
-  nodes: number,
-  turn: Turn,
-  trace: Trace = new Trace(),
-): Promise<QuietCluster> {
-  const cluster = new SimCluster({
+export function quietOptions(seed: number, nodes: number, turn: Turn, trace: Trace): ClusterOptions {
+  return {
     seed,
     nodes,
     turn,
@@ -41,7 +36,16 @@ export async function startQuietCluster(
       os_fails: 0,
       start_fails: 0,
     },
-  });
+  };
+}
+
+export async function startQuietCluster(
+  seed: number,
+  nodes: number,
+  turn: Turn,
+  trace: Trace = new Trace(),
+): Promise<QuietCluster> {
+  const cluster = new SimCluster(quietOptions(seed, nodes, turn, trace));
   await cluster.found();
   await cluster.joinAll();
   await cluster.run(Math.ceil(cluster.time.now_ms) - cluster.time.now_ms);

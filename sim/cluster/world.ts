@@ -1,6 +1,7 @@
 /** What every part of a simulated cluster shares: time, chance, network, shared storage, trace, and those who watch. */
 
 import type { ReplicaLimits } from '../../src/consensus/index.ts';
+import type { HostDrivers } from '../../src/node/host/make-drivers.ts';
 import type { Release } from '../../src/node/keeper/release.ts';
 import type { StepKey } from '../../src/ops/types.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -9,8 +10,10 @@ import type { Trace } from '../kit/trace.ts';
 import type { SimCeph } from './host/ceph.ts';
 import type { SimBackup } from './host/data-verbs.ts';
 import type { DrbdNet } from './host/drbd/net.ts';
+import type { SimGuest } from './host/kernel.ts';
 import type { Copy } from './host/migration.ts';
 import type { MirrorNet } from './host/mirror.ts';
+import type { DriversDeps } from './host/sim-drivers.ts';
 import type { SlowSteps } from './host/slow-steps.ts';
 import type { Links } from './links.ts';
 import type { Mark } from './mark-names.ts';
@@ -82,7 +85,15 @@ export interface HostHabits {
   readonly drbd_own_network?: boolean;
 }
 
+/** What the hosts of a cluster have if it is one of two sites (sites/). */
+export interface SiteParts {
+  adaptDrivers(drivers: HostDrivers, deps: DriversDeps): HostDrivers;
+  /** The guest's virtual CPUs have begun or ceased to run. */
+  guestRuns(host: string, guest: SimGuest): void;
+}
+
 export interface World {
+  readonly site?: SiteParts | undefined;
   readonly time: VirtualTime;
   readonly trace: Trace;
   readonly marks: Marks<Mark>;

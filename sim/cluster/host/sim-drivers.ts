@@ -73,6 +73,11 @@ export interface DriversDeps {
 }
 
 export function createSimDrivers(deps: DriversDeps): HostDrivers {
+  const drivers = createHostDrivers(deps);
+  return deps.world.site?.adaptDrivers(drivers, deps) ?? drivers;
+}
+
+function createHostDrivers(deps: DriversDeps): HostDrivers {
   const { world, kernel, knobs, proc, keeper } = deps;
   let state: StateView | null = null;
   let node_uuid = '';

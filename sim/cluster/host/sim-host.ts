@@ -17,6 +17,7 @@ import type { World } from '../world.ts';
 import { Kernel } from './kernel.ts';
 import { SimMasterIp } from './master-ip.ts';
 import { newMirrorStore, SimGate } from './mirror.ts';
+import { sim_sealer } from './sealer.ts';
 import { type AgentHost, SimAgent } from './sim-agent.ts';
 import { SimDisk } from './sim-disk.ts';
 import { createSimDrivers } from './sim-drivers.ts';
@@ -458,6 +459,7 @@ export class SimHost {
     };
     return {
       peer_id: this.peer_id,
+      sealer: sim_sealer,
       measures: {
         disk: () =>
           proc.answer(0.5, () => ({ total: total_disk_mib, free: total_disk_mib - usedMib(this.files) })),

@@ -56,7 +56,7 @@ export interface Sealer {
 
 export interface Host {
   readonly peer_id: string;
-  /** Absent: it keeps no secrets, as in simulations. */
+  /** Absent: it keeps no secrets. */
   readonly sealer?: Sealer;
   readonly measures: Measures;
   /** These three are absent in simulations. */

@@ -98,7 +98,6 @@ export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
     timer = null;
     lookIn(tick_ms);
     for (const site of contacts.keys()) if (!state.get('sites', site)) contacts.delete(site);
-    // Roles are exchanged with a paused site too, because a promotion there must stop the guest here.
     for (const { name, cluster_uuid } of state.list('sites'))
       if (cluster_uuid !== null) contactOf(name).exchangeIfDue();
     if (is_acting || deps.now_ms() < rest_until_ms) return;

@@ -1,0 +1,170 @@
+/**
+ * O19 to O24. A number stands for the content of a disk: a guest writes a new one to all of its disks whenever it begins or
+ * ceases to run, and at each capture. The oracle learns what hosts do and what the operator has asked for, and reads no roles.
+ */
+
+/** One copy of an instance, with the names of its volumes. */
+export interface Copy {
+  readonly site: string;
+  readonly uuid: string;
+  readonly name: string;
+  readonly volumes: readonly string[];
+}
+
+interface History {
+  /** The newest write that must not be lost. */
+  latest: number;
+  readonly captured: Set<number>;
+  /** By site: the last write of its guest. */
+  readonly written: Map<string, number>;
+  /** The writes that the other site's guest has started from, or that the operator has given up. */
+  readonly dispensable: Set<number>;
+  /** By site. */
+  readonly running: Map<string, Copy>;
+}
+
+/** The content of a new volume, and of one that is partly written. */
+export const blank = 0;
+export const torn = -1;
+
+/** The least that the workload's rules ask for. */
+export const least_schedule = { every_s: 20, keep: 3 } as const;
+
+export class SiteOracle {
+  /** The instances that the operator has promoted by force since the sites last agreed. */
+  readonly forced = new Set<string>();
+  /** While it is set, no guest of a promoted instance may start at this site. */
+  cold_site: string | null = null;
+  /** How often each rule had something to judge. */
+  readonly counts = { switched: 0, promoted: 0, ran_twice: 0, loaded: 0, rehearsed: 0, pruned: 0 };
+  readonly #contents = new Map<string, number>();
+  readonly #histories = new Map<string, History>();
+  /** By volume: the instance that has written it. */
+  readonly #owners = new Map<string, string>();
+  readonly #fail: (what: string) => void;
+  #writes = 0;
+
+  constructor(fail: (what: string) => void) {
+    this.#fail = fail;
+  }
+
+  /** Call it before the instance's guest first runs. All other guests are taken for rehearsal copies. */
+  watch(uuid: string): void {
+    const [captured, dispensable] = [new Set([blank]), new Set<number>()];
+    this.#histories.set(uuid, {
+      latest: blank,
+      captured,
+      dispensable,
+      written: new Map(),
+      running: new Map(),
+    });
+  }
+
+  sitesRunning(uuid: string): readonly string[] {
+    return [...this.#histories.get(uuid)!.running.keys()];
+  }
+
+  contentOf(volumes: readonly string[]): number {
+    const [first = blank, ...rest] = volumes.map((volume) => this.#contents.get(volume) ?? blank);
+    return rest.every((content) => content === first) ? first : torn;
+  }
+
+  guestRuns(copy: Copy, runs: boolean): void {
+    const history = this.#histories.get(copy.uuid);
+    if (history === undefined) {
+      if (runs) this.counts.rehearsed += 1;
+      this.writtenByOther(copy);
+      return;
+    }
+    if (runs) {
+      this.#judgeStart(copy, history);
+      history.running.set(copy.site, copy);
+    } else history.running.delete(copy.site);
+    this.#write(copy, history);
+  }
+
+  /** Something writes these volumes that is neither their own guest nor replication. */
+  writtenByOther({ site, name, volumes }: Copy): void {
+    if (volumes.some((volume) => this.#owners.has(volume)))
+      this.#fail(`O23: a rehearsal at ${site} writes to the disks of a replicated instance, as ${name}`);
+  }
+
+  capture(copy: Copy): number {
+    const history = this.#histories.get(copy.uuid)!;
+    const content = this.contentOf(copy.volumes);
+    if (content !== torn) history.captured.add(content);
+    const running = history.running.get(copy.site);
+    if (running) this.#write(running, history);
+    return content;
+  }
+
+  /** Replication is about to replace the content of a copy. */
+  loadBegins({ site, uuid, name, volumes }: Copy, content: number): void {
+    const { written, dispensable } = this.#histories.get(uuid)!;
+    const present = this.contentOf(volumes);
+    this.counts.loaded += 1;
+    if (present === written.get(site) && present !== content && !dispensable.has(present))
+      this.#fail(
+        `O22: the diverged disks of ${name} at ${site} are overwritten, and nobody has released them`,
+      );
+  }
+
+  load({ site, uuid, name }: Copy, volume: string, content: number): void {
+    if (this.sitesRunning(uuid).includes(site))
+      this.#fail(`O19: a recovery point is written to the disks of ${name} at ${site} while it runs there`);
+    this.#contents.set(volume, content);
+    this.#owners.set(volume, uuid);
+  }
+
+  released(site: string, uuid: string): void {
+    const { written, dispensable } = this.#histories.get(uuid)!;
+    dispensable.add(written.get(site) ?? blank);
+  }
+
+  /** The sites agree again, and from now on no write of this copy may be lost. */
+  agreed({ uuid, volumes }: Copy): void {
+    if (this.forced.delete(uuid)) this.#histories.get(uuid)!.latest = this.contentOf(volumes);
+  }
+
+  pointDeleted(id: string, age_s: number, newer: number): void {
+    const { every_s, keep } = least_schedule;
+    this.counts.pruned += 1;
+    if (newer < keep || age_s < every_s * (keep - 1))
+      this.#fail(
+        `O24: recovery point ${id} is deleted after ${Math.round(age_s)} s, with ${newer} newer points`,
+      );
+  }
+
+  #judgeStart({ site, uuid, name, volumes }: Copy, history: History): void {
+    const content = this.contentOf(volumes);
+    const is_forced = this.forced.has(uuid);
+    const is_own = content === history.written.get(site);
+    if (!is_own && !history.captured.has(content))
+      this.#fail(`O19: ${name} starts at ${site} on disks that equal no captured instant`);
+    if (history.running.size > 0 && !history.running.has(site)) {
+      this.counts.ran_twice += 1;
+      if (!is_forced) this.#fail(`O21: ${name} runs at both sites, and nobody has forced a promotion`);
+    }
+    if (is_forced && site === this.cold_site)
+      this.#fail(
+        `O21: ${name} starts after a cold start of ${site}, although the site that has promoted it answers`,
+      );
+    if (!is_forced && content !== history.latest)
+      this.#fail(
+        `O20: ${name} starts at ${site} with write ${content}, but its last write was ${history.latest}`,
+      );
+    history.captured.delete(blank);
+    if (is_own || content === blank) return;
+    history.dispensable.add(content);
+    this.counts[is_forced ? 'promoted' : 'switched'] += 1;
+  }
+
+  #write({ site, uuid, volumes }: Copy, history: History): void {
+    history.latest = ++this.#writes;
+    history.written.set(site, history.latest);
+    for (const volume of volumes) {
+      this.#contents.set(volume, history.latest);
+      this.#owners.set(volume, uuid);
+    }
+  }
+}

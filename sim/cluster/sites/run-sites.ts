@@ -1,0 +1,40 @@
+/** One run of two sites: every episode once, in an order that the seed decides. */
+
+import { Trace } from '../../kit/trace.ts';
+import { op } from '../recipes/recipe.ts';
+import { settle } from '../run-seed.ts';
+import type { Turn } from '../virtual-time.ts';
+import { episodes } from './episodes.ts';
+import type { SiteOracle } from './oracle.ts';
+import { type Pair, rule, startPair, withRole } from './pair.ts';
+import { awaitCalm, recover } from './recover.ts';
+
+/** The oracles of a single cluster look for leftovers only when no job runs. */
+async function windUp(pair: Pair): Promise<void> {
+  const [prod, dr] = pair.sites;
+  await awaitCalm(pair);
+  if (withRole(dr, 'primary').length > 0) await dr.finish(op('SITE_SWITCH', { site_name: prod.name }));
+  await prod.finish(op('REPLICATION_REMOVE', { rule_name: rule.rule_name }));
+  for (const { cluster, acts } of pair.sites) await settle(cluster, acts);
+}
+
+/** @throws Breach */
+export async function runSites(
+  seed: number,
+  turn: Turn,
+  trace: Trace = new Trace(),
+): Promise<SiteOracle['counts']> {
+  const pair = await startPair(seed, turn, trace);
+  const { knobs, sites } = pair;
+  await recover(pair);
+  const left = Object.entries(episodes);
+  while (left.length > 0) {
+    const [name, episode] = left.splice(knobs.integer(0, left.length - 1), 1)[0]!;
+    const site = knobs.pick(sites.filter((each) => withRole(each, 'primary').length > 0));
+    site.cluster.note('episode', name);
+    await episode(pair, site);
+    await recover(pair);
+  }
+  await windUp(pair);
+  return pair.oracle.counts;
+}

@@ -1,0 +1,29 @@
+/** Runs seeds of the simulation of two sites: node sim/run-sites.ts [--seed FIRST] [--seeds COUNT] [--trace] */
+
+import { parseArgs } from 'node:util';
+import { runSites } from './cluster/sites/run-sites.ts';
+import { Trace } from './kit/trace.ts';
+
+const { values } = parseArgs({
+  options: {
+    seed: { type: 'string', default: '1' },
+    seeds: { type: 'string', default: '1' },
+    trace: { type: 'boolean', default: false },
+  },
+});
+const [first, count] = [Number(values.seed), Number(values.seeds)];
+if (!Number.isInteger(first) || !Number.isInteger(count))
+  throw new Error('--seed and --seeds take whole numbers');
+
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
+
+for (let seed = first; seed < first + count; seed += 1) {
+  try {
+    print(
+      `seed ${seed}: ${JSON.stringify(await runSites(seed, setImmediate, new Trace(1, values.trace ? print : null)))}`,
+    );
+  } catch (error) {
+    print(`seed ${seed} FAILED: ${values.trace ? (error as Error).stack : (error as Error).message}`);
+    process.exitCode = 1;
+  }
+}
