@@ -120,6 +120,13 @@ export const pages: readonly PageEntry[] = [
     load: () => import('./backups/backups-page.tsx').then((m) => m.BackupsPage),
   },
   {
+    path: '/sites',
+    title: 'Sites',
+    rights: ['cluster:read', ...read_plans],
+    nav: 'site',
+    load: () => import('./sites/sites-page.tsx').then((m) => m.SitesPage),
+  },
+  {
     path: '/jobs',
     title: 'Jobs',
     rights: [],

@@ -43,7 +43,26 @@ export function JobBadge({ status }: { readonly status: string }) {
   return <Badge tone={tone}>{label}</Badge>;
 }
 
-export function InstanceBadge({ status }: { readonly status: string }) {
+const site_role_labels: Labels = {
+  primary: ['Primary', 'ok'],
+  standby: ['Standby', 'info'],
+  diverged: ['Diverged', 'warn'],
+};
+
+export function SiteRoleBadge({ site_role }: { readonly site_role: string }) {
+  const [label, tone] = site_role_labels[site_role] ?? [site_role, 'neutral'];
+  return <Badge tone={tone}>{label}</Badge>;
+}
+
+export function InstanceBadge({
+  status,
+  site_role,
+}: {
+  readonly status: string;
+  readonly site_role?: string | null | undefined;
+}) {
+  if (status === 'ADMIN_down' && site_role && site_role !== 'primary')
+    return <SiteRoleBadge site_role={site_role} />;
   return <Badge tone={instance_labels[status]?.[1] ?? 'warn'}>{instanceStatusLabel(status)}</Badge>;
 }
 

@@ -10,6 +10,7 @@ const paths = {
   network: 'M9 3h6v5H9zM3 16h6v5H3zM15 16h6v5h-6zM12 8v4M6 16v-4h12v4',
   shield: 'M12 3l8 3v6c0 4-3 7.5-8 9-5-1.5-8-5-8-9V6z',
   image: `${circle}M10 12a2 2 0 1 0 4 0 2 2 0 1 0-4 0`,
+  site: 'M2 20V8l3.5-3L9 8v12zM15 20V8l3.5-3L22 8v12zM9 14h6',
   backup: 'M3 4h18v5H3zM5 9v11h14V9M10 13h4',
   job: 'M4 6l1.5 1.5L8 5M4 13l1.5 1.5L8 12M12 6h8M12 13h8M12 19h8M5 19h2',
   plan: 'M4 7h13l-3-3M20 17H7l3 3M17 7l-3 3M7 17l3-3',

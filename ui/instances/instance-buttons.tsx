@@ -10,7 +10,7 @@ import { AssignDialog } from '../projects/dialogs.tsx';
 import { href, navigate } from '../shell/router.ts';
 import { type MoveKind, powerAction, removeAction } from './actions.ts';
 import { CloneDialog, MoveDialog, TagDialog } from './dialogs.tsx';
-import { type Instance, isRunning, isStopped } from './instance.ts';
+import { type Instance, isRunning, isStopped, runsElsewhere } from './instance.ts';
 import { DescriptionDialog, ReinstallDialog, startRename } from './settings/dialogs.tsx';
 
 export function InstanceButtons({ instance }: { readonly instance: Instance }) {
@@ -18,7 +18,7 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
   const running = isRunning(instance);
   const node_down = instance.oper_state === null;
   const local = isLocal(instance.disk_template);
-  const may_power = mayInstance('power', instance);
+  const may_power = mayInstance('power', instance) && !runsElsewhere(instance);
   const may_move = mayInstance('move', instance) && !local;
   const may_modify = mayInstance('modify', instance);
   const may_rename = may_modify && mayInstance('remove', instance) && mayCreateBeside(instance);

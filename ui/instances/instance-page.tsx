@@ -44,7 +44,7 @@ export function InstancePage({ params: { name = '', tab = '' } }: PageProps) {
     <Page
       title={name}
       parent={{ label: 'Instances', href: href('instances') }}
-      badge={instance && <InstanceBadge status={instance.status} />}
+      badge={instance && <InstanceBadge status={instance.status} site_role={instance.site_role} />}
       actions={instance && <InstanceButtons instance={instance} />}
     >
       {instance && <Tabs label="Instance" current={current} tabs={links} />}

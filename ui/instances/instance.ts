@@ -5,6 +5,7 @@ export interface InstanceRow {
   readonly uuid: string;
   readonly project: string | null;
   readonly status: string;
+  readonly site_role?: string | null;
   readonly pnode: string | null;
   readonly 'pnode.group': string | null;
   readonly os: string | null;
@@ -18,7 +19,7 @@ export interface InstanceRow {
 
 export const row_fields = [
   ...(['name', 'uuid', 'status', 'pnode', 'pnode.group', 'os', 'tags', 'addresses'] as const),
-  ...(['be/vcpus', 'be/maxmem', 'disk.sizes', 'disk_template', 'project'] as const),
+  ...(['be/vcpus', 'be/maxmem', 'disk.sizes', 'disk_template', 'project', 'site_role'] as const),
 ];
 
 type PerDevice = readonly (string | null)[];
@@ -80,6 +81,9 @@ export const isRunning = ({ status }: InstanceRow): boolean => ['running', 'ERRO
 
 /** Whether an administrator has stopped it. */
 export const isStopped = ({ status }: InstanceRow): boolean => status.startsWith('ADMIN_');
+
+/** It is a standby or has diverged, so it cannot start at this site. */
+export const runsElsewhere = ({ site_role }: InstanceRow): boolean => (site_role ?? 'primary') !== 'primary';
 
 export const diskTotalMib = (instance: InstanceRow): number =>
   instance['disk.sizes'].reduce((sum, size) => sum + size, 0);

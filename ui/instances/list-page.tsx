@@ -48,7 +48,7 @@ const columnsWith = (cpu: ReadonlyMap<string, number | null> | undefined): reado
   {
     title: 'Status',
     width: '136px',
-    cell: ({ status }) => <InstanceBadge status={status} />,
+    cell: ({ status, site_role }) => <InstanceBadge site_role={site_role} status={status} />,
     sort: ({ status }) => instanceStatusLabel(status),
   },
   {

@@ -78,7 +78,7 @@ export function addEditCommands(site: Command, wrap: Wrap): void {
   )
     .description('change the settings of a site, or pause its link')
     .argument('<site>')
-    .option('--pause', 'send nothing to that site, and accept nothing from it')
+    .option('--pause', 'close the link in both directions; the sites then do not learn of promotions either')
     .option('--resume', 'use the link again')
     .action(wrap(modify));
   addExamples(site.command('remove').alias('delete'), 'skein site remove dr')

@@ -6,10 +6,12 @@ import { addEditCommands } from './site-edit.ts';
 import { addPairCommands } from './site-pair.ts';
 import { addRehearseCommand } from './site-rehearse.ts';
 import { addRoleCommands } from './site-roles.ts';
+import { addStatusCommand } from './site-status.ts';
 
 const parts: readonly ((site: Command, wrap: Wrap) => void)[] = [
   addPairCommands,
   addEditCommands,
+  addStatusCommand,
   addRehearseCommand,
   addRoleCommands,
 ];

@@ -86,7 +86,7 @@ const variants: Readonly<Record<string, object>> = {
 const methods: Verdicts = {
   nobody: `acme.disable acme.enable acme.renew acme.status
     agent.stop alert.list cluster.capacity cluster.follow cluster.info cluster.init cluster.join
-    backup.browse backup.extract
+    backup.browse backup.extract site.add site.join site.remove site.set
     cluster.leave cluster.recover config.get filter.list ha.arm ha.disarm ha.lift-brake ha.status host.check
     instance.console instance.console-log instance.dry-start job.archive job.autoarchive job.priority
     node.command node.copy-file node.report node.vouch node.vouch-look placement.cluster queue.drain queue.info
@@ -98,7 +98,7 @@ const methods: Verdicts = {
   'admin* reader* planner* shop*': 'backup.list instance.consoles instance.why',
   'admin reader planner': 'balance.plan evacuation.plan ha.history ha.what-if maintenance.plan',
   'admin reader planner* nodes* jobs* shop* bank*': 'events',
-  'admin reader': 'firewall.check firewall.status query storage.pools',
+  'admin reader': 'firewall.check firewall.status query site.status storage.pools',
   'admin cluster': `filter.delete filter.set job.hold upload.append upload.create upload.get upload.list upload.remove
     alert.target-add alert.target-list alert.target-remove alert.target-set alert.test api-token.list node.log
     token.list token.revoke user.list audit.list`,
@@ -115,7 +115,7 @@ const methods: Verdicts = {
   'admin* cluster*': 'submit+urgent',
   'admin* reader* jobs*': 'submit+dependent',
   'admin* reader* planner*': 'backup.list+all',
-  'admin reader info': 'backup-target.check backup-target.list query+cluster',
+  'admin reader info': 'backup-target.check backup-target.list query+cluster site.list',
 };
 
 const resources: Verdicts = {

@@ -11,6 +11,7 @@ import { createFactCollector } from '../health/collect-facts.ts';
 import { timeScale } from '../health/facts.ts';
 import { health_methods } from '../health/health-methods.ts';
 import type { Member } from '../member-types.ts';
+import { site_status_methods } from '../sites/status/status-methods.ts';
 import { alert_methods } from './alert-methods.ts';
 import type { CourierPorts } from './courier.ts';
 import { createLeaderAlerts, type LeaderAlerts } from './leader-alerts.ts';
@@ -81,7 +82,10 @@ export function startAlerting(member: Member, notify: Notify): Alerting {
   member.mesh.handle('alerts.failures', async () => leading?.courier.failures() ?? []);
   const stops = [lead, createOutageWatch(member, collector, send)].map((look) => whileTargets(member, look));
   return {
-    methods: bindMethods({ ...health_methods, ...alert_methods }, { member, collector, post }),
+    methods: bindMethods(
+      { ...health_methods, ...site_status_methods, ...alert_methods },
+      { member, collector, post },
+    ),
     stop() {
       for (const stop of stops) stop();
     },

@@ -19,6 +19,7 @@ import { query_methods } from '../query/methods.ts';
 import { recover_methods, superseded_next, supersededText } from '../recovery/recover-api.ts';
 import { realm_methods } from '../sign-on/realm-methods.ts';
 import { site_methods } from '../sites/site-methods.ts';
+import { site_status_methods } from '../sites/status/status-methods.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import { bindMethods } from './method.ts';
 import { api_token_methods } from './methods/api-token-methods.ts';
@@ -74,6 +75,7 @@ export const api_methods = {
   ...storage_methods,
   ...usage_methods,
   ...health_methods,
+  ...site_status_methods,
   ...alert_methods,
   ...host_methods,
   ...log_methods,

@@ -13,6 +13,8 @@ import { spaceOfPool } from '../guests/pools.ts';
 import { createJobWatch } from '../ha/job-watch.ts';
 import { within } from '../host/within.ts';
 import type { Member } from '../member-types.ts';
+import type { SiteSurveys } from '../sites/status/status-types.ts';
+import { surveySites } from '../sites/status/survey.ts';
 import { type BackgroundValue, backgroundValue } from './background-value.ts';
 import { type Facts, isReachable, timeScale } from './facts.ts';
 
@@ -23,6 +25,8 @@ export interface FactCollector {
   now(led: boolean): Facts;
   /** Asks the leader first, and falls back to the local replica. */
   read(): Promise<Facts>;
+  /** The last answers of the other sites. */
+  sites(): SiteSurveys | null;
 }
 
 const leader_timeout_ms = 2_000;
@@ -33,6 +37,7 @@ const redundancy_age_ms = 30_000;
 const unchanged_redundancy_age_ms = 5 * 60_000;
 const certificates_age_ms = 5 * 60_000;
 const shared_directory_age_ms = 30_000;
+const sites_age_ms = 30_000;
 
 /** N+1, computed on a placement thread. */
 function watchRedundancy(member: Member) {
@@ -102,6 +107,12 @@ export function createFactCollector(member: Member): FactCollector {
   const redundancy = watchRedundancy(member);
   const certificates = watchCertificates(member);
   const shared_directory = watchSharedDirectory(member);
+  const surveys = backgroundValue(env, 'the status of the other sites', () => surveySites(member));
+
+  function sites(): SiteSurveys | null {
+    if (state.count('sites') === 0) return null;
+    return surveys.get(sites_age_ms * timeScale(state.get('cluster', cluster_key)!));
+  }
 
   function basic(led: boolean): Facts {
     const cluster = state.get('cluster', cluster_key);
@@ -130,6 +141,7 @@ export function createFactCollector(member: Member): FactCollector {
     const scale = timeScale(facts.cluster);
     return {
       ...facts,
+      sites: sites(),
       stranded: redundancy.get(facts),
       certificates: certificates.get(certificates_age_ms * scale) ?? facts.certificates,
       shared_directory: shared_directory.get(shared_directory_age_ms * scale),
@@ -146,11 +158,11 @@ export function createFactCollector(member: Member): FactCollector {
     if (!led || !is_old) return facts;
     // Somebody who asks only once should not get an old answer if the new one takes just a moment.
     const slow_parts = Promise.all(
-      [redundancy, certificates, shared_directory].map((part) => part.settled()),
+      [redundancy, certificates, shared_directory, surveys].map((part) => part.settled()),
     );
     await within(env.after, slow_parts, first_answer_ms, 'the health check').catch(() => undefined);
     return now(led);
   }
 
-  return { basic, now, read };
+  return { basic, now, read, sites };
 }

@@ -7,6 +7,7 @@ import type { CertificateReport } from '../../ops/verbs/host-verbs.ts';
 import type { Stranded } from '../../placement/redundancy/stranded.ts';
 import type { InstanceJobs } from '../ha/job-watch.ts';
 import { pause_at } from '../lease/node-lease.ts';
+import type { SiteSurveys } from '../sites/status/status-types.ts';
 import type { Problem, Subject } from './health-types.ts';
 
 export interface Facts {
@@ -30,6 +31,8 @@ export interface Facts {
   readonly certificates: ReadonlyMap<string, CertificateReport | null>;
   /** The directory of shared disks, which the reports of nodes leave out. */
   readonly shared_directory: SharedPoolSpace | null;
+  /** Null or absent until the other sites have been asked. */
+  readonly sites?: SiteSurveys | null;
 }
 
 /** A problem as it is found. Its `text` names no object except its subject. */

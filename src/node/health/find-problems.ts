@@ -7,6 +7,7 @@ import type { Facts, Finding } from './facts.ts';
 import type { Problem } from './health-types.ts';
 import { instanceProblems } from './instance-problems.ts';
 import { nodeProblems } from './node-problems.ts';
+import { siteProblems } from './site-problems.ts';
 import { storageProblems } from './storage-problems.ts';
 
 const finders = [
@@ -15,6 +16,7 @@ const finders = [
   instanceProblems,
   storageProblems,
   backupProblems,
+  siteProblems,
   acmeProblems,
 ];
 

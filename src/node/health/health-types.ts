@@ -20,6 +20,14 @@ export type ProblemKind =
   | 'redundancy-lost'
   | 'backup-failed'
   | 'backup-overdue'
+  | 'site-unreachable'
+  | 'site-conflict'
+  | 'site-diverged'
+  | 'site-no-room'
+  | 'replication-failed'
+  | 'replication-overdue'
+  | 'replication-pending'
+  | 'rehearsal-failed'
   | 'certificate-expiring';
 
 export interface Subject {

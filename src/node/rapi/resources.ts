@@ -21,6 +21,7 @@ import { node_resources } from './routes/nodes.ts';
 import { plan_resources } from './routes/plans.ts';
 import { query_resources } from './routes/queries.ts';
 import { session_resources } from './routes/session-routes.ts';
+import { site_resources } from './routes/sites.ts';
 import { own_resources } from './routes/skein-v1.ts';
 import { storage_resource } from './routes/storage.ts';
 import { submit_job } from './routes/submit-job.ts';
@@ -44,6 +45,7 @@ export const resources: readonly Resource[] = [
   health_resource,
   ...firewall_resources,
   ...backup_resources,
+  ...site_resources,
   ...upload_resources,
   submit_job,
   ...explanation_resources,

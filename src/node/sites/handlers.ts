@@ -2,11 +2,13 @@
 
 import { exchange } from './exchange.ts';
 import { obstacles } from './obstacles.ts';
+import { answerStatus } from './status/survey.ts';
 import { file_handlers } from './transfer/file-handlers.ts';
 import { transfer_handlers } from './transfer/transfer-handlers.ts';
 import type { SiteHandlers } from './types.ts';
 
-export const site_handlers: Partial<SiteHandlers> = {
+export const site_handlers: SiteHandlers = {
+  status: answerStatus,
   exchange,
   obstacles,
   ...transfer_handlers,

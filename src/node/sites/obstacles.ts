@@ -8,8 +8,10 @@ import { createPlacementViewer, wantedInstance } from '../../ops/planning/placem
 import { answerAsk } from '../../placement/answer-ask.ts';
 import type { SiteHandler, SiteWorld } from './types.ts';
 
+type World = Pick<SiteWorld, 'state' | 'liveNodes'>;
+
 /** The check of `instance startup`, after the `earlier` instances have started. */
-function fits({ state, liveNodes }: SiteWorld, instance: Instance, earlier: readonly Choice[]): boolean {
+function fits({ state, liveNodes }: World, instance: Instance, earlier: readonly Choice[]): boolean {
   const { node } = instance.owner;
   const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
   const row = {
@@ -21,7 +23,7 @@ function fits({ state, liveNodes }: SiteWorld, instance: Instance, earlier: read
   return answerAsk(view, { type: 'admit', instance: row, node, admission: 'off' }).refused.length === 0;
 }
 
-function startObstacle(world: SiteWorld, instance: Instance, earlier: readonly Choice[]): string | null {
+export function startObstacle(world: World, instance: Instance, earlier: readonly Choice[]): string | null {
   const node = needNode(world.state, instance.owner.node);
   if (instance.admin_state === 'offline') return 'its standby is marked offline';
   if (node.offline || isLost(node)) return `node ${node.name}, which has its standby, is down`;

@@ -4,6 +4,7 @@ import * as z from 'zod';
 import * as is from '../../config/field-schemas.ts';
 import { pointId, replicaReport } from '../../config/sites/replica.ts';
 import { replicationSchedule } from '../../config/sites/site.ts';
+import { status_call } from './status/status-types.ts';
 import { file_calls, transfer } from './transfer/file-calls.ts';
 
 const reports = z.object({ replicas: z.array(replicaReport).max(2_000) });
@@ -32,6 +33,8 @@ export const site_calls = {
     params: transfer,
     result: z.union([z.enum(['pending', 'applied']), z.object({ error: is.text })]),
   },
+  /** The recovery points, rehearsals and room of the caller's standbys. */
+  status: status_call,
   ...file_calls,
 };
 

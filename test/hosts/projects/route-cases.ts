@@ -45,6 +45,8 @@ const expectations = {
     GET,POST /2/filters ~/users ~/realms ~/join-tokens ~/alert-targets ~/backup-targets ~/backup-schedules
     PUT,DELETE ~/users/{user} ~/realms/{name} ~/alert-targets/{name}
     POST ~/realms/{name}/grant ~/realms/{name}/revoke ~/alert-targets/{name}/test
+    GET ~/sites ~/sites/{name}
+    POST ~/sites/{name}/rehearse ~/sites/{name}/switch ~/sites/{name}/promote ~/sites/{name}/release
     POST ~/backup-targets/{name}/take-over ~/backup-schedules/{name}/run`,
   /** It concerns only the caller's login, so it is called once, in a session of its own. */
   account: `
@@ -164,6 +166,6 @@ export const refused_methods: readonly string[] = `
   backup-target.list backup-target.check maintenance.plan balance.plan evacuation.plan ha.what-if ha.history
   filter.set filter.delete job.watch job.hold token.create token.revoke token.list user.add user.set user.remove user.list
   realm.add realm.set realm.remove realm.grant realm.revoke realm.list firewall.status storage.pools node.log
-  alert.target-add alert.target-set alert.target-list alert.target-remove alert.test`
+  alert.target-add alert.target-set alert.target-list alert.target-remove alert.test site.list site.status`
   .trim()
   .split(/\s+/);

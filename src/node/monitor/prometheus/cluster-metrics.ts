@@ -2,10 +2,11 @@
 import { isSize } from '../../../config/projects/usage.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { type Metric, metric } from './metric.ts';
+import { type SiteFacts, site_metrics } from './site-metrics.ts';
 
 type Row = Readonly<Record<string, unknown>>;
 
-export interface ClusterFacts {
+export interface ClusterFacts extends SiteFacts {
   readonly nodes: readonly Row[];
   readonly instances: readonly Row[];
   readonly projects: readonly Row[];
@@ -82,4 +83,5 @@ export const cluster_metrics: readonly Metric<ClusterFacts>[] = [
   metric('jobs', 'Number of unfinished jobs.', ['status'], ({ jobs }) =>
     open_states.map((status) => [[status], jobs.filter((job) => job['status'] === status).length]),
   ),
+  ...site_metrics,
 ];

@@ -300,6 +300,13 @@ const skeins_own: readonly Field<InstanceRow>[] = [
       })),
   ),
   field(
+    'site_role',
+    'SiteRole',
+    'text',
+    'Role at this site, if it is replicated between sites: primary, standby or diverged',
+    ({ context, instance }) => context.state.get('site_replicas', instance.uuid)?.role ?? null,
+  ),
+  field(
     'mirror',
     'Mirror',
     'text',

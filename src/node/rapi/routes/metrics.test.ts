@@ -19,9 +19,10 @@ const rows: Record<string, Dict[]> = {
 /** @param leader what a read that needs the leader does first. If it is `hangs`, time limits expire at once */
 function scrape(leader: 'answers' | 'hangs' | 'fails'): Promise<string> {
   async function call(
-    _method: string,
+    method: string,
     { what, fields, stale }: { what: string; fields: string[]; stale: boolean },
   ) {
+    if (method === 'site.status') return [];
     if (!stale && leader === 'hangs') await new Promise(() => undefined);
     if (!stale && leader === 'fails') throw new ApiFailure('no-quorum', 'no leader');
     const data = rows[what]!.map((row) => fields.map((field) => [0, row[field]]));

@@ -21,7 +21,7 @@ const leader_timeout_ms = 3_000;
 
 export const node_metrics = [...host_metrics, ...instance_metrics];
 
-/** A token that may not read projects still gets the other metrics. */
+/** A token that may not read projects or sites still gets the other metrics. */
 function noneIfForbidden(error: unknown): { readonly rows: readonly never[] } {
   if (error instanceof HttpError && error.status === 403) return { rows: [] };
   throw error;
@@ -40,17 +40,19 @@ async function clusterFacts(
     );
     return { rows, stale_ms };
   }
-  const [nodes, instances, jobs, projects] = await Promise.all([
+  const [nodes, instances, jobs, projects, sites] = await Promise.all([
     ask('node'),
     ask('instance'),
     ask('job'),
     ask('project').catch(noneIfForbidden),
+    cluster.call('site.status', { cached: true }, signal).then((rows) => ({ rows }), noneIfForbidden),
   ]);
   return {
     nodes: nodes.rows,
     instances: instances.rows,
     jobs: jobs.rows,
     projects: projects.rows,
+    sites: sites.rows,
     stale_ms: nodes.stale_ms,
   };
 }

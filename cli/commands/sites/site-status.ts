@@ -1,0 +1,124 @@
+/** `skein site status`: the link, and how current each standby is. */
+
+import type { Command } from 'commander';
+import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import { oneLine } from '../../../src/text/escape.ts';
+import { bytes_per_mib } from '../../../src/text/quantities.ts';
+import { type Column, formatTable } from '../../output/table.ts';
+import { addExamples } from '../../runtime/examples.ts';
+import { CliError, exitOfCode } from '../../runtime/exit-status.ts';
+import type { Wrap } from '../../runtime/register.ts';
+import type { Session } from '../../runtime/session.ts';
+
+type Site = ApiMethods['site.status']['result'][number];
+type Replica = Site['replicas'][number];
+
+function span(seconds: number | null): string {
+  if (seconds === null) return '-';
+  if (seconds < 120) return `${Math.max(0, Math.round(seconds))}s`;
+  if (seconds < 7_200) return `${Math.round(seconds / 60)}m`;
+  return seconds < 172_800 ? `${Math.round(seconds / 3_600)}h` : `${Math.round(seconds / 86_400)}d`;
+}
+
+function table(titles: readonly string[], rows: readonly string[][]): readonly string[] {
+  const columns = titles.map((title): Column => ({ title, align: 'left' }));
+  return rows.length === 0 ? [] : ['', ...formatTable(columns, rows, { headers: true, separator: null })];
+}
+
+function summary({ name, link, link_error, room_here, room_there, replicas }: Site): readonly string[] {
+  const room = (who: string, fits: boolean | null): readonly string[] =>
+    fits === null
+      ? []
+      : [`${who} ${fits ? 'has room to start' : 'cannot start'} all of its standby instances.`];
+  if (link === 'unpaired')
+    return [`Site ${name} has not joined yet. For a new token: skein site add ${name}`];
+  return [
+    `The link to site ${name} is ${link}${link_error ? ` (${link_error})` : ''}.`,
+    ...room(`Site ${name}`, room_there),
+    ...room('This site', room_here),
+    ...(replicas.length === 0 ? ['No instance is replicated. See skein replication add --help'] : []),
+  ];
+}
+
+function rehearsalText({ standby }: Replica, now_s: number): string {
+  if (!standby?.rehearsal) return standby ? 'never' : '-';
+  return `${standby.rehearsal.error === null ? 'passed' : 'failed'} ${span(now_s - standby.rehearsal.time)} ago`;
+}
+
+function replicaRow(replica: Replica, now_s: number): string[] {
+  const { name, role, peer_role, age_s, overdue, every_s, standby } = replica;
+  return [
+    name,
+    role,
+    peer_role ?? '-',
+    `${span(age_s)}${overdue ? ' (overdue)' : ''}`,
+    span(every_s),
+    String(standby?.point_count ?? '-'),
+    span(standby?.oldest_point_time ? now_s - standby.oldest_point_time : null),
+    rehearsalText(replica, now_s),
+  ];
+}
+
+function notesOf(site: string, { name, role, conflict, error, standby }: Replica): readonly string[] {
+  return [
+    conflict && 'both sites are primary; shut the guest down at one of them',
+    role === 'diverged' && `save what you need of its disks, and then run skein site release ${site} ${name}`,
+    error,
+    standby?.obstacle,
+    standby?.rehearsal?.error && `the rehearsal failed: ${standby.rehearsal.error}`,
+    ...(standby?.warnings ?? []),
+  ].flatMap((note) => (note ? `${name}: ${oneLine(note)}` : []));
+}
+
+const pointRows = ({ name, points }: Replica, now_s: number): string[][] =>
+  points.map(({ id, time, size_bytes, local }) => [
+    name,
+    id,
+    span(now_s - time),
+    `${(size_bytes / bytes_per_mib).toFixed(1)} MiB`,
+    local ? 'this site' : 'other site',
+  ]);
+
+function siteLines(site: Site, now_s: number, with_points: boolean): readonly string[] {
+  const { replicas, link } = site;
+  const there = link === 'up' ? 'There' : 'There (last known)';
+  const notes = replicas.flatMap((replica) => notesOf(site.name, replica));
+  return [
+    ...summary(site),
+    ...table(
+      ['Instance', 'Here', there, 'Age', 'Every', 'Points', 'Oldest', 'Rehearsal'],
+      replicas.map((replica) => replicaRow(replica, now_s)),
+    ),
+    ...(notes.length > 0 ? ['', ...notes] : []),
+    ...table(
+      ['Instance', 'Recovery point', 'Age', 'Size', 'From'],
+      with_points ? replicas.flatMap((replica) => pointRows(replica, now_s)) : [],
+    ),
+  ];
+}
+
+async function status(
+  session: Session,
+  name: string | undefined,
+  { points = false }: { readonly points?: boolean },
+): Promise<void> {
+  const sites = (await session.call('site.status', {})).filter((site) => site.name === (name ?? site.name));
+  if (name !== undefined && sites.length === 0)
+    throw new CliError(
+      `there is no site ${JSON.stringify(name)}`,
+      'skein site list',
+      exitOfCode('not-found'),
+    );
+  if (session.globals.json) return session.printJson(sites);
+  if (sites.length === 0) return session.print('There is no other site. To add one: skein site add NAME');
+  const now_s = session.terminal.now_ms() / 1000;
+  session.printLines(sites.flatMap((site) => ['', ...siteLines(site, now_s, points)]).slice(1));
+}
+
+export function addStatusCommand(site: Command, wrap: Wrap): void {
+  addExamples(site.command('status'), 'skein site status', 'skein site status prod --points')
+    .description('show the link, the age of each standby, its last rehearsal, and whether all could start')
+    .argument('[site]')
+    .option('--points', 'also list the recovery points that this site stores')
+    .action(wrap(status));
+}

@@ -1,0 +1,116 @@
+/** Problems of replication between sites. Each is reported once for a site, because one cause affects many instances. Pure. */
+
+import { oneLine } from '../../text/escape.ts';
+import { counted } from '../../text/quantities.ts';
+import { siteStatuses } from '../sites/status/site-status.ts';
+import type { ReplicaStatus, SiteStatus } from '../sites/status/status-types.ts';
+import { clusterSubject, type Facts, type Finding, sentence } from './facts.ts';
+
+interface Check extends Pick<Finding, 'kind' | 'next' | 'alert_after_s'> {
+  readonly severity?: 'critical';
+  text(instances: string, site: string): string;
+  /** A text gives the reason. */
+  affects(replica: ReplicaStatus): string | boolean | null | undefined;
+}
+
+const max_names = 5;
+
+const checks: readonly Check[] = [
+  {
+    kind: 'site-conflict',
+    severity: 'critical',
+    affects: ({ conflict }) => conflict,
+    text: (instances, site) => `Both this site and site ${site} are the primary of ${instances}.`,
+    next: 'Shut the guests down at one site, save what you need of their disks, and remove those instances there.',
+    alert_after_s: 0,
+  },
+  {
+    kind: 'site-diverged',
+    affects: ({ role, peer_role }) => role === 'diverged' || peer_role === 'diverged',
+    text: (instances, site) => `The disks of ${instances} have diverged between this site and site ${site}.`,
+    next: 'At the former primary, save what you need of the disks, and run skein site release.',
+    alert_after_s: 0,
+  },
+  {
+    kind: 'replication-failed',
+    affects: ({ error, every_s, role }) => (every_s !== null || role === 'standby') && error,
+    text: (instances, site) => `Replication with site ${site} has failed for ${instances}.`,
+    next: 'Remove the cause. The transfer is repeated automatically.',
+    alert_after_s: 300,
+  },
+  {
+    kind: 'replication-overdue',
+    affects: ({ overdue }) => overdue,
+    text: (instances, site) => `Replication with site ${site} is overdue for ${instances}.`,
+    next: 'Check the link, its bandwidth and the replication rules. Remove standbys that are no longer needed.',
+    alert_after_s: 0,
+  },
+  {
+    kind: 'replication-pending',
+    affects: ({ role, every_s, age_s }) => role === 'primary' && every_s !== null && age_s === null,
+    text: (instances, site) => `Site ${site} has not yet confirmed a recovery point of ${instances}.`,
+    next: 'Wait for the first transfer to finish.',
+    alert_after_s: 6 * 3_600,
+  },
+  {
+    kind: 'rehearsal-failed',
+    affects: ({ role, standby }) => role === 'standby' && standby?.rehearsal?.error,
+    text: (instances, site) => `The last rehearsal has failed for ${instances} of site ${site}.`,
+    next: 'Remove the cause and run skein site rehearse again.',
+    alert_after_s: 0,
+  },
+  {
+    kind: 'site-no-room',
+    affects: ({ role, standby }) => role === 'standby' && standby?.obstacle,
+    text: (instances, site) => `This site could not start ${instances} of site ${site}.`,
+    next: 'Free some memory, or move standby instances to other nodes.',
+    alert_after_s: 300,
+  },
+];
+
+type SiteFinding = Pick<Finding, 'text' | 'detail'> & Omit<Check, 'text' | 'affects'>;
+
+function ofReplicas(
+  { name, replicas }: SiteStatus,
+  { affects, text, ...check }: Check,
+): readonly SiteFinding[] {
+  const found = replicas.filter(affects);
+  if (found.length === 0) return [];
+  const names = found.slice(0, max_names).map((replica) => replica.name);
+  const reason = affects(found[0]!);
+  const details = [
+    sentence('Affected', `${names.join(', ')}${found.length > max_names ? ' and others' : ''}`),
+    typeof reason === 'string' ? sentence(names[0]!, oneLine(reason).slice(0, 300)) : '',
+  ];
+  return [
+    { ...check, text: text(counted(found.length, 'instance'), name), detail: details.join(' ').trim() },
+  ];
+}
+
+function ofLink({ name, link_error }: SiteStatus): readonly SiteFinding[] {
+  if (link_error === null) return [];
+  return [
+    {
+      kind: 'site-unreachable',
+      text: `The link to site ${name} is down.`,
+      detail: sentence('Error', link_error),
+      next: 'Check that site and the network. No instance is promoted automatically.',
+      alert_after_s: 60,
+    },
+  ];
+}
+
+export function siteProblems(facts: Facts): readonly Finding[] {
+  return siteStatuses(facts.state, facts.sites ?? null, facts.wall_s).flatMap((site) =>
+    [...ofLink(site), ...checks.flatMap((check) => ofReplicas(site, check))].map(
+      (found): Finding => ({
+        id: `${found.kind}/${site.name}`,
+        severity: 'warning',
+        subject: clusterSubject(facts),
+        command: `skein site status ${site.name}`,
+        since: null,
+        ...found,
+      }),
+    ),
+  );
+}

@@ -1,0 +1,72 @@
+/** What `skein site status` shows, and what the sites tell each other for it. */
+
+import * as z from 'zod';
+import * as is from '../../../config/field-schemas.ts';
+import { recoveryPoint, replicaReport } from '../../../config/sites/replica.ts';
+
+export const max_note_chars = 200;
+export const max_warnings = 5;
+const note = z.string().max(max_note_chars);
+
+/** What only the site that has the standby knows. */
+const standbyFacts = z.object({
+  instance: is.id,
+  point_count: is.count,
+  oldest_point_time: z.nullable(is.time),
+  rehearsal: z.nullable(z.object({ time: is.time, error: z.nullable(note) })),
+  /** Why it could not start together with the other standbys. */
+  obstacle: z.nullable(note),
+  /** Settings of the original that it does not have. */
+  warnings: z.array(note).max(max_warnings),
+});
+
+export type StandbyFacts = z.infer<typeof standbyFacts>;
+
+export const status_call = {
+  params: z.object({}),
+  result: z.object({ standbys: z.array(standbyFacts).max(2_000) }),
+};
+
+const replicaStatus = z.object({
+  name: z.string(),
+  uuid: z.string(),
+  role: replicaReport.shape.role,
+  /** As the other site last reported it. */
+  peer_role: z.nullable(replicaReport.shape.role),
+  /** Both sites are primary, and neither has taken over from the other. */
+  conflict: z.boolean(),
+  /** Null if its replication is paused or has ended. */
+  every_s: z.nullable(z.number()),
+  /** Of the standby's newest recovery point. */
+  age_s: z.nullable(z.number()),
+  overdue: z.boolean(),
+  error: z.nullable(z.string()),
+  /** Those that this site stores, oldest first. */
+  points: z.array(recoveryPoint),
+  /** Null if there is no standby, or if its site has not answered. */
+  standby: z.nullable(standbyFacts),
+});
+
+export type ReplicaStatus = z.infer<typeof replicaStatus>;
+
+export const siteStatus = z.object({
+  name: z.string(),
+  link: z.enum(['up', 'down', 'paused', 'unpaired', 'unknown']),
+  link_error: z.nullable(z.string()),
+  /** Whether all standbys there could start. Null if there are none, or if it is not known. */
+  room_there: z.nullable(z.boolean()),
+  room_here: z.nullable(z.boolean()),
+  replicas: z.array(replicaStatus),
+});
+
+export type SiteStatus = z.infer<typeof siteStatus>;
+
+/** The parts of a site's status that take time to find out. */
+export interface SiteSurvey {
+  readonly link_error: string | null;
+  readonly there: readonly StandbyFacts[];
+  /** Of the standbys here, by UUID. Null without the reports of the nodes. */
+  readonly obstacles: ReadonlyMap<string, string> | null;
+}
+
+export type SiteSurveys = ReadonlyMap<string, SiteSurvey>;

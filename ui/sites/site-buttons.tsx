@@ -1,0 +1,69 @@
+import { useSignal } from '@preact/signals';
+import type { ReplicaStatus, SiteStatus } from '../../src/node/sites/status/status-types.ts';
+import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
+import { Button } from '../components/button.tsx';
+import { openDialog } from '../components/dialog.tsx';
+import { CheckField, type Option, SelectField } from '../components/fields.tsx';
+import { dateTime } from '../format.ts';
+import { promoteAction, rehearseAction, releaseAction, switchAction } from './actions.ts';
+
+interface Props {
+  readonly site: SiteStatus;
+  readonly replicas: readonly ReplicaStatus[];
+}
+
+const namesOf = (replicas: readonly ReplicaStatus[]): readonly string[] => replicas.map(({ name }) => name);
+
+function PromoteDialog({ site, replicas }: Props) {
+  const point = useSignal('');
+  const ignore_peer = useSignal(false);
+  const points = replicas[0]!.points.map(({ id, time }): Option => [id, dateTime(time)]).reverse();
+  return (
+    <ActionDialog action={promoteAction(site.name, namesOf(replicas), point.value, ignore_peer.value)}>
+      {replicas.length === 1 && (
+        <SelectField
+          label="Recovery point"
+          value={point}
+          options={[['', 'Newest data at this site'], ...points]}
+        />
+      )}
+      <CheckField
+        label={`Promote even if ${site.name} answers`}
+        hint="Its guests are then killed."
+        value={ignore_peer}
+      />
+    </ActionDialog>
+  );
+}
+
+/** Each button acts on those of the instances whose role allows it. */
+export function SiteButtons({ site, replicas }: Props) {
+  const having = (wanted: ReplicaStatus['role']) => replicas.filter(({ role }) => role === wanted);
+  const [standbys, diverged] = [having('standby'), having('diverged')];
+  const primaries = having('primary').filter(({ every_s }) => every_s !== null);
+  const promotable = standbys.length > 0 ? standbys : diverged;
+  return (
+    <>
+      {standbys.length > 0 && (
+        <Button small onClick={() => confirmAction(rehearseAction(site.name, namesOf(standbys)))}>
+          Rehearse
+        </Button>
+      )}
+      {primaries.length > 0 && (
+        <Button small onClick={() => confirmAction(switchAction(site.name, namesOf(primaries)))}>
+          Switch to {site.name}
+        </Button>
+      )}
+      {diverged.length > 0 && (
+        <Button small onClick={() => confirmAction(releaseAction(site.name, namesOf(diverged)))}>
+          Release
+        </Button>
+      )}
+      {promotable.length > 0 && (
+        <Button small onClick={() => openDialog(<PromoteDialog site={site} replicas={promotable} />)}>
+          Promote
+        </Button>
+      )}
+    </>
+  );
+}
