@@ -37,6 +37,8 @@ export interface Site {
   readonly can_reboot: boolean;
   /** Undefined if the site cannot make copies last. */
   readonly stall?: Stall;
+  /** The lab that this one is paired with. */
+  readonly second?: Site;
   socket(node: string): string;
   volumes(): Promise<readonly Volume[]>;
   /** With `bytes`, it may leave out what follows them. */

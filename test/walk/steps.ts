@@ -66,6 +66,8 @@ async function takeStep(walk: Walk, choices: readonly Operation[], fault_rate: n
 function saveLogs({ site }: Walk): string {
   const dir = mkdtempSync(join(process.env.SKEIN_TEST_LOGS ?? tmpdir(), 'skein-walk-logs-'));
   for (const node of site.nodes) writeFileSync(join(dir, `${node}.log`), site.log(node));
+  for (const node of site.second?.nodes ?? [])
+    writeFileSync(join(dir, `dr-${node}.log`), site.second!.log(node));
   return dir;
 }
 

@@ -48,6 +48,8 @@ export class Walk {
   readonly cluster: Cluster;
   readonly installs: Installs;
   readonly model: Model;
+  /** Runs jobs at the second site, if there is one. */
+  readonly second: Walk | undefined;
   readonly note: (line: string) => void;
   /** How the jobs have ended, and which faults there were. */
   readonly counts = new Map<string, number>();
@@ -65,6 +67,7 @@ export class Walk {
     this.model = new Model(site.most_instances);
     this.cluster = new Cluster(site);
     this.note = note;
+    this.second = site.second && new Walk(site.second, installs, (line) => note(`on dr: ${line}`));
   }
 
   has(name: string): boolean {

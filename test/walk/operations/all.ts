@@ -10,6 +10,7 @@ import { moves } from './moves.ts';
 import { nodes } from './nodes.ts';
 import { power } from './power.ts';
 import { projects } from './projects.ts';
+import { replication } from './replication.ts';
 import { snapshots } from './snapshots.ts';
 
 export const operations: readonly Operation[] = [
@@ -24,5 +25,6 @@ export const operations: readonly Operation[] = [
   ...exports,
   firewall,
   ...projects,
+  ...replication,
   busy_outage,
 ];

@@ -1,9 +1,11 @@
 /** The kinds of lab that the walk runs on. */
+
 import { findProgram } from '../../../src/drivers/process/program-path.ts';
 import { whyNoDrbd } from '../../hosts/support/drbd-cluster.ts';
 import { whyNoUmlHosts } from '../../hosts/support/uml-hosts.ts';
 import type { OpenSite } from '../site.ts';
 import { openFiles, openFilesWithStall } from './files.ts';
+import { openPaired } from './paired.ts';
 import { prepareQemu10 } from './qemu10.ts';
 import { openRbd, prepareRbd } from './rbd.ts';
 import { openDrbd, openPlain } from './uml.ts';
@@ -26,6 +28,7 @@ async function whyNoLab(): Promise<string | false> {
 
 export const sites = {
   files: { prepare: whyNoLab, open: openFilesWithStall, rounds_per_s: 16 },
+  paired: { prepare: whyNoLab, open: openPaired, rounds_per_s: 16 },
   plain: { prepare: async () => (await whyNoLab()) || whyNoUmlHosts(), open: openPlain, rounds_per_s: 2 },
   drbd: { prepare: async () => (await whyNoLab()) || whyNoDrbd(), open: openDrbd, rounds_per_s: 2 },
   rbd: { prepare: async () => (await whyNoLab()) || prepareRbd(), open: openRbd, rounds_per_s: 16 },

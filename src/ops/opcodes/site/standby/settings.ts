@@ -97,7 +97,9 @@ function paramsOf(
     scene.warn('private OS parameters, such as private user data, are not replicated');
   const hv_names = guest_hvparams.filter((name) => hypervisorTraits(hypervisor)?.params[name]);
   const os_names = Object.values(cloud_init_params);
-  const sent_hv = checkHvParams(hypervisor, only(hv_names, guest.hvparams));
+  // CD-ROM images do not travel.
+  const from_disk = guest.hvparams['boot_order'] === 'cdrom' && { boot_order: 'disk' };
+  const sent_hv = checkHvParams(hypervisor, only(hv_names, { ...guest.hvparams, ...from_disk }));
   const sent_be = checkBeParams(only(guest_beparams, guest.beparams));
   return {
     hvparams: merged(hv_names, sent_hv, own.hvparams, filled),

@@ -1,0 +1,3 @@
+import { testWalk } from './as-test.ts';
+
+await testWalk('paired', 150);
