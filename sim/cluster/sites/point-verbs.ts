@@ -131,6 +131,7 @@ export function pointVerbs(others: Actions, deps: PointDeps): Partial<Actions> {
       }
       return null;
     },
+    'instance.await-ready': (_node, _args, ctx) => work(deps, ctx).then(() => 'wrote'),
     'backup.find': async (_node, { id }) => need(here.points, id),
     'backup.load'(node, args, ctx) {
       need(here.points, args.id);

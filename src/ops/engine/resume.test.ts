@@ -20,6 +20,7 @@ import { instance_scenarios } from '../testing/instance-scenarios.ts';
 import { move_scenarios } from '../testing/move-scenarios.ts';
 import { node_scenarios } from '../testing/node-scenarios.ts';
 import { project_scenarios } from '../testing/project-scenarios.ts';
+import { role_scenarios } from '../testing/role-scenarios.ts';
 import { create, loseNode1, runsOn, type Scenario, web } from '../testing/scenario.ts';
 import { schedule_scenarios } from '../testing/schedule-scenarios.ts';
 import { snapshot_scenarios } from '../testing/snapshot-scenarios.ts';
@@ -35,6 +36,7 @@ const scenarios: readonly Scenario[] = [
   ...takeover_scenarios,
   ...snapshot_scenarios,
   ...standby_scenarios,
+  ...role_scenarios,
   ...instance_scenarios,
   ...export_scenarios,
   ...disk_scenarios,

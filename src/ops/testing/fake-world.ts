@@ -70,6 +70,8 @@ interface InstanceOptions {
 }
 
 export interface Hooks {
+  /** In place of another site that always answers and has room. */
+  readonly sites?: Partial<OpsPorts['sites']>;
   readonly proposal?: (command: Command, count: number) => ProposalFate;
   /** Before a verb acts; may throw a {@link NodeCallError}, or wait. */
   readonly call?: (call: CallSeen, count: number) => Promise<void> | void;
@@ -184,6 +186,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       },
       // Queries are the agent's: one row, which tells what was asked.
       query: async ({ form }) => [[form]],
+      sites: { contact: async () => null, obstacles: async () => [], ...hooks.sites },
       live: hooks.live ?? live,
       evidence: (uuid) => evidence.get(uuid) ?? null,
       barLease(uuid) {
