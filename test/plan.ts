@@ -277,7 +277,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/backup-schedules.test.ts': { seconds: 150, covers: ['backups'] },
   'test/hosts/backup-upload-api.test.ts': { seconds: 30, covers: ['backups', 'images', 'api'], needs: ['curl'] },
   'test/hosts/sites/pairing.test.ts': { seconds: 15, covers: ['sites'] },
-  'test/hosts/sites/web-ui.test.ts': { seconds: 45, covers: ['sites'], needs: ['chromium'] },
+  'test/hosts/sites/web-ui.test.ts': { seconds: 25, covers: ['sites'], needs: ['chromium'] },
   'test/hosts/sites/cycle.test.ts': { seconds: 60, covers: ['sites', 'capture'], needs: ['uefi'] },
   'test/hosts/sites/points.test.ts': { seconds: 60, covers: ['sites', 'backups'] },
   'test/hosts/backups/stay-incremental.test.ts': { seconds: 70, covers: ['backups', 'capture'] },

@@ -23,9 +23,9 @@ async function list(
   const columns = ['Site', 'State', 'Target', 'Bandwidth', 'Networks', 'Addresses'].map(
     (title): Column => ({ title, align: 'left' }),
   );
-  const rows = sites.map(({ name, cluster_uuid, paused, target, bandwidth_mbit, networks, addresses }) => [
+  const rows = sites.map(({ name, token_expires, paused, target, bandwidth_mbit, networks, addresses }) => [
     name,
-    cluster_uuid === null ? 'unpaired' : paused ? 'paused' : 'paired',
+    token_expires !== null ? 'unpaired' : paused ? 'paused' : 'paired',
     target,
     bandwidth_mbit === 0 ? 'unlimited' : `${bandwidth_mbit} Mbit/s`,
     Object.entries(networks)

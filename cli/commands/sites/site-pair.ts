@@ -13,6 +13,7 @@ import type { Session } from '../../runtime/session.ts';
 import { addSiteOptions, type SiteOptions, settingsOf, splitLists } from './site-options.ts';
 
 interface PairOptions extends SiteOptions {
+  readonly newKey?: boolean;
   readonly advertise?: readonly string[];
 }
 
@@ -37,6 +38,7 @@ export function readTokenFile(path: string): string {
 
 const paramsOf = (name: string, options: PairOptions): ApiMethods['site.add']['params'] => ({
   name,
+  new_key: options.newKey === true,
   settings: settingsOf(options),
   ...(options.advertise && { advertise: splitLists(options.advertise) }),
 });
@@ -67,9 +69,9 @@ async function add(
   session.printLines([
     ...targetLines(answer.site),
     '',
-    `Run this on the other cluster within ${options.expires.replace(/\d$/, '$&s')}. It works once. You can replace "${own_name}" with any name for this site.`,
+    `Run this on the other cluster within ${options.expires.replace(/\d$/, '$&s')}. It works once. You can replace "${own_name}" with what that cluster should call this site.`,
     '',
-    `  skein site join ${own_name} ${answer.token}`,
+    `  skein site join ${own_name} ${answer.token}${answer.site.cluster_uuid ? ' --new-key' : ''}`,
   ]);
 }
 
@@ -98,6 +100,7 @@ export function addPairCommands(site: Command, wrap: Wrap): void {
   const pairing = (name: string): Command =>
     addSiteOptions(site.command(name))
       .argument('<new-name>', 'what this cluster calls the other site')
+      .option('--new-key', 'replace the key of a site that is already paired; its replicas stay')
       .option(
         '--advertise <host:port,…>',
         'where the other site reaches this cluster (default: the addresses of its nodes)',

@@ -7,7 +7,7 @@ import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import type { SiteReplica } from './replica.ts';
-import { type Site, siteName, siteSettings } from './site.ts';
+import { isPaired, type Site, siteName, siteSettings } from './site.ts';
 import { whyUnfitTarget } from './site-target.ts';
 
 export const default_site_settings: Omit<z.infer<typeof siteSettings>, 'target'> = {
@@ -65,6 +65,14 @@ export const site_commands = {
       draft.put('sites', name, { ...settings, ...token, name, key, cluster_uuid: null, ctime: time });
     },
   }),
+  /** Revokes the key of a paired site. Its replicas stay, and only the same cluster can use the token. */
+  'site-reset-key': command({
+    level: 4,
+    fields: { name: is.name, key: sealedKey, token_expires: is.time },
+    apply(draft, { name, key, token_expires }): void {
+      draft.put('sites', name, { ...needSite(draft, name), key, token_expires });
+    },
+  }),
   /** Replaces the token's key. The addresses count only if the administrator has given none. */
   'site-pair': command({
     level: 4,
@@ -76,13 +84,15 @@ export const site_commands = {
       addresses: siteSettings.shape.addresses,
     },
     apply(draft, { name, old_key, key, cluster_uuid, addresses, time }): void {
-      const { token_expires = time, ...site } = needSite(draft, name);
-      if (site.cluster_uuid !== null || site.key !== old_key)
-        refuse('stale', 'the token has been used or replaced');
+      const before = needSite(draft, name);
+      const { token_expires = time, ...site } = before;
+      if (isPaired(before) || site.key !== old_key) refuse('stale', 'the token has been used or replaced');
       if (time > token_expires) refuse('denied', 'the token has expired');
       if (cluster_uuid === draft.cluster().uuid) refuse('invalid', 'a cluster cannot be paired with itself');
+      if (cluster_uuid !== (site.cluster_uuid ?? cluster_uuid))
+        refuse('denied', 'the token is for another cluster');
       for (const other of draft.values('sites'))
-        if (other.cluster_uuid === cluster_uuid)
+        if (other.name !== name && other.cluster_uuid === cluster_uuid)
           refuse('exists', `these clusters are already paired, as site ${other.name}`);
       draft.put('sites', name, {
         ...site,

@@ -38,6 +38,10 @@ export interface Site extends Immutable<z.infer<typeof siteSettings>> {
   readonly ctime: number;
 }
 
+/** False while it waits for the other cluster to use a token. */
+export const isPaired = (site: Site): boolean =>
+  site.cluster_uuid !== null && site.token_expires === undefined;
+
 export const replicationSchedule = z.strictObject({
   every_s: z.int().min(10).max(604_800),
   /** The number of recovery points. */

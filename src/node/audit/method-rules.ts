@@ -57,7 +57,7 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'realm.revoke': { objects: ['name', 'group'], details: ['rights'] },
   'realm.set': { objects: ['name'], details: ['valid_s'] },
   'recover.word': { objects: ['node'] },
-  'site.add': { objects: ['name'], details: ['expires_s'] },
+  'site.add': { objects: ['name'], details: ['expires_s', 'new_key'] },
   'site.join': { objects: ['name'] },
   'site.remove': { objects: ['name'] },
   'site.set': { objects: ['name', 'target'], details: ['paused', 'addresses', 'min_keep_s'] },

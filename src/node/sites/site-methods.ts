@@ -10,7 +10,14 @@ import { readState } from '../api/read-state.ts';
 import type { Member } from '../member-types.ts';
 import { ownSiteAddresses } from './link/addresses.ts';
 import { joinSite } from './pairing/join.ts';
-import { checkNewSite, checkSettings, completeSettings, givenSettings, newSite } from './pairing/settings.ts';
+import {
+  awaitPairing,
+  checkNewSite,
+  checkSettings,
+  completeSettings,
+  givenSettings,
+  newSite,
+} from './pairing/settings.ts';
 import { formatToken, secretText } from './pairing/token.ts';
 import { type SiteRow, siteRow } from './site-row.ts';
 
@@ -31,11 +38,14 @@ export const site_methods = {
       const { state, env } = member;
       const { name, expires_s, advertise } = wanted;
       await readState(member, false);
+      // A mistyped name must not leave the old key valid.
+      if (wanted.new_key) await readSite(member, name);
       checkNewSite(state, wanted);
       const settings = await completeSettings(member, wanted, signal);
       const secret = secretText(env.secret(32));
       const [key, time] = [await member.seal(secret), env.wall_s()];
-      await propose(member, { type: 'site-add', time, name, key, settings, token_expires: time + expires_s });
+      const commands = awaitPairing(state, { time, name, key, settings, token_expires: time + expires_s });
+      await propose(member, { type: 'batch', time, commands });
       const { uuid: cluster_uuid, cluster_name } = clusterOf(state);
       const token = formatToken({ secret, cluster_uuid, addresses: advertise ?? ownSiteAddresses(state) });
       return { site: await readSite(member, name), token, cluster_name };

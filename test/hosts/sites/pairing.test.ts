@@ -49,13 +49,31 @@ test('pairing two sites', { timeout: 240_000 }, async (t) => {
     assert.match(await run(dr, 'site list'), /prod +paired +site-prod/);
   });
 
-  await t.test('another cluster cannot use the token again', async (inner) => {
+  await t.test('another cluster can use neither a used token nor one for a new key', async (inner) => {
     const third = await withLab(inner, { nodes: 1, namespaces: false });
     await refused(third, `site join prod ${token}`, /does not accept the token/);
+
+    await refused(prod, 'site add dr', /already exists/);
+    token = await newToken('site add dr --new-key');
+    await refused(third, `site join prod ${token}`, /is for another cluster/);
+  });
+
+  await t.test('a new key revokes the old one, and new certificates do not affect the link', async () => {
+    relay.heal();
+    assert.match(await run(dr, 'site status'), /is down/);
+    await run(dr, `site join prod ${token} --new-key`);
+    await run(prod, 'cluster renew-crypto --new-rapi-certificate --new-cluster-domain-secret -f');
+    for (const lab of [prod, dr]) assert.match(await run(lab, 'site status'), /is up/);
+  });
+
+  await t.test('a pause also applies to an open connection', async () => {
+    await run(prod, 'site modify dr --pause');
+    assert.match(await run(dr, 'site status'), /paused there/);
+    await run(prod, 'site modify dr --resume');
+    assert.match(await run(dr, 'site status'), /is up/);
   });
 
   await t.test('the same command finishes a pairing that only the other cluster has recorded', async () => {
-    relay.heal();
     await run(dr, 'site remove prod -f');
     await waitUntil(async () => !(await listens(dr)), 'the port to close');
     await cliOk(dr, 'n1', ['site', 'join', 'prod', '--token-file', '-', '--address', addresses.prod.join()], {

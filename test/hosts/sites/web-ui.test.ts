@@ -60,6 +60,7 @@ test('watching and using two sites', { skip: no_browser, timeout: 400_000 }, asy
   });
 
   await t.test('a standby is marked, and has no button that starts it', async () => {
+    await assert.rejects(run(dr, 'site remove prod -f'), /still has the standby instance web/);
     const { page } = at_dr;
     await page.getByRole('link', { name: 'Instances', exact: true }).click();
     await page.getByRole('table', { name: 'Instances', exact: true }).getByText('Standby').waitFor();

@@ -1,7 +1,7 @@
 /** Makes the calls of protocol.ts to other sites. */
 
 import type { StateView } from '../../../config/api.ts';
-import type { Site } from '../../../config/sites/site.ts';
+import { isPaired, type Site } from '../../../config/sites/site.ts';
 import { CallRefused, type SiteLinkDriver } from '../../../drivers/site-link/types.ts';
 import { oneLine } from '../../../text/escape.ts';
 import type { Drivers } from '../../host/drivers.ts';
@@ -46,7 +46,7 @@ export const isBulk = (call: SiteCall): boolean => 'bulk' in site_calls[call];
 function usableSite(state: StateView, name: string): Site {
   const site = state.get('sites', name);
   if (site === undefined) throw new Error(`there is no site ${name}`);
-  if (site.cluster_uuid === null) throw new Error(`site ${name} has not joined yet`);
+  if (!isPaired(site)) throw new Error(`site ${name} has not joined yet`);
   if (site.paused)
     throw new Error(`the link to site ${name} is paused; run skein site modify ${name} --resume`);
   return site;

@@ -2,7 +2,7 @@
 
 import type * as z from 'zod';
 import { cluster_key } from '../../../config/keys.ts';
-import type { Site } from '../../../config/sites/site.ts';
+import { isPaired, type Site } from '../../../config/sites/site.ts';
 import type { LinkKey, LinkService } from '../../../drivers/site-link/types.ts';
 import { acceptPairing, pairParams } from '../pairing/handshake.ts';
 import { type SiteCall, site_calls } from '../protocol.ts';
@@ -40,17 +40,17 @@ export function createLinkService(world: SiteWorld, handlers: Partial<SiteHandle
   function callerOf({ secret }: LinkKey): Site {
     const site = state.list('sites').find((each) => secretOf(each) === secret);
     if (site === undefined) throw new Error('the key is no longer valid');
-    if (site.paused) throw new Error('the link is paused there');
     if (env.wall_s() > (site.token_expires ?? Infinity)) throw new Error('the token has expired');
     return site;
   }
 
   async function dispatch(site: Site, name: string, params: unknown): Promise<unknown> {
     if (name === 'hello') return null;
-    if (site.cluster_uuid === null) {
+    if (!isPaired(site)) {
       if (name === 'pair') return acceptPairing(world, site, checked(pairParams, name, params));
       throw new Error('a token allows only pairing');
     }
+    if (site.paused) throw new Error('the link is paused there');
     if (!isSiteCall(name) || !handlers[name]) throw new Error(`there is no call ${JSON.stringify(name)}`);
     return handlers[name](world, site, checked<unknown>(site_calls[name].params, name, params) as never);
   }

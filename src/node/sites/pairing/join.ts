@@ -13,12 +13,12 @@ import { ownSiteAddresses } from '../link/addresses.ts';
 import { call_timeout_ms, linkDriver, linkError } from '../link/client.ts';
 import { Route } from '../link/route.ts';
 import type { PairParams } from './handshake.ts';
-import { checkNewSite, completeSettings, type NewSite } from './settings.ts';
+import { awaitPairing, checkNewSite, completeSettings, type NewSite } from './settings.ts';
 import { parseToken, type SiteToken, secretText } from './token.ts';
 
 const new_token = 'skein site add on the other cluster, which prints a new token';
 
-function readToken({ state }: Member, text: string): SiteToken {
+function readToken({ state }: Member, name: string, text: string): SiteToken {
   const token = parseToken(text);
   if (token === null)
     throw new ApiFailure(
@@ -33,11 +33,17 @@ function readToken({ state }: Member, text: string): SiteToken {
       'the same command on the other cluster',
     );
   const paired = state.list('sites').find(({ cluster_uuid }) => cluster_uuid === token.cluster_uuid);
-  if (paired)
+  if (paired && paired.name !== name)
     throw new ApiFailure(
       'exists',
       `these clusters are already paired, as site ${paired.name}`,
       'skein site list',
+    );
+  if (!paired && state.get('sites', name)?.cluster_uuid)
+    throw new ApiFailure(
+      'exists',
+      `site ${name} is another cluster than the one that made the token`,
+      'another name',
     );
   return token;
 }
@@ -87,10 +93,11 @@ export async function joinSite(
 ): Promise<void> {
   const { state, env } = member;
   const { name } = wanted;
-  const token = readToken(member, text);
+  const token = readToken(member, name, text);
   checkNewSite(state, wanted);
   const { cluster_uuid } = token;
-  const addresses = wanted.settings.addresses ?? token.addresses;
+  const known = state.get('sites', name)?.addresses;
+  const addresses = wanted.settings.addresses ?? (known?.length ? [...known] : token.addresses);
   const secret = secretText(await member.deriveSecret(`site link ${cluster_uuid} ${token.secret}`));
   const key = await member.seal(secret);
 
@@ -111,7 +118,7 @@ export async function joinSite(
   });
   const time = env.wall_s();
   const commands: Command[] = [
-    { type: 'site-add', time, name, key, settings, token_expires: null },
+    ...awaitPairing(state, { time, name, key, settings, token_expires: time }),
     { type: 'site-pair', time, name, key, old_key: key, cluster_uuid, addresses },
   ];
   await propose(member, { type: 'batch', time, commands });

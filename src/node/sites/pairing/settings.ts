@@ -2,9 +2,9 @@
 
 import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';
-import { levelHasCommand } from '../../../config/commands.ts';
+import { type Command, levelHasCommand } from '../../../config/commands.ts';
 import { default_site_settings } from '../../../config/sites/apply-site.ts';
-import { siteName, siteSettings } from '../../../config/sites/site.ts';
+import { isPaired, siteName, siteSettings } from '../../../config/sites/site.ts';
 import { whyUnfitTarget } from '../../../config/sites/site-target.ts';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import { ApiFailure } from '../../api/api-server.ts';
@@ -18,6 +18,8 @@ export const givenSettings = siteSettings.extend({ addresses: siteAddresses }).p
 
 export const newSite = z.object({
   name: z.string(),
+  /** Replaces the key of a site that is already paired. */
+  new_key: z.boolean().default(false),
   settings: givenSettings.default({}),
   /** Where the other site reaches this one, if not at the nodes' own addresses. */
   advertise: siteAddresses.optional(),
@@ -40,7 +42,7 @@ export function checkSettings(
     );
 }
 
-export function checkNewSite(state: StateView, { name, settings }: NewSite): void {
+export function checkNewSite(state: StateView, { name, settings, new_key }: NewSite): void {
   if (!levelHasCommand(clusterOf(state).feature_level, 'site-add'))
     throw new ApiFailure('refused', 'sites need feature level 4', 'skein cluster upgrade');
   // The name is not repeated, because a token may have been typed in its place.
@@ -49,8 +51,13 @@ export function checkNewSite(state: StateView, { name, settings }: NewSite): voi
       'invalid',
       'invalid site name: expected at most 63 letters, digits, _ and -, beginning with a letter or digit',
     );
-  if (state.get('sites', name)?.cluster_uuid)
-    throw new ApiFailure('exists', `site ${name} already exists`, 'skein site list');
+  const old = state.get('sites', name);
+  if (old && isPaired(old) && !new_key)
+    throw new ApiFailure(
+      'exists',
+      `site ${name} already exists`,
+      'another name, or --new-key to replace its key',
+    );
   checkSettings(state, name, settings);
 }
 
@@ -76,7 +83,7 @@ async function ensureDefaultTarget(member: Member, site: string, signal: AbortSi
   );
 }
 
-/** A site that is still waiting for its peer keeps the settings that are not given again. */
+/** A site that exists keeps the settings that are not given again. */
 export async function completeSettings(
   member: Member,
   { name, settings }: NewSite,
@@ -86,4 +93,22 @@ export async function completeSettings(
   const target = merged.target ?? (await ensureDefaultTarget(member, name, signal));
   checkSettings(member.state, name, { target });
   return z.object(siteSettings.shape).parse({ ...merged, target });
+}
+
+interface AwaitedPairing {
+  readonly name: string;
+  readonly key: string;
+  readonly settings: z.infer<typeof siteSettings>;
+  readonly time: number;
+  readonly token_expires: number;
+}
+
+/** The commands after which the site, whether it is new or not, waits for `site-pair`. */
+export function awaitPairing(state: StateView, { settings, ...given }: AwaitedPairing): readonly Command[] {
+  const { name, time } = given;
+  if (!state.get('sites', name)?.cluster_uuid) return [{ type: 'site-add', ...given, settings }];
+  return [
+    { type: 'site-set', time, name, changes: settings },
+    { type: 'site-reset-key', ...given },
+  ];
 }

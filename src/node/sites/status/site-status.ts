@@ -2,7 +2,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { SiteReplica } from '../../../config/sites/replica.ts';
-import type { Site } from '../../../config/sites/site.ts';
+import { isPaired, type Site } from '../../../config/sites/site.ts';
 import {
   max_note_chars,
   max_warnings,
@@ -68,9 +68,9 @@ function replicaStatusOf(
   };
 }
 
-function linkOf({ cluster_uuid, paused }: Site, survey: SiteSurvey | undefined): SiteStatus['link'] {
-  if (cluster_uuid === null) return 'unpaired';
-  if (paused) return 'paused';
+function linkOf(site: Site, survey: SiteSurvey | undefined): SiteStatus['link'] {
+  if (!isPaired(site)) return 'unpaired';
+  if (site.paused) return 'paused';
   if (survey === undefined) return 'unknown';
   return survey.link_error === null ? 'up' : 'down';
 }
