@@ -16,7 +16,7 @@ import { settled, withLab } from './skein-lab.ts';
 const blocks_per_mib = 16;
 
 /** For each byte on its serial port, it overwrites every hundredth block of 64 KiB and then prints a `D`. */
-function changingGuest(size_mib: number): Buffer {
+export function changingGuest(size_mib: number): Buffer {
   const code = [
     'fa31c08ed88ed0bc007cfb', // cli; xor ax,ax; mov ds,ax; mov ss,ax; mov sp,0x7c00; sti
     'f4bafd03eca80174f7', // wait: hlt; mov dx,0x3fd; in al,dx; test al,1; jz wait
@@ -35,7 +35,7 @@ function changingGuest(size_mib: number): Buffer {
   return sector;
 }
 
-async function changeOnePercent(node: LabNode): Promise<void> {
+export async function changeOnePercent(node: LabNode): Promise<void> {
   const client = await connectApi(node.socket);
   try {
     const { stream } = await client.attachConsole('web', 10_000);

@@ -36,6 +36,7 @@ import { repairs } from './repair.ts';
 import { jsonLine, table, verdict, worstVerdict } from './report.ts';
 import { resync } from './resync.ts';
 import { outages, scale } from './scale.ts';
+import { sites } from './sites.ts';
 import { snapshot } from './snapshot.ts';
 import { terraform } from './terraform.ts';
 import { webUi } from './web-ui.ts';
@@ -66,6 +67,7 @@ const figures: readonly Figure[] = [
   lvmCreate,
   imageImport,
   backup,
+  sites,
   snapshot,
   nicRate,
   guestNetworks,

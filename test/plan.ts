@@ -280,6 +280,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/sites/web-ui.test.ts': { seconds: 25, covers: ['sites'], needs: ['chromium'] },
   'test/hosts/sites/cycle.test.ts': { seconds: 60, covers: ['sites', 'capture'], needs: ['uefi'] },
   'test/hosts/sites/points.test.ts': { seconds: 60, covers: ['sites', 'backups'] },
+  'test/hosts/sites/rounds.test.ts': { seconds: 150, covers: ['sites'], alone: true },
   'test/hosts/backups/stay-incremental.test.ts': { seconds: 70, covers: ['backups', 'capture'] },
   'test/hosts/backups.test.ts': { seconds: 130, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/ballooning.test.ts': { seconds: 110, covers: ['memory'], needs: ['uml'], alone: true },
