@@ -140,6 +140,7 @@ export const plan: Readonly<Record<string, Row>> = {
 
   // The other walks.
   'test/walk/busy-outage.test.ts': { seconds: 90, covers: ['jobs'], alone: true },
+  'test/walk/paired.test.ts': { seconds: 190, covers: ['sites'], alone: true },
   'test/walk/plain.test.ts': { seconds: 340, covers: ['lvm'], needs: ['uml'], alone: true },
   'test/walk/drbd.test.ts': { seconds: 420, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },
   'test/walk/rbd.test.ts': { seconds: 300, covers: ['rbd'], needs: ['ceph'], alone: true },
@@ -276,6 +277,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/backup-ownership.test.ts': { seconds: 90, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/backup-schedules.test.ts': { seconds: 150, covers: ['backups'] },
   'test/hosts/backup-upload-api.test.ts': { seconds: 30, covers: ['backups', 'images', 'api'], needs: ['curl'] },
+  'test/hosts/sites/standby.test.ts': { seconds: 110, covers: ['sites'], alone: true },
   'test/hosts/sites/pairing.test.ts': { seconds: 15, covers: ['sites'] },
   'test/hosts/sites/web-ui.test.ts': { seconds: 25, covers: ['sites'], needs: ['chromium'] },
   'test/hosts/sites/cycle.test.ts': { seconds: 60, covers: ['sites', 'capture'], needs: ['uefi'] },
