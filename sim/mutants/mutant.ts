@@ -10,6 +10,7 @@ export type SimulatorName =
   | 'cluster'
   | 'drills'
   | 'quotas'
+  | 'sites'
   | 'scenarios'
   | 'rot'
   | 'xen';

@@ -40,6 +40,13 @@ async function quotas(turn: Turn): Promise<Simulator> {
   };
 }
 
+async function sites(turn: Turn): Promise<Simulator> {
+  const { runSites } = await import('../cluster/sites/run-sites.ts');
+  return async (seed) => {
+    await runSites(seed, turn);
+  };
+}
+
 /** Each "seed" is one scope: the exploration draws nothing that matters. */
 async function explore(): Promise<Simulator> {
   const { createCore } = await import('../../src/consensus/core/core.ts');
@@ -102,6 +109,7 @@ export const simulators: Readonly<Record<SimulatorName, (turn: Turn) => Promise<
   cluster,
   drills,
   quotas,
+  sites,
   scenarios,
   rot,
   xen,

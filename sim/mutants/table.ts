@@ -16,6 +16,7 @@ import { relay_mutants } from './relays.ts';
 import { repair_first_mutants } from './repair-first.ts';
 import { repair_mutants } from './repairs.ts';
 import { replication_mutants } from './replication.ts';
+import { site_mutants } from './sites.ts';
 import { storage_mutants } from './storage.ts';
 import { timing_mutants } from './timing.ts';
 import { watchdog_mutants } from './watchdogs.ts';
@@ -41,4 +42,5 @@ export const mutants: readonly Mutant[] = [
   ...xen_mutants,
   ...balloon_mutants,
   ...quota_mutants,
+  ...site_mutants,
 ];

@@ -37,6 +37,8 @@ function backupVerbs(backups: Set<SimBackup>, work: Work): Partial<Actions> {
   return {
     'backup.probe': (_node, _args, ctx) => work('backup.probe', ctx),
     'backup.take-over': (_node, _args, ctx) => work('backup.take-over', ctx),
+    'backup.config': (_node, _args, ctx) =>
+      work('backup.config', ctx).then(() => ({ id: 'simulated', pruned: 0 })),
     'backup.list': (_node, args, ctx) =>
       work('backup.list', ctx).then(() => seriesOf(args).map(({ entry }) => entry)),
     'backup.verify': (_node, _args, ctx) => work('backup.verify', ctx).then(() => ({ not_recorded: null })),

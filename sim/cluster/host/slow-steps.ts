@@ -6,6 +6,7 @@ import type { SimProcess } from './sim-process.ts';
 export const slow_verbs = [
   'backup.probe',
   'backup.take-over',
+  'backup.config',
   'backup.list',
   'backup.find',
   'backup.create',

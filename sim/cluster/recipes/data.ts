@@ -5,12 +5,20 @@ import { needing, onInstance, type Recipe, recipe, type Subject, whileStopped } 
 /** The backup target that the workload adds at its start. */
 export const target = 'vault';
 const spare = { target: 'spare' };
+const safe = { target: 'safe' };
 const schedule = { schedule_name: 'often' };
 const snapshot = { snapshot_name: 'before' };
 const image = { image_name: 'debian' };
 const unknown_id = '20270101T000000Z-000000';
 
 const add_spare = recipe('BACKUP_TARGET_ADD', { ...spare, kind: 'shared', location: '/spare' });
+const add_safe = recipe('BACKUP_TARGET_ADD', {
+  ...safe,
+  kind: 'shared',
+  location: '/safe',
+  encryption_key_secret: 'simulated',
+  key_saved: true,
+});
 const add_backup = onInstance('BACKUP_CREATE', () => ({ target }));
 const add_schedule = recipe('BACKUP_SCHEDULE_ADD', {
   ...schedule,
@@ -37,6 +45,11 @@ export const data_recipes: readonly Recipe[] = [
   ),
   recipe('BACKUP_TARGET_SET_PARAMS', ({ knobs }) => ({ target, timeout: knobs.integer(60, 600) })),
   recipe('BACKUP_TARGET_TAKE_OVER', { target }),
+  recipe(
+    'BACKUP_CONFIG',
+    safe,
+    needing(({ state }) => state.get('backup_targets', safe.target) !== undefined, add_safe),
+  ),
   add_backup,
   onInstance('BACKUP_VERIFY', () => ({ target }), withBackup),
   onInstance('BACKUP_VERIFY', () => ({ target, boot: true }), withBackup),

@@ -14,8 +14,16 @@ export const recipes: readonly Recipe[] = [
   ...project_recipes,
 ];
 
+const site_opcodes = `REPLICATION_ADD REPLICATION_SET_PARAMS REPLICATION_REMOVE REPLICATION_RUN
+  REPLICA_SEND REPLICA_RECEIVE REPLICA_COPY REPLICA_HANDOVER REPLICA_PROMOTE
+  SITE_SWITCH SITE_PROMOTE SITE_START SITE_RELEASE SITE_REHEARSE`.split(/\s+/);
+
 /** Why an opcode has no recipe. */
 export const exemptions: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(
+    site_opcodes.map((name) => [`OP_${name}`, 'It needs a second cluster, and runs in sim/cluster/sites.']),
+  ),
+  OP_TEST_OS_PARAMS: 'It tests encryption, which simulated hosts only pretend.',
   OP_NODE_REMOVE: 'workload.ts submits it, in the runs in which hosts also join.',
   OP_NODE_FENCE_TEST: 'stalls.ts submits it, in the runs in which hosts have watchdogs.',
   OP_INSTANCE_RECREATE_DISKS: 'odd-jobs.ts submits it. It is refused unless a disk is missing.',
@@ -24,8 +32,6 @@ export const exemptions: Readonly<Record<string, string>> = {
   OP_NODE_ADD: 'It is always refused, because nodes join with a token.',
   OP_CLUSTER_DESTROY: 'It needs a cluster of one node without instances, and ends it.',
   OP_CLUSTER_RENAME: 'The simulated operator confirms a recovery with a fixed cluster name.',
-  OP_TEST_OS_PARAMS: 'It needs sealed secrets, and simulated hosts have no keys.',
-  OP_BACKUP_CONFIG: 'It needs an encrypted target, and simulated hosts have no keys.',
   OP_PROJECT_GRANT: 'It needs a user or a realm, and simulated clusters have neither.',
   OP_INSTANCE_EJECT: 'The simulated hypervisor has no CD-ROM drive.',
   OP_CLUSTER_IMPORT: 'It needs a Ganeti cluster, which is not simulated.',

@@ -1,0 +1,93 @@
+/** Mutants of replication between sites. Each comment names the oracle that must detect those below it. */
+import type { Mutant } from './mutant.ts';
+
+const mutant = (name: string, danger: string, file: string, find: string, replace: string): Mutant => ({
+  name,
+  danger,
+  simulator: 'sites',
+  edits: [{ file: `src/${file}.ts`, find, replace }],
+});
+
+const shutdown = 'const { ran, killed } = await shutDown(ctx, facts, given.shutdown_timeout);';
+const last_transfer = "const point = await sendPoint(ctx, facts.uuid, 'last', wait_s);";
+
+export const site_mutants: readonly Mutant[] = [
+  // O19
+  mutant(
+    'site-increment-on-any-base',
+    'A guest that is promoted from an older point starts on a mixture of two.',
+    'ops/opcodes/site/bring-to-point',
+    'is_forward && keepsLayout(instance, disks) ? from : null',
+    'ids[ids.indexOf(point.id) - 1] ?? null',
+  ),
+  // O20
+  mutant(
+    'site-last-transfer-before-stop',
+    "A planned switch loses the guest's last writes.",
+    'ops/opcodes/site/replica-handover',
+    `${shutdown}\n    ${last_transfer}`,
+    `${last_transfer}\n${shutdown}`,
+  ),
+  // O21
+  mutant(
+    'site-takes-over-unasked',
+    'A standby starts while its original is running.',
+    'config/sites/roles',
+    'const { role, handover, epoch } = report;',
+    'const { role, handover, epoch } = report;\nif (replica.applied) return promoted(replica, true);',
+  ),
+  mutant(
+    'site-diverged-guest-runs-on',
+    'A guest keeps running at both sites after the link has returned.',
+    'node/lease/guest-roles',
+    ' || inactiveReason(state, instance) !== null',
+    '',
+  ),
+  mutant(
+    'site-cold-start-does-not-ask',
+    'A site that returns starts guests that the other site has promoted.',
+    'node/sites/leader/site-loop',
+    'standing(site).answered_at !== null',
+    'true',
+  ),
+  // O22
+  mutant(
+    'site-divergence-overwritten',
+    'The only copy of the writes before a promotion is overwritten.',
+    'config/sites/apply-roles',
+    '{ ...after, was_running }',
+    '{ ...released(after), was_running }',
+  ),
+  // O23
+  mutant(
+    'site-rehearsal-writes-standby',
+    'A standby no longer equals the base of its next increment.',
+    'ops/opcodes/site/rehearsal/replica-copy',
+    'instance: instance.uuid,',
+    'instance: given.instance_uuid,',
+  ),
+  // O24
+  mutant(
+    'site-points-pushed-out',
+    'A site deletes the older points of the other by sending many new ones.',
+    'config/sites/standby',
+    'keep_until <= time && ',
+    '',
+  ),
+  // O16
+  mutant(
+    'site-transfer-delays-repair',
+    'A crashed guest stays down for as long as its transfer lasts.',
+    'ops/opcodes/site/replica-send',
+    "effectOnGuest: () => 'none'",
+    "effectOnGuest: () => 'ownership'",
+  ),
+  // O8
+  mutant(
+    'site-receive-not-resubmitted',
+    'A former primary never becomes a standby that can be used.',
+    'node/sites/leader/decide',
+    '...receives(view, locked), ',
+    '',
+  ),
+];
