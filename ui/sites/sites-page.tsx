@@ -50,7 +50,7 @@ function SiteSection({ site }: { readonly site: SiteStatus }) {
           hint={roomText(site.room_there)}
         />
       </Grid>
-      {link_error && <Notice tone="bad">{sentence(link_error)}</Notice>}
+      {link_error && <Notice tone="bad">The link is down: {sentence(link_error)}</Notice>}
       <Card
         title={title}
         flush

@@ -47,7 +47,9 @@ function leaveTarget(draft: Draft, site: string): void {
         'in-use',
         `the disks of standby instance ${replica.folder} are incomplete without the present target; wait for its job, or remove the instance`,
       );
-    draft.put('site_replicas', replica.instance, { ...replica, points: [], incoming: null });
+    // The standby's disks still have this point, so it can be promoted until the next one arrives.
+    const points = replica.points.filter(({ id }) => id === replica.applied);
+    draft.put('site_replicas', replica.instance, { ...replica, points, incoming: null });
   }
 }
 

@@ -12,7 +12,8 @@ import type { SiteSurvey, SiteSurveys } from './status-types.ts';
 type World = Pick<SiteWorld, 'env' | 'state' | 'sites' | 'liveNodes' | 'readBarrier'>;
 
 const leader_timeout_ms = 2_000;
-const answer_timeout_ms = 8_000;
+/** Long enough to notice a silent node and to ask the next one. */
+const answer_timeout_ms = 11_000;
 const instances_per_turn = 10;
 
 /** Counts the standbys that a promotion would start, in the order in which it would start them. */
