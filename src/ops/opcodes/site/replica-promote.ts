@@ -6,7 +6,7 @@ import { hasOwnDisks } from '../../../config/sites/roles.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, number, optional, parser, shorten } from '../../params.ts';
 import { summary } from '../../summary.ts';
-import type { Opcode } from '../../types.ts';
+import { type Opcode, OpError } from '../../types.ts';
 import { bringToPoint, standbyLocks } from './bring-to-point.ts';
 import { wrongState } from './chosen.ts';
 
@@ -21,8 +21,12 @@ const parse = parser({ instance_name: name, instance_uuid: name, ...promotion_pa
 
 type Given = ReturnType<typeof parse>;
 
+export interface ChosenPoint extends Pick<RecoveryPoint, 'id' | 'local'> {
+  readonly time: number | null;
+}
+
 /** A point of null stands for the instance's own disks. */
-export type PointChoice = { readonly point: RecoveryPoint | null } | { readonly problem: string };
+export type PointChoice = { readonly point: ChosenPoint | null } | { readonly problem: string };
 
 export function choosePoint(
   replica: SiteReplica,
@@ -32,7 +36,12 @@ export function choosePoint(
     return point === null && before === null
       ? { point: null }
       : { problem: 'its disks have writes that no recovery point has; promote it without choosing a point' };
-  const found = replica.points.findLast(({ id, time }) => id === (point ?? id) && time <= (before ?? time));
+  // The list is empty after a change of the site's target, but the disks are still complete.
+  const { applied, points } = replica;
+  const known = points.length === 0 && applied !== null ? [{ id: applied, time: null }] : points;
+  const found = known.findLast(
+    ({ id, time }) => id === (point ?? id) && (before === null || (time !== null && time <= before)),
+  );
   if (found !== undefined) return { point: found };
   if (point !== null) return { problem: `it has no recovery point ${shorten(point)}` };
   return {
@@ -40,7 +49,7 @@ export function choosePoint(
   };
 }
 
-function planPromotion(state: StateView, given: Given): { point: RecoveryPoint | null; start: boolean } {
+function planPromotion(state: StateView, given: Given): { point: ChosenPoint | null; start: boolean } {
   const replica = state.get('site_replicas', given.instance_uuid);
   if (replica === undefined) throw wrongState(`instance ${given.instance_name} is not replicated`);
   if (replica.role === 'primary')
@@ -48,6 +57,18 @@ function planPromotion(state: StateView, given: Given): { point: RecoveryPoint |
   const choice = choosePoint(replica, given);
   if ('problem' in choice) throw wrongState(choice.problem);
   return { point: choice.point, start: given.start && replica.was_running };
+}
+
+/** The point that the disks already have needs neither the target nor new settings. */
+function withAlternative(state: StateView, given: Given, wanted: string, error: unknown): unknown {
+  const replica = state.get('site_replicas', given.instance_uuid);
+  if (!(error instanceof OpError) || !replica?.applied || replica.applied === wanted) return error;
+  const command = `skein site promote ${replica.site} ${given.instance_name} --point ${replica.applied}`;
+  return new OpError(
+    error.kind,
+    `${error.message}; to use the point that its disks already have, run ${command}`,
+    error.ecode,
+  );
 }
 
 /** Its result is the recovery point, or null if the instance has kept its own disks. */
@@ -62,7 +83,10 @@ export const replicaPromote: Opcode<Given> = {
   async run(ctx: RunContext, given) {
     const instance = given.instance_uuid;
     const { point, start } = await ctx.learn('point', () => planPromotion(ctx.state, given));
-    if (point !== null) await bringToPoint(ctx, instance, point.id);
+    if (point !== null && point.time !== null)
+      await bringToPoint(ctx, instance, point.id).catch((error: unknown) => {
+        throw withAlternative(ctx.state, given, point.id, error);
+      });
     await ctx.commit('promote', [
       { type: 'replica-promote', time: ctx.wall(), instance, point: point?.id ?? null, start },
     ]);

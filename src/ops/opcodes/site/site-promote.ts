@@ -1,7 +1,6 @@
 /** A forced promotion after a disaster. It is always a person's decision. */
 
 import { jobKey } from '../../../config/keys.ts';
-import type { RecoveryPoint } from '../../../config/sites/replica.ts';
 import { counted } from '../../../text/quantities.ts';
 import { hasEnded } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -12,7 +11,7 @@ import type { Opcode } from '../../types.ts';
 import { type Chosen, choice_params, chooseReplicas, namesOf, wrongState } from './chosen.ts';
 import { awaitEach, type Child, cancelOpen, submitEach, throwFailures } from './each-instance.ts';
 import { contactSite } from './replica-handover.ts';
-import { choosePoint, promotion_params } from './replica-promote.ts';
+import { type ChosenPoint, choosePoint, promotion_params } from './replica-promote.ts';
 import { startPromoted } from './site-start.ts';
 
 const parse = parser({
@@ -37,8 +36,11 @@ function ageText(age_s: number): string {
     : counted(Math.round(age_s / 86_400), 'day');
 }
 
-function pointText(ctx: RunContext, point: RecoveryPoint | null): string {
+function pointText(ctx: RunContext, point: ChosenPoint | null): string {
   if (point === null) return 'its own disks, as they were when it last ran here';
+  if (point.local)
+    return `recovery point ${point.id}, which has its disks as they were when it last ran here`;
+  if (point.time === null) return `recovery point ${point.id}`;
   return `recovery point ${point.id}, which is ${ageText(ctx.wall() - point.time)} old`;
 }
 
@@ -94,7 +96,7 @@ async function tellPoints(ctx: RunContext, children: readonly Child[]): Promise<
   for (const child of children) {
     const op = ctx.state.get('jobs', jobKey(child.job))?.ops[0];
     if (op?.status === 'success')
-      await ctx.log(`${child.name} was promoted with ${pointText(ctx, op.result as RecoveryPoint | null)}`);
+      await ctx.log(`${child.name} was promoted with ${pointText(ctx, op.result as ChosenPoint | null)}`);
   }
 }
 
@@ -126,7 +128,7 @@ export const sitePromote: Opcode<Given> = {
     });
     const children = await submitEach(ctx, 'promote', chosen, opFor, chosen.length);
     const isOver = (): boolean => cancelWanted(ctx) || children.every(({ job }) => hasEnded(ctx, job));
-    const what = 'the disks to be brought to their recovery points';
+    const what = `the promotions in jobs ${children[0]!.job} to ${children.at(-1)!.job} (see skein job why)`;
     await ctx.until(isOver, receive_patience_ms, what);
     await cancelOpen(ctx, 'end-receives', () => needlessReceives(ctx, chosen));
     await ctx.until(isOver, order_patience_ms, what);

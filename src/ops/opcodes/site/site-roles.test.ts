@@ -10,7 +10,7 @@ import {
   takeHandovers,
 } from '../../testing/role-scenarios.ts';
 import { runsOn, web } from '../../testing/scenario.ts';
-import { addStandby, replicaOf } from '../../testing/standby-scenarios.ts';
+import { addStandby, deliver, pointNumber, replicaOf } from '../../testing/standby-scenarios.ts';
 import { NodeCallError } from '../../types.ts';
 
 function start(t: TestContext, prepare: (w: FakeWorld) => void, hooks: Hooks = {}): FakeWorld {
@@ -128,4 +128,25 @@ test("a site's report changes only its own instances", (t) => {
   assert.equal(replicaOf(w).role, 'primary');
   hearFrom(w, 'dr');
   assert.deepEqual([replicaOf(w).role, web(w)!.admin_state], ['diverged', 'down']);
+});
+
+test('a promotion whose target fails names the point that needs no target', async (t) => {
+  const w = start(t, addStandby, {
+    call({ verb }) {
+      if (verb.startsWith('backup.')) throw new NodeCallError('failed', 'the target is gone');
+    },
+  });
+  deliver(w, 2);
+  w.apply({ type: 'replica-point-add', time: 1, instance: 'inst-web', id: pointNumber(2), size_bytes: 1 });
+  const [, point] = /skein site promote prod web --point (\S+)/.exec(String(await runOp(w, promote_op)))!;
+  assert.equal(await runOp(w, { ...promote_op, point }), null);
+  assert.equal(replicaOf(w).promoted_from, pointNumber(1));
+});
+
+test("a standby can be promoted after a change of the site's target", async (t) => {
+  const w = start(t, addStandby);
+  const target = { name: 'new', kind: 'shared', location: '/srv/new', node: null, timeout_s: 120 } as const;
+  w.apply({ type: 'backup-target-add', time: 1, target });
+  w.apply({ type: 'site-set', time: 1, name: 'prod', changes: { target: 'new' } });
+  assert.equal(await runOp(w, promote_op), null);
 });
