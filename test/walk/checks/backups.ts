@@ -25,11 +25,14 @@ const manifestOf = (walk: Walk, backup: Located): Manifest =>
 
 export const labelOf = ({ target, name, id }: Located): string => `backup ${id} of ${name} in ${target}`;
 
-export async function listBackups({ cluster }: Walk): Promise<readonly Located[]> {
+export async function listBackups({ cluster, site }: Walk): Promise<readonly Located[]> {
   const { backups, targets } = await cluster.call('backup.list', {});
   for (const { name, error } of targets) assert.equal(error, null, `target ${name} cannot be read`);
   for (const { id, problem } of backups) assert.equal(problem, null, `backup ${id} is broken`);
-  return backups.map(({ target, instance, id }) => ({ target, name: instance, id }));
+  // The operations on sites judge the recovery points.
+  return backups
+    .filter(({ target }) => !site.second || target !== 'site-dr')
+    .map(({ target, instance, id }) => ({ target, name: instance, id }));
 }
 
 export async function readBackup(walk: Walk, backup: Located): Promise<readonly Buffer[]> {

@@ -69,8 +69,14 @@ export function needStandby(state: StateView, uuid: string): SiteReplica {
 export function placePoint(ctx: RunContext, uuid: string, id: string): PointPlace {
   const { site, folder } = needStandby(ctx.state, uuid);
   const { target } = ctx.state.get('sites', site)!;
-  const node = nodeForTarget(ctx, target, ctx.state.get('instances', uuid)?.owner.node);
+  const host = ctx.state.get('instances', uuid)?.owner.node;
+  const node = nodeForTarget(ctx, target, host && ctx.ports.evidence(host) === null ? host : undefined);
   return { backup: { target, name: folder, id }, node };
+}
+
+async function verifyPoint(ctx: RunContext, uuid: string, id: string): Promise<void> {
+  const { node, backup } = await ctx.learn('verify-node', () => placePoint(ctx, uuid, id));
+  await ctx.step('verify', node, 'backup.verify', { ...backup, record: false });
 }
 
 async function createStandby(ctx: RunContext, uuid: string, point: Point): Promise<void> {
@@ -153,7 +159,7 @@ export async function bringToPoint(
       throw wrongInput(`instance ${folder} has no recovery point ${shorten(id)}`);
     return state.get('instances', uuid)?.owner.node ?? null;
   });
-  if (host !== null) await leaveDeadHost(ctx, uuid, host, may_rebuild);
+  if (host !== null) await leaveDeadHost(ctx, uuid, host, may_rebuild, () => verifyPoint(ctx, uuid, id));
   const place = await ctx.learn('point', () =>
     needStandby(state, uuid).applied === id ? null : placePoint(ctx, uuid, id),
   );
@@ -161,7 +167,6 @@ export async function bringToPoint(
   const point = await ctx.step('find', place.node, 'backup.find', place.backup);
   if (host === null) await createStandby(ctx, uuid, point);
   const update = await ctx.learn('update', () => planUpdate(ctx, uuid, point, host === null));
-  if (update.is_whole && !(accepted && update.from !== null))
-    await ctx.step('verify', place.node, 'backup.verify', { ...place.backup, record: false });
+  if (update.is_whole && !(accepted && update.from !== null)) await verifyPoint(ctx, uuid, id);
   await write(ctx, id, update, host === null);
 }

@@ -72,12 +72,16 @@ async function planMove(ctx: RunContext, uuid: string, may_rebuild: boolean): Pr
   };
 }
 
-/** Does nothing if the standby's node answers. */
+/**
+ * Does nothing if the standby's node answers.
+ * @param verify throws unless the point that is to replace its disks can be read
+ */
 export async function leaveDeadHost(
   ctx: RunContext,
   uuid: string,
   node: string,
   may_rebuild: boolean,
+  verify: () => Promise<void>,
 ): Promise<void> {
   const answers = await ctx.probe(node);
   const move = await ctx.learn('move', () =>
@@ -85,6 +89,7 @@ export async function leaveDeadHost(
   );
   if (move === null) return;
   const { facts, target, disks } = move;
+  if (disks !== null) await verify();
   const subject = { uuid, if_epoch: facts.owner.epoch };
   const owner = { node: target.uuid, boot: target.boot };
   await ctx.log(`node ${facts.node_name} is down, so ${facts.name} moves to node ${target.name}`, 'warning');

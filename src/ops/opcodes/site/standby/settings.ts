@@ -9,7 +9,7 @@ import type { Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
 import type { GuestSettings } from '../../../../config/sites/guest-settings.ts';
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
-import { isControlTag } from '../../../members/setting-rules.ts';
+import { isControlTag, isPolicyTag } from '../../../members/setting-rules.ts';
 import { shorten, wrongInput } from '../../../params.ts';
 import type { StoredBackup } from '../../../verbs/backup-verbs.ts';
 import { clusterOf } from '../../common/lookup.ts';
@@ -76,6 +76,13 @@ function merged(names: readonly string[], sent: Params, own: Params, filled: Par
   ]);
 }
 
+/** These become parts of the hypervisor's options, in which other characters could name a file or add an option. */
+function refuseOddText(hvparams: Params): void {
+  for (const [name, allowed] of Object.entries({ cpu_type: /^[\w.,=+-]*$/, blockdev_prefix: /^[a-z]*$/ }))
+    if (!allowed.test(String(hvparams[name] ?? '')))
+      throw wrongInput(`hypervisor parameter ${name}=${shorten(hvparams[name])} cannot be replicated`);
+}
+
 function paramsOf(
   scene: NicScene,
   point: Point,
@@ -100,6 +107,7 @@ function paramsOf(
   // CD-ROM images do not travel.
   const from_disk = guest.hvparams['boot_order'] === 'cdrom' && { boot_order: 'disk' };
   const sent_hv = checkHvParams(hypervisor, only(hv_names, { ...guest.hvparams, ...from_disk }));
+  refuseOddText(sent_hv);
   const sent_be = checkBeParams(only(guest_beparams, guest.beparams));
   return {
     hvparams: merged(hv_names, sent_hv, own.hvparams, filled),
@@ -108,10 +116,20 @@ function paramsOf(
   };
 }
 
-/** Each site decides on the tags that placement, repair and backup schedules act on. */
-function tagsOf(state: StateView, sent: readonly string[], own: readonly string[]): readonly string[] {
-  const travels = (tag: string): boolean => order_tag.test(tag) || !isControlTag(state, tag);
-  return [...new Set([...sent.filter(travels), ...own.filter((tag) => !travels(tag))])].sort();
+/** Each site decides on the tags that placement and repair act on. A tag that a schedule here chooses is never taken away. */
+function tagsOf(
+  { state, warn }: NicScene,
+  sent: readonly string[],
+  own: readonly string[],
+): readonly string[] {
+  const tags = new Set([
+    ...sent.filter((tag) => order_tag.test(tag) || !isPolicyTag(state, tag)),
+    ...own.filter((tag) => !order_tag.test(tag) && isControlTag(state, tag)),
+  ]);
+  const missing = sent.filter((tag) => !tags.has(tag));
+  if (missing.length > 0)
+    warn(`tags for placement and repair are not replicated: ${missing.slice(0, 5).join(', ')}`);
+  return [...tags].sort();
 }
 
 function nameOf({ state, uuid, warn }: NicScene, sent: string, present: string): string {
@@ -162,7 +180,7 @@ export function standbySettings(state: StateView, replica: SiteReplica, point: P
     name: original?.name ?? nameOf(scene, settings.name, had?.name ?? replica.folder),
     hypervisor: settings.hypervisor,
     description: settings.description ?? '',
-    tags: original?.tags ?? tagsOf(state, settings.tags, had?.tags ?? []),
+    tags: original?.tags ?? tagsOf(scene, settings.tags, had?.tags ?? []),
     ...identityFor(state, replica.instance, point),
     project,
     nics,

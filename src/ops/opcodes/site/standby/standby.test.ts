@@ -14,6 +14,7 @@ import {
   rehearse,
   replicaOf,
   sent_nic,
+  sentDisk,
 } from '../../../testing/standby-scenarios.ts';
 import { NodeCallError } from '../../../types.ts';
 import { opcodes } from '../../registry.ts';
@@ -88,7 +89,7 @@ test("a point sets the guest's hardware, but nothing of the host, and this site'
   assert.deepEqual(web(w)!.hvparams, { nic_type: 'e1000', sandbox: true });
   assert.deepEqual([os, osparams, tags, beparams['maxmem']], ['', {}, ['shop', 'skein:priority:5'], 256]);
   assert.deepEqual([web(w)!.nics[0]!.slot, web(w)!.nics[0]!.nicparams], [13, {}]);
-  assert.match(String(replicaOf(w).warnings), /kernel_path.*kvm_extra/);
+  assert.match(String(replicaOf(w).warnings), /kernel_path.*kvm_extra.*autorepair:reinstall/);
   await runOp(w, {
     OP_ID: 'OP_INSTANCE_SET_PARAMS',
     instance_name: 'web',
@@ -237,4 +238,35 @@ test('a copy that hangs delays neither a transfer nor a promotion, and keeps its
   hang.resolve();
   await idle(w);
   assert.deepEqual([w.job(job!).status, counts(w)], ['canceled', [1, 0]]);
+});
+
+test('text from the other site cannot add an option of the hypervisor, or name a file', async (t) => {
+  const names = ['machine_version', 'cpu_type', 'keymap', 'vga', 'soundhw', 'boot_order'];
+  const cases = [
+    ...names.flatMap((name) =>
+      ['pc,firmware=/srv/f', '../f', 'a"b'].map((value) => ['kvm', name, value] as const),
+    ),
+    ...[...names, 'kernel_args', 'root_path'].map((name) => ['kvm', name, 'a\nb'] as const),
+    ['xen-pvm', 'blockdev_prefix', 'xvda,script=f'] as const,
+  ];
+  for (const [hypervisor, name, value] of cases) {
+    const w = world(t, addProd);
+    w.apply({ type: 'cluster-set', time: 1, changes: { enabled_hypervisors: [hypervisor] } });
+    deliver(w, 1, { hypervisor, hvparams: { [name]: value } });
+    await refuses(w, receive, new RegExp(`parameter ${name}`));
+  }
+});
+
+test('a damaged point does not cost the disks of a standby, even on a dead host', async (t) => {
+  const w = world(t, (each) => addStandby(each, 'file'), {
+    call({ verb }) {
+      if (verb === 'backup.verify') throw new NodeCallError('failed', 'wrong checksum');
+    },
+  });
+  deliver(w, 2, { disks: [sentDisk(1, 16)] });
+  await refuses(w, receive, /wrong checksum/);
+  w.evidence.set('node-1', { kind: 'horizon', text: 'silent' });
+  w.apply({ type: 'node-set', time: 1, uuid: 'node-1', changes: { offline: true } });
+  await refuses(w, receive, /wrong checksum/);
+  assert.deepEqual([replicaOf(w).applied, web(w)!.disks], [pointNumber(1), ['disk-web']]);
 });
