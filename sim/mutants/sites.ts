@@ -9,7 +9,7 @@ const mutant = (name: string, danger: string, file: string, find: string, replac
 });
 
 const shutdown = 'const { ran, killed } = await shutDown(ctx, facts, given.shutdown_timeout);';
-const last_transfer = "const point = await sendPoint(ctx, facts.uuid, 'last', wait_s);";
+const last_transfer = "const { id: point, live } = await sendPoint(ctx, facts.uuid, 'last', wait_s);";
 
 export const site_mutants: readonly Mutant[] = [
   // O19
@@ -25,8 +25,8 @@ export const site_mutants: readonly Mutant[] = [
     'site-last-transfer-before-stop',
     "A planned switch loses the guest's last writes.",
     'ops/opcodes/site/replica-handover',
-    `${shutdown}\n    ${last_transfer}`,
-    `${last_transfer}\n${shutdown}`,
+    `${shutdown}\n    ${last_transfer}\n    if (live)`,
+    `${last_transfer}\n${shutdown}\nif (false)`,
   ),
   // O21
   mutant(

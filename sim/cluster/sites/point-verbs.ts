@@ -103,10 +103,11 @@ export function pointVerbs(others: Actions, deps: PointDeps): Partial<Actions> {
   const { oracle, here, there, knobs } = deps;
   return {
     'replica.send': createSend(async (node, { transfer: { instance, id } }, ctx) => {
+      const live = oracle.sitesRunning(instance).includes(deps.copyOf(node, instance).site);
       const point = await capture(deps, node, instance, id, ctx);
       if (deps.isCut()) throw new Error('the link is cut');
       there.uploads.set(id, point);
-      return { id, time: timeOfId(id), size_bytes, method: 'it is simulated' };
+      return { id, time: timeOfId(id), size_bytes, live, method: 'it is simulated' };
     }),
     async 'replica.accept'(_node, { id }, ctx) {
       await work(deps, ctx);

@@ -19,6 +19,8 @@ export interface StoredPoint {
 export interface SentPoint extends StoredPoint {
   /** How the changes were found, for the job's log. */
   readonly method: string;
+  /** The instance had a guest during the capture. */
+  readonly live: boolean;
 }
 
 export interface AcceptedPoint {

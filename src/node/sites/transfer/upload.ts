@@ -66,6 +66,7 @@ export const uploadPoint: Upload = async (world, { site, transfer, base: base_id
     id,
     time: offer.manifest.time,
     size_bytes: ownBytes(offer.manifest),
+    live: offer.manifest.consistency !== 'stopped',
     method: methodOf(offer, untracked),
   };
 };

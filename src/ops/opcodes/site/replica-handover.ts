@@ -81,7 +81,13 @@ export const replicaHandover: Opcode<ReturnType<typeof parse>> = {
   async run(ctx: RunContext, given) {
     const facts = await ctx.learn('facts', () => checkedFacts(ctx, given.instance_name));
     const { ran, killed } = await shutDown(ctx, facts, given.shutdown_timeout);
-    const point = await sendPoint(ctx, facts.uuid, 'last', wait_s);
+    const { id: point, live } = await sendPoint(ctx, facts.uuid, 'last', wait_s);
+    if (live)
+      throw new OpError(
+        'OpExecError',
+        `instance ${facts.name} was running during its last transfer`,
+        'wrong_state',
+      );
     await ctx.commit('demote', [
       {
         type: 'replica-hand-over',

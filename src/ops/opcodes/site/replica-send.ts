@@ -8,6 +8,7 @@ import { flag, name, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import type { NodeVerbs } from '../../verbs/node-verbs.ts';
+import type { SentPoint } from '../../verbs/replica-verbs.ts';
 import { mebibytes } from '../backup/target-lookup.ts';
 import { instanceFacts, instanceLocks, needInstance } from '../common/lookup.ts';
 
@@ -18,6 +19,7 @@ const periodic = { wait_s: 3, urgent: false };
 /** The other site may first have to save all of its disks. */
 const default_wait_s = 3_600;
 
+type ConfirmedPoint = Pick<SentPoint, 'id' | 'live'>;
 type SendArgs = NodeVerbs['replica.send']['args'];
 type SendResult = NodeVerbs['replica.send']['result'];
 
@@ -50,7 +52,7 @@ async function deliver(ctx: RunContext, prefix: string, args: SendArgs) {
     'wait' in sent
       ? `site ${plan.site} is not ready for instance ${plan.name}: ${sent.wait}`
       : `sent ${mebibytes(sent.size_bytes)} of instance ${plan.name} to site ${plan.site} as recovery point ${sent.id}; ${sent.method}`;
-  return { node: plan.node, id: 'wait' in sent ? null : sent.id, text };
+  return { node: plan.node, id: 'wait' in sent ? null : sent.id, live: 'live' in sent && sent.live, text };
 }
 
 /** Keeps the error in the instance's record, where `site status` finds it. */
@@ -69,18 +71,18 @@ function recordingFailure<T>(
   });
 }
 
-async function deliverAndConfirm(ctx: RunContext, prefix: string, args: SendArgs): Promise<string> {
+async function deliverAndConfirm(ctx: RunContext, prefix: string, args: SendArgs): Promise<ConfirmedPoint> {
   const { instance } = args;
-  const { node, id, text } = await deliver(ctx, prefix, args);
+  const { node, id, live, text } = await deliver(ctx, prefix, args);
   if (id === null) throw new OpError('OpExecError', text, 'wrong_state');
   await ctx.log(text);
   const commit = (): Command[] => [{ type: 'replica-confirmed', time: ctx.wall(), instance, id }];
   await ctx.step(`${prefix}-confirm`, node, 'replica.confirm', { instance, id }, { commit });
-  return id;
+  return { id, live };
 }
 
 /**
- * Resolves to the id of a new point once the other site's standby has it. The job must hold the instance's lock.
+ * Resolves to a new point once the other site's standby has it. The job must hold the instance's lock.
  * @param prefix begins the names of its steps
  * @param wait_s how long the other site may take to become ready for the transfer
  */
@@ -89,7 +91,7 @@ export function sendPoint(
   instance: string,
   prefix: string,
   wait_s = default_wait_s,
-): Promise<string> {
+): Promise<ConfirmedPoint> {
   return recordingFailure(
     ctx,
     instance,
@@ -109,7 +111,7 @@ export const replicaSend: Opcode<ReturnType<typeof parse>> = {
   effectOnGuest: () => 'none',
   async run(ctx: RunContext, { instance_name, wait }) {
     const instance = await ctx.learn('instance', () => needInstance(ctx.state, instance_name).uuid);
-    if (wait) return sendPoint(ctx, instance, 'point');
+    if (wait) return (await sendPoint(ctx, instance, 'point')).id;
     const { id, text } = await recordingFailure(
       ctx,
       instance,

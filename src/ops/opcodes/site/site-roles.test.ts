@@ -150,3 +150,10 @@ test("a standby can be promoted after a change of the site's target", async (t) 
   w.apply({ type: 'site-set', time: 1, name: 'prod', changes: { target: 'new' } });
   assert.equal(await runOp(w, promote_op), null);
 });
+
+test('the demotion is refused if the last capture has found a guest', async (t) => {
+  const w = start(t, addPrimaries);
+  w.backup_answers = { 'replica.send': { id: pointNumber(1), time: 1, size_bytes: 1, live: true } };
+  assert.match(String(await runOp(w, switch_op)), /was running during its last transfer/);
+  assert.equal(replicaOf(w).role, 'primary');
+});
