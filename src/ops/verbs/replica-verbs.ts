@@ -37,11 +37,12 @@ const without_disks = { lease: false, abortable: true, attempt_minutes: 60 } as 
 export const replica_verbs = {
   /**
    * Sends a new point to the other site. `wait` says why that site was still not ready after `wait_s`.
-   * With `urgent`, that site postpones its compaction, because a switch may follow.
+   * With `urgent`, that site postpones its compaction, because a switch may follow. With `patient`, it outlasts short outages.
    */
-  'replica.send': verb<{ instance: string; wait_s: number; urgent: boolean }, SentPoint | { wait: string }>(
-    on_disks,
-  ),
+  'replica.send': verb<
+    { instance: string; wait_s: number; urgent: boolean; patient: boolean },
+    SentPoint | { wait: string }
+  >(on_disks),
   /** Waits until the other site's standby has the point, and fails with that site's error. */
   'replica.confirm': verb<PointRef>(without_disks),
   /** Checks the files of the complete incoming point, and makes it a backup. It runs on a node that has the target's directory. */

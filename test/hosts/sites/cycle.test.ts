@@ -1,14 +1,17 @@
 /** Replication of running guests between two labs, whose recovery points are on another node than some standbys. */
 
 import assert from 'node:assert/strict';
-import { hash } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { type Lab, submitAndWait } from '../../cluster/support.ts';
+import { type Lab, rows, sleep, submitAndWait, waitUntil } from '../../cluster/support.ts';
 import { backUp, moreRecords, skein } from '../support/record-backups.ts';
 import { withTwoSites } from '../support/two-sites.ts';
-import { addTwoDiskGuest, assertOneInstant, diskPaths, disksOf } from './rounds/two-disk-guest.ts';
+import { addTwoDiskGuest, assertOneInstant, diskPaths, disksOf, writeAt } from './rounds/two-disk-guest.ts';
+
+/** Longer than the link's own attempts. */
+const outage_ms = 6_000;
 
 /** Of all files in the instance's directory, which include its state disks. */
 async function sumsOfDisks(lab: Lab, name: string): Promise<readonly string[]> {
@@ -30,18 +33,33 @@ async function send(lab: Lab, instance_name: string): Promise<string> {
 }
 
 test('transfers stay incremental beside backups, and after a migration, a new disk and a switch', async (t) => {
-  const { prod, dr, addresses } = await withTwoSites(t, { nodes: 2, hypervisor: 'kvm', lease: 'default' });
+  const { prod, dr, addresses, relay } = await withTwoSites(t, {
+    nodes: 2,
+    hypervisor: 'kvm',
+    lease: 'default',
+  });
   await addTwoDiskGuest(prod, 'web', '-t sharedfile -n n1');
   await skein(prod, `site modify dr --address ${addresses.dr[1]}`);
   await skein(prod, `backup target add dr ${prod.dir}/vault --shared`);
+  await writeAt((await diskPaths(prod, 'web'))[0]!, randomBytes(2 << 20), 56 << 20);
+  relay.mbit = 5;
   await skein(prod, 'replication add --to dr --all --every 1h --keep 3');
+  await waitUntil(() => relay.bytes.dr > 2.5 * 2 ** 20, 'the second disk to be under way');
+  relay.cut();
+  await sleep(outage_ms);
+  relay.mbit = 0;
+  relay.heal();
 
   async function cycle(method: RegExp): Promise<void> {
     const acknowledged = await moreRecords(prod, 'web');
     assert.match(await send(prod, 'web'), method);
     assert.ok(assertOneInstant((await disksOf(dr, 'web')).slice(0, 2)) >= acknowledged);
   }
-  await cycle(/sent/);
+  await cycle(/with a bitmap/);
+  assert.ok(
+    (await rows(prod, 'n1', 'job')).every(({ status }) => status !== 'error'),
+    'the outage has ended the first transfer',
+  );
   await backUp(prod, 'web', 'dr');
   await cycle(/with a bitmap/);
   await skein(prod, 'instance migrate -f -n n2 web');

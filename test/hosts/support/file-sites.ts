@@ -151,7 +151,11 @@ export class FileSites {
 
   async send(): Promise<SentPoint> {
     this.link_bytes = 0;
-    const sent = await real_actions['replica.send'](this.sender, { instance, wait_s: 0, urgent: false }, ctx);
+    const sent = await real_actions['replica.send'](
+      this.sender,
+      { instance, wait_s: 0, urgent: false, patient: false },
+      ctx,
+    );
     assert.ok('id' in sent);
     return sent;
   }

@@ -4,10 +4,12 @@ import type { SiteReplica } from '../../../config/sites/replica.ts';
 import type { SentPoint } from '../../../ops/verbs/replica-verbs.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '../../steps/types.ts';
 import { hasBadChecksums } from '../points/save-point.ts';
-import type { CallResult } from '../protocol.ts';
+import type { AskSite, CallResult } from '../protocol.ts';
 import type { Transfer } from './file-calls.ts';
+import { outlastOutages } from './outlast.ts';
 
 export interface UploadRequest {
+  readonly ask: AskSite;
   readonly site: string;
   readonly transfer: Transfer;
   readonly base: string | null;
@@ -58,18 +60,23 @@ async function begin(
 
 /** A call that is repeated after a crash begins a new transfer. */
 export function createSend(upload: Upload): Actions['replica.send'] {
-  return (world, { instance, wait_s, urgent }, ctx) => {
+  return (world, { instance, wait_s, urgent, patient }, ctx) => {
     async function attempt(use_base: boolean): ReturnType<Actions['replica.send']> {
       const replica = needPrimary(world, instance);
       const { site, epoch } = replica;
       const begun = await begin(world, replica, wait_s, ctx);
       if ('wait' in begun) return begun;
       const transfer = { instance, epoch, id: begun.id };
-      const sent = await upload(world, { site, transfer, base: use_base ? begun.base : null, urgent }, ctx);
+      const ask = patient ? outlastOutages(world.sites.ask, world.env) : world.sites.ask;
+      const sent = await upload(
+        world,
+        { ask, site, transfer, base: use_base ? begun.base : null, urgent },
+        ctx,
+      );
       const schedule = needPrimary(world, instance).schedule!;
       const running = instanceOf(world, instance).admin_state === 'up';
       ctx.signal.throwIfAborted();
-      await world.sites.ask(site, 'complete', { ...transfer, schedule, running }, ctx.signal);
+      await ask(site, 'complete', { ...transfer, schedule, running }, ctx.signal);
       return sent;
     }
     return attempt(true).catch((error: Error) =>

@@ -48,13 +48,13 @@ function methodOf({ continues }: Pick<Offer, 'continues'>, untracked: string | n
   return `the changes were found ${untracked === null ? 'with a bitmap' : `by comparing checksums, because ${untracked}`}`;
 }
 
-export const uploadPoint: Upload = async (world, { site, transfer, base: base_id, urgent }, ctx) => {
+export const uploadPoint: Upload = async (world, { ask, site, transfer, base: base_id, urgent }, ctx) => {
   const { instance, id } = transfer;
-  const opened = await world.sites.ask(site, 'open', transfer, ctx.signal);
+  const opened = await ask(site, 'open', transfer, ctx.signal);
   const base = base_id === null || opened.base === null ? null : parseManifest(base_id, opened.base);
   if (typeof base === 'string')
     throw new Error(`site ${site} has sent a manifest that is not valid: ${base}`);
-  const directory = linkDirectory(world.sites.ask, site, transfer, ctx.signal);
+  const directory = linkDirectory(ask, site, transfer, ctx.signal);
   const store = storeDriver(world.drivers).relay(directory);
   const to = { store, folder: '', task: (text: string) => transferTask(ctx, stall_timeout_s, text) };
   // No backup target can have this name, so backups keep their own bitmaps.

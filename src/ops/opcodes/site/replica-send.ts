@@ -15,7 +15,7 @@ import { instanceFacts, instanceLocks, needInstance } from '../common/lookup.ts'
 const parse = parser({ instance_name: name, wait: optional(flag, false) });
 
 /** A periodic job holds the instance's lock, so it gives up soon and leaves the transfer to the next one. */
-const periodic = { wait_s: 3, urgent: false };
+const periodic = { wait_s: 3, urgent: false, patient: true };
 /** The other site may first have to save all of its disks. */
 const default_wait_s = 3_600;
 
@@ -84,20 +84,16 @@ async function deliverAndConfirm(ctx: RunContext, prefix: string, args: SendArgs
 /**
  * Resolves to a new point once the other site's standby has it. The job must hold the instance's lock.
  * @param prefix begins the names of its steps
- * @param wait_s how long the other site may take to become ready for the transfer
+ * @param wait_s is given while the guest is down. The other site must be ready within it, and an outage ends the transfer.
  */
 export function sendPoint(
   ctx: RunContext,
   instance: string,
   prefix: string,
-  wait_s = default_wait_s,
+  wait_s?: number,
 ): Promise<ConfirmedPoint> {
-  return recordingFailure(
-    ctx,
-    instance,
-    prefix,
-    deliverAndConfirm(ctx, prefix, { instance, wait_s, urgent: true }),
-  );
+  const args = { instance, wait_s: wait_s ?? default_wait_s, urgent: true, patient: wait_s === undefined };
+  return recordingFailure(ctx, instance, prefix, deliverAndConfirm(ctx, prefix, args));
 }
 
 /** Its result is the point's id, or null if the other site was not ready. Without `wait`, it ends once that site has the files. */

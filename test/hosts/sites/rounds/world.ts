@@ -111,7 +111,7 @@ export async function withWorld(t: CleanUp, say: World['say']): Promise<World> {
     waitForVoters(world.prod, 3),
     waitForVoters(world.dr, 3),
   ]);
-  await skein(world.prod, 'replication add --to dr --all --every 20s --keep 3');
+  await skein(world.prod, 'replication add --to dr --all --every 45s --keep 3');
   await settle(world);
   return world;
 }

@@ -1,0 +1,27 @@
+/** A transfer that fails starts again from its beginning, so a long one waits for a link that is down. */
+
+import { CallRefused } from '../../../drivers/site-link/types.ts';
+import type { Env } from '../../host/env.ts';
+import type { AskSite } from '../protocol.ts';
+
+const retry_ms = 2_000;
+const max_outage_ms = 300_000;
+/** It waits this many times as long as it has worked, because it holds the instance's lock meanwhile. */
+const patience_factor = 5;
+
+/** Repeats the unanswered calls of one transfer, which begins now. */
+export function outlastOutages(ask: AskSite, env: Pick<Env, 'now_ms' | 'after'>): AskSite {
+  const began_ms = env.now_ms();
+  return async (site, call, params, signal) => {
+    const until_ms = env.now_ms() + Math.min(max_outage_ms, patience_factor * (env.now_ms() - began_ms));
+    for (;;) {
+      signal?.throwIfAborted();
+      try {
+        return await ask(site, call, params, signal);
+      } catch (error) {
+        if (error instanceof CallRefused || signal?.aborted || env.now_ms() >= until_ms) throw error;
+      }
+      await new Promise<void>((resolve) => void env.after(retry_ms, resolve));
+    }
+  };
+}
