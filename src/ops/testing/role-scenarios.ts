@@ -71,6 +71,12 @@ export const role_scenarios: readonly Scenario[] = [
     check: (w) => assert.deepEqual([replicaOf(w).role, replicaOf(w).schedule], ['primary', null]),
   },
   {
+    name: 'send a recovery point',
+    op: { OP_ID: 'OP_REPLICA_SEND', instance_name: 'web' },
+    prepare: addPrimaries,
+    check: (w) => assert.deepEqual([replicaOf(w).delivered?.id, replicaOf(w).sent], [fake_backup_id, null]),
+  },
+  {
     name: 'run replication now',
     op: { OP_ID: 'OP_REPLICATION_RUN' },
     prepare: addPrimaries,
