@@ -28,14 +28,18 @@ export const timeout: Rule = (seconds, _scope, what) => {
   return seconds;
 };
 
-/** Whether placement, repair, ballooning, replication or a backup schedule acts on this tag of an instance. */
-export function isControlTag(state: StateView, tag: string): boolean {
+/** Whether placement, repair or ballooning acts on this tag of an instance. */
+export function isPolicyTag(state: StateView, tag: string): boolean {
   const prefixes = clusterOf(state).tags.flatMap(
     (each) => /^htools:(?:iextags|desiredlocation):(.+)/.exec(each)?.[1] ?? [],
   );
+  return /^(skein|ganeti|htools):/i.test(tag) || prefixes.some((prefix) => tag.startsWith(prefix));
+}
+
+/** Whether placement, repair, ballooning, replication or a backup schedule acts on this tag of an instance. */
+export function isControlTag(state: StateView, tag: string): boolean {
   return (
-    /^(skein|ganeti|htools):/i.test(tag) ||
-    prefixes.some((prefix) => tag.startsWith(prefix)) ||
+    isPolicyTag(state, tag) ||
     [...state.list('backup_schedules'), ...state.list('replication_rules')].some(({ tags }) =>
       tags.includes(tag),
     )
