@@ -5,9 +5,10 @@
 
 import type { StateView } from '../../src/config/api.ts';
 import { isShared } from '../../src/config/disk-templates.ts';
-import { cluster_key } from '../../src/config/keys.ts';
+import { cluster_key, jobKey } from '../../src/config/keys.ts';
 import type { Disk, OpInput } from '../../src/config/model.ts';
 import type { Member } from '../../src/node/member-types.ts';
+import { findInstance } from '../../src/ops/opcodes/common/lookup.ts';
 import { createdName } from './oracles-jobs.ts';
 
 export interface DeletionOracleDeps {
@@ -40,9 +41,10 @@ export class DeletionOracle {
     if (before && (generation - before.generation || state.index - before.index) <= 0) return;
     if (generation !== before?.generation) this.#replicas.clear();
     this.#latest = { state, generation, index: state.index };
-    for (const { OP_ID, instance_name } of runningOps(state))
-      if (OP_ID === 'OP_INSTANCE_REMOVE')
-        for (const { uuid } of state.find('instances', `name ${instance_name}`)) this.#condemned.add(uuid);
+    for (const { OP_ID, instance_name } of runningOps(state)) {
+      const removed = OP_ID === 'OP_INSTANCE_REMOVE' && findInstance(state, String(instance_name));
+      if (removed) this.#condemned.add(removed.uuid);
+    }
     for (const disk of state.list('disks')) if (disk.mirror) this.#follow(state, disk);
   }
 
@@ -77,6 +79,7 @@ export class DeletionOracle {
       runningOps(state).some((op) => op.OP_ID !== 'OP_INSTANCE_RENAME' && createdName(op) === instance.name)
     )
       return;
+    if (isNewStandby(state, instance.uuid)) return;
     const node = state.list('nodes').find(({ name }) => name === host)?.uuid ?? '';
     const what = `O15: ${host} deletes ${disk.iv_name} of ${instance.name}`;
     if (isShared(disk.dev_type) || (disk.mirror?.nodes ?? [instance.owner.node]).includes(node))
@@ -96,4 +99,14 @@ const runningOps = (state: StateView): readonly OpInput[] =>
 function opsOn(state: StateView, instance: string): readonly OpInput[] {
   const name = state.get('instances', instance)?.name;
   return runningOps(state).filter((op) => op['instance_name'] === name || op['instance_uuid'] === instance);
+}
+
+/** A running job has created it from a recovery point, and removes it if it is rolled back. */
+function isNewStandby(state: StateView, instance: string): boolean {
+  return state
+    .list('steps')
+    .some(
+      ({ name, job, op }) =>
+        name === 'creation' && state.get('jobs', jobKey(job))!.ops[op]!.input['instance_uuid'] === instance,
+    );
 }

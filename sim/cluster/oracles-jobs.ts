@@ -41,6 +41,7 @@ export function createdName(input: OpInput): unknown {
     case 'OP_INSTANCE_CLONE':
     case 'OP_INSTANCE_RENAME':
     case 'OP_BACKUP_RESTORE':
+    case 'OP_REPLICA_COPY':
       return input['new_name'];
     default:
       return bootedCopy(input);
@@ -69,7 +70,9 @@ export function notUndone(state: View): string | null {
         made.set(name, (made.get(name) ?? 0) + change);
     }
   }
-  for (const { name } of state.list('instances')) {
+  for (const { name, uuid } of state.list('instances')) {
+    // The job that has created a standby is soon archived.
+    if (state.get('site_replicas', uuid)?.created) continue;
     if (made.get(name) === 1 || excused(state.list('jobs'), name)) continue;
     return `O11: instance ${name} is there, and no job that succeeded has made it`;
   }

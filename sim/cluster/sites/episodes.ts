@@ -20,7 +20,7 @@ function cutLink({ link, sites }: Pair): void {
   for (const { name } of sites) link.muted.add(name);
 }
 
-function injectFault(pair: Pair): void {
+export function injectFault(pair: Pair): void {
   const { knobs, link } = pair;
   const site = knobs.pick(pair.sites);
   const { cluster, acts, store } = site;

@@ -4,7 +4,7 @@ import { Trace } from '../../kit/trace.ts';
 import { op } from '../recipes/recipe.ts';
 import { settle } from '../run-seed.ts';
 import type { Turn } from '../virtual-time.ts';
-import { episodes } from './episodes.ts';
+import { episodes, injectFault } from './episodes.ts';
 import type { SiteOracle } from './oracle.ts';
 import { type Pair, rule, startPair, withRole } from './pair.ts';
 import { awaitCalm, recover } from './recover.ts';
@@ -15,6 +15,8 @@ async function windUp(pair: Pair): Promise<void> {
   await awaitCalm(pair);
   if (withRole(dr, 'primary').length > 0) await dr.finish(op('SITE_SWITCH', { site_name: prod.name }));
   await prod.finish(op('REPLICATION_REMOVE', { rule_name: rule.rule_name }));
+  for (const site of pair.sites)
+    await site.finish(op('SITE_REHEARSE', { site_name: site.peer.name, clean_up: true }));
   for (const { cluster, acts } of pair.sites) await settle(cluster, acts);
 }
 
@@ -26,6 +28,10 @@ export async function runSites(
 ): Promise<SiteOracle['counts']> {
   const pair = await startPair(seed, turn, trace);
   const { knobs, sites } = pair;
+  // This fault meets the first transfers and the creation of the standbys.
+  await pair.run(knobs.range(0, 3_000));
+  injectFault(pair);
+  await pair.run(knobs.pick([1_000, 40_000]));
   await recover(pair);
   const left = Object.entries(episodes);
   while (left.length > 0) {
