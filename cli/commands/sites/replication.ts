@@ -25,11 +25,17 @@ function addSettings(command: Command): Command {
     .option('--keep <count>', 'number of recovery points that the other site keeps, up to 100 (default: 12)');
 }
 
+function parseInterval(text: string): number {
+  const every_s = parseDuration(text, '--every');
+  if (every_s >= 10 && every_s <= 604_800) return every_s;
+  throw usageError(`--every: invalid interval "${text}"`, 'an interval from 10s to 1w, such as 5m');
+}
+
 function settingsOf({ all, tags, every, keep }: Options): Record<string, unknown> {
   return {
     ...(all && { all }),
     ...(tags !== undefined && { tags: tags.split(',') }),
-    ...(every !== undefined && { every_s: parseDuration(every, '--every') }),
+    ...(every !== undefined && { every_s: parseInterval(every) }),
     ...(keep !== undefined && { keep: parseWhole(keep, '--keep', 1) }),
   };
 }

@@ -45,7 +45,8 @@ export function choosePoint(
   if (found !== undefined) return { point: found };
   if (point !== null) return { problem: `it has no recovery point ${shorten(point)}` };
   return {
-    problem: before === null ? 'it has no recovery point yet' : 'it has no recovery point that is so old',
+    problem:
+      before === null ? 'it has no recovery point yet' : 'it has no recovery point from before that time',
   };
 }
 

@@ -1,6 +1,7 @@
 /** Starts the guests of instances that have become primary here. Their records say so, and therefore any leader does it. */
 
 import { waitForSite } from '../../../config/ha/cold-start.ts';
+import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';
 import { admitStart } from '../../planning/pick-node.ts';
@@ -9,7 +10,7 @@ import { type Opcode, OpError } from '../../types.ts';
 import { needNode } from '../common/lookup.ts';
 import { setAdminState } from '../instance/instance-steps.ts';
 import { startInOrder } from '../instance/start-order.ts';
-import { type Chosen, namesOf, replicaName } from './chosen.ts';
+import { type Chosen, replicaName } from './chosen.ts';
 import { type Failure, throwFailures } from './each-instance.ts';
 import { endRehearsals } from './rehearsal/clean-up.ts';
 
@@ -63,7 +64,7 @@ export async function startPromoted(ctx: RunContext, step: string): Promise<read
     undefined,
     'the other site to answer after this cold start, or for its --start-wait to pass',
   );
-  await ctx.log(`starting ${namesOf(due)}`);
+  await ctx.log(`starting ${counted(due.length, 'instance')}`);
   const results = await startInOrder(ctx, step, uuids, 'this site has become the primary');
   for (const [at, { uuid, problem }] of results.entries())
     await recordStart(ctx, `${step}-record-${at}`, uuid, problem);
