@@ -17,7 +17,14 @@ const namesOf = (replicas: readonly ReplicaStatus[]): readonly string[] => repli
 function PromoteDialog({ site, replicas }: Props) {
   const point = useSignal('');
   const ignore_peer = useSignal(false);
-  const points = replicas[0]!.points.map(({ id, time }): Option => [id, dateTime(time)]).reverse();
+  const points = replicas[0]!.points
+    .map(
+      ({ id, time, local }): Option => [
+        id,
+        local ? `The disks of this site, saved on ${dateTime(time)}` : dateTime(time),
+      ],
+    )
+    .reverse();
   return (
     <ActionDialog action={promoteAction(site.name, namesOf(replicas), point.value, ignore_peer.value)}>
       {replicas.length === 1 && (

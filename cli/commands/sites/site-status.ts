@@ -74,7 +74,8 @@ const pointRows = ({ name, points }: Replica, now_s: number): string[][] =>
   points.map(({ id, time, size_bytes, local }) => [
     name,
     id,
-    span(now_s - time),
+    // Its data is from when the guest last ran here, which may be long before it was saved.
+    `${local ? 'at least ' : ''}${span(now_s - time)}`,
     `${(size_bytes / bytes_per_mib).toFixed(1)} MiB`,
     local ? 'this site' : 'other site',
   ]);
