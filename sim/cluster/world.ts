@@ -89,7 +89,7 @@ export interface HostHabits {
 export interface SiteParts {
   adaptDrivers(drivers: HostDrivers, deps: DriversDeps): HostDrivers;
   /** The guest's virtual CPUs have begun or ceased to run. */
-  guestRuns(host: string, guest: SimGuest): void;
+  guestRuns(guest: SimGuest): void;
 }
 
 export interface World {

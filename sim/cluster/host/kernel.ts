@@ -240,6 +240,6 @@ export class Kernel {
     const { trace, time } = this.#world;
     trace.add(time.now_ms, this.host, `${runs ? 'runs' : 'halts'} ${guest.guest.name} ${guest.spec.tag}`);
     this.#world.watcher.runs(this.host, guest.guest.uuid, runs);
-    this.#world.site?.guestRuns(this.host, guest);
+    this.#world.site?.guestRuns(guest);
   }
 }

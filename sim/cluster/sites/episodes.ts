@@ -102,7 +102,7 @@ async function switchUntilMidway({ knobs, run }: Pair, site: SimSite): Promise<v
   await run(60_000, knobs.pick(moments));
 }
 
-export const episodes = {
+export const episodes: Readonly<Record<string, Episode>> = {
   async switch(pair, site) {
     await awaitCalm(pair);
     await site.finish(toPeer(site, 'SITE_SWITCH'));
@@ -123,6 +123,16 @@ export const episodes = {
     cutLink(pair);
     for (const each of pair.sites) if (pair.knobs.chance(0.7)) each.submit(promotion(pair, each));
     await pair.run(60_000);
+  },
+  async 'disturbed promotion'(pair, site) {
+    const { knobs, run } = pair;
+    const { peer } = site;
+    await run(60_000, () => hasOpenStep(peer, 'load'));
+    powerOffSite(site);
+    peer.submit(promotion(pair, peer, { ignore_peer: true }));
+    await run(knobs.range(0, 2_000));
+    peer.acts.perform({ do: 'power-off', host: knobs.pick(peer.cluster.hosts).name });
+    await run(knobs.pick([5_000, 90_000]));
   },
   /** The source dies while a point is being written, and returns to a peer that answers slowly. */
   async disaster(pair, site) {
@@ -162,4 +172,4 @@ export const episodes = {
   },
   storm: (pair) => storm(pair, 0),
   'storm with promotions': (pair) => storm(pair, 0.2),
-} satisfies Record<string, Episode>;
+};

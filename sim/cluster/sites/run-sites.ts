@@ -25,6 +25,7 @@ export async function runSites(
   seed: number,
   turn: Turn,
   trace: Trace = new Trace(),
+  names: readonly string[] = Object.keys(episodes),
 ): Promise<SiteOracle['counts']> {
   const pair = await startPair(seed, turn, trace);
   const { knobs, sites } = pair;
@@ -33,12 +34,12 @@ export async function runSites(
   injectFault(pair);
   await pair.run(knobs.pick([1_000, 40_000]));
   await recover(pair);
-  const left = Object.entries(episodes);
+  const left = [...names];
   while (left.length > 0) {
-    const [name, episode] = left.splice(knobs.integer(0, left.length - 1), 1)[0]!;
+    const name = left.splice(knobs.integer(0, left.length - 1), 1)[0]!;
     const site = knobs.pick(sites.filter((each) => withRole(each, 'primary').length > 0));
     site.cluster.note('episode', name);
-    await episode(pair, site);
+    await episodes[name]!(pair, site);
     await recover(pair);
   }
   await windUp(pair);

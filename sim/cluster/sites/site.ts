@@ -1,7 +1,6 @@
 /** One of two simulated sites: a cluster whose hosts have the link and the stand-ins for recovery points. */
 
 import type { StateView } from '../../../src/config/api.ts';
-import { isLocal } from '../../../src/config/disk-templates.ts';
 import type { Instance, Job, OpInput } from '../../../src/config/model.ts';
 import type { HostDrivers } from '../../../src/node/host/make-drivers.ts';
 import { instanceOf } from '../../../src/node/steps/types.ts';
@@ -31,7 +30,6 @@ export class SimSite {
   readonly store = new PointStore();
   peer: SimSite = this;
   readonly #shared: SharedParts;
-  readonly #copies = new WeakMap<SimGuest, Copy>();
   #last_state: StateView | undefined;
   #requests = 0;
 
@@ -46,7 +44,7 @@ export class SimSite {
         time,
         peer: () => this.peer.cluster,
         adaptDrivers: (drivers, deps) => this.#adaptDrivers(drivers, deps),
-        guestRuns: (host, guest) => this.#guestRuns(host, guest),
+        guestRuns: (guest) => this.#guestRuns(guest),
       },
     });
     this.acts = new Acts(this.cluster);
@@ -59,10 +57,8 @@ export class SimSite {
     return this.#last_state!;
   }
 
-  /** @param host the owner, unless it is given */
-  copyOf({ uuid, name, disks, disk_template, owner }: Instance, host?: string): Copy {
-    const place = isLocal(disk_template) ? (host ?? this.state.get('nodes', owner.node)!.name) : '';
-    return { site: this.name, uuid, name, volumes: disks.map((disk) => `${this.name} ${place} ${disk}`) };
+  copyOf({ uuid, name, disks }: Pick<Instance, 'uuid' | 'name' | 'disks'>): Copy {
+    return { site: this.name, uuid, name, volumes: disks.map((disk) => `${this.name} ${disk}`) };
   }
 
   /** Returns the ID of the request. */
@@ -88,15 +84,9 @@ export class SimSite {
     await this.cluster.run(0);
   }
 
-  #guestRuns(host: string, guest: SimGuest): void {
-    if (!this.#copies.has(guest)) {
-      const disks = guest.guest.disks.map(({ uuid }) => uuid);
-      this.#copies.set(
-        guest,
-        this.copyOf({ ...this.state.get('instances', guest.guest.uuid)!, disks }, host),
-      );
-    }
-    this.#shared.oracle.guestRuns(this.#copies.get(guest)!, guest.running);
+  #guestRuns({ guest, running }: SimGuest): void {
+    const disks = guest.disks.map(({ uuid }) => uuid);
+    this.#shared.oracle.guestRuns(this.copyOf({ ...guest, disks }), running);
   }
 
   #adaptDrivers(drivers: HostDrivers, { kernel, proc, knobs }: DriversDeps): HostDrivers {
@@ -109,7 +99,7 @@ export class SimSite {
         const own = pointVerbs(others, {
           ...{ proc, knobs, oracle, here: this.store, there: this.peer.store },
           isCut: () => link.muted.size > 0,
-          copyOf: (node, uuid) => this.copyOf(instanceOf(node, uuid), kernel.host),
+          copyOf: (node, uuid) => this.copyOf(instanceOf(node, uuid)),
         });
         return { ...others, ...own };
       },

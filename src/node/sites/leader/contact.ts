@@ -1,4 +1,4 @@
-/** The leader's exchanges with one site. One runs at a time, and all callers that wait share the next one. */
+/** The leader's exchanges with one site. A job's exchange may overtake a periodic one, which the transitions allow. */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { ReplicaReport } from '../../../config/sites/replica.ts';
@@ -29,7 +29,7 @@ export function createContact(
   signal: AbortSignal,
   ended: () => void,
 ): Contact {
-  let running: Promise<string | null> | null = null;
+  let running = 0;
   let told: readonly ReplicaReport[] = [];
   let due_ms = deps.now_ms();
 
@@ -49,24 +49,24 @@ export function createContact(
     if (problem === null && contact.problem !== null) deps.log('info', 'a site answers again', { site });
     contact.problem = problem;
     due_ms = deps.now_ms() + interval_ms;
-    running = null;
+    running -= 1;
     ended();
     return problem;
   }
 
   function begin(): Promise<string | null> {
-    running ??= once().then(finish, (error: Error) => finish(error.message));
-    return running;
+    running += 1;
+    return once().then(finish, (error: Error) => finish(error.message));
   }
 
   const contact: Contact = {
     answered_at: null,
     problem: null,
     exchangeIfDue() {
-      if (running !== null) return;
+      if (running > 0) return;
       if (deps.now_ms() >= due_ms || !isDeepStrictEqual(told, reportsFor(deps.state, site))) void begin();
     },
-    exchange: () => running?.then(begin) ?? begin(),
+    exchange: begin,
   };
   return contact;
 }

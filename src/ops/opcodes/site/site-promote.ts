@@ -115,6 +115,7 @@ export const sitePromote: Opcode<Given> = {
   locks: () => [],
   async run(ctx: RunContext, given) {
     const { point, before, start } = given;
+    if (!given.ignore_peer) await ctx.log(`checking whether site ${given.site_name} answers`);
     const chosen = await ctx.learn('instances', () => choose(ctx, given));
     if (ctx.state.get('jobs', jobKey(ctx.job))?.ops[ctx.op]?.input['dry_run'])
       await preview(ctx, given, chosen);
