@@ -5,7 +5,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { before, describe, test } from 'node:test';
 import { labPowerOff } from '../../../cli/lab/faults.ts';
 import { missingForNamespaces } from '../../../src/drivers/testing/in-namespace.ts';
-import { cliOk, suiteLab, waitUntil } from '../../cluster/support.ts';
+import { cli, cliOk, suiteLab, waitUntil } from '../../cluster/support.ts';
 import { runInGuest } from '../../cluster/support-guest.ts';
 import { pairLabs } from '../support/namespace-sites.ts';
 
@@ -20,8 +20,10 @@ describe('standbys of Linux guests', { skip, timeout: 600_000 }, () => {
   const sh = (guest: string, command: string): Promise<string> => runInGuest(labs.dr(), 'n1', guest, command);
   const reaches = async (guest: string, host: string): Promise<boolean> =>
     /1 packets received/.test(await sh(guest, `ping -c1 -W2 ${host}`));
+  const inSync = () =>
+    waitUntil(async () => (await field('mirror', 'app')) === 'in sync', 'the replicas of app');
   const sums = (): readonly string[] =>
-    globSync(`${labs.dr().node('n3').disk_dir}/{app,db}/*`)
+    globSync(`${labs.dr().node('n3').disk_dir}/db/*`)
       .sort()
       .map((path) => createHash('sha1').update(readFileSync(path)).digest('hex'));
   const hardware =
@@ -47,18 +49,24 @@ describe('standbys of Linux guests', { skip, timeout: 600_000 }, () => {
     original = await runInGuest(labs.prod(), 'n1', 'db', hardware);
     await prod('replication add --to dr --all --every 1d');
     await prod('replication run');
-    await labPowerOff(labs.prod(), 'n1');
     for (const [name, node] of [
       ['db', 'n3'],
       ['app', 'n2'],
     ] as const)
       if ((await field('pnode', name)) !== node) await dr(`instance move -f -n ${node} ${name}`);
+    await dr('instance modify -t mirror -n n3 app');
+    await prod('replication run app');
+    await labPowerOff(labs.prod(), 'n1');
   });
 
   test('copies on different hosts reach each other with their own addresses, and nothing else', async () => {
     const earlier = sums();
-    const report = await dr('site rehearse prod app db --keep');
-    console.log(report);
+    const { code, stderr: report } = await cli(
+      labs.dr(),
+      'n1',
+      'site rehearse prod app db --keep'.split(' '),
+    );
+    assert.equal(code, 0, report);
     assert.match(report, /app has booted.*db has booted/s);
     await waitUntil(() => reaches('rehearsal.app', '10.77.0.61'), 'the copies to reach each other');
     assert.ok(await reaches('rehearsal.db', 'app'));
@@ -73,20 +81,20 @@ describe('standbys of Linux guests', { skip, timeout: 600_000 }, () => {
       /the rehearsal has failed for blank/,
     );
     assert.doesNotMatch((await dr('instance list')) + (await dr('network list')), /rehearsal/);
-    console.log(await dr('site status prod').catch(String), await dr('cluster verify').catch(String));
+    assert.match(await dr('site status prod'), /^app .* passed .*\nblank .* failed /m);
   });
 
   test('standbys on a dead host are promoted with their identity, and become redundant again', async () => {
-    await dr('instance modify -t mirror -n n3 app');
+    await inSync();
     await dr('instance failover -f app');
     await labPowerOff(labs.dr(), 'n3');
-    console.log(await dr('site promote prod --force app db'));
+    await dr('site promote prod --force app db');
     assert.equal(await sh('db', hardware), original);
     await waitUntil(
       () => reaches('app', labs.dr().client!.address),
       'the promoted guest to reach the real network',
     );
     if ((await field('snodes', 'app')) === 'n3') await dr('instance replace-disks -n n1 app');
-    await waitUntil(async () => (await field('mirror', 'app')) === 'in sync', 'the new replica');
+    await inSync();
   });
 });

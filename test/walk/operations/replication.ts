@@ -26,6 +26,7 @@ async function roleOf(walk: Walk, { name }: Instance): Promise<string | undefine
 
 async function awaitRole(walk: Walk, instance: Instance, role: string): Promise<void> {
   await eventually(async () => assert.equal(await roleOf(walk, instance), role));
+  walk.note(`${instance.name} is ${role}`);
   walk.view = await settle(walk.cluster);
 }
 

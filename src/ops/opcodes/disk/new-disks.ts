@@ -9,6 +9,7 @@ import type { Command } from '../../../config/commands.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import type { Disk, Instance, Params } from '../../../config/model.ts';
+import { diskSerial } from '../../../config/sites/standby.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { needLikeSectors } from '../../planning/sector-sizes.ts';
 import { OpError } from '../../types.ts';
@@ -51,7 +52,11 @@ export function planNewDisks(
   sub_directory: string | null = null,
   params: Params = {},
 ): readonly NewDisk[] {
-  const requests = requestsLike(ctx.state, instance, template, params);
+  // Two sites recognize a disk by its serial number.
+  const has_replica = ctx.state.get('site_replicas', instance.uuid) !== undefined;
+  const requests = requestsLike(ctx.state, instance, template, params).map((request, at) =>
+    has_replica ? { ...request, serial: diskSerial(instance.disks[at]!) } : request,
+  );
   if (usesDiskGate(template) && requests.some(({ mode }) => mode === 'ro'))
     throw new OpError(
       'OpPrereqError',

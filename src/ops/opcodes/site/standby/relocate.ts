@@ -4,15 +4,12 @@ import type { StateView } from '../../../../config/api.ts';
 import { isReplicated } from '../../../../config/disk-templates.ts';
 import { nodesInSync, outlivesItsHost } from '../../../../config/ha/protected.ts';
 import type { Instance, Node } from '../../../../config/model.ts';
-import { diskSerial } from '../../../../config/sites/standby.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { pickSecond, pickTarget, pickTargetWithDisks } from '../../../planning/pick-node.ts';
 import { OpError } from '../../../types.ts';
 import { type InstanceFacts, instanceFacts, isLost, needInstance, needNode } from '../../common/lookup.ts';
 import { removeFormer } from '../../disk/former-disks.ts';
-import { makeNewDisks, type NewDisk, placed, requestsLike } from '../../disk/new-disks.ts';
-import { diskHomeOf } from '../../disk/sub-directory.ts';
-import { planDisks } from '../../instance/instance-spec.ts';
+import { makeNewDisks, type NewDisk, placed, planNewDisks } from '../../disk/new-disks.ts';
 import { commitOnLoss } from '../../move/instance-failover.ts';
 import { usableTemplates } from './create.ts';
 
@@ -44,12 +41,7 @@ async function newDisksOn(ctx: RunContext, instance: Instance, node: string): Pr
   // On the last node of a site, a guest without redundancy is better than none.
   const template = isReplicated(own) && !usable.includes(own) ? (usable[0] ?? own) : own;
   const second = isReplicated(template) ? await pickSecond(ctx, instance, [node, instance.owner.node]) : null;
-  const requests = requestsLike(state, instance, template, {}).map((request, at) => ({
-    ...request,
-    serial: diskSerial(instance.disks[at]!),
-  }));
-  const nodes = second && [node, second.uuid];
-  return planDisks(state, node, template, diskHomeOf(state, instance), requests, nodes, ctx.draw.uuid);
+  return planNewDisks(ctx, instance, template, node, second?.uuid ?? null);
 }
 
 async function planMove(ctx: RunContext, uuid: string, may_rebuild: boolean): Promise<Move> {

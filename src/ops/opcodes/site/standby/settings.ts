@@ -76,11 +76,10 @@ function merged(names: readonly string[], sent: Params, own: Params, filled: Par
   ]);
 }
 
-/** These become parts of the hypervisor's options, in which other characters could name a file or add an option. */
-function refuseOddText(hvparams: Params): void {
-  for (const [name, allowed] of Object.entries({ cpu_type: /^[\w.,=+-]*$/, blockdev_prefix: /^[a-z]*$/ }))
-    if (!allowed.test(String(hvparams[name] ?? '')))
-      throw wrongInput(`hypervisor parameter ${name}=${shorten(hvparams[name])} cannot be replicated`);
+/** It becomes a list of QEMU's options, in which other characters could name a file. */
+function checkCpuType({ cpu_type = '' }: Params): void {
+  if (!/^[\w.,=+-]*$/.test(String(cpu_type)))
+    throw wrongInput(`hypervisor parameter cpu_type=${shorten(cpu_type)} cannot be replicated`);
 }
 
 function paramsOf(
@@ -107,7 +106,7 @@ function paramsOf(
   // CD-ROM images do not travel.
   const from_disk = guest.hvparams['boot_order'] === 'cdrom' && { boot_order: 'disk' };
   const sent_hv = checkHvParams(hypervisor, only(hv_names, { ...guest.hvparams, ...from_disk }));
-  refuseOddText(sent_hv);
+  checkCpuType(sent_hv);
   const sent_be = checkBeParams(only(guest_beparams, guest.beparams));
   return {
     hvparams: merged(hv_names, sent_hv, own.hvparams, filled),
