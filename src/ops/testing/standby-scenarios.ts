@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { OpInput } from '../../config/model.ts';
 import { default_site_settings } from '../../config/sites/apply-site.ts';
-import type { SiteReplica } from '../../config/sites/replica.ts';
+import { reportOf, type SiteReplica } from '../../config/sites/replica.ts';
 import type { StoredBackup } from '../verbs/backup-verbs.ts';
 import type { InstanceBackup } from '../verbs/export-verbs.ts';
 import { addVault } from './backup-scenarios.ts';
@@ -141,6 +141,23 @@ export const standby_scenarios: readonly Scenario[] = [
   },
   onDeadHost('sharedfile', 1),
   onDeadHost('mirror', 1),
+  onDeadHost('drbd', 1),
+  {
+    name: 'save the disks of a released standby as a point',
+    op: receive,
+    prepare(w) {
+      addStandby(w);
+      w.apply({ type: 'replica-promote', time: 1, instance, point: pointNumber(1), start: false });
+      const reports = [{ ...reportOf(replicaOf(w)), epoch: 3 }];
+      w.apply({ type: 'site-observe', time: 1, site: 'prod', reports, missing: [] });
+      w.apply({ type: 'replicas-release', time: 1, instances: [instance] });
+    },
+    check(w) {
+      const { points, applied, seed } = replicaOf(w);
+      assert.deepEqual([points[1]?.local, applied, seed], [true, points[1]?.id, undefined]);
+      assert.ok(w.calls.every(({ verb }) => verb !== 'replica.load'));
+    },
+  },
   onDeadHost('file', null),
   {
     name: 'copy a point for a rehearsal',

@@ -4,6 +4,7 @@ import type { StateView } from '../../../../config/api.ts';
 import { findByIdentity } from '../../../../config/backups/backup-owner.ts';
 import { nicFilter } from '../../../../config/firewall/nic-filter.ts';
 import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
+import { valueProblem } from '../../../../config/hypervisors/parameter.ts';
 import { cloud_init_params } from '../../../../config/instances/os-parameters.ts';
 import type { Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
@@ -76,8 +77,14 @@ function merged(names: readonly string[], sent: Params, own: Params, filled: Par
   ]);
 }
 
-/** It becomes a list of QEMU's options, in which other characters could name a file. */
-function checkCpuType({ cpu_type = '' }: Params): void {
+/** No node checks the parameters of a later point before the guest is started. */
+function checkValues(hypervisor: string, hvparams: Params): void {
+  for (const [name, value] of Object.entries(hvparams)) {
+    const problem = valueProblem(hypervisorTraits(hypervisor)?.params ?? {}, name, value);
+    if (problem !== null) throw wrongInput(problem);
+  }
+  // It becomes a list of QEMU's options, in which other characters could name a file.
+  const { cpu_type = '' } = hvparams;
   if (!/^[\w.,=+-]*$/.test(String(cpu_type)))
     throw wrongInput(`hypervisor parameter cpu_type=${shorten(cpu_type)} cannot be replicated`);
 }
@@ -106,7 +113,7 @@ function paramsOf(
   // CD-ROM images do not travel.
   const from_disk = guest.hvparams['boot_order'] === 'cdrom' && { boot_order: 'disk' };
   const sent_hv = checkHvParams(hypervisor, only(hv_names, { ...guest.hvparams, ...from_disk }));
-  checkCpuType(sent_hv);
+  checkValues(hypervisor, sent_hv);
   const sent_be = checkBeParams(only(guest_beparams, guest.beparams));
   return {
     hvparams: merged(hv_names, sent_hv, own.hvparams, filled),

@@ -1,8 +1,15 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { covers } from '../../../../config/backups/backup-coverage.ts';
 import type { OpInput } from '../../../../config/model.ts';
 import { expiredPoints, needsReceive } from '../../../../config/sites/standby.ts';
-import { createFakeWorld, type FakeWorld, type Hooks, leftovers } from '../../../testing/fake-world.ts';
+import {
+  createFakeWorld,
+  enableDrbd,
+  type FakeWorld,
+  type Hooks,
+  leftovers,
+} from '../../../testing/fake-world.ts';
 import { lead, runOp, settle } from '../../../testing/harness.ts';
 import { web } from '../../../testing/scenario.ts';
 import {
@@ -269,4 +276,51 @@ test('a damaged point does not cost the disks of a standby, even on a dead host'
   w.apply({ type: 'node-set', time: 1, uuid: 'node-1', changes: { offline: true } });
   await refuses(w, receive, /wrong checksum/);
   assert.deepEqual([replicaOf(w).applied, web(w)!.disks], [pointNumber(1), ['disk-web']]);
+});
+
+test('a standby can be created on each disk template that needs only a size, and its disks can change', async (t) => {
+  for (const disk_template of ['file', 'sharedfile', 'mirror', 'plain', 'drbd']) {
+    const w = world(t, addProd);
+    enableDrbd(w);
+    w.apply({ type: 'site-set', time: 1, name: 'prod', changes: { disk_template } });
+    deliver(w, 1, { disks: [sentDisk(1, 16), sentDisk(2, 16)] });
+    assert.equal(await runOp(w, receive), pointNumber(1));
+    const kept = web(w)!.disks[1]!;
+    deliver(w, 2, { disks: [{ ...sentDisk(2, 32), name: 'data' }, sentDisk(3, 8)] });
+    assert.equal(await runOp(w, receive), pointNumber(2));
+    const { dev_type, size, name, iv_name } = w.state.get('disks', kept)!;
+    assert.deepEqual(
+      [dev_type, size, name, iv_name, leftovers(w)],
+      [disk_template, 32, 'data', 'disk/0', []],
+    );
+  }
+});
+
+test('a failover to a kept replica forgets which point the disks have', (t) => {
+  const w = world(t, (each) => addStandby(each, 'mirror'));
+  const subject = { time: 1, uuid: 'inst-web', if_epoch: 1 };
+  w.apply({ type: 'mirror-secondary', ...subject, node: 'node-3', keep: 'all' });
+  assert.equal(replicaOf(w).applied, pointNumber(1));
+  const evidence = { kind: 'power', text: 'off' } as const;
+  w.apply({ type: 'instance-owner', ...subject, node: 'node-2', boot: 1, evidence, from_kept: true });
+  assert.equal(replicaOf(w).applied, null);
+});
+
+test('backup schedules skip standbys and the copies of a rehearsal, but not a promoted instance', async (t) => {
+  const w = world(t);
+  const target = { name: 'nas', kind: 'shared', location: '/srv/nas', node: null, timeout_s: 60 } as const;
+  w.apply({ type: 'backup-target-add', time: 1, target });
+  await runOp(w, {
+    OP_ID: 'OP_BACKUP_SCHEDULE_ADD',
+    schedule_name: 'all',
+    target: 'nas',
+    at: 'monthly',
+    all: true,
+  });
+  await runOp(w, { ...rehearse, keep: true });
+  const covered = (): readonly boolean[] =>
+    w.state.list('instances').map((each) => covers(w.state, w.state.list('backup_schedules')[0]!, each));
+  assert.deepEqual(covered(), [false, false]);
+  await runOp(w, { OP_ID: 'OP_SITE_PROMOTE', site_name: 'prod', ignore_peer: true, start: false });
+  assert.deepEqual(covered(), [true, false]);
 });
