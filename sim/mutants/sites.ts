@@ -28,13 +28,22 @@ export const site_mutants: readonly Mutant[] = [
     `${shutdown}\n    ${last_transfer}\n    if (live)`,
     `${last_transfer}\n${shutdown}\nif (false)`,
   ),
-  // O21
   mutant(
     'site-takes-over-unasked',
-    'A standby starts while its original is running.',
+    'A standby takes over without the last writes of its original.',
     'config/sites/roles',
     'const { role, handover, epoch } = report;',
     'const { role, handover, epoch } = report;\nif (replica.applied) return promoted(replica, true);',
+  ),
+  // O21
+  mutant(
+    'site-promotes-on-silence',
+    'A cut link is enough to run a guest at both sites.',
+    'node/sites/leader/contact',
+    'contact.problem = problem;',
+    `contact.problem = problem;
+    for (const { instance, applied: point } of problem ? deps.state.list('site_replicas') : [])
+      deps.propose({ type: 'replica-promote', time: deps.wall_s(), instance, point, start: true }).catch(() => null);`,
   ),
   mutant(
     'site-diverged-guest-runs-on',
