@@ -72,7 +72,7 @@ export function notUndone(state: View): string | null {
   }
   for (const { name, uuid } of state.list('instances')) {
     // The job that has created a standby is soon archived.
-    if (state.get('site_replicas', uuid)?.created) continue;
+    if (state.list('site_replicas').some(({ instance, created }) => created && instance === uuid)) continue;
     if (made.get(name) === 1 || excused(state.list('jobs'), name)) continue;
     return `O11: instance ${name} is there, and no job that succeeded has made it`;
   }
