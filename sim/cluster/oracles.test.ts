@@ -143,6 +143,7 @@ function state(jobs: readonly Given[], instances: readonly string[]) {
       ],
     })) as unknown as readonly Job[],
     instances: instances.map((name) => ({ name })),
+    site_replicas: [],
   };
   return { list: (table: keyof typeof tables) => tables[table] } as unknown as Parameters<
     typeof notUndone
