@@ -281,7 +281,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/sites/standby.test.ts': { seconds: 110, covers: ['sites'], alone: true },
   'test/hosts/sites/pairing.test.ts': { seconds: 15, covers: ['sites'] },
   'test/hosts/sites/web-ui.test.ts': { seconds: 25, covers: ['sites'], needs: ['chromium'] },
-  'test/hosts/sites/cycle.test.ts': { seconds: 60, covers: ['sites', 'capture'], needs: ['uefi'] },
+  'test/hosts/sites/cycle.test.ts': { seconds: 80, covers: ['sites', 'capture'], needs: ['uefi'] },
   'test/hosts/sites/points.test.ts': { seconds: 60, covers: ['sites', 'backups'] },
   'test/hosts/sites/rounds.test.ts': { seconds: 150, covers: ['sites'], alone: true },
   'test/hosts/backups/stay-incremental.test.ts': { seconds: 70, covers: ['backups', 'capture'] },

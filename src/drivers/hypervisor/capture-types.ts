@@ -7,12 +7,14 @@ import type { DiskExport } from '../nbd/disk-reader.ts';
  * every write.
  */
 export interface Tracking {
-  /** Names an independent sequence of captures, such as the backups to one target. Letters, digits, `-` and `_`. */
+  /** Names an independent sequence of captures, such as the backups to one target. Letters, digits, `-`, `_` and `@`. */
   readonly series: string;
   /** Names this capture within the series, with the same characters. It must never have been used before. */
   readonly id: string;
   /** An earlier capture of the series, whose changes are wanted. The records of all others are dropped. */
   readonly since: string | null;
+  /** The guest was stopped with this token, and the caller knows that nothing has written to its disks since. It counts once. */
+  readonly stop_token?: string | undefined;
 }
 
 /** One disk of a capture. It must be read with `DiskReader`. */

@@ -484,9 +484,15 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
    * NICs are down.
    * @param pause_first whether a guest with mirrored disks is paused before it is killed, which may take seconds; by
    * default it is, unless the timeout is 0
+   * @param stop_token the next capture may use the guest's dirty bitmaps on any storage, if it has this token
    * @returns the final state of its mirrored disks if it could be paused first; otherwise only those known to have failed
    */
-  stop(name: string, timeout_ms: number, pause_first?: boolean): Promise<readonly MirrorJob[]>;
+  stop(
+    name: string,
+    timeout_ms: number,
+    pause_first?: boolean,
+    stop_token?: string,
+  ): Promise<readonly MirrorJob[]>;
   /** A hard reset that keeps the process. @param key ASCII; a repeated call with the last key does nothing */
   reset(name: string, key: string): Promise<void>;
   /**

@@ -149,7 +149,7 @@ export const stopInstance: Actions['instance.stop'] = async (world, args) => {
   const timeout_ms = guest ? args.timeout_ms : 0;
   // Even a forced stop keeps the replicas in sync, because an instance cannot fail over during a resync.
   const pause_first = timeout_ms > 0 || (guest?.state === 'running' && args.cleanup !== true);
-  const replicas = await driver.stop(args.name, timeout_ms, pause_first);
+  const replicas = await driver.stop(args.name, timeout_ms, pause_first, args.stop_token);
   if (guest) await recordEven(world, guest, replicas);
   await deactivateInstance(world, args.instance);
   const was_running = guest !== undefined;

@@ -101,7 +101,15 @@ export const guest_verbs = {
   'helper.end': verb<{ name: string; hypervisor: string; id: string }>({ lease: false }),
   /** With `cleanup`, what `instance.cleanup` removes is gone, too, if it says `cleaned`. */
   'instance.stop': verb<
-    { instance: string; name: string; hypervisor: string; timeout_ms: number; cleanup?: boolean },
+    {
+      instance: string;
+      name: string;
+      hypervisor: string;
+      timeout_ms: number;
+      cleanup?: boolean;
+      /** Keeps the dirty bitmaps for the `replica.send` of the same job. */
+      stop_token?: string;
+    },
     { was_running: boolean; cleaned?: boolean }
   >({ lease: false, attempt_minutes: 60 }),
   /** Once for a `key`, which a leader of an earlier version does not give. */

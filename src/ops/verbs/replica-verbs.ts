@@ -40,7 +40,7 @@ export const replica_verbs = {
    * With `urgent`, that site postpones its compaction, because a switch may follow. With `patient`, it outlasts short outages.
    */
   'replica.send': verb<
-    { instance: string; wait_s: number; urgent: boolean; patient: boolean },
+    { instance: string; wait_s: number; urgent: boolean; patient: boolean; stop_token?: string },
     SentPoint | { wait: string }
   >(on_disks),
   /** Waits until the other site's standby has the point, and fails with that site's error. */

@@ -2,13 +2,15 @@
 
 import assert from 'node:assert/strict';
 import { hash, randomBytes } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { type Lab, rows, sleep, submitAndWait, waitUntil } from '../../cluster/support.ts';
+import { type Lab, rows, sleep, submitAndWait, waitForJob, waitUntil } from '../../cluster/support.ts';
 import { backUp, moreRecords, skein } from '../support/record-backups.ts';
 import { withTwoSites } from '../support/two-sites.ts';
+import { restored, sumsOf } from './rounds/kinds.ts';
 import { addTwoDiskGuest, assertOneInstant, diskPaths, disksOf, writeAt } from './rounds/two-disk-guest.ts';
+import { replicasAt } from './rounds/world.ts';
 
 /** Longer than the link's own attempts. */
 const outage_ms = 6_000;
@@ -85,4 +87,28 @@ test('transfers stay incremental beside backups, and after a migration, a new di
   const sums = await sumsOfDisks(prod, 'secure');
   assert.equal(sums.length, 3);
   assert.deepEqual(await sumsOfDisks(dr, 'secure'), sums);
+});
+
+test('the last transfer of a switch uses bitmaps on storage that cannot prove that it is unchanged', async (t) => {
+  const { prod, dr } = await withTwoSites(t, { hypervisor: 'kvm', lease: 'default' });
+  const dir = mkdtempSync('/dev/shm/skein-');
+  t.after(() => rmSync(dir, { recursive: true }));
+  await addTwoDiskGuest(prod, 'web', '-t sharedfile -n n1');
+  await skein(prod, 'instance shutdown --timeout 0 web');
+  const path = (await diskPaths(prod, 'web'))[1]!;
+  copyFileSync(path, join(dir, 'disk'));
+  rmSync(path);
+  symlinkSync(join(dir, 'disk'), path);
+  await skein(prod, 'instance startup web');
+  await skein(prod, 'replication add --to dr --all --every 1h');
+  await send(prod, 'web');
+  await skein(prod, 'instance reboot --type full --shutdown-timeout 1 web');
+  assert.match(await send(prod, 'web'), /comparing checksums/);
+  await skein(prod, 'site switch -f --shutdown-timeout 1 dr');
+  const { id } = (await rows(prod, 'n1', 'job')).find(({ summary }) => /HANDOVER/.test(String(summary)))!;
+  assert.match(JSON.stringify(await waitForJob(prod, 'n1', Number(id))), /with a bitmap/);
+  // The former primary saves its own disks as its first point.
+  const seed = await waitUntil(async () => (await replicasAt(prod))[0]!.points[0], 'the saved disks');
+  const last = (await replicasAt(dr))[0]!.points.at(-1)!;
+  assert.equal(sumsOf(await restored(dr, 'web', last.id)), sumsOf(await restored(prod, 'web', seed.id)));
 });

@@ -135,6 +135,7 @@ function reportAndKill(
   { guests, changes }: StopDeps,
   guest: GuestSpec,
   pid: number,
+  stop_token?: string,
 ): Promise<readonly MirrorJob[]> {
   const { name } = guest;
   return guests.turns.take(name, async () => {
@@ -148,8 +149,7 @@ function reportAndKill(
       return [];
     });
     // A mirrored guest is paused by now, unless that would wait for a replica.
-    await changes.save(name, !isMirrored(guest));
-    await guests.kill(name);
+    await changes.saveAndKill(name, !isMirrored(guest), stop_token);
     return jobs;
   });
 }
@@ -159,6 +159,7 @@ export async function stopGuest(
   name: string,
   timeout_ms: number,
   pause_first: boolean = timeout_ms > 0,
+  stop_token?: string,
 ): Promise<readonly MirrorJob[]> {
   const { guests, status, networks } = deps;
   const before = await guests.find(name);
@@ -170,7 +171,10 @@ export async function stopGuest(
   const left = pause_first && reports ? await guests.find(name) : undefined;
   const jobs =
     guest !== undefined && left !== undefined && left.pid === before?.pid && !left.frozen
-      ? await Promise.race([reportAndKill(deps, guest, left.pid), pause(patience_ms).then(() => [])])
+      ? await Promise.race([
+          reportAndKill(deps, guest, left.pid, stop_token),
+          pause(patience_ms).then(() => []),
+        ])
       : [];
   // This kill is out of turn, because whoever holds the turn may be waiting for a guest that does not answer.
   const now = await guests.find(name);

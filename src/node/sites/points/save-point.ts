@@ -3,6 +3,7 @@
 import { cluster_key } from '../../../config/keys.ts';
 import { guestSettings } from '../../../config/sites/guest-settings.ts';
 import type { Layer } from '../../../drivers/backup-store/types.ts';
+import type { Tracking } from '../../../drivers/hypervisor/capture-types.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { changesOf } from '../../backups/changes.ts';
 import { inheritedParams } from '../../backups/create.ts';
@@ -21,7 +22,7 @@ export interface PointRequest {
   readonly id: string;
   readonly base: Manifest | null;
   /** Names the dirty bitmaps. Without it, checksums are compared. */
-  readonly series?: string;
+  readonly bitmaps?: Pick<Tracking, 'series' | 'stop_token'>;
 }
 
 /** The base is then of no use, and a new attempt must do without it. */
@@ -57,7 +58,7 @@ export async function savePoint(
   request: PointRequest,
 ): Promise<Increment & Pick<Capture, 'untracked'>> {
   const { state, env } = world;
-  const { id, base, series } = request;
+  const { id, base, bitmaps } = request;
   const configured = instanceOf(world, request.instance);
   const instance = { ...configured, disks: [...(await disksOfGuest(world, configured))] };
   // Private parameters are sealed for this cluster, so the other site could not read them.
@@ -65,7 +66,7 @@ export async function savePoint(
   const continues = matchBase(base, settings.disks);
   // With a bitmap, a capture keeps only the changed blocks, which are not enough for a full copy.
   const since = base === null || continues.includes(null) ? null : base.id;
-  const options = { signal: to.task('').signal, ...(series && { tracking: { series, id, since } }) };
+  const options = { signal: to.task('').signal, ...(bitmaps && { tracking: { ...bitmaps, id, since } }) };
   return withCapture(world, instance, options, async (captured) => {
     if (String(await disksOfGuest(world, instanceOf(world, instance.uuid))) !== String(instance.disks))
       throw new Error(`instance ${instance.name} was restarted with other disks`);

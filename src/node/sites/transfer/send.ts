@@ -14,6 +14,7 @@ export interface UploadRequest {
   readonly transfer: Transfer;
   readonly base: string | null;
   readonly urgent: boolean;
+  readonly stop_token: string | undefined;
 }
 
 /** Captures the disks, and resolves when the other site has all files of the point durably. */
@@ -60,7 +61,7 @@ async function begin(
 
 /** A call that is repeated after a crash begins a new transfer. */
 export function createSend(upload: Upload): Actions['replica.send'] {
-  return (world, { instance, wait_s, urgent, patient }, ctx) => {
+  return (world, { instance, wait_s, urgent, patient, stop_token }, ctx) => {
     async function attempt(use_base: boolean): ReturnType<Actions['replica.send']> {
       const replica = needPrimary(world, instance);
       const { site, epoch } = replica;
@@ -70,7 +71,7 @@ export function createSend(upload: Upload): Actions['replica.send'] {
       const ask = patient ? outlastOutages(world.sites.ask, world.env) : world.sites.ask;
       const sent = await upload(
         world,
-        { ask, site, transfer, base: use_base ? begun.base : null, urgent },
+        { ask, site, transfer, base: use_base ? begun.base : null, urgent, stop_token },
         ctx,
       );
       const schedule = needPrimary(world, instance).schedule!;

@@ -48,7 +48,8 @@ function methodOf({ continues }: Pick<Offer, 'continues'>, untracked: string | n
   return `the changes were found ${untracked === null ? 'with a bitmap' : `by comparing checksums, because ${untracked}`}`;
 }
 
-export const uploadPoint: Upload = async (world, { ask, site, transfer, base: base_id, urgent }, ctx) => {
+export const uploadPoint: Upload = async (world, request, ctx) => {
+  const { ask, site, transfer, base: base_id, urgent, stop_token } = request;
   const { instance, id } = transfer;
   const opened = await ask(site, 'open', transfer, ctx.signal);
   const base = base_id === null || opened.base === null ? null : parseManifest(base_id, opened.base);
@@ -58,7 +59,8 @@ export const uploadPoint: Upload = async (world, { ask, site, transfer, base: ba
   const store = storeDriver(world.drivers).relay(directory);
   const to = { store, folder: '', task: (text: string) => transferTask(ctx, stall_timeout_s, text) };
   // No backup target can have this name, so backups keep their own bitmaps.
-  const { untracked, ...increment } = await savePoint(world, to, { instance, id, base, series: `@${site}` });
+  const bitmaps = { series: `@${site}`, stop_token };
+  const { untracked, ...increment } = await savePoint(world, to, { instance, id, base, bitmaps });
   const offer: Offer = { ...increment, urgent };
   await directory.writePiece('', manifestName(id), 0, Buffer.from(JSON.stringify(offer)));
   await directory.sync('', manifestName(id));

@@ -95,9 +95,16 @@ export async function stopGuest(
   facts: InstanceFacts,
   timeout_s: number,
   restart_epoch: number | null = null,
+  stop_token?: string,
 ): Promise<boolean> {
   const { uuid, name, hypervisor, owner } = facts;
-  const args = { instance: uuid, name, hypervisor, timeout_ms: timeout_s * 1000 };
+  const args = {
+    instance: uuid,
+    name,
+    hypervisor,
+    timeout_ms: timeout_s * 1000,
+    ...(stop_token && { stop_token }),
+  };
   const restart = {
     verb: 'instance.start',
     args: { instance: uuid, epoch: restart_epoch ?? 0, hvparams: {}, paused: false },

@@ -53,11 +53,12 @@ async function shutDown(
   ctx: RunContext,
   facts: InstanceFacts,
   timeout_s: number,
+  stop_token: string,
 ): Promise<{ ran: boolean; killed: boolean }> {
   const { uuid: instance, hypervisor, owner } = facts;
   const { runs } = await ctx.step('runs', owner.node, 'instance.state', { instance, hypervisor });
   const began_s = await ctx.time();
-  if (!(await stopGuest(ctx, facts, timeout_s, runs ? owner.epoch : null)))
+  if (!(await stopGuest(ctx, facts, timeout_s, runs ? owner.epoch : null, stop_token)))
     throw new OpError(
       'OpExecError',
       `node ${facts.node_name} was lost during the shutdown`,
@@ -80,8 +81,9 @@ export const replicaHandover: Opcode<ReturnType<typeof parse>> = {
   locks: ({ instance_name }, state) => instanceLocks(state, instance_name),
   async run(ctx: RunContext, given) {
     const facts = await ctx.learn('facts', () => checkedFacts(ctx, given.instance_name));
-    const { ran, killed } = await shutDown(ctx, facts, given.shutdown_timeout);
-    const { id: point, live } = await sendPoint(ctx, facts.uuid, 'last', wait_s);
+    const stop_token = await ctx.uuid('stop-token');
+    const { ran, killed } = await shutDown(ctx, facts, given.shutdown_timeout, stop_token);
+    const { id: point, live } = await sendPoint(ctx, facts.uuid, 'last', { wait_s, stop_token });
     if (live)
       throw new OpError(
         'OpExecError',

@@ -84,15 +84,15 @@ async function deliverAndConfirm(ctx: RunContext, prefix: string, args: SendArgs
 /**
  * Resolves to a new point once the other site's standby has it. The job must hold the instance's lock.
  * @param prefix begins the names of its steps
- * @param wait_s is given while the guest is down. The other site must be ready within it, and an outage ends the transfer.
+ * @param stopped is given if this job has stopped the guest. An outage of the link then ends the transfer.
  */
 export function sendPoint(
   ctx: RunContext,
   instance: string,
   prefix: string,
-  wait_s?: number,
+  stopped?: Pick<SendArgs, 'wait_s' | 'stop_token'>,
 ): Promise<ConfirmedPoint> {
-  const args = { instance, wait_s: wait_s ?? default_wait_s, urgent: true, patient: wait_s === undefined };
+  const args = { instance, wait_s: default_wait_s, urgent: true, patient: !stopped, ...stopped };
   return recordingFailure(ctx, instance, prefix, deliverAndConfirm(ctx, prefix, args));
 }
 

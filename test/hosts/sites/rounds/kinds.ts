@@ -21,7 +21,7 @@ async function folderOf(lab: Lab, name: string): Promise<string> {
 }
 
 /** The point's disks as qemu-img reads them. */
-async function restored(lab: Lab, name: string, id: string): Promise<Buffer[]> {
+export async function restored(lab: Lab, name: string, id: string): Promise<Buffer[]> {
   const [folder, raw] = [await folderOf(lab, name), join(lab.dir, 'restored.raw')];
   const { chains }: Manifest = JSON.parse(readFileSync(join(folder, `${id}.json`), 'utf8'));
   return chains.map((chain) => {

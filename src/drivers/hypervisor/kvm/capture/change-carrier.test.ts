@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { copyFile, rename, stat, utimes, writeFile } from 'node:fs/promises';
+import { copyFile, mkdtemp, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'node:test';
 import { postcopy_capability } from '../../../../config/hypervisors/common-parameters.ts';
@@ -126,6 +126,34 @@ test('bitmaps survive clean stops, but nothing that may have changed the disk', 
     await stop().then(happen).then(start);
     assert.equal(await changes(source, guest, ++id), null, what);
   }
+});
+
+test('without stamps, bitmaps outlive a stop only for the next capture, if it has the token', {
+  skip,
+}, async (t) => {
+  const { source, guest: original } = await setUp(t);
+  const dir = await mkdtemp('/dev/shm/skein-');
+  t.after(() => rm(dir, { recursive: true }));
+  const disk = { ...original.disks[0]!, path: join(dir, 'disk') };
+  const guest = { ...original, disks: [disk] };
+  const { driver } = source;
+  await copyFile(original.disks[0]!.path, disk.path);
+  assert.equal(await stampsOf([disk.path]), null);
+  const saved = (stop_token?: string) =>
+    driver.capture.carried!.ofStopped(guest.name, [disk], { series: 's', id: '2', since: '1', stop_token });
+  async function runAndStop(token?: string): Promise<void> {
+    await driver.start(guest, { paused: false });
+    assert.equal(await changes(source, guest, 2), null);
+    await changes(source, guest, 1);
+    await write(source, guest, 3);
+    await driver.stop(guest.name, 0, true, token);
+  }
+  await driver.stop(guest.name, 0);
+  await runAndStop('a');
+  assert.deepEqual([await saved('a'), await saved('a')], [[[[3 * cluster_bytes, cluster_bytes]]], null]);
+  for (const wrong of ['a', undefined]) assert.equal(await runAndStop('b').then(() => saved(wrong)), null);
+  await runAndStop('c').then(() => runAndStop());
+  assert.equal(await saved('c'), null);
 });
 
 test('devices and URIs have no stamps', async () => {

@@ -10,7 +10,15 @@ import { command_timeout_ms, queryStatus, withMonitor } from '../guest-monitor.t
 import type { GuestProcesses } from '../guest-processes.ts';
 import type { QmpClient } from '../qmp.ts';
 import { adoptBitmaps, beginSequel, collectBitmaps } from './carried-bitmaps.ts';
-import { type Carried, isTracked, pack, readCarried, removeCarried, writeCarried } from './carried-files.ts';
+import {
+  type Carried,
+  type CarriedVolume,
+  isTracked,
+  pack,
+  readCarried,
+  removeCarried,
+  writeCarried,
+} from './carried-files.ts';
 import { stampsOf } from './file-stamps.ts';
 
 /** The longest that a stop waits for the bitmaps. */
@@ -38,6 +46,8 @@ async function readUntouched(files: GuestFiles, disks: readonly DiskPath[]): Pro
 export class ChangeCarrier implements CarriedChanges {
   readonly #guests: GuestProcesses;
   readonly #warn: (text: string) => void;
+  /** By guest. It is only in memory, because after a crash of the agent nobody knows whether the guest ran again. */
+  readonly #held = new Map<string, Carried>();
 
   constructor(guests: GuestProcesses, warn: (text: string) => void) {
     this.#guests = guests;
@@ -76,31 +86,45 @@ export class ChangeCarrier implements CarriedChanges {
     await this.#try(name, (files) => adoptBitmaps(this.#guests.talkTo(name), files));
   }
 
-  /** The caller holds the guest's turn, and kills it afterwards. @param may_pause otherwise it must be paused already */
-  async save(name: string, may_pause: boolean): Promise<void> {
-    await this.#within(name, save_timeout_ms, (files, signal) =>
+  /**
+   * The caller holds the guest's turn, so nothing resumes it in between.
+   * @param may_pause otherwise it must be paused already
+   * @param token see {@link Tracking.stop_token}
+   */
+  async saveAndKill(name: string, may_pause: boolean, token?: string): Promise<void> {
+    const volumes = await this.#save(name, may_pause, token !== undefined);
+    await this.#guests.kill(name);
+    if (volumes && token !== undefined) this.#held.set(name, { token, volumes });
+  }
+
+  /** With `has_token`, it returns the bitmaps that it cannot save because the disks have no stamps. */
+  #save(name: string, may_pause: boolean, has_token: boolean): Promise<CarriedVolume[] | null> {
+    return this.#within(name, save_timeout_ms, (files, signal) =>
       withMonitor(files, save_timeout_ms, async (client) => {
         const { guest, incoming } = await needGuestRecord(files);
         const paths = guest.disks.map(({ path }) => path);
         // Pausing flushes the disks, which is not worth waiting for if they have no stamps.
-        if (incoming || guest.helper || (may_pause && (await stampsOf(paths)) === null)) return;
+        if (incoming || guest.helper || (may_pause && !has_token && (await stampsOf(paths)) === null))
+          return null;
         if (may_pause) await client.execute('stop', undefined, save_timeout_ms);
         if (!['paused', 'shutdown', 'prelaunch'].includes(await queryStatus(client, command_timeout_ms)))
-          return;
+          return null;
         // The stamps come first, so every write is either in the bitmaps or changes a stamp.
         const stamps = await stampsOf(paths);
-        if (stamps === null) return;
+        if (stamps === null) return has_token ? await collectBitmaps(client, files, signal) : null;
         const volumes = (await collectBitmaps(client, files, signal)).map((volume) => ({
           ...volume,
           stamp: stamps[guest.disks.findIndex(({ uuid }) => uuid === volume.uuid)]!,
         }));
         await writeCarried(files, await pack({ token: randomUUID(), volumes }));
+        return null;
       }),
     );
   }
 
   /** For a process that has not run yet. It uses up what was saved. */
   async booting(name: string, client: QmpClient): Promise<void> {
+    this.#held.delete(name);
     await this.#try(name, async (files) => {
       const saved = await readUntouched(files, (await needGuestRecord(files)).guest.disks);
       if (saved === null) return await removeCarried(files);
@@ -113,6 +137,7 @@ export class ChangeCarrier implements CarriedChanges {
 
   /** For the target of a migration. */
   async arriving(name: string, client: QmpClient, readKey: () => Promise<string>): Promise<void> {
+    this.#held.delete(name);
     await this.#try(name, async (files) => {
       if ((await queryStatus(client, command_timeout_ms)) === 'inmigrate')
         await beginSequel(client, files, tokenOf(await readKey()));
@@ -146,9 +171,17 @@ export class ChangeCarrier implements CarriedChanges {
   ofStopped(
     name: string,
     disks: readonly DiskPath[],
-    { series, id, since }: Tracking,
+    { series, id, since, stop_token }: Tracking,
   ): Promise<readonly (readonly ChangedRange[])[] | null> {
     const earlier = `${series}/${since}`;
+    const held = this.#held.get(name);
+    this.#held.delete(name);
+    if (held !== undefined && held.token === stop_token) {
+      const changes = disks.map(
+        (disk) => held.volumes.find(({ uuid }) => uuid === disk.uuid)?.bitmaps[earlier],
+      );
+      return Promise.resolve(changes.every((ranges) => ranges !== undefined) ? changes : null);
+    }
     return this.#try(name, async (files) => {
       const saved = await readUntouched(files, disks);
       if (saved === null) return null;
