@@ -1,6 +1,8 @@
 /** Names the settings of a request that its new instance does not use. Earlier releases accepted them, so they are only warnings. */
+
 import type { StateView } from '../../../../config/api.ts';
 import { os_image_param, os_iso_param } from '../../../../config/instances/os-parameters.ts';
+import { isStandby } from '../../../../config/sites/standby.ts';
 import { ignoredTags } from '../../../planning/ignored-tags.ts';
 import { groupOfNode } from '../../common/lookup.ts';
 import { unusedSubDirectory } from '../../disk/sub-directory.ts';
@@ -39,6 +41,9 @@ export function unusedSettings(state: StateView, given: CreateParams, plan: Plan
   );
   const is_copy =
     data_source.kind === 'clone' || (data_source.kind === 'backup' && instance.original_uuid === undefined);
-  if (is_copy) found.push(...copyWarnings(state, instance), ...copiedSourceWarnings(instance.nics));
+  // Neither a standby nor the copy of a rehearsal ever meets its original in a network.
+  const is_apart = instance.rehearsal !== undefined || isStandby(state, instance.uuid);
+  if (is_copy && !is_apart)
+    found.push(...copyWarnings(state, instance), ...copiedSourceWarnings(instance.nics));
   return found;
 }
