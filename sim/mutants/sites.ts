@@ -8,8 +8,9 @@ const mutant = (name: string, danger: string, file: string, find: string, replac
   edits: [{ file: `src/${file}.ts`, find, replace }],
 });
 
-const shutdown = 'const { ran, killed } = await shutDown(ctx, facts, given.shutdown_timeout);';
-const last_transfer = "const { id: point, live } = await sendPoint(ctx, facts.uuid, 'last', wait_s);";
+const shutdown = 'const { ran, killed } = await shutDown(ctx, facts, given.shutdown_timeout, stop_token);';
+const last_transfer =
+  "const { id: point, live } = await sendPoint(ctx, facts.uuid, 'last', { wait_s, stop_token });";
 
 export const site_mutants: readonly Mutant[] = [
   // O19

@@ -27,7 +27,7 @@ const agent_patience_ms = 2_000;
 const report_timeout_ms = 5_000;
 
 export interface StopDeps {
-  readonly changes: Pick<ChangeCarrier, 'isTracked' | 'save' | 'cleanUp'>;
+  readonly changes: Pick<ChangeCarrier, 'isTracked' | 'saveAndKill' | 'cleanUp'>;
   readonly guests: GuestProcesses;
   readonly agents: Pick<GuestAgents, 'find'>;
   readonly status: Pick<GuestStatus, 'currentState' | 'forget'>;
