@@ -8,7 +8,7 @@ import type { RunContext } from '../../../engine/op-context.ts';
 import { pickSecond, pickTarget, pickTargetWithDisks } from '../../../planning/pick-node.ts';
 import { OpError } from '../../../types.ts';
 import { type InstanceFacts, instanceFacts, isLost, needInstance, needNode } from '../../common/lookup.ts';
-import { removeFormer } from '../../disk/former-disks.ts';
+import { announceRemoval, removeFormer } from '../../disk/former-disks.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks } from '../../disk/new-disks.ts';
 import { commitOnLoss } from '../../move/instance-failover.ts';
 import { usableTemplates } from './create.ts';
@@ -97,6 +97,8 @@ export async function leaveDeadHost(
   }
   const { dev_type, mirror } = disks[0]!;
   await makeNewDisks(ctx, facts, placed(facts.name, disks), target.uuid, mirror?.nodes[1] ?? null, null);
+  const others = facts.disks[0]?.others ?? [];
+  await announceRemoval(ctx, facts.disks, [node, ...others]);
   await commitOnLoss(ctx, node, facts, (evidence) => ({
     type: 'instance-disks',
     time: ctx.wall(),
@@ -105,9 +107,6 @@ export async function leaveDeadHost(
     disks,
     owner: { ...owner, evidence },
   }));
-  await ctx.log(
-    `it has new ${dev_type} disks; skein cluster verify lists the old ones when node ${facts.node_name} is back`,
-    'warning',
-  );
-  await removeFormer(ctx, facts.disks, node, facts.disks[0]?.others ?? []);
+  await ctx.log(`it has new ${dev_type} disks`, 'warning');
+  await removeFormer(ctx, facts.disks, node, others);
 }
