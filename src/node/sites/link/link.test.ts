@@ -82,7 +82,7 @@ test('a refusal is not repeated, and an invalid answer is an error', async () =>
   await assert.rejects(clientOf([site], async () => 7).ask('dr', 'exchange', reports), /invalid answer/);
 });
 
-test('pausing a site ends the calls that are under way', async () => {
+test('pausing a site ends the calls that are under way', { timeout: 10_000 }, async () => {
   const sites = [site];
   const { ask, wake } = clientOf(sites, () => {
     sites[0] = { ...site, paused: true };
