@@ -1,11 +1,11 @@
 /** A backup target in a directory of another node. The agent passes the data between the transfer process and the mesh. */
 
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { makeSocketDirectory } from './socket-directory.ts';
 import { forLater } from './transfer/pipelining.ts';
 import type { BackupStore, Endpoint, RemoteDirectory } from './types.ts';
 
@@ -18,7 +18,7 @@ async function withSocket<T>(
   serve: (socket: Socket) => Promise<void>,
   use: (endpoint: Endpoint) => Promise<T>,
 ): Promise<T> {
-  const directory = await mkdtemp(join(tmpdir(), 'skein-backup-'));
+  const directory = await makeSocketDirectory();
   const path = join(directory, 'socket');
   let connection: Socket | undefined;
   let failure: Error | undefined;

@@ -1,14 +1,14 @@
 /** Serves a disk that no guest is using over NBD, so that files, block devices and URIs are all handled alike. */
 
 import { existsSync, readFileSync } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NbdExport } from '../nbd/nbd-connection.ts';
 import { accessPath, type DiskAccess } from '../storage/types.ts';
 import { uriFileName } from '../storage/uri/disk-uri.ts';
 import { close_timeout_ms, open_timeout_ms, startQemuTool } from '../storage/uri/open-uri.ts';
+import { makeSocketDirectory } from './socket-directory.ts';
 
 export interface ServeOptions {
   readonly writable: boolean;
@@ -35,7 +35,7 @@ export async function withServedDisk<T>(
   const cache = admit !== undefined || access.kind !== 'file' ? 'none' : 'writeback';
   const mode = writable ? '--discard=unmap' : '--read-only';
   const file = fileNameOf(access);
-  const directory = await mkdtemp(join(tmpdir(), 'skein-backup-'));
+  const directory = await makeSocketDirectory();
   const [socket, ready] = [join(directory, 'socket'), join(directory, 'ready')];
   const argv = [
     'qemu-nbd',
