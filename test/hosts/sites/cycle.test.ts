@@ -1,8 +1,9 @@
 /** Replication of running guests between two labs, whose recovery points are on another node than some standbys. */
 
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { hash, randomBytes } from 'node:crypto';
-import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { type Lab, rows, sleep, submitAndWait, waitForJob, waitUntil } from '../../cluster/support.ts';
@@ -90,16 +91,15 @@ test('transfers stay incremental beside backups, and after a migration, a new di
 });
 
 test('the last transfer of a switch uses bitmaps on storage that cannot prove that it is unchanged', async (t) => {
+  let mounted: string | undefined;
+  // It is registered first, so that it runs before the lab's directory is removed.
+  t.after(() => mounted && execFileSync('umount', ['--lazy', mounted]));
   const { prod, dr } = await withTwoSites(t, { hypervisor: 'kvm', lease: 'default' });
-  const dir = mkdtempSync('/dev/shm/skein-');
-  t.after(() => rmSync(dir, { recursive: true }));
+  const dir = join(prod.dir, 'shared', 'web');
+  mkdirSync(dir, { recursive: true });
+  execFileSync('mount', ['-t', 'tmpfs', 'skein-test', dir]);
+  mounted = dir;
   await addTwoDiskGuest(prod, 'web', '-t sharedfile -n n1');
-  await skein(prod, 'instance shutdown --timeout 0 web');
-  const path = (await diskPaths(prod, 'web'))[1]!;
-  copyFileSync(path, join(dir, 'disk'));
-  rmSync(path);
-  symlinkSync(join(dir, 'disk'), path);
-  await skein(prod, 'instance startup web');
   await skein(prod, 'replication add --to dr --all --every 1h');
   await send(prod, 'web');
   await skein(prod, 'instance reboot --type full --shutdown-timeout 1 web');
