@@ -120,8 +120,8 @@ export const mirror_mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/guests/migration.ts',
-        find: '    proveDrained(world, instance, driver),',
-        replace: '    false,',
+        find: '    proveDrained(world, instance, driver)',
+        replace: '    Promise.resolve(false)',
       },
     ],
   },
@@ -147,8 +147,8 @@ export const mirror_mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/guests/migration.ts',
-        find: '    proveDrained(world, instance, driver),',
-        replace: '    proveDrained(world, instance, driver).finally(() => driver.resume(instance.name)),',
+        find: '    proveDrained(world, instance, driver)',
+        replace: '    proveDrained(world, instance, driver).finally(() => driver.resume(instance.name))',
       },
     ],
   },

@@ -1,4 +1,4 @@
-/** Mutants of replication between sites. Each comment names the oracle that must detect those below it. */
+/** Mutants of replication between sites. Each comment names the oracle that those below it are meant for. */
 import type { Mutant } from './mutant.ts';
 
 const mutant = (name: string, danger: string, file: string, find: string, replace: string): Mutant => ({

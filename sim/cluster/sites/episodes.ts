@@ -152,6 +152,8 @@ export const episodes: Readonly<Record<string, Episode>> = {
     site.store.work_ms = Number.POSITIVE_INFINITY;
     await pair.run(30_000);
     cutLink(pair);
+    // A cut link alone must change no role.
+    await pair.run(30_000);
     await site.peer.finish(promotion(pair, site.peer, { before: null }));
     pair.link.heal();
     await awaitSingleGuests(pair);

@@ -35,7 +35,9 @@ async function recordStart(
   problem: string | null,
 ): Promise<void> {
   const retry = problem !== null && (await ctx.learn(`${step}-retry`, () => suitsRepair(ctx, uuid)));
-  const error = problem && `it could not be started: ${problem}`.slice(0, 1_000);
+  const error =
+    problem &&
+    `it could not be started${retry ? ' yet, and repair will try again' : ''}: ${problem}`.slice(0, 1_000);
   await ctx.commitNow(step, () => {
     const up = setAdminState(ctx, uuid, 'up', 'admin');
     const started = { type: 'replica-started', time: ctx.wall(), instance: uuid, error } as const;
