@@ -27,7 +27,7 @@ const exemptions: Readonly<Record<string, string>> = {
   'The jobs of the operations on sites submit it.':
     'REPLICA_SEND REPLICA_RECEIVE REPLICA_HANDOVER REPLICA_PROMOTE REPLICA_COPY SITE_START',
   'It needs a second cluster or Ganeti.':
-    'BACKUP_CONFIG BACKUP_PREPARE BACKUP_TARGET_TAKE_OVER CLUSTER_IMPORT INSTANCE_TAKE_OVER INSTANCE_RELEASE',
+    'BACKUP_PREPARE BACKUP_TARGET_TAKE_OVER CLUSTER_IMPORT INSTANCE_TAKE_OVER INSTANCE_RELEASE',
   'It needs a host or a physical disk that is lost for good, and every host of the walk returns.':
     'INSTANCE_REMAKE REPAIR_NODE_STORAGE',
 };

@@ -1,5 +1,7 @@
 /** Backups: making, restoring, verifying, deleting and pruning them. */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
 import type { OpInput } from '../../../src/config/model.ts';
 
 import { labelOf, listBackups, readBackup } from '../checks/backups.ts';
@@ -188,6 +190,34 @@ export const backups: readonly Operation[] = [
       const backup = walk.dice.pick(walk.model.backups.length > 2 ? walk.model.backups : []);
       const op = { OP_ID: 'OP_BACKUP_DELETE', ...seriesOf(walk, backup), ids: [backup.id] };
       return deleteBackups(walk, op, [backup]);
+    },
+  },
+  {
+    name: 'save-configuration',
+    weight: 2,
+    opcodes: ['OP_BACKUP_CONFIG'],
+    // The hosts of that lab share this machine's files and its `age`.
+    isFor: ({ second }) => second !== undefined,
+    async run(walk) {
+      const { site, cluster } = walk;
+      const target = 'configuration';
+      if (!(await cluster.call('backup.list', {})).targets.some(({ name }) => name === target))
+        await cluster.must({
+          ...{
+            OP_ID: 'OP_BACKUP_TARGET_ADD',
+            target,
+            kind: 'shared',
+            location: join(site.media_dir, target),
+          },
+          key_saved: true,
+          encryption_key_secret: execFileSync('age-keygen', { encoding: 'utf8', stdio: 'pipe' }),
+        });
+      const count = async () => (await cluster.call('config-backup.list', { target })).backups.length;
+      const before = await count();
+      if (await walk.job({ OP_ID: 'OP_BACKUP_CONFIG', target })) assert.ok((await count()) > before);
+      // Whatever an interrupted job has left must be readable too.
+      for (const { id } of (await cluster.call('config-backup.list', { target })).backups)
+        await cluster.call('config-backup.restore', { target, id, dry_run: true });
     },
   },
   {
