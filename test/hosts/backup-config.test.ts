@@ -74,6 +74,10 @@ test('a lost cluster is rebuilt from its configuration backup', async (t: TestCo
     const lab = await withLab(t, options);
     await skein(lab, `${add_target} ${key}`);
     await skein(lab, 'backup config create vault');
+    assert.deepEqual((await lab.node('n1').call('backup.list', {})).backups, []);
+    const [own] = await filesOf(lab, true);
+    const folder = /_config-[\da-f-]+/.exec(own!)![0];
+    assert.match(await fails(lab, `backup delete -f ${folder} --all`), /reserved for configuration backups/);
     await configure(lab);
     const isReported = async () =>
       /configuration to vault failed/.test(JSON.stringify(await lab.node('n1').call('health', {})));

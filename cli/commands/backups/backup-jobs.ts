@@ -31,7 +31,8 @@ const defined = (params: object): object =>
   Object.fromEntries(Object.entries(params).filter(([, value]) => value !== undefined));
 
 async function onlyTarget(session: Session): Promise<string> {
-  const names = (await session.call('backup.list', { targets_only: true })).targets.map(({ name }) => name);
+  const { targets } = await session.call('backup.list', { targets_only: true });
+  const names = targets.filter(({ reserved }) => !reserved).map(({ name }) => name);
   if (names.length === 1) return names[0]!;
   if (names.length === 0)
     throw new CliError('the cluster has no backup target', 'skein backup target add --help');

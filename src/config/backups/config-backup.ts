@@ -36,3 +36,9 @@ export const config_backup_commands = {
     },
   }),
 };
+
+export const config_folder_prefix = '_config-';
+
+/** Such a folder has a valid instance name, but must not be treated as an instance's. */
+export const isConfigFolder = (name: string): boolean =>
+  name.startsWith(config_folder_prefix) && /^[\da-f-]{36}$/.test(name.slice(config_folder_prefix.length));

@@ -4,7 +4,9 @@ import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
 import { findByIdentity, identityOf, isOfAnother, ownerOf } from '../../config/backups/backup-owner.ts';
 import { type BackupTarget, duplicatesOf, duplicateWarning } from '../../config/backups/backups.ts';
+import { isConfigFolder } from '../../config/backups/config-backup.ts';
 import type { Instance } from '../../config/model.ts';
+import { whyReserved } from '../../config/sites/site-target.ts';
 import { checkInstanceName } from '../../config/validate.ts';
 import type { BackupEntry, BackupStore } from '../../drivers/backup-store/types.ts';
 import { findNamedInstance } from '../../ops/engine/full-names.ts';
@@ -39,7 +41,9 @@ export async function listTarget(
   await checkKey(store, target);
   const folders =
     names === undefined
-      ? (await store.folders()).filter((each) => checkInstanceName(each) === null).sort()
+      ? (await store.folders())
+          .filter((each) => checkInstanceName(each) === null && !isConfigFolder(each))
+          .sort()
       : names;
   const entries: BackupEntry[] = [];
   for (let at = 0; at < folders.length; at += folders_at_once) {
@@ -175,6 +179,7 @@ export const backup_methods = {
         targets: targets.map(({ name, kind, location, node, encryption_key, compress = false }, at) => ({
           ...{ name, kind, location, encrypted: encryption_key !== undefined, compress },
           node: node === null ? null : (state.get('nodes', node)?.name ?? node),
+          reserved: whyReserved(state.list('sites'), name) !== null,
           warning: warningOf(state, targets[at]!),
           error: listings[at]!.status === 'rejected' ? (listings[at]!.reason as Error).message : null,
           ...(projects && hiddenLocation(listings[at]!.status === 'rejected')),

@@ -91,6 +91,7 @@ test('pairing two sites', { timeout: 240_000 }, async (t) => {
       'schedule add nightly --target site-prod --at 02:00 --all --keep-last 1',
     ])
       await refused(dr, `backup ${line}`, /reserved for the recovery points from site prod/);
+    await refused(dr, 'backup create web', /has no backup target/);
   });
 
   await t.test('no file and no support bundle has the token', async () => {

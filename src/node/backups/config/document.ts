@@ -8,6 +8,7 @@ import type { StateView } from '../../../config/api.ts';
 import { identityOf } from '../../../config/backups/backup-owner.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Cluster, Instance } from '../../../config/model.ts';
+import { whyReserved } from '../../../config/sites/site-target.ts';
 import type { TableName, Tables } from '../../../config/tables.ts';
 
 export const saved_tables = [
@@ -85,6 +86,10 @@ export function documentOf(state: StateView, target: string, time: number): Conf
     target,
     cluster,
     ...(tables as Pick<ConfigDocument, SavedTable>),
+    // A new pairing would adopt the target of a site, although its directory was lost with the hosts.
+    backup_targets: state
+      .list('backup_targets')
+      .filter(({ name }) => whyReserved(state.list('sites'), name) === null),
     nodes: state.list('nodes').map(({ uuid, name, group, tags }) => ({ uuid, name, group, tags })),
     instances: state.list('instances').map((instance) => {
       const { name, nics, admin_state, project = null, osparams_private = {} } = instance;

@@ -3,7 +3,7 @@
  * a lost one. The store encrypts each file, and authenticates it together with its path.
  */
 
-import { notEncrypted } from '../../../config/backups/config-backup.ts';
+import { notEncrypted, config_folder_prefix as prefix } from '../../../config/backups/config-backup.ts';
 import type { BackupStore } from '../../../drivers/backup-store/types.ts';
 import { expiredBackups } from '../../../ops/opcodes/schedule/retention.ts';
 import type { Env } from '../../host/env.ts';
@@ -21,8 +21,6 @@ export interface ConfigBackup {
   readonly size_bytes: number;
 }
 
-/** No instance has a name that begins with an underscore, so every release leaves these folders alone. */
-const prefix = '_config-';
 const max_document_mib = 32;
 
 /** Thousands of secrets or objects in one turn of the event loop would delay heartbeats. */

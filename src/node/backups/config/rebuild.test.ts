@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import type { State } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
+import { default_site_settings } from '../../../config/sites/apply-site.ts';
 import { table_names } from '../../../config/tables.ts';
 import { init, stateWith, now as time } from '../../../config/testing/fixtures.ts';
 import { bob, projectAdd, require_login } from '../../../config/testing/projects.ts';
@@ -98,4 +99,30 @@ test('the default backup is the newest of the only other cluster', () => {
   assert.equal(chooseBackup(backups.slice(0, 3), 'vault').id, '1');
   assert.throws(() => chooseBackup(backups, 'vault'), /several clusters/);
   assert.equal(chooseBackup(backups, 'vault', '0').id, '0');
+});
+
+test('a project whose quota has been used is rebuilt', () => {
+  const state = newCluster();
+  const projects = saved.projects.map((each) => ({ ...each, holds: [] }));
+  Array.from(rebuild({ saved: { ...saved, projects }, state, target: 'vault', time }));
+  assert.ok(state.get('projects', 'shop'));
+});
+
+test('the target of a site is not saved', () => {
+  const target = {
+    name: 'site-dr',
+    kind: 'shared',
+    location: '/srv/dr',
+    node: null,
+    timeout_s: 120,
+  } as const;
+  const settings = { ...default_site_settings, target: target.name };
+  const state = newCluster(
+    { type: 'backup-target-add', time, target },
+    { type: 'site-add', time, name: 'dr', key: 'key', settings, token_expires: null },
+  );
+  assert.deepEqual(
+    documentOf(state, 'vault', time).backup_targets.map(({ name }) => name),
+    ['vault'],
+  );
 });

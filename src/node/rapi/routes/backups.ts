@@ -38,6 +38,7 @@ const target: Schemas<Listing['targets'][number]> = {
   node: text_or_null,
   encrypted: { type: 'boolean' },
   compress: { type: 'boolean' },
+  reserved: { type: 'boolean', description: 'It stores only the recovery points from another site.' },
   warning: text_or_null,
   error: text_or_null,
 };

@@ -12,6 +12,7 @@ import { instanceFacts, instanceLocks, needInstance } from '../common/lookup.ts'
 import {
   duplicateTargets,
   mebibytes,
+  needInstanceFolder,
   needSeriesLock,
   needTarget,
   needUnreserved,
@@ -59,6 +60,7 @@ export const backupCreate: Opcode<CreateParams> = {
     const { target, full } = given;
     const { instance, name, node, problem } = await ctx.learn('plan', () => {
       const { uuid, name, owner } = needInstance(ctx.state, given.instance_name);
+      needInstanceFolder(name);
       needSeriesLock(ctx, target, name);
       return { instance: uuid, name, node: owner.node, problem: obstacle(ctx, given) };
     });

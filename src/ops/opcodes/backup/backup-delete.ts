@@ -6,6 +6,7 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { listOf, name, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
+import { forgetPoints } from '../site/forget-points.ts';
 import {
   backup_id,
   former_name,
@@ -50,6 +51,7 @@ export const backupDelete: Opcode<ReturnType<typeof parse>> = {
     // A backup whose manifest cannot be read may be anybody's.
     const foreign = series.owner && ids.find((id) => ownerOf(existing.get(id)!) !== series.owner);
     if (foreign) throw wrongInput(otherInstanceRefusal(foreign, series.name));
+    await forgetPoints(ctx, series, ids);
     ctx.pointOfNoReturn();
     const { freed_bytes } = await ctx.step('delete', node, 'backup.delete', { ...series, ids });
     await ctx.log(`deleting ${counted(ids.length, 'backup')} freed ${mebibytes(freed_bytes)}`);

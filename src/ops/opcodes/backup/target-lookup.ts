@@ -3,6 +3,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { identityOf } from '../../../config/backups/backup-owner.ts';
 import { type BackupTarget, duplicatesOf } from '../../../config/backups/backups.ts';
+import { isConfigFolder } from '../../../config/backups/config-backup.ts';
 import { jobKey } from '../../../config/keys.ts';
 import type { LockRequest, Node } from '../../../config/model.ts';
 import { whyReserved } from '../../../config/sites/site-target.ts';
@@ -69,6 +70,11 @@ export function needSeriesLock({ state, job }: RunContext, target: string, name:
     `instance ${name} was renamed after this job was submitted; submit the job again`,
     'wrong_state',
   );
+}
+
+/** @throws OpError if the folder of this name has configuration backups */
+export function needInstanceFolder(name: string): void {
+  if (isConfigFolder(name)) throw wrongInput(`the name ${name} is reserved for configuration backups`);
 }
 
 export const isUsable = (node: Node): boolean => !node.offline && node.health === 'member';
@@ -144,6 +150,7 @@ export function placeSeries(ctx: RunContext, step: string, request: SeriesReques
     const other_names = pruning ? former_names : [];
     const wrong = checkInstanceName(name);
     if (wrong !== null) throw wrongInput(wrong);
+    needInstanceFolder(name);
     for (const each of [name, ...other_names]) needSeriesLock(ctx, target, each);
     const limit = instance !== undefined && !request.other_instance && { owner: identityOf(instance) };
     return {

@@ -157,3 +157,33 @@ test('the demotion is refused if the last capture has found a guest', async (t) 
   assert.match(String(await runOp(w, switch_op)), /was running during its last transfer/);
   assert.equal(replicaOf(w).role, 'primary');
 });
+
+test('the dry run of a switch warns of a standby that cannot be updated', async (t) => {
+  const w = start(t, addPrimaries);
+  hearFrom(w, 'dr', { epoch: 1, role: 'standby', error: 'no project' });
+  await runOp(w, { ...switch_op, dry_run: true });
+  assert.match(logOf(w), /the switch may fail.*no project/);
+});
+
+test('a deleted recovery point is no longer offered, and that of the standby cannot be deleted', async (t) => {
+  const w = start(t, addStandby);
+  const entries = [1, 2].map((n) => ({ id: pointNumber(n), instance_uuid: 'inst-web' }));
+  deliver(w, 2);
+  const second = { time: 1, instance: 'inst-web', id: pointNumber(2) };
+  w.apply({ type: 'replica-point-add', ...second, size_bytes: 1 });
+  w.apply({ type: 'replica-received', ...second, error: 'no project' });
+  w.backup_answers = { 'backup.list': entries };
+  const remove = (n: number, dry_run = false) =>
+    runOp(w, {
+      OP_ID: 'OP_BACKUP_DELETE',
+      instance_name: 'web',
+      target: 'vault',
+      ids: [pointNumber(n)],
+      dry_run,
+    });
+  assert.match(String(await remove(1)), /the standby of web needs recovery point/);
+  await remove(2, true);
+  assert.equal(replicaOf(w).points.at(-1)!.id, pointNumber(2));
+  assert.equal(await remove(2), null);
+  assert.equal(replicaOf(w).points.at(-1)!.id, pointNumber(1));
+});

@@ -42,6 +42,20 @@ async function preflight(
   await throwFailures(ctx, failures, `cannot move to site ${site}, so no guest was stopped`);
 }
 
+/** The cause may have been corrected since, which only a transfer can show. */
+async function warnOfErrors(ctx: RunContext, chosen: readonly Chosen[]): Promise<void> {
+  const warnings = await ctx.learn('errors', () =>
+    chosen.flatMap((one) => {
+      const replica = ctx.state.get('site_replicas', one.uuid);
+      const error = replica?.peer?.error ?? replica?.error;
+      return error
+        ? [`the switch may fail, because the replication of ${one.name} has a problem: ${error}`]
+        : [];
+    }),
+  );
+  for (const text of warnings) await ctx.log(text, 'warning');
+}
+
 function stopGroups({ state }: RunContext, chosen: readonly Chosen[]): readonly (readonly Chosen[])[] {
   return startGroups(chosen.flatMap(({ uuid }) => state.get('instances', uuid) ?? []))
     .map((group) => group.map((one) => ({ uuid: one.uuid, name: one.name })))
@@ -115,6 +129,7 @@ export const siteSwitch: Opcode<Given> = {
     const chosen = await ctx.learn('instances', () => chooseReplicas(ctx.state, given, ['primary']));
     await preflight(ctx, 'check', site, chosen);
     await ctx.log(`instances to move to site ${site}: ${namesOf(chosen)}`);
+    await warnOfErrors(ctx, chosen);
     ctx.pointOfNoReturn();
     await ctx.log('sending their changes while they are still running');
     await throwFailures(ctx, await sendEach(ctx, chosen), 'could not be sent, so no guest was stopped');

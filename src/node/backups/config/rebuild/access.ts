@@ -41,7 +41,8 @@ function isRestoredMember(context: Context, member: string): boolean {
     : isRestored(context, 'realms', parsed.realm);
 }
 
-function addProject(context: Context, old: Tables['projects']): Decision {
+/** The holds on its quota belonged to jobs of the lost cluster. */
+function addProject(context: Context, { holds: _ended, ...old }: Tables['projects']): Decision {
   const { saved, state, time } = context;
   const missing: string[] = [];
   const drop = (what: string): [] => {

@@ -49,7 +49,8 @@ function choose({ state }: RunContext, given: Given): readonly Guest[] {
     const found = points.findLast(({ id, time }) => id === (point ?? id) && time <= (before ?? time));
     return { ...one, point: found?.id ?? null, error: found ? null : `it has ${lack}` };
   });
-  if (unfailed(guests).length === 0) throw wrongState(`there is ${lack} of ${namesOf(guests)}`);
+  if (unfailed(guests).length === 0)
+    throw wrongState(`there is ${lack} of ${namesOf(guests)}; see skein site status --points`);
   return guests;
 }
 
