@@ -51,9 +51,15 @@ async function findBackups(
     { instance, ...defined({ target }) },
     { timeout_ms: 600_000 },
   );
-  const found = backups.filter(({ id }) => ids.length === 0 || ids.includes(id));
+  // Another site's recovery points would nearly always be the newest, so they count only if there is no backup.
+  const of_sites = targets.filter(({ reserved }) => reserved).map(({ name }) => name);
+  const has_backup = backups.some((each) => !of_sites.includes(each.target) && !each.other_instance);
+  const ignored = ids.length === 0 && has_backup ? of_sites : [];
+  const found = backups.filter((each) =>
+    ids.length === 0 ? !ignored.includes(each.target) : ids.includes(each.id),
+  );
   const missing = ids.find((id) => !found.some((each) => each.id === id));
-  const unread = targets.find(({ error }) => error !== null);
+  const unread = targets.find(({ name, error }) => error !== null && !ignored.includes(name));
   if (unread !== undefined && (ids.length === 0 || missing !== undefined))
     throw new CliError(
       `cannot read target ${unread.name}: ${unread.error}`,

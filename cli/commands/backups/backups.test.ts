@@ -93,3 +93,19 @@ test('the backups of a former namesake are taken only on request', async () => {
     { OP_ID: 'OP_BACKUP_DELETE', ...of_web, ids: [older] },
   ]);
 });
+
+test('recovery points from another site are not chosen while the instance has backups', async () => {
+  const common = { instance: 'web1', time: 1, renamed_to: null };
+  agent.handle('backup.list', () => ({
+    backups: [
+      { ...common, id: older, target: 'vault' },
+      { ...common, id: newer, target: 'site-dr' },
+    ],
+    targets: [
+      { name: 'site-dr', reserved: true, error: null },
+      { name: 'site-far', reserved: true, error: 'its node is down' },
+    ],
+  }));
+  assert.partialDeepStrictEqual(await submitted('backup restore web1 -f'), [{ id: older }]);
+  assert.partialDeepStrictEqual(await submitted(`backup restore web1 ${newer} -f`), [{ id: newer }]);
+});

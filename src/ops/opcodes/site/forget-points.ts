@@ -1,8 +1,24 @@
 /** Keeps the list of recovery points true when an administrator deletes some of them as backups. */
 
+import type { StateView } from '../../../config/api.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { SeriesRef } from '../../verbs/backup-verbs.ts';
 import { wrongState } from './chosen.ts';
+
+/** The UUIDs of the instances that have some of these points. @throws OpError if a standby needs one */
+function holdersOf(state: StateView, site: string, ids: readonly string[]): readonly string[] {
+  const replicas = state.list('site_replicas').filter((replica) => replica.site === site);
+  return replicas.flatMap(({ instance, folder, role, applied, loading, incoming, points }) => {
+    const in_use =
+      role === 'standby' && state.get('instances', instance) ? [applied, loading?.from, loading?.to] : [];
+    const needed = ids.find((id) => id === incoming?.id || in_use.includes(id));
+    if (needed !== undefined)
+      throw wrongState(
+        `the standby of ${folder} needs recovery point ${needed}; wait for a newer point, or remove the standby first`,
+      );
+    return points.some(({ id }) => ids.includes(id)) ? instance : [];
+  });
+}
 
 /** Call it before the files are deleted, so that no promotion chooses them meanwhile. It may pass the point of no return. */
 export async function forgetPoints(
@@ -10,22 +26,12 @@ export async function forgetPoints(
   series: SeriesRef,
   ids: readonly string[],
 ): Promise<void> {
-  const { state } = ctx;
-  const replica = state
-    .list('site_replicas')
-    .find(({ site, folder }) => folder === series.name && state.get('sites', site)?.target === series.target);
-  if (replica === undefined) return;
-  const { instance, role, applied, loading, incoming, points } = replica;
-  const in_use =
-    role === 'standby' && state.get('instances', instance) ? [applied, loading?.from, loading?.to] : [];
-  const needed = ids.find((id) => id === incoming?.id || in_use.includes(id));
-  if (needed !== undefined)
-    throw wrongState(
-      `the standby of ${series.name} needs recovery point ${needed}; wait for a newer point, or remove the standby first`,
-    );
+  const site = ctx.state.list('sites').find(({ target }) => target === series.target);
+  if (site === undefined) return;
+  const holders = await ctx.learn('holders', () => holdersOf(ctx.state, site.name, ids));
   ctx.pointOfNoReturn();
-  const known = points.map(({ id }) => id).filter((id) => ids.includes(id));
-  await ctx.commit('forget-points', [
-    { type: 'replica-points-remove', time: ctx.wall(), instance, ids: known },
-  ]);
+  await ctx.commit(
+    'forget-points',
+    holders.map((instance) => ({ type: 'replica-points-remove', time: ctx.wall(), instance, ids })),
+  );
 }
