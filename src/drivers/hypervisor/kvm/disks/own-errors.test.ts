@@ -25,14 +25,15 @@ const uuid = '11111111-2222-3333-4444-555555555555';
 const sector_bytes = 512;
 const has_failed = { disk: uuid, state: 'in-sync', left_bytes: 0, since: 3, own_failed: true };
 
-/** Writes itself to its disk's second sector, then stands still. */
-function writingSector(): Buffer {
+/** Writes itself to its disk's second sector, once or without end. */
+function writingSector(busy = false): Buffer {
   const sector = Buffer.alloc(sector_bytes);
   Buffer.from([
     ...[0x31, 0xc0, 0x8e, 0xd8, 0x8e, 0xc0], // xor ax,ax; mov ds,ax; mov es,ax
     ...[0xbb, 0x00, 0x7c], // mov bx,0x7c00
     ...[0xb9, 0x02, 0x00, 0xba, 0x80, 0x00], // mov cx,2; mov dx,0x80
     ...[0xb8, 0x01, 0x03, 0xcd, 0x13], // mov ax,0x0301; int 0x13
+    ...(busy ? [0xeb, 0xf9] : []), // jmp to the write
     ...[0xf4, 0xeb, 0xfd], // L: hlt; jmp L
   ]).copy(sector);
   sector.writeUInt16LE(0xaa55, sector_bytes - 2);
@@ -44,6 +45,7 @@ async function stopped(
   t: TestContext,
   errors: readonly object[],
   written: (driver: KvmDriver, name: string, image: string) => Promise<boolean>,
+  busy = false,
 ): Promise<readonly MirrorJob[]> {
   const dir = await mkdtemp(join(tmpdir(), 'own-errors-'));
   const keeper = createLocalProcessKeeper();
@@ -54,7 +56,7 @@ async function stopped(
   const path = join(dir, 'own');
   const replica = join(dir, 'replica');
   const socket = join(dir, 'socket');
-  const content = Buffer.concat([writingSector(), Buffer.alloc((1 << 20) - sector_bytes)]);
+  const content = Buffer.concat([writingSector(busy), Buffer.alloc((1 << 20) - sector_bytes)]);
   for (const image of [path, replica]) await writeFile(image, content);
   await keeper.spawn({
     name: 'export',
@@ -65,7 +67,10 @@ async function stopped(
     protected: false,
     argv: [
       'qemu-storage-daemon',
-      ...['--blockdev', `driver=file,node-name=disk,filename=${replica}`],
+      // With a slow replica, a busy guest almost always has a write in flight.
+      ...['--object', `throttle-group,id=slow,x-iops-write=${busy ? 10 : 0}`],
+      ...['--blockdev', `driver=file,node-name=file,filename=${replica}`],
+      ...['--blockdev', 'driver=throttle,node-name=disk,throttle-group=slow,file=file'],
       ...['--nbd-server', `addr.type=unix,addr.path=${socket}`],
       ...['--export', `type=nbd,id=e,node-name=disk,name=${uuid},writable=on,writethrough=on`],
     ],
@@ -89,6 +94,12 @@ const inImage = async (_driver: KvmDriver, _name: string, image: string): Promis
 test('without an error both copies are the same', { skip }, async (t) => {
   // Of a format that this image has not.
   const jobs = await stopped(t, [{ event: 'l1_update', errno: 5 }], inImage);
+  assert.deepEqual(jobs, [{ disk: uuid, state: 'in-sync', left_bytes: 0, since: 3 }]);
+});
+
+test('the replicas of a guest that is stopped in the middle of a write are in sync', { skip }, async (t) => {
+  const writes = async (driver, name) => (await driver.mirror.jobs(name))[0]?.state === 'copying';
+  const jobs = await stopped(t, [{ event: 'l1_update', errno: 5 }], writes, true);
   assert.deepEqual(jobs, [{ disk: uuid, state: 'in-sync', left_bytes: 0, since: 3 }]);
 });
 

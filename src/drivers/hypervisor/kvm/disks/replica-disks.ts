@@ -19,6 +19,7 @@ import { io_error } from './full-disks.ts';
 const end_timeout_ms = 5_000;
 const stop_timeout_ms = 2_000;
 const still_timeout_ms = 500;
+const progress_timeout_ms = 1_000;
 const poll_ms = 20;
 /** The longest that QEMU knows: the gate decides, not a clock. */
 const reconnect_delay_s = 4_294_967_295;
@@ -194,10 +195,23 @@ function stateOf(job: BlockJob, left_bytes: number): MirrorJob['state'] {
   return even && left_bytes === 0 ? 'in-sync' : 'copying';
 }
 
+/** Whether every replica is idle or completes a write soon. A busy guest has writes in flight at almost any moment. */
+async function replicasAnswer(client: QmpClient): Promise<boolean> {
+  const deadline_ms = Date.now() + progress_timeout_ms;
+  let waiting = (await jobsOf(client)).filter(({ offset, len }) => offset !== len);
+  while (waiting.length > 0 && Date.now() < deadline_ms) {
+    await pause(poll_ms);
+    const now = await jobsOf(client);
+    waiting = waiting.filter(({ device, offset }) =>
+      now.some((job) => job.device === device && job.offset === offset && job.len !== offset),
+    );
+  }
+  return waiting.length === 0;
+}
+
 /**
- * Has a guest stand still, all that it wrote on stable storage, and answers how its replicas stand then; where they
- * are not the same as the own copies, only those whose own copies have failed. One that waits for its replica is not told to:
- * all of QEMU would wait with it.
+ * Pauses a guest, flushes its disks and reports on its replicas. Unless all are in sync, it reports only the disks whose
+ * own copies have failed. A guest whose replica does not answer is not paused, because all of QEMU would wait with it.
  */
 export async function pauseAndReport(
   client: QmpClient,
@@ -208,8 +222,11 @@ export async function pauseAndReport(
     const same = jobs.every(({ state, own_failed }) => state === 'in-sync' && !own_failed);
     return same ? jobs : jobs.filter(({ own_failed }) => own_failed);
   };
-  const before = await even();
-  if (before.every(({ own_failed }) => own_failed)) return before;
+  const before = await replicasOf(client, guest.disks);
+  const failed = before.filter(({ own_failed }) => own_failed);
+  if (before.length === 0 || failed.length > 0) return failed;
+  if (before.some(({ state }) => state === 'none' || state === 'stopped')) return [];
+  if (before.some(({ state }) => state === 'copying') && !(await replicasAnswer(client))) return [];
   await client.execute('stop', undefined, stop_timeout_ms);
   // A write that found no room waits to be tried again: nobody knows how much of it is there.
   if ((await queryStatus(client, command_timeout_ms)) === io_error) return [];
