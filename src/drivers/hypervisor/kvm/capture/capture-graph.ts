@@ -80,7 +80,7 @@ export async function insertFilters(
 export async function addView(client: QmpClient, guest: GuestSpec, index: number): Promise<void> {
   const { filter, view } = nodeNames(guest, index);
   const options = { driver: 'snapshot-access', 'node-name': view, file: filter, discard: 'unmap' };
-  await client.execute('blockdev-add', options, command_timeout_ms);
+  await client.execute('blockdev-add', options, io_timeout_ms);
 }
 
 export const export_prefix = 'capture-';
