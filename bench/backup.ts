@@ -1,6 +1,6 @@
 /** Full and incremental backups of a running guest, and a restore, beside `qemu-img convert` on the same file system. */
 import { execFileSync } from 'node:child_process';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import { hostProcesses, packageRoot } from '../cli/lab/host.ts';
@@ -49,6 +49,11 @@ export async function changeOnePercent(node: LabNode): Promise<void> {
   } finally {
     client.close();
   }
+}
+
+/** Drops files from the page cache. Otherwise one program would read from memory, and the other from the disk. */
+function uncache(...paths: string[]): void {
+  for (const path of paths) execFileSync('dd', [`if=${path}`, 'iflag=nocache', 'count=0', 'status=none']);
 }
 
 /** The peak resident memory of the transfer process while `work` runs. */
@@ -134,11 +139,14 @@ async function measure(context: BenchContext, lab: Lab): Promise<void> {
   const [qcow2, raw] = [join(lab.dir, 'copy.qcow2'), join(lab.dir, 'copy.raw')];
   for (let round = 0; round < context.trials; round++) {
     context.signal.throwIfAborted();
+    uncache(disk);
     to_qcow2.add(await convert('-f', 'raw', '-O', 'qcow2', disk, qcow2));
+    uncache(disk, qcow2);
     to_raw.add(await convert('-f', 'qcow2', '-O', 'raw', qcow2, raw));
     for (const path of [qcow2, raw]) rmSync(path);
     full.add(await skein('backup create web --full'));
     const full_bytes = await lastBytes();
+    uncache(...globSync(`${lab.dir}/vault/web/*.qcow2`));
     restore.add(await skein(`backup restore web --as copy -n ${leader.name}`));
     await changeOnePercent(leader);
     incremental.add(await skein('backup create web'));
