@@ -233,6 +233,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/migration.test.ts': { seconds: 200, covers: ['kvm', 'moves'] },
   'test/cluster/kept-replica.test.ts': { seconds: 60, covers: ['mirror', 'disks'] },
   'test/cluster/mirror.test.ts': { seconds: 200, covers: ['mirror'] },
+  'test/cluster/mirror-busy.test.ts': { seconds: 50, covers: ['mirror'], alone: true },
   'test/cluster/mirror-copies.test.ts': { seconds: 150, covers: ['mirror'] },
   'test/cluster/mirror-dead-primary.test.ts': { seconds: 70, covers: ['mirror', 'disks'] },
   'test/cluster/mirror-migration.test.ts': { seconds: 120, covers: ['mirror', 'moves'] },

@@ -33,6 +33,7 @@ export function featureOf<F extends Feature>(driver: HypervisorDriver, feature: 
 export function mirrorJobs(
   driver: Pick<HypervisorDriver, 'mirror'>,
   name: string,
+  drain = false,
 ): Promise<readonly MirrorJob[]> {
-  return driver.mirror?.jobs(name) ?? Promise.resolve([]);
+  return driver.mirror?.jobs(name, drain) ?? Promise.resolve([]);
 }

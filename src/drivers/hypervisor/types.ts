@@ -378,8 +378,11 @@ export interface Balloon {
 
 /** Copies a guest's writes to the secondary replicas of its disks. */
 export interface GuestMirroring {
-  /** One for each mirrored disk, in order; empty if the guest is not running. */
-  jobs(name: string): Promise<readonly MirrorJob[]>;
+  /**
+   * One for each mirrored disk, in order; empty if the guest is not running.
+   * @param drain holds back the guest's new requests until those in flight are complete, and reports that moment
+   */
+  jobs(name: string, drain?: boolean): Promise<readonly MirrorJob[]>;
   /**
    * Copies the differences to a replica that accepts writes again. If that has begun, only the rate changes.
    * @param bytes_per_s 0 means no limit

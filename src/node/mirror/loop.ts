@@ -94,7 +94,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       (one) => isHealthy(one, statuses) && !isNewlyFailed(one, memoryOf(one.disk.uuid)),
     );
     const waits = disks.some(({ disk }) => (gateOf(disk.uuid, statuses)?.waiting_ms ?? 0) > silent_ms);
-    const jobs = healthy ? [] : waits ? null : await jobsOf(driver, disks[0]!.instance.name);
+    const drain = disks.some((one) => needsDrain(one, statuses, memoryOf(one.disk.uuid)));
+    const jobs = healthy ? [] : waits ? null : await jobsOf(driver, disks[0]!.instance.name, drain);
     // The guest has migrated here and is not resumed yet. The step that resumes it sets up the gate.
     if (!healthy && jobs?.length === 0) return;
     for (const mirrored of disks) {
@@ -111,13 +112,20 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
   }
 
   /** null if the hypervisor does not answer. Stopping a guest waits for its writes, and blocks the whole hypervisor meanwhile. */
-  const jobsOf = (driver: HypervisorDriver, name: string): Promise<readonly MirrorJob[] | null> =>
-    within(env.after, mirrorJobs(driver, name), poll_timeout_ms, `querying the mirror jobs of ${name}`).catch(
-      (error: Error) => {
-        if (!stopped) env.log('info', 'cannot query mirror jobs', { instance: name, error: error.message });
-        return null;
-      },
-    );
+  const jobsOf = (
+    driver: HypervisorDriver,
+    name: string,
+    drain: boolean,
+  ): Promise<readonly MirrorJob[] | null> =>
+    within(
+      env.after,
+      mirrorJobs(driver, name, drain),
+      poll_timeout_ms,
+      `querying the mirror jobs of ${name}`,
+    ).catch((error: Error) => {
+      if (!stopped) env.log('info', 'cannot query mirror jobs', { instance: name, error: error.message });
+      return null;
+    });
 
   function run(): void {
     if (stopped) return;
@@ -208,6 +216,17 @@ function outOfSync(
       left_bytes: left.includes(null) ? null : left.reduce<number>((sum, bytes) => sum + (bytes ?? 0), 0),
     },
   ];
+}
+
+/** A resync ends only at a moment without writes in flight, and a busy guest may never have one by itself. */
+function needsDrain(
+  { disk, mirror }: MirroredDisk,
+  statuses: readonly MirrorStatus[],
+  { job }: DiskMemory,
+): boolean {
+  const gate = gateOf(disk.uuid, statuses);
+  const is_copied = job?.state === 'copying' && job.left_bytes === 0;
+  return mirror.in_sync.length < 2 && is_copied && gate?.mode === 'relay' && gate.connected;
 }
 
 function isHealthy({ disk, mirror }: MirroredDisk, statuses: readonly MirrorStatus[]): boolean {

@@ -28,11 +28,11 @@ export async function mirrorFromHere(
 /** @param renew_timeout_ms for the monitor to answer before a full resync */
 export function createMirroring(guests: GuestProcesses, renew_timeout_ms: number): GuestMirroring {
   return {
-    async jobs(name) {
+    async jobs(name, drain) {
       const disks = (await guests.record(name))?.guest.disks ?? [];
       if (!(await guests.exists(name))) return [];
       return await guests.turns.take(name, () =>
-        withMonitor(guests.files(name), command_timeout_ms, (client) => replicasOf(client, disks)),
+        withMonitor(guests.files(name), command_timeout_ms, (client) => replicasOf(client, disks, drain)),
       );
     },
     async resume(name, disk, bytes_per_s) {

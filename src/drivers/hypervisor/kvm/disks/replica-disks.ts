@@ -140,13 +140,23 @@ export function withRenewed(disks: readonly GuestDisk[], uuid = '', epoch = 0): 
   });
 }
 
-/** Answered in a moment also while the disks stall. */
+/**
+ * QEMU completes all disk requests before a transaction. The query is sent without waiting, so it usually runs before the
+ * guest's next write reaches the mirror. If it does not, the job is merely reported as busy.
+ */
+async function drainedJobsOf(client: QmpClient): Promise<readonly BlockJob[]> {
+  const drained = client.execute('transaction', { actions: [] }, command_timeout_ms);
+  return (await Promise.all([drained, jobsOf(client)]))[1];
+}
+
+/** Without `drain`, QEMU answers at once even while the disks stall. */
 export async function replicasOf(
   client: QmpClient,
   disks: readonly GuestDisk[],
+  drain = false,
 ): Promise<readonly MirrorJob[]> {
   if (!disks.some(isMirrored)) return [];
-  const jobs = await jobsOf(client);
+  const jobs = await (drain ? drainedJobsOf(client) : jobsOf(client));
   const nodes = await nodesOf(client);
   const jobs_after = await jobsOf(client);
   const failed = await failedDisks(client, disks, command_timeout_ms);
