@@ -22,7 +22,7 @@ type UsedPorts = readonly [first: number, last: number, purpose: string];
 const own_ports: readonly UsedPorts[] = [
   [22, 22, 'SSH'],
   [1815, 1815, 'monitoring'],
-  [1820, 1822, 'the traffic between nodes'],
+  [1820, 1823, 'the traffic between nodes and sites'],
   [5080, 5080, 'the remote API'],
   [5900, 5999, 'graphical consoles'],
   [8002, 8065, 'live migration'],
@@ -30,11 +30,11 @@ const own_ports: readonly UsedPorts[] = [
   [drbd_ports.first, drbd_ports.last, 'DRBD and the tunnels of private networks'],
 ];
 
-/** Checks a forward that is being added. `skeind --listen` can move the agents' three ports. */
+/** Checks a forward that is being added. `skeind --listen` can move the agents' four ports. */
 export function checkForwardPort(draft: Draft, { port }: Forward): void {
   const agents = [...draft.values('nodes')]
     .flatMap(({ addresses }) => addresses.map((address) => Number(/\/tcp\/(\d+)/.exec(address)?.[1])))
-    .map((first): UsedPorts => [first, first + 2, 'the traffic between nodes']);
+    .map((first): UsedPorts => [first, first + 3, 'the traffic between nodes and sites']);
   const used = [...own_ports, ...agents].find(([first, last]) => first <= port && port <= last);
   if (used) refuse('invalid', `port ${port} cannot be forwarded, because the hosts use it for ${used[2]}`);
 }

@@ -71,7 +71,7 @@ test('NAT and forwards are refused where they cannot work or would take a port',
   );
   refuses(state, overlayAdd('local', { network: '169.254.0.0/24' }), 'invalid', /cannot overlap/);
   refuses(state, forwardAdd('other', 8080, '10.10.0.9'), 'exists', /already forwarded to network inner/);
-  for (const port of [22, 1821, 5080, 8102, 14_789])
+  for (const port of [22, 1821, 1823, 5080, 8102, 14_789])
     refuses(state, forwardAdd('inner', port, '10.10.0.9'), 'invalid', /the hosts use it/);
   for (const command of [forwardAdd('inner', 81, '10.10.0.8'), networkSet('inner', { release: reserved })])
     refuses(state, command, 'invalid', /must belong to an instance/);
