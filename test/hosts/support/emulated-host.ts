@@ -22,6 +22,11 @@ const modules = [
   'ipmi_si',
   'ipmi_watchdog',
 ];
+/**
+ * QEMU 7.2 can overlook an interrupt that arrives while it emulates VMRUN, because `helper_vmrun` changes the pending
+ * requests without the lock. The next interrupt repairs that. With a one-shot timer none follows, and the host hangs.
+ */
+const periodic_timer = 'nohz=off highres=off';
 export const systemd = '/lib/systemd/systemd';
 const status_marker = 'emulated host: the command ended with status ';
 
@@ -162,7 +167,7 @@ export async function runInEmulatedHost(
         ...['--pdeathsig', 'KILL', 'qemu-system-x86_64', '-nodefaults', '-no-user-config', '-no-reboot'],
         ...['-accel', 'tcg', ...hardware(options), '-m', '2048', '-display', 'none', '-serial', 'stdio'],
         ...['-kernel', join(kernel, 'vmlinuz'), '-initrd', join(dir, 'initrd')],
-        ...['-append', 'console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests'],
+        ...['-append', `console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests ${periodic_timer}`],
         ...['-virtfs', 'local,path=/,mount_tag=root,security_model=none,readonly=on,multidevs=remap'],
         ...['-device', 'ipmi-bmc-sim,id=bmc', '-device', 'isa-ipmi-kcs,bmc=bmc'],
       ],
