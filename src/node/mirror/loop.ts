@@ -63,6 +63,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     return memory;
   };
   const hasWork = (): boolean => ownMirrored(deps).length > 0 || staleReplicas(deps).length > 0;
+  const gateStatuses = (): Promise<readonly MirrorStatus[]> =>
+    within(env.after, drivers.mirror.status(), poll_timeout_ms, 'querying the disk gate');
 
   async function poll(): Promise<void> {
     await removeStaleReplicas(deps).catch((error: Error) => {
@@ -73,12 +75,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     for (const disk of memories.keys()) if (!known.has(disk)) memories.delete(disk);
     const found = await runningGuests(deps, owned, memoryOf);
     if (found.length === 0) return;
-    const statuses = await within(
-      env.after,
-      drivers.mirror.status(),
-      poll_timeout_ms,
-      'querying the disk gate',
-    );
+    const statuses = await gateStatuses();
     turns = whoseTurn(found.flatMap(({ disks }) => outOfSync(disks, statuses, memoryOf)));
     await Promise.all(found.map((guest) => reconcileGuest(guest, statuses)));
   }
@@ -95,13 +92,18 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     );
     const waits = disks.some(({ disk }) => (gateOf(disk.uuid, statuses)?.waiting_ms ?? 0) > silent_ms);
     const drain = disks.some((one) => needsDrain(one, statuses, memoryOf(one.disk.uuid)));
-    const jobs = healthy ? [] : waits ? null : await jobsOf(driver, disks[0]!.instance.name, drain);
+    const { instance } = disks[0]!;
+    const stopWatching = drain ? watchGate(driver, instance) : null;
+    const jobs = healthy ? [] : waits ? null : await jobsOf(driver, instance.name, drain);
+    stopWatching?.();
     // The guest has migrated here and is not resumed yet. The step that resumes it sets up the gate.
     if (!healthy && jobs?.length === 0) return;
     for (const mirrored of disks) {
       const { uuid } = mirrored.disk;
       // The guest does not have this disk yet. The step that plugs it sets up the gate.
       if (jobs?.some((job) => job.disk === uuid) === false) continue;
+      // The gate may have been released during the query, which makes the answer obsolete.
+      if (state.get('disks', uuid)?.mirror?.epoch !== mirrored.mirror.epoch) continue;
       reconcileDisk(
         deps,
         control,
@@ -109,6 +111,31 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
         { gate: gateOf(uuid, statuses), jobs },
       );
     }
+  }
+
+  /**
+   * If the secondary dies during a drain, the hypervisor answers only after the gate is released. Stalled writes are
+   * therefore handled without it, until the returned function is called.
+   */
+  function watchGate(driver: HypervisorDriver, { uuid, owner }: Instance): () => void {
+    let is_watching = true;
+    async function check(): Promise<void> {
+      const statuses = await gateStatuses();
+      const instance = state.get('instances', uuid);
+      if (!is_watching || stopped || instance?.owner.epoch !== owner.epoch) return;
+      for (const mirrored of mirroredDisks(state, instance)) {
+        const gate = gateOf(mirrored.disk.uuid, statuses);
+        if (gate === null || gate.waiting_ms <= silent_ms) continue;
+        reconcileDisk(deps, control, { driver, mirrored, memory: memoryOf(gate.disk) }, { gate, jobs: null });
+      }
+      cancelCheck = checkSoon();
+    }
+    const checkSoon = (): (() => void) => env.after(silent_ms, () => void check().catch(logFailure));
+    let cancelCheck = checkSoon();
+    return () => {
+      is_watching = false;
+      cancelCheck();
+    };
   }
 
   /** null if the hypervisor does not answer. Stopping a guest waits for its writes, and blocks the whole hypervisor meanwhile. */
@@ -127,6 +154,10 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       return null;
     });
 
+  function logFailure(error: Error): void {
+    if (!stopped) env.log('warn', 'cannot check mirrored disks', { error: error.message });
+  }
+
   function run(): void {
     if (stopped) return;
     if (polling) {
@@ -137,9 +168,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     again = false;
     cancel();
     poll()
-      .catch((error: Error) => {
-        if (!stopped) env.log('warn', 'cannot check mirrored disks', { error: error.message });
-      })
+      .catch(logFailure)
       .finally(() => {
         polling = false;
         if (stopped) return;
