@@ -82,7 +82,8 @@ const descriptions: Readonly<Record<string, Describe>> = {
     `moved ${op.instance_name} ${op.project ? `to project ${op.project}` : 'out of its project'}`,
   OP_IMAGE_ADD: (op) => `added image ${op.image_name}`,
   OP_IMAGE_REMOVE: (op) => `removed image ${op.image_name}`,
-  OP_NODE_SET_PARAMS: (op) => `modified node ${op.node_name}`,
+  OP_NODE_SET_PARAMS: (op) =>
+    op.new_name ? `renamed node ${op.node_name} to ${op.new_name}` : `modified node ${op.node_name}`,
   OP_NODE_REMOVE: (op) => `removed node ${op.node_name}`,
   OP_GROUP_ADD: (op) => `created node group ${op.group_name}`,
   OP_GROUP_SET_PARAMS: (op) => `modified node group ${op.group_name}`,

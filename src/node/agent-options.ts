@@ -19,6 +19,8 @@ export interface AgentOptions {
   readonly log_dir: string;
   /** Multiaddrs for the mesh. */
   readonly listen: readonly string[];
+  /** What the command line said, if `listen` has been adapted to the node's address (listen-addresses.ts). */
+  readonly given_listen?: readonly string[];
   /** Where the gate of mirrored disks listens: two ports above the mesh's. */
   readonly gate_listen: { readonly host: string; readonly port: number };
   /** Absent: there is no remote API. */
@@ -225,7 +227,7 @@ function rapiOptions(
 const gate_port_offset = 2;
 
 /** On the address that most can reach. */
-function gateListen(listen: readonly string[]): AgentOptions['gate_listen'] {
+export function gateListen(listen: readonly string[]): AgentOptions['gate_listen'] {
   const addresses = listen.map((address) => {
     const [, , host = '', , port] = address.split('/');
     return { host, port: Number(port) + gate_port_offset };

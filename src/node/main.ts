@@ -17,6 +17,7 @@ import { agentLogPath, createRealHost } from './host/real-host.ts';
 import { version } from './host/version.ts';
 import { connectKeeper } from './keeper/keeper-client.ts';
 import { fatal_status } from './keeper/restart-policy.ts';
+import { withListenAddresses } from './membership/listen-addresses.ts';
 import { loadOrCreateIdentity } from './secrets/identity.ts';
 
 const exit_usage = 2;
@@ -30,9 +31,9 @@ function gateArgv(): readonly string[] {
 }
 
 async function main(): Promise<void> {
-  const options = parseAgentOptions(process.argv.slice(2), process.env);
+  const given = parseAgentOptions(process.argv.slice(2), process.env);
   const level = process.env['SKEIN_LOG'] === 'debug' ? 'debug' : 'info';
-  const env = createRealEnv(options.name, level, createLogWriter(agentLogPath(options)));
+  const env = createRealEnv(given.name, level, createLogWriter(agentLogPath(given)));
   process.on('uncaughtException', (error) => {
     env.log('error', 'uncaught exception', { error: error.stack });
     process.exit(error.name === 'InvariantError' ? fatal_status : (endStatus(error) ?? 1));
@@ -43,14 +44,15 @@ async function main(): Promise<void> {
     });
     process.exit(endStatus(reason) ?? 1);
   });
-  makeDirectories(options);
-  const keeper = await connectKeeper({ stream: keeper_fd, data_dir: options.data_dir });
+  makeDirectories(given);
+  const keeper = await connectKeeper({ stream: keeper_fd, data_dir: given.data_dir });
   // An agent without its keeper may not hold a lease, hence may do nothing.
   keeper.onClosed(() => {
     env.log('error', 'lost the connection to the keeper');
     process.exit(1);
   });
-  const identity = await loadOrCreateIdentity(options.data_dir);
+  const identity = await loadOrCreateIdentity(given.data_dir);
+  const options = await withListenAddresses(given, createRealHost(given, identity, env));
   const host = createRealHost(options, identity, env);
   const drivers = createDrivers(options, keeper, env, gateArgv());
   const agent = await startAgent({

@@ -3,6 +3,7 @@
 import type { Change, StateView } from '../config/api.ts';
 import type { ReplicaApi } from '../consensus/api.ts';
 import type { LiveNode } from '../ops/types.ts';
+import type { AddressProblem } from '../ops/verbs/host-verbs.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { RecoverLook } from './api/api-data.ts';
 import type { EventLog } from './api/events.ts';
@@ -48,6 +49,7 @@ export interface Member {
   liveNodes(): ReadonlyMap<string, LiveNode>;
   /** Storage directories that hang or fail on this node; on the leader, also those of the other nodes. */
   storageWarnings(): readonly string[];
+  addressProblems(): Promise<readonly AddressProblem[]>;
   /** What holds repair back in the whole cluster, as the leader said with a read just now; '': nothing, or not known. */
   repairHeld(): string;
   /** How many committed entries each member lacked when the leader last heard of it; by member number. */

@@ -23,6 +23,7 @@ import { type Leadership, startLeadership } from './leader/leadership.ts';
 import { serveLeaderMethods } from './leader/methods.ts';
 import { timeoutFactor } from './lease/timeout-factor.ts';
 import type { Member } from './member-types.ts';
+import { watchAddresses } from './membership/address-watch.ts';
 import { isDestroyed } from './membership/destroyed.ts';
 import type { JoinHooksDeps } from './membership/join-hooks.ts';
 import type { MemberFile } from './membership/member-file.ts';
@@ -176,7 +177,13 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
   followVoters();
   replica.on('configuration', followVoters);
   const surveyRecovery = serveSurvey({ env, mesh, replica, state, file, last });
-  const own_number = watchOwnNumber({ env, host, replica, state, file, peers, restart: deps.restart });
+  const addresses = watchAddresses({
+    ...deps,
+    state,
+    node_uuid: file.node_uuid,
+    hasLeader: () => replica.status().leader !== 0,
+  });
+  const own_number = watchOwnNumber({ ...deps, replica, state, file, peers, peersSaved: addresses.wake });
   const leader = createLeaderClient({
     mesh,
     replica,
@@ -208,6 +215,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     journal,
     peers: () => peers().map((peer) => peer.member),
     masterIpProblem: () => master.check(),
+    addressProblems: addresses.problems,
     flush: () => machine.flush(),
   });
   const leftovers = createLeftovers({
@@ -260,6 +268,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     ...parts,
     hook_deps,
     event_hooks,
+    directory,
     removed: () => deps.left(`removed from cluster ${file.cluster_name}`),
   });
   leadership.reconcile();
@@ -274,8 +283,12 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     lease: node.lease,
     releases: node.releases,
     get file() {
-      // The name may have changed since this host joined.
-      return { ...file, cluster_name: state.get('cluster', 'cluster')?.cluster_name ?? file.cluster_name };
+      // The names may have changed since this host joined.
+      return {
+        ...file,
+        cluster_name: state.get('cluster', 'cluster')?.cluster_name ?? file.cluster_name,
+        node_name: state.get('nodes', file.node_uuid)?.name ?? file.node_name,
+      };
     },
     node_uuid: file.node_uuid,
     placement,
@@ -289,6 +302,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
         uuid === file.node_uuid ? [] : storage_problems.map((text) => `node ${nodeName(uuid)}: ${text}`),
       ),
     ],
+    addressProblems: addresses.problems,
     liveNodes: () => duties()?.live() ?? reads.liveNodes(),
     repairHeld: () => duties()?.held() ?? reads.repairHeld(),
     lags: () => (duties() ? lagsOf(replica.status().commit, replica.progress()) : reads.lags()),
@@ -304,6 +318,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     stateHash: node.world.hash,
     async retire(reason) {
       directory.stop();
+      addresses.stop();
       await own_number.stop();
       await node.retire(reason);
     },
@@ -321,6 +336,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       leadership.resign();
       unwatch();
       directory.stop();
+      addresses.stop();
       const written = own_number.stop();
       leftovers.stop();
       site_server.stop();

@@ -54,6 +54,7 @@ export interface NodeServicesDeps {
   readonly events: EventLog;
   peers(): readonly number[];
   masterIpProblem(): Promise<string>;
+  readonly addressProblems: NonNullable<ActionWorld['addressProblems']>;
   flush(): Promise<unknown>;
 }
 
@@ -153,6 +154,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     sites,
     propose,
     masterIpProblem: deps.masterIpProblem,
+    addressProblems: deps.addressProblems,
     flush: deps.flush,
     hash: () => ({ index: state.index, hash: state.hash() }),
   };

@@ -25,6 +25,7 @@ import { type CapacityOptions, capacity } from './cluster-capacity.ts';
 import { registerConf } from './cluster-conf.ts';
 import { clusterInfoLines } from './cluster-info.ts';
 import { registerRecover } from './cluster-recover.ts';
+import { registerRenumber } from './cluster-renumber.ts';
 import { registerSecret } from './cluster-secret.ts';
 import { listParameters } from './list-parameters.ts';
 import { addParameterOptions, parametersOf } from './parameter-options.ts';
@@ -272,4 +273,5 @@ export const register: Register = (program, wrap) => {
   registerSecret(cluster, wrap);
   registerAcme(cluster, wrap);
   registerRecover(cluster, wrap);
+  registerRenumber(cluster, wrap);
 };

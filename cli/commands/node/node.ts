@@ -60,6 +60,7 @@ interface ModifyOptions extends SubmitOptions {
   readonly offline?: string;
   readonly masterCapable?: string;
   readonly vmCapable?: string;
+  readonly primaryIp?: string;
   readonly secondaryIp?: string;
   readonly nodeParameters?: string;
   readonly nodePowered?: string;
@@ -78,6 +79,7 @@ export function nodeModifyOp(name: string, options: ModifyOptions): OpInput {
   flag('master_capable', options.masterCapable, '--master-capable');
   flag('vm_capable', options.vmCapable, '--vm-capable');
   flag('powered', options.nodePowered, '--node-powered');
+  if (options.primaryIp !== undefined) op.primary_ip = options.primaryIp;
   if (options.secondaryIp !== undefined) op.secondary_ip = options.secondaryIp;
   if (options.nodeParameters !== undefined)
     op.ndparams = parseKeyValues(options.nodeParameters, '--node-parameters');
@@ -198,7 +200,7 @@ export const register: Register = (program, wrap) => {
       ),
     );
   addSubmitOptions(addExamples(node.command('modify'), 'skein node modify --drained yes n2'))
-    .description('change a node’s role, flags and parameters')
+    .description('change a node’s role, flags, addresses and parameters')
     .argument('<node>')
     .option('-f, --force', 'skip checks')
     .option('-C, --master-candidate <yes|no>', 'whether the node is preferred as a voter')
@@ -206,6 +208,7 @@ export const register: Register = (program, wrap) => {
     .option('-O, --offline <yes|no>', 'whether the node is marked offline')
     .option('--master-capable <yes|no>', 'whether the node may vote and become the leader')
     .option('--vm-capable <yes|no>', 'whether the node may run instances')
+    .option('--primary-ip <address>', 'IP address at which other nodes reach it; its guests keep running')
     .option('-s, --secondary-ip <address>', 'IP address for disk replication')
     .option('--node-parameters <params>', 'node parameters, as key=value,…')
     .option('--node-powered <yes|no>', 'correct the recorded power state; does not power the node on or off')
@@ -213,6 +216,15 @@ export const register: Register = (program, wrap) => {
     .action(
       wrap((session, name: string, options: ModifyOptions) =>
         submitJobs(session, [[nodeModifyOp(name, options)]], options),
+      ),
+    );
+  addSubmitOptions(addExamples(node.command('rename'), 'skein node rename n2 rack1-host2'))
+    .description('give a node another name; its guests keep running')
+    .argument('<node>')
+    .argument('<new-name>')
+    .action(
+      wrap((session, node_name: string, new_name: string, options: SubmitOptions) =>
+        submitJobs(session, [[{ OP_ID: 'OP_NODE_SET_PARAMS', node_name, new_name }]], options),
       ),
     );
   describePowercycle(addExamples(node.command('powercycle'), 'skein node powercycle n2')).action(

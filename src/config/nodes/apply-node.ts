@@ -105,6 +105,18 @@ export const node_commands = {
       draft.put('nodes', before.uuid, touched(after, command.time));
     },
   }),
+  /** Everything else refers to a node by its UUID, so only the node itself changes. */
+  'node-rename': command({
+    level: 5,
+    fields: { uuid: is.id, name: is.hostName },
+    apply(draft, { uuid, name, time }): void {
+      const node = draft.node(uuid);
+      for (const other of draft.values('nodes'))
+        if (other.uuid !== uuid && (other.name === name || other.uuid === name))
+          refuse('exists', `node ${name} already exists`);
+      draft.put('nodes', uuid, touched({ ...node, name }, time));
+    },
+  }),
   /** Refused while the node owns an instance. The member number is not given again. */
   'node-remove': command({
     level: 1,

@@ -1,5 +1,5 @@
 /** The IP addresses of this host that another host could use. */
-import { BlockList, isIP } from 'node:net';
+import { BlockList, createServer, isIP } from 'node:net';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 
 export interface HostAddress {
@@ -37,4 +37,13 @@ export function hostAddresses(interfaces: Interfaces = networkInterfaces()): rea
         };
       }),
   );
+}
+
+/** Binds a socket, because the list of interfaces leaves out those that have no carrier at the moment. */
+export function hasAddress(ip: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer((socket) => socket.destroy());
+    server.once('error', ({ code }: NodeJS.ErrnoException) => resolve(code !== 'EADDRNOTAVAIL'));
+    server.listen(0, ip, () => server.close(() => resolve(true)));
+  });
 }

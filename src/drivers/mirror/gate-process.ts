@@ -35,10 +35,13 @@ const command_timeout_ms = 10_000;
 const gate_threads = 16;
 const poll_ms = 20;
 
+const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::';
+
 export function createGateProcess(options: GateOptions): GateProcess {
   const { keeper, run_dir } = options;
   const control = join(run_dir, 'gate.sock');
   const turns = createTurns();
+  let address_checked: Promise<void> | null = null;
   const isRunning = async (): Promise<boolean> =>
     (await keeper.list()).some(({ name }) => name === gate_name);
 
@@ -62,7 +65,24 @@ export function createGateProcess(options: GateOptions): GateProcess {
     });
   }
 
+  /** A gate outlives the agent, so it may still listen on the address that the node had before. */
+  async function endMovedGate(): Promise<void> {
+    if (isWildcard(options.listen.host) || !(await isRunning())) return;
+    const { listen } = await connected((gate) => gate.ask('status'));
+    const host = (listen as GateOptions['listen'] | null | undefined)?.host ?? options.listen.host;
+    if (host !== options.listen.host && !isWildcard(host)) await keeper.kill(gate_name, command_timeout_ms);
+  }
+
   async function withGate<T>(act: (gate: GateClient) => Promise<T>): Promise<T> {
+    address_checked ??= endMovedGate().catch((error: unknown) => {
+      address_checked = null;
+      throw error;
+    });
+    await address_checked;
+    return connected(act);
+  }
+
+  async function connected<T>(act: (gate: GateClient) => Promise<T>): Promise<T> {
     if (!(await isRunning())) await turns.take(gate_name, startGate);
     const deadline_ms = Date.now() + start_timeout_ms;
     for (;;) {

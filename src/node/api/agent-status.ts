@@ -53,6 +53,7 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
   const nameOf = (id: number) => nodes.find((node) => node.member === id)?.name ?? `member ${id}`;
   if (stood) warnings.push(`${supersededText(stood)}; ${superseded_next}`);
   if (member) warnings.push(...unseenWarnings(member.state), ...member.storageWarnings());
+  for (const { text, fix } of (await member?.addressProblems()) ?? []) warnings.push(`${text}; run ${fix}`);
   const too_few = member ? tooFewHosts(nodes) : '';
   if (too_few !== '') warnings.push(too_few);
   if (raft) warnings.push(...faultWarnings(raft, nameOf));

@@ -14,6 +14,7 @@ import { health_methods } from '../health/health-methods.ts';
 import { upload_methods } from '../images/upload-methods.ts';
 import type { Member } from '../member-types.ts';
 import type { MemberFile } from '../membership/member-file.ts';
+import { renumber_methods } from '../membership/renumber.ts';
 import { usage_methods } from '../monitor/usage-methods.ts';
 import { query_methods } from '../query/methods.ts';
 import { recover_methods, superseded_next, supersededText } from '../recovery/recover-api.ts';
@@ -65,6 +66,7 @@ const member_methods = {
   ...ha_methods,
   ...instance_methods,
   ...raft_methods,
+  ...renumber_methods,
   ...support_methods,
   ...test_methods,
 };

@@ -30,9 +30,9 @@ export const audit_methods = {
         );
       return administers(who, filter, pass);
     },
-    async run({ state, mesh, file, options }: Member, filter, { signal }): Promise<AuditPage> {
+    async run({ state, mesh, file }: Member, filter, { signal }): Promise<AuditPage> {
       const nodes = new Map(holdersOf(state.list('nodes')).map(({ member, name }) => [member, name]));
-      nodes.set(file.member, options.name);
+      nodes.set(file.member, file.node_name);
       // The extra record shows whether there is another page.
       const limit = filter.limit + 1;
       const warnings: string[] = [];

@@ -132,8 +132,8 @@ export class Audit {
   }
 
   async #publish(event: AuditEvent): Promise<void> {
-    const { env, options } = this.#member;
-    const record = makeRecord(event, env.uuid(), env.wall_s(), options.name);
+    const { env } = this.#member;
+    const record = makeRecord(event, env.uuid(), env.wall_s(), this.#nodeName());
     const outboxes = [this.#local, ...[...this.#copies.values()].map(({ outbox }) => outbox)];
     this.#forward(record);
     await Promise.all(outboxes.map((outbox) => outbox.add(record)));
@@ -142,7 +142,12 @@ export class Audit {
   #forward(record: AuditRecord): void {
     const url = clusterParameter(this.#cluster(), 'audit_syslog');
     if (url === '') this.#syslog.close();
-    else this.#syslog.send(url, syslogLine(this.#member.options.name, record));
+    else this.#syslog.send(url, syslogLine(this.#nodeName(), record));
+  }
+
+  #nodeName(): string {
+    const { state, node_uuid, options } = this.#member;
+    return state.get('nodes', node_uuid)?.name ?? options.name;
   }
 
   async #write(records: readonly AuditRecord[]): Promise<Spent> {

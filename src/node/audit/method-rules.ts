@@ -34,6 +34,7 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'cluster.join': {},
   'cluster.leave': { ends_agent: true, details: ['force'] },
   'cluster.recover': { ends_agent: true, objects: ['cluster_name', 'off'] },
+  'cluster.renumber': { details: ['force'] },
   'config-backup.restore': { objects: ['target', 'id'], details: ['dry_run'] },
   'config-backup.set': { objects: ['target'], details: ['enabled'] },
   'filter.delete': { objects: ['uuid'] },

@@ -3,7 +3,7 @@ import { constants } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { storage_probe } from '../../drivers/health/storage-probe.ts';
-import { hostAddresses } from '../../drivers/host/addresses.ts';
+import { hasAddress, hostAddresses } from '../../drivers/host/addresses.ts';
 import { checkHost } from '../../drivers/host/host-check.ts';
 import { readLog } from '../../drivers/host/log-file.ts';
 import { lookUpName } from '../../drivers/network/name-lookup.ts';
@@ -115,6 +115,7 @@ export function createRealMeasures(
       return Math.ceil((blocks * 512) / (1024 * 1024));
     },
     lookUpName,
+    hasAddress,
     async isProgram(path) {
       if (!path.startsWith('/')) return false;
       const files = filesFor(path);

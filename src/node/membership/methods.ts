@@ -1,13 +1,16 @@
-/** A member's side of joining and removal: it admits new nodes, and accepts the notice of its own removal. */
+/** A member's side of joining and removal: it admits new nodes, and accepts notices of new addresses and of its own removal. */
 
 import type { StateView } from '../../config/api.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import type { EventHooks } from '../hooks/event-hooks.ts';
 import type { Env } from '../host/env.ts';
+import type { Host } from '../host/host.ts';
 import type { LeaderClient } from '../leader/leader-client.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
+import { lackedAddresses } from './address-check.ts';
 import { askJoinHooks } from './join-hooks.ts';
 import { admitJoiner, joinIsOpen } from './join-server.ts';
+import type { PeerDirectory } from './peer-directory.ts';
 
 export interface MembershipDeps {
   readonly env: Env;
@@ -17,6 +20,8 @@ export interface MembershipDeps {
   readonly leader: LeaderClient;
   readonly hook_deps: Parameters<typeof askJoinHooks>[0];
   readonly event_hooks: Pick<EventHooks, 'joined'>;
+  readonly host: Pick<Host, 'measures'>;
+  readonly directory: Pick<PeerDirectory, 'tryAddresses'>;
   removed(): void;
 }
 
@@ -28,6 +33,10 @@ export function serveMembership(deps: MembershipDeps): void {
       throw new Error('only the leader can remove a member');
     env.after(50, deps.removed);
     return null;
+  });
+  mesh.handle('member.moved', (_from, { peers, ips }) => {
+    deps.directory.tryAddresses(peers);
+    return lackedAddresses(deps.host.measures, ips);
   });
   mesh.serveJoin(
     () => joinIsOpen(state, env.wall_s()),

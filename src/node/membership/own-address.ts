@@ -1,5 +1,6 @@
 /** The address at which other nodes reach this agent. */
 import { isIP } from 'node:net';
+import { ipOfMultiaddr as ipOf } from '../../config/nodes/node-addresses.ts';
 import type { HostAddress } from '../../drivers/host/addresses.ts';
 import { ApiFailure } from '../api/api-server.ts';
 
@@ -16,7 +17,6 @@ export interface AddressHints {
   readonly peers?: readonly string[];
 }
 
-const ipOf = (multiaddr: string): string => multiaddr.split('/')[2] ?? '';
 const isWildcard = (multiaddr: string): boolean => ['0.0.0.0', '::'].includes(ipOf(multiaddr));
 
 /** Bridges of container engines have the same address on every host. */
@@ -28,7 +28,10 @@ export function ownAddresses(listen: readonly string[]): readonly string[] {
 }
 
 /** Applies each preference in turn, unless it would leave nothing. */
-function likelyAddresses(all: readonly HostAddress[], peers: readonly string[]): readonly HostAddress[] {
+export function likelyAddresses(
+  all: readonly HostAddress[],
+  peers: readonly string[],
+): readonly HostAddress[] {
   const preferences: readonly ((address: HostAddress) => boolean)[] = [
     (address) => peers.some((peer) => address.isNeighbour(peer)),
     (address) => peers.some((peer) => isIP(peer) === isIP(address.ip)),

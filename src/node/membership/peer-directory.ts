@@ -36,8 +36,12 @@ export interface PeerDirectoryDeps {
   ownNumber(member: number): void;
 }
 
+export type PeerAddresses = Pick<MeshPeer, 'peer_id' | 'addresses'>;
+
 export interface PeerDirectory {
   peers(): readonly MeshPeer[];
+  /** For a time, these peers are also dialled at these addresses, which the state does not have yet. */
+  tryAddresses(moved: readonly PeerAddresses[]): void;
   /** The nodes changed. */
   wake(): void;
   /** The feature level may have changed. */
@@ -53,6 +57,9 @@ const polls_without_leader = 2;
 
 /** While some peer is connected, only one question in so many may cost a new connection. */
 const questions_per_dial = 30;
+
+/** Long enough for an election, and for every host to apply the new addresses. */
+const try_addresses_ms = 600_000;
 
 const asked = z.object({ index: z.number().int().nonnegative() });
 const answered = z.object({
@@ -79,6 +86,8 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   let dials = 0;
   let without_leader = 0;
   let stopped = false;
+  const tried = new Map<string, readonly string[]>();
+  let cancelTried: () => void = () => undefined;
 
   /** The same object for the same node: whoever compares two lists sees at once what differs. */
   const peer_of = new WeakMap<Node, MeshPeer>();
@@ -100,6 +109,15 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
     return known.length === 0 || (is_early && deps.remembered.length > 0) ? deps.remembered : known;
   }
 
+  /** A wrong address does no harm, because the handshake proves who answers. */
+  function withTried(peer: MeshPeer): MeshPeer {
+    const addresses = tried.get(peer.peer_id);
+    if (addresses?.join() === peer.addresses.join()) tried.delete(peer.peer_id);
+    return addresses ? { ...peer, addresses: [...new Set([...addresses, ...peer.addresses])] } : peer;
+  }
+
+  const setPeers = (): void => mesh.setPeers(tried.size === 0 ? peers() : peers().map(withTried));
+
   mesh.handle('member.peers', (_from, params) => {
     const { index } = asked.parse(params);
     const answer: Answer = {
@@ -114,7 +132,7 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
     const self = theirs.find((peer) => peer.peer_id === mesh.peer_id);
     if (self === undefined) return;
     told = { index, peers: theirs };
-    mesh.setPeers(peers());
+    setPeers();
     deps.ownNumber(self.member);
   }
 
@@ -156,11 +174,20 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   }
   let cancel = env.after(ask_every_ms, tick);
   setTopology();
-  mesh.setPeers(peers());
+  setPeers();
 
   return {
     peers,
-    wake: () => mesh.setPeers(peers()),
+    wake: setPeers,
+    tryAddresses(moved) {
+      for (const { peer_id, addresses } of moved) tried.set(peer_id, addresses);
+      setPeers();
+      cancelTried();
+      cancelTried = env.after(try_addresses_ms, () => {
+        tried.clear();
+        setPeers();
+      });
+    },
     clusterChanged: setTopology,
     setConfiguration(configuration) {
       voters = [...configuration.voters, ...configuration.voters_outgoing];
@@ -168,6 +195,7 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
     },
     stop() {
       stopped = true;
+      cancelTried();
       cancel();
     },
   };

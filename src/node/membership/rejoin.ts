@@ -38,6 +38,8 @@ export interface OwnNumberDeps {
   readonly state: Pick<StateView, 'get'>;
   readonly file: MemberFile;
   peers(): readonly MeshPeer[];
+  /** `member.json` has new peers. */
+  peersSaved?(): void;
   /** Ends this life of the agent; the next one begins anew. */
   restart(reason: string): void;
 }
@@ -91,7 +93,7 @@ export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
     const text = JSON.stringify(peers);
     if (text === saved) return;
     saved = text;
-    write({ ...file, peers });
+    write({ ...file, peers }, deps.peersSaved);
   }
 
   function take(member: number): void {

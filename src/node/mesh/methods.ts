@@ -70,6 +70,11 @@ export interface PeerMethods {
   'relay.renew': PeerMethods['lead.renew'];
   /** `peers` is null unless the answering member's state is newer than `index`. */
   'member.peers': { params: { index: number }; result: { index: number; peers: MeshPeer[] | null } };
+  /** Has the member dial these peers at new addresses. Returns those of its own `ips` that it does not have. */
+  'member.moved': {
+    params: { peers: readonly Pick<MeshPeer, 'peer_id' | 'addresses'>[]; ips: readonly string[] };
+    result: readonly string[];
+  };
   'member.removed': { params: None; result: null };
   'recover.ask': { params: None; result: RecoverAnswer };
 

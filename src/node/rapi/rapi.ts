@@ -18,7 +18,7 @@ import { createClusterApi } from './cluster-api.ts';
 import type { AuditDeps } from './request-audit.ts';
 import { type RapiServer, startRapiServer } from './server.ts';
 import { acmeContexts } from './tls/acme-certificate.ts';
-import { certificateReport, createCertificates } from './tls/certificates.ts';
+import { certificateReport, createCertificates, namesOf } from './tls/certificates.ts';
 
 /** Then certificates are looked at again. */
 const poll_ms = 60_000;
@@ -60,6 +60,9 @@ export function runRapi(
   let closed = false;
   const cluster = () => member.state.get('cluster', 'cluster');
   const source = () => cluster()?.rapi_pem ?? cluster()?.rapi_authority ?? '';
+  /** Changes whenever another certificate is due. */
+  const inputs = (): string => [source(), ...namesOf(member)].join(' ');
+  let seen_inputs = '';
   /** The source when the last look began, and when the last one did that went well. */
   let seen = '';
   let taken = '';
@@ -88,8 +91,9 @@ export function runRapi(
     if (closed) return;
     refreshing = false;
     cancel();
-    cancel = env.after(source() === seen ? delay_ms : 0, () => {
+    cancel = env.after(inputs() === seen_inputs ? delay_ms : 0, () => {
       refreshing = true;
+      seen_inputs = inputs();
       seen = source();
       refresh().then(
         () => again(poll_ms, first_retry_ms),
@@ -105,8 +109,8 @@ export function runRapi(
   again(0, first_retry_ms);
   const stopSweeping = keepSweepingUploads(member);
   const unwatch = member.onApplied(() => {
-    if (refreshing || source() === seen) return;
-    seen = source();
+    if (refreshing || inputs() === seen_inputs) return;
+    seen_inputs = inputs();
     again(0, first_retry_ms);
   });
 

@@ -77,13 +77,14 @@ export function serveSurvey(deps: SurveyDeps): () => Promise<RecoverLook> {
       ask_timeout_ms + dial_allowance_ms * others.filter(({ member }) => !mesh.isUp(member)).length;
     const peers = await Promise.all(others.map(({ name, member }) => ask(name, member, timeout_ms)));
     const { configuration, commit } = replica.status();
-    const self = { name: file.node_name, member: file.member, answer: own() };
+    const own_name = nodes.find(({ member }) => member === file.member)?.name ?? file.node_name;
+    const self = { name: own_name, member: file.member, answer: own() };
     const voters = votersOf(configuration);
     const nameOf = (uuid: string) => nodes.find((node) => node.uuid === uuid)?.name ?? uuid;
     const unseen = unseenNodes(state.get('meta', meta_key)?.recovery);
     return {
       cluster_name: file.cluster_name,
-      name: file.node_name,
+      name: own_name,
       ...judgeRecovery({ self, configuration, peers }),
       last: deps.last(),
       commit,

@@ -63,6 +63,7 @@ import { runHooks } from '../hooks/hooks.ts';
 import { copyImage, fetchImage, pruneImages } from '../images/images.ts';
 import { ejectMedium } from '../images/media.ts';
 import { writeOsImage } from '../images/os-image.ts';
+import { lackedAddresses } from '../membership/address-check.ts';
 import { acceptPoint } from '../sites/points/accept.ts';
 import { compactPoint } from '../sites/points/compact.ts';
 import { loadPoint } from '../sites/points/load.ts';
@@ -164,6 +165,7 @@ export const real_actions: Actions = {
   'instance.stay': stayInstance,
   'instance.arrive': arriveInstance,
   'node.check': checkNode,
+  'node.lacks-addresses': ({ measures }, { ips }) => lackedAddresses(measures, ips),
   'node.look-up': ({ measures }, { name, probe }) => measures.lookUpName(name, probe),
   'switch.check': checkSwitch,
   'switch.create': createSwitch,

@@ -6,7 +6,7 @@ import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Instance } from '../../config/model.ts';
 import type { Progress } from '../../ops/types.ts';
-import type { CertificateReport } from '../../ops/verbs/host-verbs.ts';
+import type { AddressProblem, CertificateReport } from '../../ops/verbs/host-verbs.ts';
 import type { NodeVerbs, VerbName } from '../../ops/verbs/node-verbs.ts';
 import type { OpenCaptures } from '../disks/open-captures.ts';
 import type { Drivers } from '../host/drivers.ts';
@@ -52,6 +52,7 @@ export interface ActionWorld {
   readonly outdated_keeper?: boolean;
   /** Why this node does not hold the master IP although it leads; '' if nothing is wrong. */
   masterIpProblem?(): Promise<string>;
+  addressProblems?(): Promise<readonly AddressProblem[]>;
   /** Makes the applied state durable. */
   flush(): Promise<unknown>;
   /** State hash as of an index. */

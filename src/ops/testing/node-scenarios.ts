@@ -10,6 +10,14 @@ export const node_scenarios: readonly Scenario[] = [
     check: (w) => assert.equal(w.state.get('nodes', node_uuid(3))!.drained, true),
   },
   {
+    name: 'node modify with a new address and name',
+    op: { OP_ID: 'OP_NODE_SET_PARAMS', node_name: 'n3', primary_ip: '192.0.2.33', new_name: 'third' },
+    check(w) {
+      const { name, primary_ip } = w.state.get('nodes', node_uuid(3))!;
+      assert.deepEqual([name, primary_ip], ['third', '192.0.2.33']);
+    },
+  },
+  {
     name: 'node remove',
     op: { OP_ID: 'OP_NODE_REMOVE', node_name: 'n3' },
     check: (w) => assert.deepEqual([w.state.get('nodes', node_uuid(3)), w.removed_members], [undefined, [3]]),

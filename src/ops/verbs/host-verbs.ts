@@ -31,7 +31,18 @@ export interface StorageReport {
   readonly unseen?: { readonly count: number; readonly first: readonly string[] };
 }
 
+/** An address of a node that its host does not have. */
+export interface AddressProblem {
+  /** Otherwise it is the secondary IP. */
+  readonly is_primary: boolean;
+  readonly text: string;
+  /** The command that solves it. */
+  readonly fix: string;
+}
+
 export interface NodeVerifyReport {
+  /** Absent: there are none, or an older agent does not look. */
+  readonly address_problems?: readonly AddressProblem[];
   /** By directory. Absent: an older agent, which does not look. */
   readonly storage?: Readonly<Record<string, StorageReport>>;
   /** Why it does not hold the master IP although it leads. Absent: it does, or need not. */
@@ -98,6 +109,11 @@ export const host_verbs = {
   'switch.create': verb<Record<string, never>>({ lease: false }),
   /** What a host name is there; null: nothing. `probe`: also whether its address is in use. */
   'node.look-up': verb<{ name: string; probe: boolean }, FoundName | null>({ lease: false, read_only: true }),
+  /** Those of the IP addresses that the host does not have. */
+  'node.lacks-addresses': verb<{ ips: readonly string[] }, readonly string[]>({
+    lease: false,
+    read_only: true,
+  }),
   /** In MiB: the file system that a directory is in, and what its files take of it, holes not counted. */
   'node.storage': verb<
     /** With `template`: of the shared pool that the node uses for it, which `location` names. */

@@ -83,6 +83,16 @@ async function switchFindings(drivers: HostDrivers, member: Member | null): Prom
   return [{ check: 'switch', status: 'error', message, fix }];
 }
 
+async function addressFindings(member: Member | null): Promise<readonly Finding[]> {
+  const problems = (await member?.addressProblems()) ?? [];
+  return problems.map(({ is_primary, text, fix }) => ({
+    check: 'address',
+    status: is_primary ? 'error' : 'warning',
+    message: text,
+    fix,
+  }));
+}
+
 async function kvmProblem(drivers: HostDrivers): Promise<string> {
   const found = await [...drivers.hypervisors.values()]
     .find(({ name }) => hypervisorHas(name, 'qemu'))
@@ -103,6 +113,7 @@ async function checkHost(
   return {
     findings: [
       ...findings,
+      ...(await addressFindings(member())),
       ...(await switchFindings(drivers, member())),
       ...(await sectorFindings(member())),
     ],

@@ -54,7 +54,7 @@ export async function certificateReport(
 }
 
 /** Names and addresses that clients may ask this node by, its own first. */
-function namesOf({ state, node_uuid, file }: Member): readonly string[] {
+export function namesOf({ state, node_uuid, file }: Member): readonly string[] {
   const node = state.get('nodes', node_uuid);
   const cluster = state.get('cluster', 'cluster');
   const names = [node?.name ?? file.node_name, node?.primary_ip, node?.secondary_ip];

@@ -8,7 +8,7 @@ import type { Command } from '../../../config/commands.ts';
 import { givenUpWith } from '../../../config/ha/recreate.ts';
 import type { Node, Params } from '../../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../../config/params.ts';
-import { checkIp } from '../../../config/validate.ts';
+import { checkHostName, checkIp, normalizeName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { nodeHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, name, nullable, optional, params, parser, wrongInput } from '../../params.ts';
@@ -27,6 +27,7 @@ import {
 } from '../common/lookup.ts';
 import { changedParams, checkNdParams, mergeParams } from '../common/param-check.ts';
 import { changedState, type StateChange, state_params } from '../common/static-state.ts';
+import { checkAddress, checkRename, planAddress } from './node-identity.ts';
 import { changedSwitches, checkSwitches, createSwitches } from './switch-change.ts';
 
 const parse = parser({
@@ -39,18 +40,28 @@ const parse = parser({
   auto_promote: optional(flag, false),
   master_capable: nullable(flag),
   vm_capable: nullable(flag),
+  primary_ip: nullable(name),
   secondary_ip: nullable(name),
+  new_name: nullable(name),
   ndparams: nullable(params),
   powered: nullable(flag),
 });
 
 const flags = ['master_candidate', 'offline', 'drained', 'master_capable', 'vm_capable'] as const;
 
+const identity_checks = [
+  ['primary_ip', checkIp],
+  ['secondary_ip', checkIp],
+  ['new_name', checkHostName],
+] as const;
+
 interface NodeParams extends StateChange, Record<(typeof flags)[number], boolean | null> {
   readonly node: string;
   readonly force: boolean;
   readonly auto_promote: boolean;
+  readonly primary_ip: string | null;
   readonly secondary_ip: string | null;
+  readonly new_name: string | null;
   readonly ndparams: Params | null;
   readonly powered: boolean | null;
 }
@@ -78,17 +89,20 @@ export const nodeSetParams: Opcode<NodeParams> = {
     const given: NodeParams = {
       ...rest,
       node: refOf('node_name', node_name, node_uuid),
+      new_name: rest.new_name && normalizeName(rest.new_name),
       ndparams: rest.ndparams && checkNdParams(rest.ndparams),
     };
     const roles = (['offline', 'drained', 'master_candidate'] as const).filter(
       (role) => given[role] === true,
     );
     if (roles.length > 1) throw wrongInput(`${roles.join(' and ')} cannot be set together`);
-    const wrong = given.secondary_ip === null ? null : checkIp(given.secondary_ip);
-    if (wrong !== null) throw wrongInput(`secondary_ip: ${wrong}`);
+    for (const [key, check] of identity_checks) {
+      const wrong = given[key] === null ? null : check(given[key]);
+      if (wrong !== null) throw wrongInput(`${key}: ${wrong}`);
+    }
     if (
       flags.every((each) => given[each] === null) &&
-      given.secondary_ip === null &&
+      identity_checks.every(([key]) => given[key] === null) &&
       given.ndparams === null &&
       given.hv_state === null &&
       given.disk_state === null &&
@@ -114,13 +128,16 @@ export const nodeSetParams: Opcode<NodeParams> = {
       const node = needNode(ctx.state, given.node);
       checkInstances(ctx, node, given);
       checkPower(ctx, node, given);
-      const changes = changesOf(node, given);
+      const address = given.primary_ip === null ? null : planAddress(ctx, node, given.primary_ip, given);
+      const changes = { ...changesOf(node, given), ...address?.changes };
       const switches = changedSwitches(ctx.state, { node: ({ uuid }) => uuid === node.uuid && changes });
       return {
         uuid: node.uuid,
         name: node.name,
         changes,
         ...(switches.length > 0 && { switches }),
+        ...(address && { address }),
+        ...(given.new_name !== null && { warnings: checkRename(ctx.state, node, given.new_name) }),
         heir: heirOf(ctx.state, node, given),
       };
     });
@@ -131,13 +148,19 @@ export const nodeSetParams: Opcode<NodeParams> = {
       changes,
     });
     const promotion = plan.heir ? [set(plan.heir.uuid, { master_candidate: true })] : [];
+    const renaming: readonly Command[] =
+      given.new_name === null
+        ? []
+        : [{ type: 'node-rename', time: ctx.wall(), uuid: plan.uuid, name: given.new_name }];
     await checkSwitches(ctx, plan.switches);
-    await ctx.commit('set', [...promotion, set(plan.uuid, plan.changes)]);
+    if (plan.address) await checkAddress(ctx, plan, plan.address);
+    await ctx.commit('set', [...promotion, set(plan.uuid, plan.changes), ...renaming]);
+    for (const warning of plan.warnings ?? []) await ctx.log(warning, 'warning');
     await createSwitches(ctx, plan.switches);
     if (plan.heir) await ctx.log(`node ${plan.heir.name} was promoted to master candidate in its place`);
     return [
       ...flags.filter((each) => given[each] !== null).map((each) => [each, given[each]] as const),
-      ...(given.secondary_ip === null ? [] : [['secondary_ip', given.secondary_ip] as const]),
+      ...identity_checks.flatMap(([key]) => (given[key] === null ? [] : [[key, given[key]] as const])),
       ...(given.powered === null ? [] : [['powered', given.powered] as const]),
       ...changedParams('nd', given.ndparams ?? {}),
     ];

@@ -162,6 +162,8 @@ export function verifyNodes(
         'ENODENET',
         `is the leader but does not hold the master IP ${clusterOf(state).master_ip}: ${report.master_ip_problem}`,
       );
+    for (const { is_primary, text, fix } of report.address_problems ?? [])
+      say('ENODENET', `${text}; run ${fix}`, is_primary ? 'ERROR' : 'WARNING');
     for (const text of report.lacks?.links ?? []) say('ENODENET', text);
     for (const text of report.lacks?.guest_networks ?? []) say('ENODENET', text, 'WARNING');
     // Guests run without it; they cannot be installed anew.

@@ -88,6 +88,7 @@ export const host_verbs = {
     const fails = failing_hooks.has(`${String(args.hook)}-${String(args.phase)}`);
     return { scripts: [{ script: 'check', problem: fails ? 'no room' : '' }] };
   },
+  'node.lacks-addresses': ({ args }) => (args.ips as string[]).filter((ip) => ip === '192.0.2.99'),
   'node.look-up'({ args }) {
     // Names say what is found of them.
     const full_name = `${args.name === 'alias' ? 'other' : args.name}.example.org`;

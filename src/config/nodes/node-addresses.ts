@@ -1,0 +1,58 @@
+/** What changes about a node when its host gets another IP address. Pure. */
+
+import type { Cluster, Node } from '../model.ts';
+import { canonical } from '../networks/addresses.ts';
+
+export type NodeAddresses = Pick<Node, 'primary_ip' | 'secondary_ip' | 'addresses'>;
+
+export const ipOfMultiaddr = (multiaddr: string): string => multiaddr.split('/')[2] ?? '';
+
+export const isSameIp = (a: string, b: string): boolean => canonical(a) === canonical(b);
+
+const familyOf = (ip: string): string => (ip.includes(':') ? 'IPv6' : 'IPv4');
+const isLoopback = (ip: string): boolean => /^(127\.|::1$)/.test(canonical(ip));
+/** A socket can be bound to these on any host, so asking the host would not reveal the mistake. */
+const isOfNoHost = (ip: string): boolean => /^(0\.|2(2[4-9]|[3-5]\d)\.|::$|ff..:)/.test(canonical(ip));
+
+/**
+ * The node's addresses with a new primary IP. The mesh keeps its ports.
+ * @param secondary_ip with null, it follows the primary IP if the two were the same
+ */
+export function movedTo(node: NodeAddresses, primary_ip: string, secondary_ip: string | null): NodeAddresses {
+  const ip = canonical(primary_ip);
+  const follows = (old: string): boolean => isSameIp(old, node.primary_ip);
+  const addresses = node.addresses.map((address) =>
+    follows(ipOfMultiaddr(address)) ? address.split('/').with(2, ip).join('/') : address,
+  );
+  return {
+    primary_ip: ip,
+    secondary_ip: secondary_ip ?? (follows(node.secondary_ip) ? ip : node.secondary_ip),
+    addresses: [...new Set(addresses)],
+  };
+}
+
+/**
+ * Why the node cannot have this primary IP; null if it can.
+ * @param others all other nodes, with the addresses that they will have
+ */
+export function whyUnfitAddress(
+  cluster: Pick<Cluster, 'master_ip'>,
+  node: Pick<Node, 'name' | 'primary_ip'>,
+  ip: string,
+  others: readonly Pick<Node, 'name' | 'primary_ip' | 'secondary_ip'>[],
+): string | null {
+  const no = (why: string): string => `node ${node.name} cannot have the address ${ip}: ${why}`;
+  if (familyOf(ip) !== familyOf(node.primary_ip))
+    return no(`expected an ${familyOf(node.primary_ip)} address, like its present one`);
+  if (isOfNoHost(ip) || (isLoopback(ip) && !isLoopback(node.primary_ip)))
+    return no('other nodes could not reach it there');
+  if (isSameIp(ip, cluster.master_ip)) return no('it is the master IP');
+  const holder = others.find((other) => isSameIp(ip, other.primary_ip) || isSameIp(ip, other.secondary_ip));
+  return holder === undefined ? null : no(`node ${holder.name} has it`);
+}
+
+/** The IP addresses that a host must have. Behind NAT, the mesh's address takes the place of the primary IP. */
+export function neededIps({ primary_ip, secondary_ip, addresses }: NodeAddresses): readonly string[] {
+  const secondary = isSameIp(primary_ip, secondary_ip) ? [] : [secondary_ip];
+  return [...new Set([...addresses.map(ipOfMultiaddr), ...secondary])];
+}
