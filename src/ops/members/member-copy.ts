@@ -12,6 +12,7 @@ import {
   diskTemplate,
   hv_rules,
   isControlTag,
+  isPolicyTag,
   newNic,
   os_rules,
   private_os_rules,
@@ -47,10 +48,15 @@ function copiedNic(nic: NicRequest, scope: Scope): NicRequest {
   return { ...nic, nicparams };
 }
 
-/** Leaves the settings unchanged unless this is a member's job. @throws OpError */
+/**
+ * Leaves the settings unchanged unless this is a member's job.
+ * @param is_recreation it takes the place of a removed instance, and so stays in its backup schedules and replication rules
+ * @throws OpError
+ */
 export function memberCopy(
   ctx: { readonly state: StateView; readonly job: number },
   settings: CreateSettings,
+  is_recreation = false,
 ): CreateSettings {
   const project = projectOfJob(ctx);
   if (project === undefined) return settings;
@@ -58,6 +64,7 @@ export function memberCopy(
   refuseHostParams(settings, scope);
   refuseBootLoader(ctx.state, settings.hypervisor, settings.os_type ?? '');
   diskTemplate(settings.disk_template, scope, 'the disk template');
+  const isReserved = is_recreation ? isPolicyTag : isControlTag;
   return {
     ...settings,
     project: project.name,
@@ -65,7 +72,19 @@ export function memberCopy(
     osparams: onlyAllowed(settings.osparams, os_rules, scope),
     osparams_private:
       settings.osparams_private && onlyAllowed(settings.osparams_private, private_os_rules, scope),
-    tags: settings.tags.filter((tag) => !isControlTag(ctx.state, tag)),
+    tags: settings.tags.filter((tag) => !isReserved(ctx.state, tag)),
     nics: settings.nics.map((nic) => copiedNic(nic, scope)),
   };
+}
+
+/** A warning for each of the original's tags that its copy does not get. */
+export function droppedTagWarnings(
+  tags: readonly string[],
+  copy: Pick<CreateSettings, 'name' | 'tags'>,
+): readonly string[] {
+  return tags
+    .filter((tag) => !copy.tags.includes(tag))
+    .map(
+      (tag) => `${copy.name} does not get the tag ${tag}, because only a cluster administrator may set it`,
+    );
 }

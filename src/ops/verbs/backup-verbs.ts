@@ -48,6 +48,8 @@ export interface StoredBackup {
   readonly project?: string;
   /** The instance has a later backup that is not that project's. */
   readonly left_project?: true;
+  /** The tags in the instance's newest backup. Agents of earlier releases do not report them. */
+  readonly latest_tags?: readonly string[];
   /** The uuids of the disks that are not in it, because the guest would only get them at its next start. */
   readonly pending_disks?: readonly string[];
   /** For each disk, the names of the parameters that it had only inherited from its cluster or node group. */

@@ -189,6 +189,36 @@ test('a restored instance stays in its project, and a member gets no control tag
   assert.deepEqual([b!.project, b!.tags, c!.project], ['shop', settings.tags, undefined]);
 });
 
+test('an instance that a member re-creates stays in its backup schedules, and each dropped tag is named', async () => {
+  const world = await newWorld();
+  for (const tag of ['gold', 'revoked', 'later'])
+    await asRoot(world, {
+      OP_ID: 'OP_BACKUP_SCHEDULE_ADD',
+      schedule_name: tag,
+      target: 'vault',
+      at: 'daily',
+      tags: [tag],
+    });
+  const found = fakeBackupAnswer('backup.find', 'gone') as StoredBackup;
+  const settings = { ...found.settings, tags: ['gold', 'mine', 'revoked', 'skein:priority:9'] };
+  const project = world.state.get('projects', 'shop')!.uuid;
+  const restore = async (new_name: string, latest_tags: readonly string[]) => {
+    world.backup_answers = { 'backup.find': { ...found, settings, project, latest_tags } };
+    const op = { OP_ID: 'OP_BACKUP_RESTORE', instance_name: 'gone', target: 'vault', new_name };
+    const log = await asMember(world, op);
+    const { tags } = needInstance(world.state, new_name);
+    await asRoot(world, { OP_ID: 'OP_INSTANCE_REMOVE', instance_name: new_name });
+    return [tags, log.match(/(?<=does not get the tag )[^,]+|no backup schedule/g)];
+  };
+  const [latest, reserved] = [
+    ['gold', 'later', 'skein:priority:9'],
+    ['revoked', 'skein:priority:9'],
+  ];
+  assert.deepEqual(await restore('gone', latest), [['gold', 'later', 'mine'], reserved]);
+  assert.deepEqual(await restore('copy', latest), [['mine'], ['gold', ...reserved]]);
+  assert.deepEqual(await restore('gone', []), [['mine'], ['gold', ...reserved, 'no backup schedule']]);
+});
+
 test('a project can fill neither the queue nor the job slots', async () => {
   const world = await newWorld();
   let most = 0;

@@ -8,7 +8,7 @@ import { levelHas } from '../../../config/levels.ts';
 import type { Instance, OpInput } from '../../../config/model.ts';
 import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import { memberCopy } from '../../members/member-copy.ts';
+import { droppedTagWarnings, memberCopy } from '../../members/member-copy.ts';
 import { projectByUuid, projectOfJob } from '../../members/scope.ts';
 import { flag, name, nullable, oneOf, optional, type Parsed, shorten, wrongInput } from '../../params.ts';
 import type { InstanceBackup } from '../../verbs/export-verbs.ts';
@@ -23,6 +23,7 @@ import type { FillTarget } from '../instance/create/data-source.ts';
 import { createInstance, instanceCreate, withBackupDefaults } from '../instance/create/instance-create.ts';
 import { hostSettings } from './restore-checks.ts';
 import { withoutLocalVnc } from './restore-console.ts';
+import { recreatedTags, unscheduledWarning } from './restore-coverage.ts';
 import { restoredDisks, type Trust } from './restore-disks.ts';
 import { mediaOf, withoutMedia } from './restore-media.ts';
 import type { LocatedBackup } from './target-lookup.ts';
@@ -126,19 +127,24 @@ function planRestore(
   refuseLoneReplica(state, template);
   const disks = restoredDisks(state, located, template, original, trust);
   const { osparams_private: _sealed, ...readable } = settings;
+  const is_recreation = isRecreation(state, located, request);
   const saved = {
     ...(same_cluster ? settings : readable),
+    ...(is_recreation && { tags: recreatedTags(state, located, confined !== undefined) }),
     // Only the parameters that restoredDisks has accepted may reach the new disks.
     disks: settings.disks.map(({ params: _params, ...disk }) => disk),
   };
   const inherits =
-    isRecreation(state, located, request) &&
-    levelHas(clusterOf(state).feature_level, 'the original UUID of an instance');
-  return memberCopy(ctx, {
-    ...recordedSettings(withBackupDefaults(ctx, { ...request, disks }, { node, backup: saved })),
-    ...(project && { project }),
-    ...(inherits && owner !== undefined && { original_uuid: owner }),
-  });
+    is_recreation && levelHas(clusterOf(state).feature_level, 'the original UUID of an instance');
+  return memberCopy(
+    ctx,
+    {
+      ...recordedSettings(withBackupDefaults(ctx, { ...request, disks }, { node, backup: saved })),
+      ...(project && { project }),
+      ...(inherits && owner !== undefined && { original_uuid: owner }),
+    },
+    is_recreation,
+  );
 }
 
 /** Resolves to the uuid of the new instance. A failure of the job removes it again. */
@@ -167,6 +173,7 @@ export async function createFromBackup(
       `below feature level 4, the earlier backups of ${backup.name} count as those of another instance; they are not pruned`,
       'warning',
     );
+  for (const warning of droppedTagWarnings(settings.tags, given)) await ctx.log(warning, 'warning');
   const lost = same_cluster ? [] : Object.keys(osparams_private);
   if (lost.length > 0)
     await ctx.log(
@@ -184,5 +191,7 @@ export async function createFromBackup(
     });
   };
   await createInstance(ctx, { ...given, data_source: { kind: 'backup', fill } });
+  const unscheduled = given.original_uuid && unscheduledWarning(ctx.state, uuid, backup.target);
+  if (unscheduled) await ctx.log(unscheduled, 'warning');
   return uuid;
 }

@@ -12,7 +12,7 @@ import { findNamedInstance } from '../../engine/full-names.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks } from '../../hooks/declare-hooks.ts';
 import { instance as instanceSubject } from '../../hooks/hook-subjects.ts';
-import { memberCopy } from '../../members/member-copy.ts';
+import { droppedTagWarnings, memberCopy } from '../../members/member-copy.ts';
 import { flag, name, nullable, oneOf, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
@@ -70,6 +70,8 @@ interface Source {
   readonly create: CreateSettings;
   /** Addresses that are not from a pool. The clone does not get them. */
   readonly dropped: readonly string[];
+  /** Undefined if a leader of an earlier release has begun the job. */
+  readonly tags?: readonly string[];
 }
 
 function nicLike(nic: Nic): NicRequest {
@@ -102,7 +104,7 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
     disks: sized.map(({ disk, size }) => diskLike(state.get('disks', disk)!, size, disk_template)),
   });
   const dropped = instance.nics.flatMap((nic) => (nic.network === null ? addressesOf(nic) : []));
-  return { facts, snapshot: snapshot?.uuid ?? null, create: memberCopy(ctx, create), dropped };
+  return { facts, snapshot: snapshot?.uuid ?? null, create: memberCopy(ctx, create), dropped, tags };
 }
 
 /** The clone's disk for each one that is copied. It may have a further state disk, which the source got after the snapshot. */
@@ -203,6 +205,8 @@ export const instanceClone: Opcode<CloneParams> = {
         `the clone gets no address in place of ${source.dropped.join(', ')}, which is not from a pool`,
         'warning',
       );
+    for (const warning of droppedTagWarnings(source.tags ?? [], source.create))
+      await ctx.log(warning, 'warning');
     const fill = async (plan: FillTarget): Promise<void> => {
       if (source.create.disks.length === 0) return;
       await copyDisks(ctx, source, plan, given.freeze);
