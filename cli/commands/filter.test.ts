@@ -42,7 +42,10 @@ test('rules are made, replaced, listed and deleted', async () => {
   );
   await run('filter', 'replace', 'f1', '--action', 'PAUSE');
   assert.equal(agent.requests[1]?.params.uuid, 'f1');
-  assert.equal((await run('filter', 'delete', 'f1')).status, 0);
+  assert.partialDeepStrictEqual(await run('filter', 'delete', 'f1'), {
+    status: 0,
+    err: 'Removed job filter f1\n',
+  });
   const { out } = await run('filter', 'list');
   assert.match(
     out,

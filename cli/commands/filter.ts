@@ -4,6 +4,7 @@ import type { JobFilter } from '../../src/config/model.ts';
 import { parseJson } from '../../src/text/decode.ts';
 import { parseWhole } from '../options/key-values.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../output/list.ts';
+import { tellRemoval } from '../output/removal.ts';
 import { addExamples } from '../runtime/examples.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
@@ -87,7 +88,12 @@ export const register: Register = (program, wrap) => {
   addExamples(filter.command('delete').alias('remove'), 'skein filter delete UUID')
     .description('remove a rule')
     .argument('<uuid>')
-    .action(wrap((session, uuid: string) => session.call('filter.delete', { uuid })));
+    .action(
+      wrap(async (session, uuid: string) => {
+        await session.call('filter.delete', { uuid });
+        tellRemoval(session, `Removed job filter ${uuid}`);
+      }),
+    );
   addListOptions(addExamples(filter.command('list'), 'skein filter list'))
     .description('list the rules in the order of evaluation')
     .argument('[uuids...]')

@@ -3,6 +3,7 @@
 import { Option } from 'commander';
 import type { ApiToken } from '../../src/config/model.ts';
 import { parseDuration } from '../options/sizes.ts';
+import { tellRemoval } from '../output/removal.ts';
 import { formatTable } from '../output/table.ts';
 import { noteAnonymousReading } from '../runtime/anonymous-notice.ts';
 import { addExamples } from '../runtime/examples.ts';
@@ -72,5 +73,10 @@ export const register: Register = (program, wrap) => {
   addExamples(token.command('remove').alias('delete'), 'skein token remove monitoring')
     .description('revoke a token on all nodes')
     .argument('<name>')
-    .action(wrap((session, name: string) => session.call('api-token.remove', { name })));
+    .action(
+      wrap(async (session, name: string) => {
+        await session.call('api-token.remove', { name });
+        tellRemoval(session, `Removed token ${name}`);
+      }),
+    );
 };

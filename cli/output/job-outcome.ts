@@ -6,6 +6,12 @@ type Describe = (input: OpInput, result: unknown) => string | null;
 
 const toNode = (node: unknown): string => (typeof node === 'string' ? ` to ${node}` : '');
 
+/** `tag a`, or `tags a, b`. */
+function named(noun: string, given: unknown): string {
+  const names = [...new Set([given].flat())];
+  return `${noun}${names.length === 1 ? '' : 's'} ${names.join(', ')}`;
+}
+
 function created({ instance_name, forthcoming }: OpInput, result: unknown): string {
   const where = Array.isArray(result) && result.length > 0 ? ` on ${result[0]}` : '';
   return `${forthcoming ? 'reserved' : 'created'} ${instance_name}${where}`;
@@ -43,15 +49,16 @@ const descriptions: Readonly<Record<string, Describe>> = {
   OP_INSTANCE_VERIFY_DISKS: (op) => `verified the disks of ${op.instance_name}`,
   OP_INSTANCE_DEACTIVATE_DISKS: (op) => `deactivated the disks of ${op.instance_name}`,
   OP_DISK_REMOVE: (op) => `removed disk ${op.disk}`,
-  OP_BACKUP_EXPORT: (op) => `backed up ${op.instance_name}${toNode(op.target_node)}`,
-  OP_BACKUP_REMOVE: (op) => `removed the backups of ${op.instance_name}`,
+  OP_BACKUP_EXPORT: (op) =>
+    `backed up ${op.instance_name}${toNode(op.target_node)}${op.remove_instance ? ' and removed the instance' : ''}`,
   OP_BACKUP_CREATE: (op, result) => {
     const { kind, id } = result as { readonly kind: string; readonly id: string };
     return `created ${kind} backup ${id} of ${op.instance_name}`;
   },
   OP_BACKUP_VERIFY: (op, id) => `verified ${op.boot ? 'and booted ' : ''}backup ${id} of ${op.instance_name}`,
   OP_BACKUP_RESTORE: (op, id) => `restored ${op.new_name ?? op.instance_name} from backup ${id}`,
-  OP_BACKUP_DELETE: (op) => `deleted backups of ${op.instance_name} from target ${op.target}`,
+  OP_BACKUP_DELETE: (op) =>
+    `deleted ${named('backup', op.ids)} of ${op.instance_name} from target ${op.target}`,
   OP_BACKUP_TARGET_ADD: (op) => `added backup target ${op.target}`,
   OP_BACKUP_TARGET_SET_PARAMS: (op) => `modified backup target ${op.target}`,
   OP_BACKUP_CONFIG: (op) => `saved the configuration to ${op.target}`,
@@ -59,7 +66,7 @@ const descriptions: Readonly<Record<string, Describe>> = {
   OP_BACKUP_TARGET_REMOVE: (op) => `removed backup target ${op.target}; its files are kept`,
   OP_BACKUP_SCHEDULE_ADD: (op) => `added backup schedule ${op.schedule_name}`,
   OP_BACKUP_SCHEDULE_SET_PARAMS: (op) => `modified backup schedule ${op.schedule_name}`,
-  OP_BACKUP_SCHEDULE_REMOVE: (op) => `removed backup schedule ${op.schedule_name}`,
+  OP_BACKUP_SCHEDULE_REMOVE: (op) => `removed backup schedule ${op.schedule_name}; its backups are kept`,
   OP_REPLICATION_ADD: (op) => `added replication rule ${op.rule_name}`,
   OP_REPLICATION_SET_PARAMS: (op) => `modified replication rule ${op.rule_name}`,
   OP_REPLICATION_REMOVE: (op) => `removed replication rule ${op.rule_name}`,
@@ -98,7 +105,7 @@ const descriptions: Readonly<Record<string, Describe>> = {
   OP_NETWORK_CONNECT: (op) => `connected network ${op.network_name} to node group ${op.group_name}`,
   OP_NETWORK_DISCONNECT: (op) => `disconnected network ${op.network_name} from node group ${op.group_name}`,
   OP_TAGS_SET: (op) => `added tags to ${op.name || 'the cluster'}`,
-  OP_TAGS_DEL: (op) => `removed tags from ${op.name || 'the cluster'}`,
+  OP_TAGS_DEL: (op) => `removed ${named('tag', op.tags)} from ${op.name || 'the cluster'}`,
   OP_CLUSTER_SET_PARAMS: () => 'modified the cluster settings',
   OP_CLUSTER_RENAME: (op) => `renamed the cluster to ${op.name}`,
   OP_CLUSTER_DESTROY: () => 'destroyed the cluster',

@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander';
 import { input_limits } from '../../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../../src/text/read-file.ts';
 import { collect } from '../../options/collect.ts';
+import { tellRemoval } from '../../output/removal.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
 import type { Register } from '../../runtime/register.ts';
@@ -127,5 +128,10 @@ export const register: Register = (program, wrap) => {
   addExamples(target.command('remove').alias('delete'), 'skein alert target remove chat')
     .description('remove an alert target')
     .argument('<name>')
-    .action(wrap((session, name: string) => session.call('alert.target-remove', { name })));
+    .action(
+      wrap(async (session, name: string) => {
+        await session.call('alert.target-remove', { name });
+        tellRemoval(session, `Removed alert target ${name}`);
+      }),
+    );
 };

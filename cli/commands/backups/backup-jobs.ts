@@ -193,8 +193,11 @@ async function remove(
 ): Promise<ExitStatus> {
   const { all = false, target } = options;
   // In the first release, this was another name of `backup remove`.
-  if (ids.length === 0 && !all && target === undefined)
+  if (ids.length === 0 && !all && target === undefined) {
+    const loss = `This will delete the exports of ${name} from all nodes. Its backups in targets are kept; to delete those, give their IDs or --all.`;
+    await confirm(session.terminal, loss, options.force === true);
     return submitJobs(session, [[{ OP_ID: 'OP_BACKUP_REMOVE', instance_name: name }]], options);
+  }
   if (all === ids.length > 0)
     throw usageError('expected either the IDs of backups or --all', `skein backup list ${name}`);
   const listed = await findBackups(session, name, ids, options);
@@ -276,7 +279,10 @@ export function addJobCommands(backup: Command, wrap: Wrap): void {
   addSubmitOptions(addExamples(backup.command('delete'), 'skein backup delete web1 20260301T021500Z-4f9a1c'))
     .description('delete backups; the other backups of the instance stay restorable')
     .argument('<instance>')
-    .argument('[backups...]', 'their IDs; without IDs or options, this is the same as `backup remove`')
+    .argument(
+      '[backups...]',
+      'their IDs; without IDs, --all or --target, it asks and then removes the exports, like `backup remove`',
+    )
     .option('--all', 'delete all backups of the instance')
     .option('--other-instance', 'with --all, also those of other instances that had this name')
     .option('--target <backup-target>', 'only in this target')

@@ -57,8 +57,13 @@ test('while a target cannot be read, no backup is taken for the newest', async (
   assert.match(out, /^web1 +20260301T021500Z-4f9a1c vault +2026-03-01 02:15 full +1M -$/m);
 });
 
-test('backup delete without IDs still removes exports, and no backup', async () => {
-  assert.deepEqual(await submitted('backup delete web1'), [
+test('backup delete without IDs asks, and then removes the exports and no backup', async () => {
+  assert.deepEqual(await submitted('backup delete web1'), []);
+  assert.match(
+    (await run('backup delete web1')).err,
+    /delete the exports of web1.*backups in targets are kept/,
+  );
+  assert.deepEqual(await submitted('backup delete web1 -f'), [
     { OP_ID: 'OP_BACKUP_REMOVE', instance_name: 'web1' },
   ]);
   assert.deepEqual(await submitted('backup delete web1 --target nas -f'), []);

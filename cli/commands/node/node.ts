@@ -9,6 +9,7 @@ import { parseDuration } from '../../options/sizes.ts';
 import { formatTime, type Row } from '../../output/fields.ts';
 import { printInfo } from '../../output/info.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../../output/list.ts';
+import { tellRemoval } from '../../output/removal.ts';
 import { list } from '../../output/sections.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -169,7 +170,12 @@ export const register: Register = (program, wrap) => {
   addExamples(node.command('revoke-token'), 'skein node revoke-token TOKEN_ID')
     .description('revoke a join token from `node add`')
     .argument('<token-id>')
-    .action(wrap(async (session, id: string) => void (await session.call('token.revoke', { id }))));
+    .action(
+      wrap(async (session, id: string) => {
+        await session.call('token.revoke', { id });
+        tellRemoval(session, `Revoked join token ${id}`);
+      }),
+    );
   addListOptions(
     addExamples(node.command('list'), 'skein node list', 'skein node list -o +health,health_reason'),
   )

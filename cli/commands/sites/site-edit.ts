@@ -1,6 +1,7 @@
 /** `skein site list`, `modify` and `remove`. */
 
 import type { Command } from 'commander';
+import { tellRemoval } from '../../output/removal.ts';
 import { type Column, formatTable } from '../../output/table.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -61,6 +62,7 @@ async function remove(
     force,
   );
   const site = await session.call('site.remove', { name });
+  tellRemoval(session, `Removed site ${name} and its replication rules`);
   if (session.globals.json) session.printJson(site);
   else session.print(keptText(site.target));
 }

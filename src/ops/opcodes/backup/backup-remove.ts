@@ -1,4 +1,4 @@
-/** Removes the backups of an instance from every node that can be asked; the instance itself may be gone long since. */
+/** Removes the exports of an instance from every node that can be asked; the instance itself may be gone long since. */
 import { checkInstanceName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser, wrongInput } from '../../params.ts';
@@ -39,8 +39,16 @@ export const backupRemove: Opcode<string> = {
     );
     for (const [at, node] of nodes.entries())
       if (removed[at]?.was_there) await awaitReport(ctx, node, name, false);
+    // The result is null, as in Ganeti, so only the log can say what was removed.
+    for (const [at, node] of nodes.entries()) {
+      const node_name = ctx.state.get('nodes', node)?.name ?? node;
+      if (removed[at]?.was_there) await ctx.log(`removed the export of ${name} from node ${node_name}`);
+    }
     if (!removed.some((each: { readonly was_there: boolean } | null) => each?.was_there === true))
-      await ctx.log(`backup ${name} does not exist; see skein backup list`, 'warning');
+      await ctx.log(
+        `no reachable node has an export of ${name}, so nothing was removed; see skein backup list`,
+        'warning',
+      );
     return null;
   },
 };
