@@ -287,6 +287,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/sites/points.test.ts': { seconds: 60, covers: ['sites', 'backups'] },
   'test/hosts/sites/rounds.test.ts': { seconds: 150, covers: ['sites'], alone: true },
   'test/hosts/backups/stay-incremental.test.ts': { seconds: 70, covers: ['backups', 'capture'] },
+  'test/hosts/backups/wrong-clock.test.ts': { seconds: 50, covers: ['backups'] },
   'test/hosts/backups.test.ts': { seconds: 180, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/ballooning.test.ts': { seconds: 110, covers: ['memory'], needs: ['uml'], alone: true },
   'test/hosts/cloud-init.test.ts': { seconds: 400, covers: ['images'], needs: ['containers'], alone: true },

@@ -81,7 +81,7 @@ export const site_mutants: readonly Mutant[] = [
     'site-points-pushed-out',
     'A site deletes the older points of the other by sending many new ones.',
     'config/sites/standby',
-    'keep_until <= time && ',
+    'keep_until - time <= ages[at]! && ',
     '',
   ),
   // O16

@@ -150,6 +150,7 @@ test('each obstacle to a downgrade keeps its level and its place in the order of
 });
 
 const forgotten: readonly Row[] = [
+  [5, 'snapshots', { log_index: 7 }],
   [4, 'snapshots', { one_instant: true }],
   [4, 'disks', { mirror: { ...mirror, activated: true } }],
   [4, 'instances', { original_uuid: 'old' }],

@@ -84,7 +84,12 @@ export function BackupList({
 }: Backups & { readonly with_instance?: boolean }) {
   const columns: readonly Column<Backup>[] = [
     ...(with_instance ? [instance_column] : []),
-    { title: 'Taken', cell: (backup) => <Taken backup={backup} />, sort: ({ time }) => time },
+    // The backups of one instance come in the order in which they were made, even if a clock was wrong.
+    {
+      title: 'Taken',
+      cell: (backup) => <Taken backup={backup} />,
+      sort: (backup) => (with_instance ? backup.time : backups.indexOf(backup)),
+    },
     { title: 'Target', wide: true, cell: ({ target }) => target, sort: ({ target }) => target },
     { title: 'Kind', wide: true, cell: ({ kind }) => (kind === 'full' ? 'Full' : 'Incremental') },
     { title: 'Size', wide: true, numeric: true, cell: ({ size_bytes }) => bytes(size_bytes) },

@@ -97,7 +97,8 @@ export function SnapshotsTab({ instance }: { readonly instance: Instance }) {
     {
       title: 'Taken',
       cell: ({ ctime }) => <DateTime time={ctime} />,
-      sort: ({ ctime }) => ctime,
+      // The cluster lists them in the order in which they were taken, even if a clock was wrong.
+      sort: (snapshot) => snapshots.data?.indexOf(snapshot) ?? 0,
     },
     { title: 'Consistency', wide: true, cell: ({ consistency }) => consistencies[consistency ?? ''] },
     { title: 'Size', wide: true, numeric: true, cell: ({ size }) => mib(size) },

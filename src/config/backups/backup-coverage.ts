@@ -3,6 +3,7 @@
 import type { Instance } from '../model.ts';
 import { isRehearsalCopy, isStandby } from '../sites/standby.ts';
 import type { TableReader } from '../store/table-reader.ts';
+import { isDatedAhead } from './backup-dates.ts';
 import { type Retention, retention_rules, type ScheduleSettings } from './backup-schedule.ts';
 import { backupStatusKey } from './backups.ts';
 
@@ -49,6 +50,14 @@ export interface OverdueBackup {
 /** The time that a run gets: half of the period, but between 15 minutes and 12 hours. */
 export const graceOf = (period_s: number): number => Math.min(Math.max(period_s / 2, 900), 43_200);
 
+/**
+ * When a backup becomes overdue. A time in the future is ignored, because it would hide missing backups until then.
+ * @param times of the last success, and of the changes that give a schedule a new period
+ */
+export function overdueAt(times: readonly number[], period_s: number, now_s: number): number {
+  return Math.max(0, ...times.filter((time) => !isDatedAhead(time, now_s))) + period_s + graceOf(period_s);
+}
+
 /** The instances whose last successful backup is older than their schedule allows. Times are in seconds. */
 export function overdueBackups(state: State, now_s: number): readonly OverdueBackup[] {
   return state.list('backup_schedules').flatMap((schedule) => {
@@ -59,8 +68,8 @@ export function overdueBackups(state: State, now_s: number): readonly OverdueBac
       const status = state.get('backup_status', backupStatusKey(instance.uuid, target));
       const last_success = status?.success?.time ?? null;
       // An instance without any attempt may have got its tag only with its last change.
-      const covered_since = Math.max(mtime, status === undefined ? instance.mtime : instance.ctime);
-      const since = Math.max(last_success ?? 0, covered_since) + period_s + graceOf(period_s);
+      const covered_since = status === undefined ? instance.mtime : instance.ctime;
+      const since = overdueAt([last_success ?? 0, mtime, covered_since], period_s, now_s);
       return now_s > since ? [{ instance, schedule: name, target, last_success, since }] : [];
     });
   });

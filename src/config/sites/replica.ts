@@ -12,7 +12,7 @@ export const recoveryPoint = z.strictObject({
   id: pointId,
   /** When its transfer began, by this site's clock. */
   time: is.time,
-  /** It is deleted only when this time has passed and `keep` newer points exist. Neither value ever changes. */
+  /** It is deleted only when it has lived from `time` to this time, and `keep` newer points exist. Neither value ever changes. */
   keep_until: is.time,
   keep: is.ordinal,
   size_bytes: is.count,

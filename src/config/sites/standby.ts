@@ -32,14 +32,34 @@ export function inactiveReason(
 export const isStandby = (state: Reader, uuid: string): boolean =>
   state.get('site_replicas', uuid)?.role === 'standby';
 
-export function expiredPoints(
-  { points, applied, loading }: SiteReplica,
-  time: number,
-): readonly RecoveryPoint[] {
+/** Between two points, a longer pause may be a jump of the clock. */
+const longest_pause_s = 2 * 86_400;
+
+/**
+ * The age of each point in seconds, as the sum of the pauses since then. A jump of the clock in either direction counts as
+ * one interval of the schedule, so it neither makes points expire early nor keeps them until a date in the future.
+ */
+export function pointAges({ points, schedule }: SiteReplica, now_s: number): readonly number[] {
+  const every_s = schedule?.every_s ?? 0;
+  const ages: number[] = [];
+  let [age_s, later_s] = [0, now_s];
+  for (const { time } of points.toReversed()) {
+    const is_jump = Math.abs(later_s - time) > Math.max(longest_pause_s, 2 * every_s);
+    const usual_s = ages.length === 0 ? 0 : every_s;
+    age_s += is_jump ? usual_s : later_s - time;
+    later_s = time;
+    ages.push(age_s);
+  }
+  return ages.reverse();
+}
+
+export function expiredPoints(replica: SiteReplica, now_s: number): readonly RecoveryPoint[] {
+  const { points, applied, loading } = replica;
+  const ages = pointAges(replica, now_s);
   const in_use = [applied, loading?.from, loading?.to];
   return points.filter(
-    ({ id, keep, keep_until }, at) =>
-      keep_until <= time && points.length - 1 - at >= keep && !in_use.includes(id),
+    ({ id, time, keep, keep_until }, at) =>
+      keep_until - time <= ages[at]! && points.length - 1 - at >= keep && !in_use.includes(id),
   );
 }
 

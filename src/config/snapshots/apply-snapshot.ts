@@ -59,6 +59,7 @@ export const snapshot_commands = {
         status: 'creating',
         copies,
         ...(is_known && { one_instant: true }),
+        ...(levelHas(feature_level, 'the order of snapshots') && { log_index: draft.index }),
       });
     },
   }),

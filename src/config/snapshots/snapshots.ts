@@ -48,12 +48,16 @@ export function nodesWith({ copies }: Pick<Snapshot, 'copies'>, status: CopyStat
     .sort();
 }
 
+/** Oldest first. Those without an index were taken before the upgrade to feature level 5. */
+export const bySnapshotOrder = (a: Snapshot, b: Snapshot): number =>
+  (a.log_index ?? 0) - (b.log_index ?? 0) || a.ctime - b.ctime;
+
 /** The instance's snapshots that are not being removed, oldest first. */
 export function snapshotsOf(state: Pick<TableReader, 'find'>, instance: string): readonly Snapshot[] {
   return state
     .find('snapshots', `instance ${instance}`)
     .filter(({ status }) => status !== 'removing')
-    .toSorted((a, b) => a.ctime - b.ctime);
+    .toSorted(bySnapshotOrder);
 }
 
 /**

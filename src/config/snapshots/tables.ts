@@ -10,6 +10,8 @@ export const snapshot_tables = {
 
 export interface Snapshot extends Infer<typeof newSnapshot> {
   readonly ctime: number;
+  /** The index of the log entry that added it, from feature level 5 on. Unlike `ctime`, it always gives the order. */
+  readonly log_index?: number;
   readonly status: 'creating' | 'ready' | 'removing';
   /** By the uuid of each node that may have its volumes. */
   readonly copies: Readonly<Record<string, CopyStatus>>;

@@ -15,6 +15,10 @@ export interface BackupEntry {
   /** The UUID of the project that the instance belonged to. */
   readonly project?: string;
   readonly time: number;
+  /** How far the Raft log of a cluster was when it made the backup. Earlier releases did not record that. */
+  readonly log?: { readonly cluster_uuid: string; readonly index: number };
+  /** Present if its place among the other backups is only inferred: the latest date of it and those that it builds on. */
+  readonly inferred_time?: number;
   readonly kind: 'full' | 'incremental';
   /** Of its own files, without those that it builds on. */
   readonly size_bytes: number;

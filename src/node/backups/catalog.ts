@@ -1,5 +1,7 @@
 /** What an instance's folder in a target holds, and what follows from that: the listing, the next backup's base, and garbage. */
 
+import type { StateView } from '../../config/api.ts';
+import { isDatedAhead } from '../../config/backups/backup-dates.ts';
 import { isOfAnother, otherInstanceRefusal } from '../../config/backups/backup-owner.ts';
 import type { BackupEntry, Series, StoredFile, Verification } from '../../drivers/backup-store/types.ts';
 import {
@@ -15,6 +17,7 @@ import {
   timeOfId,
   verificationName,
 } from './manifest.ts';
+import { inOrder, nextPosition, type Orderable, type OrderHints, type Position } from './order.ts';
 
 export interface Catalog {
   readonly folder: string;
@@ -26,12 +29,19 @@ export interface Catalog {
   readonly manifests: ReadonlyMap<string, Manifest | string>;
   /** By id, also of deleted backups whose files are still needed. */
   readonly verifications: ReadonlyMap<string, Verification>;
+  readonly hints?: OrderHints;
 }
 
 export const sizesByName = (files: readonly StoredFile[]): ReadonlyMap<string, number> =>
   new Map(files.map(({ name, size_bytes }) => [name, size_bytes]));
 
-export async function readCatalog({ store, folder }: Series): Promise<Catalog> {
+/** What the replicated state knows about the order of a target's backups. */
+export function hintsOf(state: Pick<StateView, 'list'>, target: string): OrderHints {
+  const statuses = state.list('backup_status').filter((status) => status.target === target);
+  return { last_successes: new Set(statuses.flatMap(({ success }) => success?.id ?? [])) };
+}
+
+export async function readCatalog({ store, folder }: Series, hints: OrderHints = {}): Promise<Catalog> {
   const files = sizesByName(await store.files(folder));
   const names = [...files].flatMap(([name, size]) =>
     name.endsWith('.json') && idOfFile(name) !== undefined && size <= max_manifest_bytes ? [name] : [],
@@ -49,7 +59,7 @@ export async function readCatalog({ store, folder }: Series): Promise<Catalog> {
     const verification = parseVerification(texts.get(verificationName(id)) ?? '');
     if (verification !== null) verifications.set(id, verification);
   }
-  return { folder, suffix, files, manifests, verifications };
+  return { folder, suffix, files, manifests, verifications, hints };
 }
 
 /** Why the backup's chain is broken, as far as names and sizes show that. */
@@ -76,6 +86,7 @@ function entryOf(
     return { ...known, ...unknown, time: timeOfId(id), problem: `its manifest is not valid (${manifest})` };
   }
   const { instance_uuid, original_uuid, project, time, full_reason, consistency } = manifest;
+  const { cluster_uuid, log_index } = manifest;
   const kind = full_reason === null ? 'incremental' : 'full';
   const problem = chainProblem(files, manifest);
   return {
@@ -84,6 +95,7 @@ function entryOf(
     ...(original_uuid && { original_uuid }),
     ...(project && { project }),
     time,
+    ...(log_index !== undefined && { log: { cluster_uuid, index: log_index } }),
     kind,
     size_bytes: ownBytes(manifest),
     full_reason,
@@ -92,18 +104,37 @@ function entryOf(
   };
 }
 
+const idsOf = ({ chains }: Manifest): readonly string[] => chains.flat().map(({ name }) => idOfFile(name)!);
+
+function orderables({ manifests }: Catalog): readonly Orderable[] {
+  const dated = (id: string): { id: string; time: number } => {
+    const manifest = manifests.get(id);
+    return { id, time: typeof manifest === 'object' ? manifest.time : timeOfId(id) };
+  };
+  return [...manifests].map(([id, manifest]) => {
+    if (typeof manifest === 'string') return dated(id);
+    const { position, cluster_uuid, instance_uuid } = manifest;
+    if (position !== undefined) return { ...dated(id), position };
+    const bases = [...new Set(idsOf(manifest))].filter((base) => base !== id).map(dated);
+    return { ...dated(id), bases, origin: `${cluster_uuid} ${instance_uuid}` };
+  });
+}
+
+/** The position of a new backup with this date. */
+export const positionAfter = (catalog: Catalog, time: number): Position =>
+  nextPosition(orderables(catalog), time);
+
 /** Oldest first. */
 export function entriesOf(catalog: Catalog): readonly BackupEntry[] {
-  return [...catalog.manifests]
-    .map(([id, manifest]) => entryOf(catalog, id, manifest))
-    .sort((a, b) => a.time - b.time || a.id.localeCompare(b.id));
+  return inOrder(orderables(catalog), catalog.hints).map(({ id, time, position, bases = [] }) => ({
+    ...entryOf(catalog, id, catalog.manifests.get(id)!),
+    ...(position === undefined && { inferred_time: Math.max(time, ...bases.map((base) => base.time)) }),
+  }));
 }
 
 /** @param project a UUID; undefined for the backups of any project and of none */
 export const entriesOfProject = (catalog: Catalog, project: string | undefined): readonly BackupEntry[] =>
   entriesOf(catalog).filter((entry) => project === undefined || entry.project === project);
-
-const idsOf = ({ chains }: Manifest): readonly string[] => chains.flat().map(({ name }) => idOfFile(name)!);
 
 /** The backup that the next one can build on, or why the next one must be full. */
 export function chooseBase(
@@ -135,7 +166,8 @@ export function chooseBase(
 
 /**
  * The files of deleted and unfinished backups that no manifest names. Nothing is garbage while a manifest cannot be read.
- * @param before_s the files of later backups are kept, because their job may still be running
+ * @param before_s the files of slightly later backups are kept, because their job may still be running. A much later date
+ *   comes from a wrong clock.
  */
 export function garbageOf({ files, manifests }: Catalog, before_s: number): readonly string[] {
   const needed = new Set(manifests.keys());
@@ -145,7 +177,8 @@ export function garbageOf({ files, manifests }: Catalog, before_s: number): read
   }
   return [...files.keys()].filter((name) => {
     const id = idOfFile(name);
-    return id !== undefined && !needed.has(id) && timeOfId(id) <= before_s;
+    if (id === undefined || needed.has(id)) return false;
+    return timeOfId(id) <= before_s || isDatedAhead(timeOfId(id), before_s);
   });
 }
 

@@ -12,8 +12,9 @@ import { bytes_per_mib } from '../../text/quantities.ts';
 import { type Capture, disksOfGuest, withCapture } from '../disks/capture.ts';
 import { backupOf } from '../exports/backup.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../steps/types.ts';
-import { chainProblem, chooseBase, garbageOf, readCatalog, sizesByName } from './catalog.ts';
+import { chainProblem, chooseBase, hintsOf, positionAfter, readCatalog, sizesByName } from './catalog.ts';
 import { type Chains, changesOf, usableChains } from './changes.ts';
+import { removeGarbage } from './garbage.ts';
 import {
   diskFileName,
   type Manifest,
@@ -136,11 +137,10 @@ export const createBackup: Actions['backup.create'] = async (world, args, ctx) =
   const started_s = env.wall_s();
   const configured = instanceOf(world, args.instance);
   const series = await openSeries(world, args, ctx);
-  const { store, folder } = series;
-  const catalog = await readCatalog(series);
+  const { folder } = series;
+  const catalog = await readCatalog(series, hintsOf(state, args.target));
   await claimTarget(world, series);
-  ctx.signal.throwIfAborted();
-  await store.remove(folder, garbageOf(catalog, started_s));
+  await removeGarbage(world, series, catalog, started_s, ctx.signal);
   const instance = { ...configured, disks: [...(await disksOfGuest(world, configured))] };
   const { disks } = backupOf(state, instance, started_s);
   const base = args.full ? 'a full backup was requested' : chooseBase(catalog, instance.uuid, disks);
@@ -160,8 +160,9 @@ export const createBackup: Actions['backup.create'] = async (world, args, ctx) =
     throw error;
   });
   await needWritable(world, series);
-  await publish(series, manifest, ctx.signal);
   const { time, full_reason } = manifest;
+  const place = { position: positionAfter(catalog, time), log_index: state.index };
+  await publish(series, { ...manifest, ...place }, ctx.signal);
   return {
     id,
     time,

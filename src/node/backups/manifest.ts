@@ -12,6 +12,7 @@ import { file_suffixes } from '../../drivers/backup-store/encoding/types.ts';
 import type { Layer, Verification } from '../../drivers/backup-store/types.ts';
 import type { InstanceBackup } from '../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
+import { position } from './order.ts';
 
 /** A longer chain would make restores slow, and would put many backups at the mercy of one file. */
 export const max_incrementals = 30;
@@ -97,6 +98,9 @@ const manifest = z
     format: z.literal('skein-backup-1'),
     id: is.id,
     time: is.time,
+    /** Its place in the folder, and in the Raft log of the cluster that made it. Earlier releases ignore these two. */
+    position: z.exactOptional(position),
+    log_index: z.exactOptional(is.count),
     /** Null if it is incremental. */
     full_reason: z.nullable(is.text),
     consistency: z.enum(['stopped', 'frozen', 'crash']),

@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
+import { mergeInOrder } from '../../config/backups/backup-dates.ts';
 import { findByIdentity, identityOf, isOfAnother, ownerOf } from '../../config/backups/backup-owner.ts';
 import { type BackupTarget, duplicatesOf, duplicateWarning } from '../../config/backups/backups.ts';
 import { isConfigFolder } from '../../config/backups/config-backup.ts';
@@ -18,7 +19,7 @@ import { ApiFailure } from '../api/api-server.ts';
 import { clusterMethod } from '../api/method.ts';
 import { readState } from '../api/read-state.ts';
 import type { Member } from '../member-types.ts';
-import { entriesOf, readCatalog } from './catalog.ts';
+import { entriesOf, hintsOf, readCatalog } from './catalog.ts';
 import { needMounted } from './marker.ts';
 import { hiddenLocation, type ListingScope, listingScope } from './member-listing.ts';
 import { openStore, type StoreWorld } from './stores.ts';
@@ -31,10 +32,12 @@ const folders_at_once = 4;
 export const openForListing = (world: StoreWorld, target: BackupTarget): BackupStore =>
   openStore(world, { ...target, timeout_s: Math.min(target.timeout_s, listing_timeout_s) });
 
+/** The backups of each folder are oldest first. @param now_s see `OrderHints` */
 export async function listTarget(
   world: StoreWorld,
   target: BackupTarget,
   names: readonly string[] | undefined,
+  now_s = Infinity,
 ): Promise<readonly BackupEntry[]> {
   const store = openForListing(world, target);
   await needMounted(store, target);
@@ -45,15 +48,18 @@ export async function listTarget(
           .filter((each) => checkInstanceName(each) === null && !isConfigFolder(each))
           .sort()
       : names;
+  const hints = { ...hintsOf(world.state, target.name), now_s };
   const entries: BackupEntry[] = [];
   for (let at = 0; at < folders.length; at += folders_at_once) {
-    const some = folders.slice(at, at + folders_at_once).map((folder) => readCatalog({ store, folder }));
+    const some = folders
+      .slice(at, at + folders_at_once)
+      .map((folder) => readCatalog({ store, folder }, hints));
     entries.push(...(await Promise.all(some)).flatMap(entriesOf));
   }
   return entries;
 }
 
-interface ListedBackup extends Omit<BackupEntry, 'original_uuid' | 'project'> {
+interface ListedBackup extends Omit<BackupEntry, 'original_uuid' | 'project' | 'log' | 'inferred_time'> {
   /** The name of its project, if that still exists. */
   readonly project: string | null;
   readonly target: string;
@@ -80,7 +86,7 @@ function listed(
   const visible = (instance?: Instance): Instance | undefined =>
     instance && scope.showsInstance(instance) ? instance : undefined;
   const project = projectByUuid(state, entry.project)?.name ?? null;
-  const { original_uuid: _original, ...shown } = entry;
+  const { original_uuid: _original, log: _log, inferred_time: _inferred, ...shown } = entry;
   const namesake = visible(findInstance(state, entry.instance));
   const owner = ownerOf(entry) === '' ? namesake : visible(findByIdentity(state, ownerOf(entry)));
   const removed = owner === undefined;
@@ -101,6 +107,19 @@ function listed(
     return [{ ...own, renamed_to: owner.name }];
   if (!isOfAnother(entry, namesake && identityOf(namesake))) return [own];
   return [{ ...own, other_instance: true, renamed_to: owner?.name ?? null }];
+}
+
+/** Sorts by instance, and each instance's backups from all targets and former names oldest first. */
+function inListOrder(
+  found: readonly (Pick<BackupEntry, 'time' | 'log'> & { readonly backup: ListedBackup })[],
+  now_s: number,
+): ListedBackup[] {
+  return [...Map.groupBy(found, ({ backup }) => backup.instance)]
+    .sort(([a], [b]) => a.localeCompare(b))
+    .flatMap(([, own]) => {
+      const folders = Map.groupBy(own, ({ backup }) => `${backup.target}/${backup.former_name}`);
+      return mergeInOrder([...folders.values()], now_s).map(({ backup }) => backup);
+    });
 }
 
 export function warningOf(state: StateView, target: BackupTarget): string | null {
@@ -162,20 +181,22 @@ export const backup_methods = {
           `there is no backup target ${JSON.stringify(wanted)}`,
           'skein backup target list',
         );
+      const now_s = member.env.wall_s();
       const listings = await Promise.allSettled(
-        targets.map(async (target) => (targets_only ? [] : listTarget(worldOf(member), target, names))),
+        targets.map(async (target) =>
+          targets_only ? [] : listTarget(worldOf(member), target, names, now_s),
+        ),
+      );
+      const found = listings.flatMap((listing, at) =>
+        (listing.status === 'fulfilled' ? listing.value : []).flatMap((entry) =>
+          listed(state, targets[at]!.name, entry, asked, name === undefined, scope).map((backup) => ({
+            ...entry,
+            backup,
+          })),
+        ),
       );
       return {
-        backups: listings
-          .flatMap((listing, at) =>
-            listing.status === 'fulfilled'
-              ? listing.value.flatMap((entry) =>
-                  listed(state, targets[at]!.name, entry, asked, name === undefined, scope),
-                )
-              : [],
-          )
-          .filter(({ other_instance }) => !(own_only && other_instance))
-          .sort((a, b) => a.instance.localeCompare(b.instance) || a.time - b.time),
+        backups: inListOrder(found, now_s).filter(({ other_instance }) => !(own_only && other_instance)),
         targets: targets.map(({ name, kind, location, node, encryption_key, compress = false }, at) => ({
           ...{ name, kind, location, encrypted: encryption_key !== undefined, compress },
           node: node === null ? null : (state.get('nodes', node)?.name ?? node),

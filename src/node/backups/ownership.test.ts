@@ -29,6 +29,7 @@ function clusterWith(uuid: string, ...targets: BackupTarget[]): ActionWorld {
     table === 'cluster' ? cluster : targets.find(({ name }) => name === key);
   return {
     state: { get, list: () => targets },
+    mayStart: () => null,
     drivers: { backup_stores: backup_store_driver },
     env: { uuid: randomUUID, wall_s: () => start_s + 100 },
   } as unknown as ActionWorld;
@@ -199,4 +200,23 @@ test("pruning keeps a project's last good backup, although the instance has one 
   const before = filesIn(vault);
   await deleteBackups(clusterWith('first', vault), { ...series, pruning: true, ids: [id(1)] }, ctx);
   assert.deepEqual(filesIn(vault), before);
+});
+
+test('pruning never deletes the newest backup, whichever leader has chosen it', async (t) => {
+  const vault = await newVault(t);
+  writeBackup(vault, 2, { position: { sequence: 1 } });
+  writeBackup(vault, 1, { position: { sequence: 2 } });
+  const prune = { ...series, pruning: true, ids: [id(1)] } as const;
+  assert.match((await deleteBackups(clusterWith('first', vault), prune, ctx)).skipped ?? '', /newest good/);
+});
+
+test('a node that may have lost its lock removes no files of a running backup, whatever its clock says', async (t) => {
+  const vault = await newVault(t);
+  writeBackup(vault, 1, {});
+  writeFileSync(join(vault.location, 'web', diskFileName(id(2), 0)), 'unfinished');
+  const world = clusterWith('first', vault);
+  const env = { ...world.env, after: (_ms: number, fn: () => void) => void setImmediate(fn) };
+  const cut_off = { ...world, env, mayStart: () => 'it has no lease' } as unknown as ActionWorld;
+  await deleteBackups(cut_off, { ...series, ids: [id(1)] }, ctx);
+  assert.ok(filesIn(vault).includes(join('web', diskFileName(id(2), 0))));
 });

@@ -14,20 +14,23 @@ import { awaitReady } from '../guests/readiness.ts';
 import { storageOf } from '../host/drivers.ts';
 import { fenceProgram } from '../steps/fence-program.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../steps/types.ts';
-import { entriesOf, needBackup, readCatalog } from './catalog.ts';
+import { entriesOf, hintsOf, needBackup, readCatalog } from './catalog.ts';
 import { disksOf, verificationName } from './manifest.ts';
 import { type OpenSeries, openSeries } from './series.ts';
 import { storeDriver } from './stores.ts';
 import { needWritable } from './target-owner.ts';
 
 export const findBackup: Actions['backup.find'] = async (world, args, ctx) => {
-  const catalog = await readCatalog(await openSeries(world, args, ctx));
+  const hints = { ...hintsOf(world.state, args.target), now_s: world.env.wall_s() };
+  const catalog = await readCatalog(await openSeries(world, args, ctx), hints);
   const manifest = needBackup(catalog, args.id, args.owner, args.project);
   const { id, instance, cluster_uuid, pending_disks, inherited_params, project } = manifest;
   const newest = entriesOf(catalog).findLast((entry) => ownerOf(entry) === ownerOf(manifest));
+  const latest = catalog.manifests.get(newest?.id ?? id);
   return {
     id,
     settings: instance,
+    ...(typeof latest === 'object' && { latest_tags: latest.instance.tags }),
     ...(manifest.guest && { guest: manifest.guest }),
     same_cluster: cluster_uuid === world.state.get('cluster', cluster_key)?.uuid,
     owner: ownerOf(manifest),

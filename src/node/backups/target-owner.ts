@@ -8,7 +8,7 @@ import { cluster_key } from '../../config/keys.ts';
 import type { Cluster } from '../../config/model.ts';
 import type { BackupStore } from '../../drivers/backup-store/types.ts';
 import type { Actions, ActionWorld } from '../steps/types.ts';
-import type { Catalog } from './catalog.ts';
+import { type Catalog, entriesOf } from './catalog.ts';
 import { needMounted, owner_prefix, ownerFileName } from './marker.ts';
 import type { OpenSeries } from './series.ts';
 import { needTarget, openStore } from './stores.ts';
@@ -45,8 +45,8 @@ export async function whyReadOnly(
   catalog?: Catalog,
 ): Promise<string | null> {
   const { own, others } = await readOwners(world, store);
-  const manifests = [...(catalog?.manifests.values() ?? [])].filter((each) => typeof each !== 'string');
-  const newest = own ? undefined : manifests.sort((a, b) => a.time - b.time).at(-1);
+  const manifests = own || !catalog ? [] : entriesOf(catalog).map(({ id }) => catalog.manifests.get(id));
+  const newest = manifests.findLast((each) => typeof each === 'object');
   const user = others[0]?.slice(owner_prefix.length, -'.txt'.length) ?? newest?.cluster_uuid;
   if (user === undefined || user === clusterOf(world).uuid) return null;
   return `backup target ${target} is used by another cluster (UUID ${user}), so this cluster only reads it; if that cluster no longer writes to it, run skein backup target take-over ${target}`;

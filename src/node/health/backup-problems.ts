@@ -1,6 +1,6 @@
 /** Backups that have failed or are overdue. Pure. */
 
-import { graceOf, overdueBackups, schedulesOf } from '../../config/backups/backup-coverage.ts';
+import { overdueAt, overdueBackups, schedulesOf } from '../../config/backups/backup-coverage.ts';
 import { backupStatusKey, lastBackupFailed } from '../../config/backups/backups.ts';
 import { cluster_key } from '../../config/keys.ts';
 import { type Facts, type Finding, sentence } from './facts.ts';
@@ -56,9 +56,7 @@ function ofConfiguration({ state, wall_s }: Facts): readonly Finding[] {
     if (config_backup === undefined) return [];
     const { failure, since } = config_backup;
     const active = schedulesOf(state, name).filter(({ paused }) => !paused);
-    const due = Math.min(
-      ...active.map(({ mtime, period_s }) => Math.max(mtime, since) + period_s + graceOf(period_s)),
-    );
+    const due = Math.min(...active.map(({ mtime, period_s }) => overdueAt([mtime, since], period_s, wall_s)));
     if (failure === null && wall_s <= due) return [];
     const kind = failure ? 'backup-failed' : 'backup-overdue';
     return [

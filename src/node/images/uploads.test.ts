@@ -93,8 +93,9 @@ test('uploads leave a reserve, also together, and also when something else fills
 test('an upload is removed after a day without data, or once it is added, but never under its job', async (t) => {
   const { driver } = await setUp(t);
   const { uploads } = driver;
-  for (const [id, time] of Object.entries({ old: 0, recent: 10, running: 0, success: 10, error: 10 })) {
+  for (const [id, time] of Object.entries({ old: 0, recent: 0, running: 0, success: 10, error: 0 })) {
     await uploads.create(upload(id, 1));
+    if (id === 'recent' || id === 'error') continue;
     await uploads.append(id, 0, Readable.from([Buffer.of(1)]), time);
   }
   writeFileSync(uploads.pathOf('orphan'), 'x');
@@ -103,11 +104,14 @@ test('an upload is removed after a day without data, or once it is added, but ne
     ops: [{ input: { source: uploads.pathOf(status) } }],
   }));
   const state = { get: () => undefined, list: () => jobs };
-  await sweepUploads({
-    state,
-    drivers: { images: driver },
-    env: { wall_s: () => 86_405 },
-  } as unknown as Member);
+  let now_ms = 0;
+  const env = { now_ms: () => now_ms, wall_s: () => 1e9 };
+  const member = { state, drivers: { images: driver }, env } as unknown as Member;
+  await sweepUploads(member);
+  assert.ok(await uploads.get('old'), 'the wall clock alone removes nothing');
+  for (const id of ['recent', 'error']) await uploads.append(id, 0, Readable.from([Buffer.of(1)]), 10);
+  now_ms = 86_405_000;
+  await sweepUploads(member);
   assert.deepEqual(
     readdirSync(dirname(uploads.pathOf('old'))).sort(),
     ['error', 'recent', 'running'].flatMap((id) => [`${id}.data`, `${id}.json`]),

@@ -51,12 +51,24 @@ export function describeUpload(world: World, { mtime, project_uuid, ...upload }:
   return { ...described, status: statusAfter(job), job: job?.id ?? null };
 }
 
-/** Removes the uploads that are in the catalog or were abandoned. */
+/** By ID: an upload's last `mtime`, and when a sweep first saw it, on the clock that never jumps. */
+type Sightings = ReadonlyMap<string, { readonly mtime: number; readonly since_ms: number }>;
+
+const sightings = new WeakMap<World['drivers'], Sightings>();
+
+/** Removes the uploads that are in the catalog or were abandoned. After a restart of the agent, their day begins again. */
 export async function sweepUploads(world: World): Promise<void> {
+  const seen = new Map<string, { mtime: number; since_ms: number }>();
   await world.drivers.images?.uploads.keepOnly((upload) => {
-    const { status, expires } = describeUpload(world, upload);
-    return status === 'adding' || (status !== 'added' && world.env.wall_s() < expires);
+    const { id, mtime } = upload;
+    const now_ms = world.env.now_ms();
+    const earlier = sightings.get(world.drivers)?.get(id);
+    const since_ms = earlier?.mtime === mtime ? earlier.since_ms : now_ms;
+    seen.set(id, { mtime, since_ms });
+    const { status } = describeUpload(world, upload);
+    return status === 'adding' || (status !== 'added' && now_ms - since_ms < lifetime_s * 1000);
   });
+  sightings.set(world.drivers, seen);
 }
 
 /** Sweeps regularly, until the returned function is called. */

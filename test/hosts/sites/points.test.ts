@@ -164,3 +164,16 @@ test('a sender cannot change, delete or expire an older point', async (t) => {
     [],
   );
 });
+
+test('a point from a clock that was behind makes no point of an earlier standby look unrecorded', async (t) => {
+  const sites = new FileSites(t, { a: 1 });
+  const { receiver } = sites;
+  const former = await sites.cycle();
+  await receiver.propose({ type: 'replica-points-remove', time: sites.time, instance, ids: [former.id] });
+  for (const step_s of [60, -3e7, 3e7]) {
+    sites.time += step_s;
+    await sites.send();
+    await sites.receive(null);
+  }
+  assert.ok(readdirSync(sites.folder).includes(`${former.id}.json`));
+});

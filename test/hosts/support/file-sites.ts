@@ -109,6 +109,7 @@ export class FileSites {
       },
       captures: createOpenCaptures(env.after),
       sites: { ask: this.ask },
+      mayStart: () => null,
       catchUp: async () => undefined,
       propose: async (command: Command) => void accept(state, command),
     } as unknown as SiteWorld;

@@ -42,7 +42,7 @@ async function open(
   if (target.encryption_key === undefined) throw new ApiFailure('invalid', notEncrypted(name));
   const store = openStore(worldOf(member), target);
   const found = await needMounted(store, target)
-    .then(() => listConfigBackups(store))
+    .then(() => listConfigBackups(store, member.env.wall_s()))
     .catch(refusal(next));
   const { uuid } = member.state.get('cluster', cluster_key)!;
   return { store, backups: found.map((each) => ({ ...each, this_cluster: each.cluster_uuid === uuid })) };

@@ -1,7 +1,12 @@
 /** Fields of snapshots. */
 import type { StateView } from '../../../config/api.ts';
 import type { Snapshot } from '../../../config/model.ts';
-import { isOnSharedStorage, mayBeDamaged, nodesWith } from '../../../config/snapshots/snapshots.ts';
+import {
+  bySnapshotOrder,
+  isOnSharedStorage,
+  mayBeDamaged,
+  nodesWith,
+} from '../../../config/snapshots/snapshots.ts';
 import { type Field, field } from '../field.ts';
 import { projectField } from './project-fields.ts';
 
@@ -15,7 +20,7 @@ export interface SnapshotRow extends Snapshot {
 export function snapshotRows(state: Pick<StateView, 'get' | 'list'>): readonly SnapshotRow[] {
   return state
     .list('snapshots')
-    .toSorted((a, b) => a.ctime - b.ctime)
+    .toSorted(bySnapshotOrder)
     .flatMap((snapshot) => {
       const instance = state.get('instances', snapshot.instance);
       const nodes = isOnSharedStorage(snapshot)

@@ -1,22 +1,20 @@
 /** Deletes expired recovery points, and what interrupted jobs and transfers have left. */
 
 import type { SiteReplica } from '../../../config/sites/replica.ts';
-import { type Catalog, garbageOf, readCatalog } from '../../backups/catalog.ts';
-import { manifestName, timeOfId } from '../../backups/manifest.ts';
+import { type Catalog, entriesOf, readCatalog } from '../../backups/catalog.ts';
+import { removeGarbage } from '../../backups/garbage.ts';
+import { manifestName } from '../../backups/manifest.ts';
 import { needWritable } from '../../backups/target-owner.ts';
 import type { Actions } from '../../steps/types.ts';
 import { abandonedParts } from '../transfer/part-files.ts';
 import { needStandby, openPoints } from './point-store.ts';
 
 /** Points that a job published but never recorded. Those before the oldest point may be from an earlier standby, and stay. */
-function unrecorded({ manifests }: Catalog, { instance, points, incoming }: SiteReplica): readonly string[] {
+function unrecorded(catalog: Catalog, { instance, points, incoming }: SiteReplica): readonly string[] {
   const known = new Set([incoming?.id, ...points.map(({ id }) => id)]);
-  const times = points.map(({ id }) => timeOfId(id));
-  return [...manifests].flatMap(([id, manifest]) => {
-    const is_own = typeof manifest !== 'string' && manifest.instance_uuid === instance;
-    const is_between = timeOfId(id) >= Math.min(...times) && timeOfId(id) <= Math.max(...times);
-    return is_own && is_between && !known.has(id) ? id : [];
-  });
+  const own = entriesOf(catalog).flatMap(({ id, instance_uuid }) => (instance_uuid === instance ? id : []));
+  const [oldest, newest] = [own.indexOf(points[0]?.id ?? ''), own.indexOf(points.at(-1)?.id ?? '')];
+  return oldest < 0 || newest < 0 ? [] : own.slice(oldest, newest).filter((id) => !known.has(id));
 }
 
 /** The manifests go first, so an interruption leaves only files that the next call removes. */
@@ -34,10 +32,7 @@ export const prunePoints: Actions['replica.prune'] = async (world, { instance, i
   ctx.signal.throwIfAborted();
   await store.remove(folder, unwanted.map(manifestName));
   const manifests = new Map([...catalog.manifests].filter(([id]) => !unwanted.includes(id)));
-  ctx.signal.throwIfAborted();
-  await store.remove(folder, [
-    ...garbageOf({ ...catalog, manifests }, started_s),
-    ...abandonedParts(state, [...catalog.files.keys()]),
-  ]);
+  await removeGarbage(world, series, { ...catalog, manifests }, started_s, ctx.signal);
+  await store.remove(folder, abandonedParts(state, [...catalog.files.keys()]));
   return null;
 };

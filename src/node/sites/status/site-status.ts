@@ -61,7 +61,9 @@ function replicaStatusOf(
     conflict: role === 'primary' && peer?.role === 'primary' && peer.epoch === replica.epoch,
     every_s,
     age_s,
-    overdue: every_s !== null && age_s !== null && age_s > 2 * every_s + grace_s,
+    // A point that is dated in the future must not hide that no further one arrives.
+    overdue:
+      every_s !== null && time !== undefined && Math.abs(Math.round(wall_s - time)) > 2 * every_s + grace_s,
     error: replica.error ?? (peer?.error ? `site ${replica.site} reports: ${peer.error}` : null),
     points: [...replica.points],
     standby,

@@ -1,6 +1,7 @@
 /** Deletes the backups of an instance that retention does not keep. */
 
 import { keepsAll } from '../../../config/backups/backup-coverage.ts';
+import { mergeInOrder } from '../../../config/backups/backup-dates.ts';
 import { ownerOf } from '../../../config/backups/backup-owner.ts';
 import type { Retention } from '../../../config/backups/backup-schedule.ts';
 import { duplicateWarning } from '../../../config/backups/backups.ts';
@@ -55,6 +56,9 @@ function underEachName(series: SeriesRef): readonly SeriesRef[] {
   ];
 }
 
+const someOf = (ids: readonly string[]): string =>
+  ids.length > 20 ? `${ids.slice(0, 20).join(', ')} and ${ids.length - 20} more` : ids.join(', ');
+
 /** Resolves to the ids that it has deleted. */
 async function deleteExpired(
   ctx: RunContext,
@@ -69,7 +73,9 @@ async function deleteExpired(
     await ctx.log(skipped, 'warning');
     return [];
   }
-  await ctx.log(`deleted ${counted(ids.length, 'expired backup')} and freed ${mebibytes(freed_bytes)}`);
+  await ctx.log(
+    `deleted ${counted(ids.length, 'expired backup')} and freed ${mebibytes(freed_bytes)}: ${someOf(ids)}`,
+  );
   return ids;
 }
 
@@ -99,7 +105,7 @@ export const backupPrune: Opcode<Given> = {
       const suffix = at === 0 ? '' : `-${at}`;
       folders.push({ ref, suffix, backups: await ctx.step(`list${suffix}`, node, 'backup.list', ref) });
     }
-    const all = folders.flatMap(({ backups }) => backups).sort((a, b) => a.time - b.time);
+    const all = mergeInOrder(folders.map(({ backups }) => backups));
     const [duplicate] = duplicateTargets(ctx.state, given.target);
     const ids = await ctx.learn('expired', () => {
       const instance = findInstance(ctx.state, series.name);
@@ -111,16 +117,18 @@ export const backupPrune: Opcode<Given> = {
       if (owner === '') return [];
       const own = all
         .filter((entry) => ownerOf(entry) === owner)
-        .map(({ id, project, time, problem, verified }) => ({
+        .map(({ id, project, time, log, inferred_time, problem, verified }) => ({
           id,
           project,
           time,
+          // A node of an earlier release lists by date, and reports neither field.
+          inferred_time: inferred_time ?? (log ? undefined : time),
           damaged: Boolean(problem ?? verified?.error),
         }));
       // A project that the instance has left cannot use the newer backups.
       const by_project = Map.groupBy(own, ({ project }) => project);
       return [...by_project.values()].flatMap((backups) =>
-        expiredBackups(backups, retention(given), given.timezone),
+        expiredBackups(backups, retention(given), given.timezone, ctx.wall()),
       );
     });
     if (duplicate !== undefined && ids.length === 0) {

@@ -1,6 +1,7 @@
 /** Chooses the backups that retention deletes. Pure. */
 
 import { keepsAll } from '../../../config/backups/backup-coverage.ts';
+import { isDatedAhead } from '../../../config/backups/backup-dates.ts';
 import { type Retention, retention_rules } from '../../../config/backups/backup-schedule.ts';
 
 export interface DatedBackup {
@@ -8,9 +9,15 @@ export interface DatedBackup {
   readonly time: number;
   /** It is incomplete, or has failed its verification. */
   readonly damaged: boolean;
+  /** Defined if its place in the order was only inferred from this date. */
+  readonly inferred_time?: number | undefined;
 }
 
 const day_ms = 86_400_000;
+/** A shorter pause between two backups is not taken for a jump of the clock. */
+const jump_s = 45 * 86_400;
+/** A jump splits one period in two, and the wrong calendar may begin a new period before the right one does. */
+const periods_per_jump = 2;
 
 /** The periods that a time falls into, by the calendar of a time zone. Weeks begin on Monday. */
 function periodsOf({ id, time }: DatedBackup, format: Intl.DateTimeFormat): Record<keyof Retention, unknown> {
@@ -26,29 +33,60 @@ function periodsOf({ id, time }: DatedBackup, format: Intl.DateTimeFormat): Reco
   };
 }
 
-/** Each rule keeps the newest backup of each of the last days, weeks or months that have one. */
+/** Whether the clock may have jumped just before the backup at this index. Long pauses that are regular are no jumps. */
+function followsJump(backups: readonly DatedBackup[], at: number): boolean {
+  if (at === 0) return false;
+  const [time, previous] = [backups[at]!.time, backups[at - 1]!.time];
+  const earlier_pause = previous - (backups[at - 2]?.time ?? previous);
+  return isDatedAhead(previous, time) || time - previous > Math.max(jump_s, 2 * earlier_pause);
+}
+
+/**
+ * Each rule keeps the newest backup of each of the last days, weeks or months that have one. A rule that reaches back
+ * across a jump of the clock keeps more, so that the periods which the jump has added push out no real ones.
+ */
 function keptAmong(backups: readonly DatedBackup[], keep: Retention, timezone: string): readonly string[] {
   const format = new Intl.DateTimeFormat('en-US', { timeZone: timezone });
-  const dated = backups.map((backup) => ({ id: backup.id, periods: periodsOf(backup, format) })).reverse();
-  return retention_rules.flatMap((rule) =>
-    [...Map.groupBy(dated, ({ periods }) => periods[rule]).values()]
-      .slice(0, keep[rule])
-      .map(([newest]) => newest!.id),
+  const dated: { id: string; periods: Record<keyof Retention, unknown>; later_jumps: number }[] = [];
+  for (let at = backups.length - 1, later_jumps = 0; at >= 0; at--) {
+    dated.push({ id: backups[at]!.id, periods: periodsOf(backups[at]!, format), later_jumps });
+    if (followsJump(backups, at)) later_jumps++;
+  }
+  return retention_rules.flatMap((rule) => {
+    const groups = Map.groupBy(dated, ({ periods, later_jumps }) => `${later_jumps} ${periods[rule]}`);
+    const newest = [...groups.values()].map(([first]) => first!);
+    const allowance = rule === 'last' ? 0 : periods_per_jump;
+    const end = newest.findIndex(({ later_jumps }, at) => at >= keep[rule] + allowance * later_jumps);
+    return (end < 0 ? newest : newest.slice(0, end)).map(({ id }) => id);
+  });
+}
+
+/** The backups that may only seem to be newer than others, because they were dated by a clock that was ahead. */
+function doubtfulAmong(backups: readonly DatedBackup[], now_s: number): ReadonlySet<DatedBackup> {
+  const limit_s = backups.reduce(
+    (earliest, { time, inferred_time }) =>
+      inferred_time === undefined ? Math.min(earliest, time) : earliest,
+    now_s,
   );
+  return new Set(backups.filter(({ inferred_time = -Infinity }) => isDatedAhead(inferred_time, limit_s)));
 }
 
 /**
  * A damaged backup displaces no good one. It stays as long as it would if it were good, because the damage may only have
- * been a target that did not answer.
- * @param backups oldest first
+ * been a target that did not answer. The same goes for a backup whose place in the order is doubtful.
+ * @param backups oldest first, whatever their dates say
+ * @param now_s the present, which can only add to what is kept
  */
 export function expiredBackups(
   backups: readonly DatedBackup[],
   keep: Retention,
   timezone: string,
+  now_s = Infinity,
 ): readonly string[] {
   if (keepsAll(keep)) return [];
   const good = backups.filter(({ damaged }) => !damaged);
-  const kept = new Set([...keptAmong(good, keep, timezone), ...keptAmong(backups, keep, timezone)]);
+  const doubtful = doubtfulAmong(backups, now_s);
+  const certain = good.filter((backup) => !doubtful.has(backup));
+  const kept = new Set([backups, good, certain].flatMap((some) => keptAmong(some, keep, timezone)));
   return backups.flatMap(({ id }) => (kept.has(id) ? [] : [id]));
 }

@@ -89,3 +89,11 @@ test('a backup is overdue after its period and half of another, unless the sched
   putSchedule(world, { paused: true });
   assert.equal(overdue(37), 0);
 });
+
+test('a success that is dated in the future hides no overdue backup', () => {
+  const { world, uuids } = setUp('web');
+  putSchedule(world);
+  const success = { time: 3e9, job: 1, id: 'x', kind: 'full', size_bytes: 1 } as const;
+  world.apply({ type: 'backup-succeeded', time: 3e9, instance: uuids[0]!, target: 'vault', success });
+  assert.equal(overdueBackups(world.state, 2e9).length, 1);
+});

@@ -2,7 +2,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { LockRequest } from '../../../config/model.ts';
-import { expiredPoints, needsReceive } from '../../../config/sites/standby.ts';
+import { expiredPoints, needsReceive, pointAges } from '../../../config/sites/standby.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -34,13 +34,13 @@ function findWork(ctx: RunContext, uuid: string): Work | null {
   const incoming = replica.incoming?.complete ? replica.incoming.id : null;
   const id = incoming ?? (seed ? null : points.at(-1)!.id);
   const instance = ctx.state.get('instances', uuid);
-  const overdue = points[points.findIndex((point) => point.id === (applied ?? loading?.from)) + 1];
+  const overdue = points.findIndex((point) => point.id === (applied ?? loading?.from)) + 1;
   return {
     incoming,
     id,
     is_recorded: points.some((point) => point.id === id),
     standby: instance ? { name: instance.name, node: instance.owner.node } : null,
-    may_rebuild: overdue !== undefined && ctx.wall() - overdue.time > rebuild_after_s,
+    may_rebuild: (pointAges(replica, ctx.wall())[overdue] ?? 0) > rebuild_after_s,
   };
 }
 

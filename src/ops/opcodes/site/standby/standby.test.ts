@@ -202,6 +202,26 @@ test('a point expires only after its time, when enough newer ones exist, and unl
   );
 });
 
+test('a jump of the clock neither makes points expire early nor keeps them', (t) => {
+  const replica = { ...replicaOf(world(t)), schedule: { every_s: 60, keep: 1 }, applied: null };
+  const expired = (...times: number[]) => {
+    const points = times.map((time, at) => ({
+      id: `${at}`,
+      time,
+      keep: 1,
+      keep_until: time + 150,
+      size_bytes: 1,
+    }));
+    return expiredPoints({ ...replica, points }, times.at(-1)!).map(({ id }) => id);
+  };
+  const now = 1e9;
+  for (const wrong of [now + 3e7, now - 3e7]) {
+    assert.deepEqual(expired(now, now + 60, wrong), []);
+    assert.deepEqual(expired(now, wrong, now + 120), []);
+    assert.deepEqual(expired(now, wrong, now + 120, now + 180, now + 240), ['0', '1']);
+  }
+});
+
 test('a rehearsal that is canceled at any moment leaves nothing behind', async (t) => {
   for (let at = 0, was_reached = true; was_reached; at++) {
     was_reached = false;
