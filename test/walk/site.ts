@@ -49,6 +49,8 @@ export interface Site {
   guests(): Promise<readonly string[]>;
   powerOff(node: string): Promise<void>;
   powerOn(node: string): Promise<void>;
+  /** Shifts the node's date from its next boot on. Undefined if the site cannot do that. */
+  readonly setClock?: (node: string, offset_days: number) => void;
   kill(node: string, pid: number): Promise<void>;
   /** What the node's agent has logged. */
   log(node: string): string;

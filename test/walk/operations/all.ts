@@ -12,6 +12,7 @@ import { power } from './power.ts';
 import { projects } from './projects.ts';
 import { replication } from './replication.ts';
 import { snapshots } from './snapshots.ts';
+import { wrong_clock } from './wrong-clock.ts';
 
 export const operations: readonly Operation[] = [
   ...instances,
@@ -22,6 +23,7 @@ export const operations: readonly Operation[] = [
   ...nodes,
   ...snapshots,
   ...backups,
+  wrong_clock,
   ...exports,
   firewall,
   ...projects,

@@ -71,7 +71,13 @@ function seriesOf(walk: Walk, backup: Backup): object {
   return { instance_name, former_name: backup.name, target: backup.target };
 }
 
-function restoreInPlace(walk: Walk, instance: Instance, backup: Backup, series: object): Promise<void> {
+/** @param series with an `id` of null, the job must choose this backup by itself */
+export function restoreInPlace(
+  walk: Walk,
+  instance: Instance,
+  backup: Backup,
+  series: object,
+): Promise<void> {
   const uuids = walk.row(instance)['disk.uuids'];
 
   const disks = instance.disks.filter((_, at) => !backup.spared.includes(uuids[at]!));
@@ -80,7 +86,7 @@ function restoreInPlace(walk: Walk, instance: Instance, backup: Backup, series: 
     backup.contents.every((content, at) => sizeOf(content) <= sizeOf(disks[at]!.content));
   return whileStopped(walk, instance, async (if_running) => {
     const refusal = if_running || (!fits && /under a new name/);
-    const op = { OP_ID: 'OP_BACKUP_RESTORE', ...series, id: backup.id };
+    const op = { OP_ID: 'OP_BACKUP_RESTORE', id: backup.id, ...series };
     if (!(await walk.job(op, { refusal, repeat: true }))) return;
     for (const [at, disk] of disks.entries())
       disk.content = grown(backup.contents[at]!, sizeOf(disk.content));

@@ -2,6 +2,7 @@
 
 import { findProgram } from '../../../src/drivers/process/program-path.ts';
 import { whyNoDrbd } from '../../hosts/support/drbd-cluster.ts';
+import { whyNoShiftedClock } from '../../hosts/support/shifted-clock.ts';
 import { whyNoUmlHosts } from '../../hosts/support/uml-hosts.ts';
 import type { OpenSite } from '../site.ts';
 import { openFiles, openFilesWithStall } from './files.ts';
@@ -27,7 +28,11 @@ async function whyNoLab(): Promise<string | false> {
 }
 
 export const sites = {
-  files: { prepare: whyNoLab, open: openFilesWithStall, rounds_per_s: 16 },
+  files: {
+    prepare: async () => (await whyNoLab()) || whyNoShiftedClock(),
+    open: openFilesWithStall,
+    rounds_per_s: 16,
+  },
   paired: { prepare: whyNoLab, open: openPaired, rounds_per_s: 16 },
   plain: { prepare: async () => (await whyNoLab()) || whyNoUmlHosts(), open: openPlain, rounds_per_s: 2 },
   drbd: { prepare: async () => (await whyNoLab()) || whyNoDrbd(), open: openDrbd, rounds_per_s: 2 },

@@ -3,7 +3,8 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { labPowerOff, labPowerOn } from '../../../cli/lab/faults.ts';
 import { logFile } from '../../../cli/lab/host.ts';
-import { cliOk, commandLine, type Lab, withLab } from '../../cluster/support.ts';
+import { type CleanUp, cliOk, commandLine, type Lab, withLab } from '../../cluster/support.ts';
+import { powerOnWithClock } from '../../hosts/support/shifted-clock.ts';
 import type { OpenSite, Site, Volume } from '../site.ts';
 import { installStall } from '../stall.ts';
 
@@ -98,14 +99,25 @@ export function siteOf(lab: Lab, dir: string): Site {
   };
 }
 
-export const openFiles: OpenSite = async (t, dir) => {
+async function openLab(t: CleanUp, dir: string): Promise<Lab> {
   useOsDefinition(dir);
   const lab = await withLab(t, { hypervisor: 'kvm', lease: 'scaled' });
   await cliOk(lab, 'n1', ['cluster', 'modify', '--ha', timing]);
-  return siteOf(lab, dir);
-};
+  return lab;
+}
+
+function withClocks(lab: Lab): Pick<Site, 'powerOn' | 'setClock'> {
+  const offsets = new Map<string, number>();
+  return {
+    setClock: (node, offset_days) => void offsets.set(node, offset_days),
+    powerOn: (node) => powerOnWithClock(lab, node, offsets.get(node) ?? 0),
+  };
+}
+
+export const openFiles: OpenSite = async (t, dir) => siteOf(await openLab(t, dir), dir);
 
 export const openFilesWithStall: OpenSite = async (t, dir) => {
   const stall = await installStall(dir);
-  return { ...(await openFiles(t, dir)), stall };
+  const lab = await openLab(t, dir);
+  return { ...siteOf(lab, dir), ...withClocks(lab), stall };
 };
