@@ -72,7 +72,7 @@ test('a disk may be asked for the size that it has, but not for less', async () 
 test('removing a backup that is not there is a warning', async () => {
   const { world, run } = setUp({});
   assert.equal(await run('BACKUP_REMOVE'), 'null');
-  assert.match(String(world.job(1).ops[0]!.log), /warning,backup web does not exist/);
+  assert.match(String(world.job(1).ops[0]!.log), /warning,no reachable node has an export of web/);
 });
 
 test('a rename to the same name runs the script again', async () => {
