@@ -28,6 +28,7 @@ import {
   mesh_port,
   type NodeLayout,
   namespaceFile,
+  poweroffProgram,
   rebootProgram,
 } from './layout.ts';
 import { isAlive, type ProcessId, processesOfEach, signalProcess, statOf } from './proc.ts';
@@ -89,6 +90,7 @@ export function hostEnvironment(node: NodeLayout): NodeJS.ProcessEnv {
     ...env,
     SKEIN_BOOT_ID_FILE: node.boot_id_file,
     SKEIN_REBOOT_PROGRAM: rebootProgram(node),
+    SKEIN_POWEROFF_PROGRAM: poweroffProgram(node),
     SKEIN_HEALTH_PROGRAM: healthProgram(node),
     // The machine's own is no business of a lab.
     SKEIN_WATCHDOG: 'none',

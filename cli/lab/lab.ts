@@ -28,7 +28,7 @@ import {
 import { ensureNetwork, labNamespaces, setCut } from './network.ts';
 import { mountOwnDisks } from './own-disks.ts';
 import { isAlive } from './proc.ts';
-import { writeHealthProgram, writeOobProgram, writeRebootProgram } from './reboot-program.ts';
+import { writeHealthProgram, writeOobProgram, writePowerPrograms } from './reboot-program.ts';
 import {
   type LabRecord,
   loadRecord,
@@ -292,7 +292,7 @@ async function startHosts(record: LabRecord, daemon: readonly string[], log: Lab
     if (!existsSync(node.boot_id_file) || state.machine_boot_id !== boot_id) newBootId(node);
     if (record.namespaces) await setCut(record, node, state.cut, true);
     await mountOwnDisks(record, node);
-    writeRebootProgram(node);
+    writePowerPrograms(node);
     // Every host would start it every few seconds.
     if (record.nodes.length <= most_hosts_with_health_program) writeHealthProgram(node);
     const keeper = await startHost(node, daemon);

@@ -96,6 +96,10 @@ export function rebootProgram(node: Pick<NodeLayout, 'dir'>): string {
   return join(node.dir, 'reboot-node');
 }
 
+export function poweroffProgram(node: Pick<NodeLayout, 'dir'>): string {
+  return join(node.dir, 'poweroff-node');
+}
+
 /** What asks a host whether it is well: it is not while there is a file `ailing` beside this, whose first line says why. */
 export function healthProgram(node: Pick<NodeLayout, 'dir'>): string {
   return join(node.dir, 'health');

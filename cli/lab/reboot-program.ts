@@ -8,7 +8,7 @@ import { chmodSync, readlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { shellWord } from '../../src/text/escape.ts';
 import { packageRoot } from './host.ts';
-import { healthProgram, type NodeLayout, oobProgram, rebootProgram } from './layout.ts';
+import { healthProgram, type NodeLayout, oobProgram, poweroffProgram, rebootProgram } from './layout.ts';
 
 /** Where processes of the lab's maker run: the network namespace that is no host's. */
 function outside(): readonly string[] {
@@ -59,19 +59,23 @@ export function writeOobProgram(dir: string, namespaces: boolean): void {
   chmodSync(path, 0o700);
 }
 
-/** Overwrites the script. It also works in a lab without namespaces. */
-export function writeRebootProgram(node: NodeLayout): void {
+/** Overwrites the scripts. They also work in a lab without namespaces. */
+export function writePowerPrograms(node: NodeLayout): void {
+  writePowerProgram(node, rebootProgram(node), 'cycle');
+  writePowerProgram(node, poweroffProgram(node), 'off');
+}
+
+function writePowerProgram(node: NodeLayout, path: string, action: 'cycle' | 'off'): void {
   const skein = join(packageRoot(), 'bin', 'skein');
-  const cycle = [skein, 'lab', 'power', node.name, 'cycle', '--dir', dirname(node.dir)];
-  const argv = [...(node.namespace === null ? [] : outside()), 'setsid', '--fork', ...cycle];
+  const command = [skein, 'lab', 'power', node.name, action, '--dir', dirname(node.dir)];
+  const argv = [...(node.namespace === null ? [] : outside()), 'setsid', '--fork', ...command];
   const lines = [
     '#!/bin/sh',
-    `# Reboots host ${node.name} of the lab.`,
+    `# ${action === 'off' ? 'Switches off' : 'Reboots'} host ${node.name} of the lab.`,
     ...exports(),
     'unset SKEIN_BOOT_ID_FILE',
     `exec ${argv.map(shellWord).join(' ')} </dev/null >>${shellWord(join(node.log_dir, 'reboot.log'))} 2>&1`,
   ];
-  const path = rebootProgram(node);
   writeFileSync(path, `${lines.join('\n')}\n`);
   chmodSync(path, 0o700);
 }

@@ -65,19 +65,20 @@ export class Session {
 
   /**
    * Like {@link call}, again over a new connection when the old one broke or the outcome is unknown: only for calls
-   * that may be made twice. Bounded; says on standard error what it does.
+   * that may be made twice. Bounded; says on standard error what it does. It does not retry once `isOver` is true.
    */
   async callAgain<M extends keyof ApiMethods>(
     method: M,
     params: ApiMethods[M]['params'],
-    options?: CallOptions,
+    options?: CallOptions & { isOver?(): boolean },
   ): Promise<ApiMethods[M]['result']> {
     for (let attempt = 0; ; attempt++) {
       try {
         return await this.call(method, params, options);
       } catch (error) {
         const pause_ms = retry_pauses_ms[attempt];
-        if (this.ended || !mayRetry(error, attempt) || pause_ms === undefined) throw error;
+        if (this.ended || options?.isOver?.() || !mayRetry(error, attempt) || pause_ms === undefined)
+          throw error;
         this.terminal.err(`skein: ${(error as Error).message}; retrying in ${pause_ms / 1000} s\n`);
         await this.disconnect();
         await new Promise((resolve) => setTimeout(resolve, pause_ms));

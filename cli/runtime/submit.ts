@@ -66,6 +66,19 @@ export function childJobs({ ops }: Job): readonly number[] {
   return result?.jobs?.map(([, id]) => id) ?? [];
 }
 
+/** The reason trail of a job that this command submits. */
+export function jobReason(session: Session, options: SubmitOptions): [string, string, number][] {
+  const { terminal } = session;
+  const [program, ...command] = session.called;
+  const time_ns = terminal.now_ms() * 1_000_000;
+  const reason: [string, string, number][] = [
+    [`gnt:client:${program}`, command.join(' '), time_ns],
+    localUserReason(terminal),
+  ];
+  if (options.reason !== undefined) reason.unshift(['gnt:user', options.reason, time_ns]);
+  return reason;
+}
+
 /** Submits one job for each list of opcodes and, unless --submit, waits for all. */
 export async function submitJobs(
   session: Session,
@@ -75,13 +88,7 @@ export async function submitJobs(
 ): Promise<ExitStatus> {
   const priority = options.priority === undefined ? null : parsePriority(options.priority);
   const { terminal } = session;
-  const [program, ...command] = session.called;
-  const time_ns = terminal.now_ms() * 1_000_000;
-  const reason: [string, string, number][] = [
-    [`gnt:client:${program}`, command.join(' '), time_ns],
-    localUserReason(terminal),
-  ];
-  if (options.reason !== undefined) reason.unshift(['gnt:user', options.reason, time_ns]);
+  const reason = jobReason(session, options);
   if (!options.quiet) await warnOfUserData(session, jobs.flat());
   const own_jobs = await jobsWithOwnTemplates(session, jobs);
   const answer = await session.callAgain('submit', {

@@ -34,6 +34,15 @@ export type Act =
       readonly host: string;
       readonly ms: number;
     }
+  /** `poweroff` on the host, with the service's `node prepare-shutdown`. */
+  | { readonly do: 'planned-shutdown'; readonly host: string }
+  /** `skein cluster shutdown`. Each host is switched on again within `back_ms`, unless that is 0. */
+  | {
+      readonly do: 'cluster-shutdown';
+      readonly host: string;
+      readonly timeout_s: number;
+      readonly back_ms: number;
+    }
   /** No signal ends its guests for so long. */
   | { readonly do: 'block-kills'; readonly host: string; readonly ms: number }
   /** Its writes to DRBD peers arrive only after so long, and its connections stay. */
@@ -257,6 +266,7 @@ export class Acts {
     switch (act.do) {
       case 'power-off':
         if (!host.power) return false;
+        cluster.shutdowns.judgeProtection(host);
         host.powerOff();
         return true;
       case 'drill-host':
@@ -265,6 +275,10 @@ export class Acts {
       case 'shut-down':
         host.shutDown();
         return true;
+      case 'planned-shutdown':
+        return cluster.shutdowns.poweroff(host);
+      case 'cluster-shutdown':
+        return cluster.shutdowns.shutDownCluster(host, act.timeout_s, act.back_ms);
       case 'power-on':
         host.powerOn();
         return true;

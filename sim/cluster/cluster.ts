@@ -13,6 +13,7 @@ import type { Trace } from '../kit/trace.ts';
 import { SimCeph } from './host/ceph.ts';
 import type { SimBackup } from './host/data-verbs.ts';
 import { DrbdNet } from './host/drbd/net.ts';
+import type { SimGuest } from './host/kernel.ts';
 import { MirrorNet } from './host/mirror.ts';
 import { SimHost } from './host/sim-host.ts';
 import { SlowSteps } from './host/slow-steps.ts';
@@ -29,6 +30,7 @@ import { MirrorOracle } from './oracles-mirror.ts';
 import { writesOn } from './oracles-programs.ts';
 import { RepairOracle } from './oracles-repair.ts';
 import { TimingOracle } from './oracles-timing.ts';
+import { PlannedShutdowns } from './planned-shutdowns.ts';
 import { RareStates } from './rare-states.ts';
 import { ReportedOrphans } from './reported-orphans.ts';
 import type { Turn } from './virtual-time.ts';
@@ -88,6 +90,7 @@ export class SimCluster {
   readonly drbd: DrbdOracle;
   readonly hosts: SimHost[] = [];
   readonly repairs: RepairOracle = new RepairOracle(this);
+  readonly shutdowns: PlannedShutdowns = new PlannedShutdowns(this);
   readonly slow_steps = new SlowSteps(() => this.marks.hit('fault: slow step'));
   readonly orphans = new ReportedOrphans();
   readonly backups = new Set<SimBackup>();
@@ -216,6 +219,11 @@ export class SimCluster {
     return this.#world.slow_volume_calls;
   }
 
+  /** Whether a write of the guest waits for a replica. */
+  stalls(guest: SimGuest): boolean {
+    return this.#world.mirrors.stalls(guest) || this.#world.drbd.stalls(guest);
+  }
+
   /** While this is on, no start of a guest fails by chance. */
   setReliableStarts(on: boolean): void {
     this.#habits.start_fails = on ? 0 : this.options.habits.start_fails;
@@ -228,6 +236,7 @@ export class SimCluster {
     const host = new SimHost(this.#world, this.hosts.length + 1, rate, {
       applied: (on, member) => this.#applied(on, member),
       reboot: (name) => this.#reboot(name),
+      switchOff: (one) => this.shutdowns.switchOff(one),
       hasPower: (name) => this.hosts.some((one) => one.name === name && one.power),
       setPower: (name, on) => this.#setPower(name, on),
     });

@@ -15,11 +15,13 @@ import { FaultScene } from './fault-scene.ts';
 import type { SimHost } from './host/sim-host.ts';
 import { cutOff, flap, loseLeaderAnd, oneWay, partition, swizzle } from './link-faults.ts';
 import { armMidway, armPowerMidway, strikeStartMidway } from './midway-faults.ts';
+import { shutDownHosts } from './shutdown-faults.ts';
 import { stall, testWatchdogs } from './stalls.ts';
 
 const hour_ms = 3_600_000;
 const stall_salt = 0x57a1;
 const copy_salt = 0xc0b1;
+const shutdown_salt = 0x5d06;
 
 export class Faults {
   readonly #scene: FaultScene;
@@ -62,6 +64,11 @@ export class Faults {
     const copies = new Knobs(seed ^ copy_salt);
     if (copies.chance(0.5))
       this.#repeat(copies, calm * copies.range(20_000, 100_000), () => this.#copies.strike(copies));
+    const shutdowns = new Knobs(seed ^ shutdown_salt);
+    if (shutdowns.chance(0.5))
+      this.#repeat(shutdowns, calm * shutdowns.range(40_000, 150_000), () =>
+        shutDownHosts(this.#scene, shutdowns),
+      );
     if (disaster !== null)
       acts.after(disaster * duration_ms, () => {
         if (this.#scene.on) this.#disaster.strike(this.#disks.damaged);

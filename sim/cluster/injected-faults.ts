@@ -16,6 +16,7 @@ const symptoms: readonly Symptom[] = [
     causes: [
       ...['cut', 'delays', 'power-off', 'kill-agent', 'freeze-agent', 'freeze-keeper', 'freeze-host'],
       ...['slow-disk', 'disk-errors', 'disk-room', 'disk-rot', 'store-fault', 'clock-rate'],
+      ...['planned-shutdown', 'cluster-shutdown'],
     ],
     anywhere: true,
   },
@@ -27,6 +28,10 @@ export class InjectedFaults {
 
   note(act: { readonly do: string; readonly host?: string }): void {
     this.#hit.set(act.do, (this.#hit.get(act.do) ?? new Set<string>()).add(act.host ?? ''));
+  }
+
+  has(act: string, host: string): boolean {
+    return this.#hit.get(act)?.has(host) === true;
   }
 
   /** Whether a fault was injected that makes a step on this host fail with this text. */

@@ -79,6 +79,8 @@ export interface HostHabits {
   readonly start_fails: number;
   /** Chance that an out-of-band program gives no answer, at once or after a while; absent: none. */
   readonly oob_fails?: number;
+  /** Chance that a write to a secondary replica takes seconds; absent: 0.002. */
+  readonly late_writes?: number;
   /** W of each host's hardware watchdog; absent: they have none. */
   readonly watchdog_ms?: number;
   /** DRBD has a network of its own, which no cut affects. */

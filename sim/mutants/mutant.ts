@@ -9,6 +9,7 @@ export type SimulatorName =
   | 'explore'
   | 'cluster'
   | 'drills'
+  | 'shutdowns'
   | 'quotas'
   | 'sites'
   | 'scenarios'

@@ -116,8 +116,8 @@ export const repair_mutants: readonly Mutant[] = [
     scenario: 'host-shut-down-in-order',
     edits: [
       {
-        file: 'src/config/ha/waits-for-host.ts',
-        find: 'return node.returns !== undefined && home !== undefined;',
+        file: 'src/config/ha/planned-shutdown.ts',
+        find: 'return node.returns !== undefined && (home !== undefined || node.shutdown !== undefined);',
         replace: "return node.returns !== undefined && home === '';",
       },
     ],

@@ -33,6 +33,11 @@ async function drills(turn: Turn): Promise<Simulator> {
   return (seed) => runDrills(seed, turn);
 }
 
+async function shutdowns(turn: Turn): Promise<Simulator> {
+  const { runShutdowns } = await import('../cluster/run-shutdowns.ts');
+  return (seed) => runShutdowns(seed, turn);
+}
+
 async function quotas(turn: Turn): Promise<Simulator> {
   const { runQuotas } = await import('../cluster/quotas/run-quotas.ts');
   return async (seed) => {
@@ -108,6 +113,7 @@ export const simulators: Readonly<Record<SimulatorName, (turn: Turn) => Promise<
   explore,
   cluster,
   drills,
+  shutdowns,
   quotas,
   sites,
   scenarios,

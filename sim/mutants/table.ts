@@ -16,6 +16,7 @@ import { relay_mutants } from './relays.ts';
 import { repair_first_mutants } from './repair-first.ts';
 import { repair_mutants } from './repairs.ts';
 import { replication_mutants } from './replication.ts';
+import { shutdown_mutants } from './shutdowns.ts';
 import { site_mutants } from './sites.ts';
 import { storage_mutants } from './storage.ts';
 import { timing_mutants } from './timing.ts';
@@ -38,6 +39,7 @@ export const mutants: readonly Mutant[] = [
   ...deletion_mutants,
   ...repair_mutants,
   ...repair_first_mutants,
+  ...shutdown_mutants,
   ...watchdog_mutants,
   ...xen_mutants,
   ...balloon_mutants,

@@ -17,6 +17,7 @@ const act = z.discriminatedUnion('do', [
     do: z.enum([
       'power-off',
       'shut-down',
+      'planned-shutdown',
       'power-on',
       'lose',
       'wipe',
@@ -67,6 +68,12 @@ const act = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('vouch'), host, node: host }),
   z.strictObject({ do: z.literal('disarm'), host, for_s: z.number().int().min(1) }),
   z.strictObject({ do: z.literal('arm'), host }),
+  z.strictObject({
+    do: z.literal('cluster-shutdown'),
+    host,
+    timeout_s: z.int().min(0),
+    back_ms: z.number().min(0),
+  }),
   z.strictObject({ do: z.literal('follow'), host }),
   z.strictObject({
     do: z.literal('store-fault'),

@@ -35,6 +35,8 @@ export interface AgentOptions {
   readonly master_ip_script: string;
   /** The operator's own, run by `skein maintenance run` to reboot this host. */
   readonly reboot_program: string;
+  /** Run by `skein cluster shutdown` to switch this host off. Absent: the driver's default. */
+  readonly poweroff_program?: string | undefined;
   /** The operator's own, run now and then to ask whether this host is well (docs/reference/repair.md, "Degraded nodes"). */
   readonly health_program: string;
   /** Of the operator's hook scripts. */
@@ -147,6 +149,7 @@ export function parseAgentOptions(argv: readonly string[], env: NodeJS.ProcessEn
     test_hooks: env['SKEIN_TEST'] === '1',
     master_ip_script: env['SKEIN_MASTER_IP_SCRIPT'] || '/etc/ganeti/scripts/master-ip-setup',
     reboot_program: env['SKEIN_REBOOT_PROGRAM'] || '/etc/skein/reboot-node',
+    poweroff_program: env['SKEIN_POWEROFF_PROGRAM'] || undefined,
     health_program: env['SKEIN_HEALTH_PROGRAM'] || '/etc/skein/health',
     restricted_dir: env['SKEIN_RESTRICTED_DIR'] || '/etc/ganeti/restricted-commands',
     remote_commands: env['SKEIN_REMOTE_COMMANDS'] !== 'no',

@@ -18,6 +18,7 @@ import type { LeaseLoop } from './lease/lease-loop.ts';
 import type { ReleaseRecord } from './lease/release-record.ts';
 import type { MemberFile } from './membership/member-file.ts';
 import type { Mesh } from './mesh/mesh-types.ts';
+import type { HostShutdown } from './shutdown/host-shutdown.ts';
 import type { SiteClient } from './sites/link/client.ts';
 import type { ChangesHandler } from './store/machine.ts';
 import type { SharedArchive } from './store/shared-archive.ts';
@@ -36,6 +37,7 @@ export interface Member {
   readonly events: EventLog;
   readonly lease: LeaseLoop;
   readonly master: MasterRole;
+  readonly shutdown: HostShutdown;
   readonly releases: Pick<ReleaseRecord, 'take'>;
   readonly node_uuid: string;
   readonly file: MemberFile;

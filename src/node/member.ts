@@ -35,6 +35,8 @@ import { type NodeServices, startNodeServices } from './node-services.ts';
 import { meshCluster } from './recovery/mesh-cluster.ts';
 import { serveSurvey } from './recovery/recover-survey.ts';
 import { watchLog } from './recovery/recover-watch.ts';
+import { createHostShutdown } from './shutdown/host-shutdown.ts';
+import { serveShutdown } from './shutdown/peer-methods.ts';
 import { site_handlers } from './sites/handlers.ts';
 import { startSiteServer } from './sites/link/server.ts';
 import { openJournal } from './steps/journal.ts';
@@ -271,13 +273,22 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     directory,
     removed: () => deps.left(`removed from cluster ${file.cluster_name}`),
   });
+  const liveNodes = () => duties()?.live() ?? reads.liveNodes();
+  const shutdown = createHostShutdown({
+    ...node,
+    leader,
+    replica,
+    readBarrier: reads.readBarrier,
+    liveNodes,
+  });
+  serveShutdown({ ...node, mesh }, shutdown);
   leadership.reconcile();
   // The previous agent may have died before it had left the destroyed cluster.
   endWithCluster();
   const unwatch = stepDownWhenOverloaded(env, replica);
 
   return {
-    ...{ options, env, drivers, mesh, replica, leader, state, events, master },
+    ...{ options, env, drivers, mesh, replica, leader, state, events, master, shutdown },
     flush: () => machine.flush(),
     sites: node.world.sites,
     lease: node.lease,
@@ -303,7 +314,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       ),
     ],
     addressProblems: addresses.problems,
-    liveNodes: () => duties()?.live() ?? reads.liveNodes(),
+    liveNodes,
     repairHeld: () => duties()?.held() ?? reads.repairHeld(),
     lags: () => (duties() ? lagsOf(replica.status().commit, replica.progress()) : reads.lags()),
     readBarrier: reads.readBarrier,

@@ -21,10 +21,13 @@ import { type NodeLease, startNodeLease } from './lease/start.ts';
 import type { MemberFile } from './membership/member-file.ts';
 import { HostMemory } from './memory/host-memory.ts';
 import type { Mesh } from './mesh/mesh-types.ts';
-import { createMirrorLoop, type MirrorLoop } from './mirror/loop.ts';
+import { createMirrorLoop, type MirrorLoop, relayedDisks } from './mirror/loop.ts';
 import { createStoppedLoop } from './mirror/stopped-loop.ts';
 import { type NetworkLoop, startNetworkLoop } from './networks/network-loop.ts';
 import { type ClusterKey, createClusterKey } from './secrets/cluster-key.ts';
+import type { ShutdownActivity } from './shutdown/deps.ts';
+import type { ShutdownServerDeps } from './shutdown/peer-methods.ts';
+import { createReturnRecord } from './shutdown/return-record.ts';
 import { createSiteClient } from './sites/link/client.ts';
 import { createStaleCopyRemover } from './snapshots/stale-copies.ts';
 import type { Journal } from './steps/journal.ts';
@@ -62,6 +65,9 @@ export interface NodeServices extends Pick<NodeLease, 'lease' | 'releases' | 'up
   readonly world: ActionWorld;
   readonly steps: StepServer;
   readonly secrets: ClusterKey;
+  readonly activity: ShutdownActivity;
+  isArmed(): boolean;
+  replicatingDisks: ShutdownServerDeps['replicatingDisks'];
   storageProblems(): readonly string[];
   readonly enforcedNics: NetworkLoop['enforced'];
   warmUp(): void;
@@ -104,6 +110,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     return mesh.call(other.member, method, params, { timeout_ms });
   };
   const leaseRefusal = (): string | null => lease.mayStart();
+  const activity: ShutdownActivity = { running: 0, stopping: 0 };
   const mayStart = (): string | null => lease.mayStart() ?? watchdog.refusal();
 
   const ended_guests = createEndedGuests();
@@ -116,6 +123,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     memory,
     measures: host.measures,
     mayStart: leaseRefusal,
+    isShuttingDown: () => activity.running > 0,
     mirrorProgress: () => [...mirrors, drbd].flatMap((loop) => loop.progress()),
   });
   const { lease, watchdog, disarm, releases, updateKeeperPeers, startGuard } = startNodeLease({
@@ -127,6 +135,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   });
   const isCurrent = () => lease.mayStart() === null;
   const recordHooks = createHookRecord({ ...node, driver: drivers.hooks, isCurrent, propose });
+  const recordReturn = createReturnRecord({ ...node, activity, isCurrent, propose });
   const recordCpus = createCpuRecord({ ...node, isCurrent, propose });
   const stale_snapshots = createStaleCopyRemover({ ...node, isCurrent, propose });
   const networks =
@@ -161,9 +170,10 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const mirror_deps = { ...node, mayStart: leaseRefusal, ask, propose };
   mirrors = [createMirrorLoop(mirror_deps), createStoppedLoop(mirror_deps)];
   drbd.wake();
-  drivers.follow(state, node_uuid, (tag) =>
-    isAssignedHere(node, tag) ? mayStart() : `${tag} is not assigned to this node in its current boot`,
-  );
+  drivers.follow(state, node_uuid, (tag) => {
+    if (activity.stopping > 0) return 'this host is shutting down';
+    return isAssignedHere(node, tag) ? mayStart() : `${tag} is not assigned to this node in its current boot`;
+  });
   const warmUp = () => drivers.warmUp?.(state.get('cluster', 'cluster')?.enabled_hypervisors ?? []);
   warmUp();
   const steps: StepServer = createStepServer({
@@ -185,6 +195,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     secrets.wake();
     recordHooks();
     recordCpus();
+    recordReturn();
     networks?.leaseChanged();
     stale_snapshots.wake();
     runWatcherHooks();
@@ -204,7 +215,9 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   });
 
   return {
-    ...{ lease, releases, updateKeeperPeers, world, steps, secrets, warmUp },
+    ...{ lease, releases, updateKeeperPeers, world, steps, secrets, warmUp, activity },
+    isArmed: disarm.isArmed,
+    replicatingDisks: async () => new Set([...(await relayedDisks(mirror_deps)), ...drbd.replicating()]),
     storageProblems: report.storageProblems,
     wake() {
       for (const part of [lease, guard, watchdog, releases, disarm, ...mirrors, drbd, steps, stale_snapshots])

@@ -182,6 +182,8 @@ export interface LiveNode extends DiskSpace {
   readonly backups?: readonly string[];
   /** Path of the program that would reboot it, which it lacks. Absent: it has one, or its agent does not say. */
   readonly no_reboot_program?: string;
+  /** Its agent is carrying out a planned shutdown. */
+  readonly shutting_down?: true;
   /** What the host says to be wrong with itself. Absent: nothing. */
   readonly ailing?: string;
   /** Storage directories that hang or fail, a sentence each. Absent: none. */

@@ -19,6 +19,7 @@ import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 import { warnOfHostProblems } from '../host.ts';
 import { registerRemoteCommands } from '../remote-commands.ts';
+import { registerShutdown } from '../shutdown.ts';
 import { registerAcme } from './cluster-acme.ts';
 import { type BalanceOptions, balanceCommand, describeBalance } from './cluster-balance.ts';
 import { type CapacityOptions, capacity } from './cluster-capacity.ts';
@@ -272,6 +273,7 @@ export const register: Register = (program, wrap) => {
   registerConf(cluster, wrap);
   registerSecret(cluster, wrap);
   registerAcme(cluster, wrap);
+  registerShutdown(cluster, wrap);
   registerRecover(cluster, wrap);
   registerRenumber(cluster, wrap);
 };

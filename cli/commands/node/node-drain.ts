@@ -5,7 +5,14 @@ import { parseDuration } from '../../options/sizes.ts';
 import type { ExitStatus } from '../../runtime/exit-status.ts';
 import { exit_status } from '../../runtime/exit-status.ts';
 import type { Session } from '../../runtime/session.ts';
-import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
+import {
+  addSubmitOptions,
+  jobReason,
+  parsePriority,
+  type SubmitOptions,
+  submitJobs,
+} from '../../runtime/submit.ts';
+import { prepareOwnHost } from '../shutdown.ts';
 import { type EvacuateOptions, evacuateOp, proposeEvacuation } from './node-evacuate.ts';
 
 export type DrainOptions = Pick<EvacuateOptions, 'to' | 'allowRestart' | 'force' | 'localDisks'> &
@@ -75,15 +82,24 @@ export async function goDownCommand(
   options: GoDownOptions,
 ): Promise<ExitStatus> {
   const { timeLimit, shutdownTimeout } = options;
-  const op = {
-    OP_ID: 'OP_NODE_GO_DOWN',
-    node_name: name ?? (await session.call('status', {})).name,
+  const limits = {
     ...(timeLimit === undefined ? {} : { time_limit: parseDuration(timeLimit, '--time-limit') }),
     ...(shutdownTimeout === undefined
       ? {}
       : { shutdown_timeout: parseDuration(shutdownTimeout, '--shutdown-timeout') }),
   };
-  return submitJobs(session, [[op]], options);
+  const own_name = (await session.call('status', {})).name;
+  const node_name = name ?? own_name;
+  if (node_name === own_name && !options.submit && !options.printJobid && !options.dryRun) {
+    const priority = parsePriority(options.priority ?? 'normal');
+    const status = await prepareOwnHost(session, {
+      ...limits,
+      priority,
+      reason: jobReason(session, options),
+    });
+    if (status !== null) return status;
+  }
+  return submitJobs(session, [[{ OP_ID: 'OP_NODE_GO_DOWN', node_name, ...limits }]], options);
 }
 
 export interface UndrainOptions extends SubmitOptions {

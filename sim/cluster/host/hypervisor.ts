@@ -149,9 +149,11 @@ function createStop(control: Control): HypervisorDriver['stop'] {
   async function powerDown(name: string, timeout_ms: number): Promise<void> {
     const guest = kernel.guests.get(`${prefix}${name}`);
     if (guest === undefined || guest.frozen || guest.monitor !== 'running') return;
+    guest.asked = true;
     if (!knobs.chance(world.habits.deaf_guests))
       world.time.after(knobs.range(200, 8_000), () => {
         if (!guest.running) return;
+        guest.powered_off = true;
         // One with mirrored disks stays, to be asked for its replicas.
         if (!isMirrored(guest)) kernel.end(guest, null);
         else {

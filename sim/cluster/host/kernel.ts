@@ -25,6 +25,9 @@ export interface SimGuest {
   dying: boolean;
   /** It would have ended, but waits in the kernel for a write. Its CPUs no longer run. */
   stuck?: true;
+  /** Its power button was pressed, and it has shut down because of that. */
+  asked?: true;
+  powered_off?: true;
   gone: boolean;
   running: boolean;
   /** A copy that has not all of its state yet: it cannot run. */

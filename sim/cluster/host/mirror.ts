@@ -281,7 +281,9 @@ export class MirrorNet {
   #late_ms({ sending }: SimGuest): number {
     // The guest's memory takes the same way: its last write may still be under way when all of that is there.
     if (sending?.state === 'active') return this.draws.range(0.2, 400);
-    return this.draws.chance(0.002) ? this.draws.range(500, 8_000) : this.draws.range(0.2, 4);
+    return this.draws.chance(this.#world.habits.late_writes ?? 0.002)
+      ? this.draws.range(500, 8_000)
+      : this.draws.range(0.2, 4);
   }
 
   /** One message to the replica and its answer. Whatever happens to it, the next look sends again. */

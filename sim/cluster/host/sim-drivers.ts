@@ -65,6 +65,7 @@ export interface DriversDeps {
   readonly master_ip: SimMasterIp;
   /** Has the host go down, and come up again, a moment later. */
   reboot(name: string): void;
+  switchOff(): void;
   /** What is wrong with this host; '' for nothing. */
   ailing(): string;
   hasPower(name: string): boolean;
@@ -139,6 +140,7 @@ function createHostDrivers(deps: DriversDeps): HostDrivers {
     hooks: { list: async () => world.hooks(), run: async () => [] },
     power: {
       reboot: (name) => proc.answer(50, () => deps.reboot(name)),
+      powerOff: () => proc.answer(50, () => deps.switchOff()),
       async outOfBand(_program, command, name) {
         // It may have done what it was told all the same.
         const fails = knobs.chance(world.habits.oob_fails ?? 0) ? knobs.pick(['before', 'after']) : null;

@@ -41,6 +41,8 @@ export interface HostTold {
   applied(host: SimHost, member: Member): void;
   /** Its agent had its reboot program run, or somebody's out-of-band program for another host. */
   reboot(name: string): void;
+  /** Its agent has run its poweroff program. */
+  switchOff(host: SimHost): void;
   /** Whether a host has power, as its management board sees it. */
   hasPower(name: string): boolean;
   /** Somebody's out-of-band program switches a host on or off. */
@@ -222,6 +224,19 @@ export class SimHost {
     this.#world.time.after(reset_ms, () => {
       if (this.#boots === boots) this.powerOn();
     });
+  }
+
+  /** The service manager has begun to stop the service. A power-on from now on makes that a reboot. */
+  beginShutdown(): void {
+    this.#shuts_down = 'off';
+  }
+
+  finishShutdown(): void {
+    const again = this.#shuts_down === 'on';
+    // The service manager kills a keeper that is missing or does not react.
+    if (this.#keeper === null || this.#frozen) this.powerOff();
+    else this.shutDown();
+    if (again) this.powerOn();
   }
 
   /** In order, but without a word to anybody before: what runs is ended, and others are told. */
@@ -413,6 +428,7 @@ export class SimHost {
           mirrors: this.mirrors,
           master_ip: new SimMasterIp(this.#world, kernel, this.#knobs),
           reboot: (name) => this.#told.reboot(name),
+          switchOff: () => this.#told.switchOff(this),
           ailing: () => this.ailing,
           hasPower: (name) => this.#told.hasPower(name),
           setPower: (name, on) => this.#told.setPower(name, on),

@@ -27,7 +27,8 @@ export const exemptions: Readonly<Record<string, string>> = {
   OP_NODE_REMOVE: 'workload.ts submits it, in the runs in which hosts also join.',
   OP_NODE_FENCE_TEST: 'stalls.ts submits it, in the runs in which hosts have watchdogs.',
   OP_INSTANCE_RECREATE_DISKS: 'odd-jobs.ts submits it. It is refused unless a disk is missing.',
-  OP_NODE_GO_DOWN: 'An agent submits it when its host shuts down, which is one of the faults.',
+  OP_NODE_GO_DOWN:
+    'An agent submits it when its host shuts down, which is one of the faults (shutdown-faults.ts).',
   OP_INSTANCE_REMAKE: 'It is itself a repair, for local disks whose host is lost for good.',
   OP_NODE_ADD: 'It is always refused, because nodes join with a token.',
   OP_CLUSTER_DESTROY: 'It needs a cluster of one node without instances, and ends it.',

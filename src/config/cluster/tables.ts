@@ -40,6 +40,8 @@ export interface Meta {
   readonly queue_drained?: true;
   /** Absent while high availability is armed. */
   readonly disarmed?: Disarmed;
+  /** Set while planned shutdowns end the quorum: the `disarmed` of the hosts that stay up. It is never reused. */
+  readonly shutdown_disarm?: string;
   readonly cold_start?: ColdStart;
 }
 

@@ -7,6 +7,7 @@ import { watchdogTest } from '../nodes/node-schemas.ts';
 import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
+import { isDisarmInEffect } from './fencing.ts';
 
 export function forgetAbove(draft: Draft, level: number): void {
   const { cold_start, ...meta } = draft.meta();
@@ -49,7 +50,7 @@ export const commands = {
     fields: { uuid: is.id, id: is.id },
     apply(draft, { uuid, id, time }): void {
       const { disarmed, ...node } = draft.node(uuid);
-      if (draft.meta().disarmed?.id === id)
+      if (isDisarmInEffect(draft.meta(), id))
         refuse('stale', `node ${node.name} cannot be armed while HA is disarmed for the whole cluster`);
       if (disarmed === id) draft.put('nodes', uuid, touched(node, time));
     },

@@ -3,7 +3,7 @@
  * stands still as a whole is sure to be reset by it. Pure.
  */
 
-import type { Disarmed, HaParams, Node } from '../model.ts';
+import type { Disarmed, HaParams, Meta, Node } from '../model.ts';
 import type { HeldLease } from './failover-timeout.ts';
 
 /** What may be in force on a node that nobody has heard: what is set, and its watchdog's W if that is longer. */
@@ -23,6 +23,11 @@ export function timeOnlyReason({ watchdog }: Pick<Node, 'watchdog'>): string {
   if (test?.identity !== identity || test.timeout_ms !== timeout_ms)
     return 'its watchdog was never tested (skein node fence-test)';
   return '';
+}
+
+/** Whether the disarming `id` is still in effect. A node that it has disarmed must arm again afterwards. */
+export function isDisarmInEffect(meta: Meta | undefined, id: string | undefined): boolean {
+  return id !== undefined && (meta?.disarmed?.id === id || meta?.shutdown_disarm === id);
 }
 
 /** Seconds until it arms again by itself, as far as two wall clocks agree. */

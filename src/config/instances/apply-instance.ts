@@ -76,6 +76,7 @@ export const instance_commands = {
       // Nothing runs under a reservation's epoch, and it must come back when its making fails because the host restarts.
       const boot = instance.forthcoming ? draft.node(instance.primary_node).boot : command.boot;
       const node = ownerNode(draft, instance.primary_node, boot, instance);
+      refuseIfShuttingDown(draft, null, node);
       const owner: Owner = { node: node.uuid, boot: node.boot, epoch: 1 };
       const first: OwnerChange = {
         ...owner,
@@ -202,6 +203,8 @@ export const instance_commands = {
       }
       const node = ownerNode(draft, command.node, command.boot, before);
       const { kind } = command.evidence;
+      // After the source of a post-copy migration has paused, the guest can continue only on the target.
+      if (command.postcopy !== true) refuseIfShuttingDown(draft, before, node);
       if (node.uuid !== before.owner.node && kind !== 'migrated' && isLocal(before.disk_template)) {
         refuse(
           'invalid',
@@ -243,6 +246,7 @@ export const instance_commands = {
       if (node.uuid === before.owner.node)
         refuse('invalid', `instance ${before.name} is already on node ${node.name}`);
       if (isLocal(before.disk_template)) needSnapshotsOn(draft, before, node);
+      refuseIfShuttingDown(draft, before, node);
       checkCopies(draft, before, node);
       const begun: Migration = {
         job: command.job,
@@ -356,6 +360,13 @@ function isGuarded(
   const disks = instance.disks.map((uuid) => draft.get('disks', uuid)).filter((disk) => disk !== undefined);
   const group = draft.get('groups', node.group) ?? null;
   return isToBeGuarded(draft.cluster(), instance, disks, group, draft.values('nodes'), time, node);
+}
+
+/** A shutdown waits for no lock, so it may begin after a job has chosen the node. */
+function refuseIfShuttingDown(draft: Draft, before: Instance | null, node: Node): void {
+  if (node.uuid === before?.owner.node || node.returns === undefined) return;
+  if (levelHas(draft.cluster().feature_level, 'a shutdown that ends with a boot'))
+    refuse('denied', `node ${node.name} is shutting down`);
 }
 
 export function ownerNode(

@@ -22,7 +22,8 @@ import type { JoinToken, Node } from '../model.ts';
 import { type CommandWith, command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
-import { poolIsShort, refuseIfLastCandidate } from './apply-node.ts';
+import { refuseIfLastCandidate } from './apply-node.ts';
+import { poolIsShort } from './candidates.ts';
 import * as schemas from './node-schemas.ts';
 
 type NodeJoin = CommandWith<typeof node_join_fields>;

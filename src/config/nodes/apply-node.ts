@@ -11,7 +11,9 @@ import { copiesOn } from '../disks/apply-mirror.ts';
 import * as is from '../field-schemas.ts';
 import { recordHealth } from '../ha/apply-failovers.ts';
 import { isLostTooOften, withLoss } from '../ha/losses.ts';
+import { isPlannedDown } from '../ha/planned-shutdown.ts';
 import { meta_key } from '../keys.ts';
+import { levelHas } from '../levels.ts';
 import type { Node, PowerOff } from '../model.ts';
 import { refuseUnreached } from '../networks/apply-network.ts';
 import { forgetSnapshotCopies } from '../snapshots/apply-snapshot.ts';
@@ -19,14 +21,9 @@ import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { checkNodeBallooning } from './apply-ballooning.ts';
+import { endShutdown } from './apply-shutdown.ts';
+import { hasOtherCandidate, poolIsShort } from './candidates.ts';
 import * as schemas from './node-schemas.ts';
-
-/** Whether the cluster has fewer master candidates than it wants (Ganeti's candidate pool). */
-export function poolIsShort(draft: Draft): boolean {
-  let candidates = 0;
-  for (const node of draft.values('nodes')) if (node.master_candidate) candidates += 1;
-  return candidates < draft.cluster().candidate_pool_size;
-}
 
 const roles = ['offline', 'drained', 'master_candidate'] as const;
 
@@ -58,7 +55,7 @@ export const node_commands = {
       }),
     },
     apply(draft, command): void {
-      const { returns: had, losses, ...before } = draft.node(command.uuid);
+      const { returns: had, shutdown, awaits_instances, losses, ...before } = draft.node(command.uuid);
       const { returns = had, ...changes } = command.changes;
       const raised = roles.filter((role) => changes[role] === true);
       if (raised.length > 1) refuse('invalid', `${raised.join(' and ')} cannot be set at the same time`);
@@ -85,7 +82,9 @@ export const node_commands = {
       }
 
       // Whoever undrains it has taken it into their own hands.
-      if (returns != null && changes.drained !== false) after = { ...after, returns };
+      if (returns != null && changes.drained !== false)
+        after = { ...after, returns, ...(shutdown && { shutdown }) };
+      if (awaits_instances && !after.drained) after = { ...after, awaits_instances };
       if (losses !== undefined && !broughtBack) after = { ...after, losses };
 
       if (!after.vm_capable) refuseIfItOwns(draft, before, 'must stay vm_capable');
@@ -140,7 +139,7 @@ export const node_commands = {
   }),
   /**
    * Records a higher boot number, seen in a lease renewal. The node then counts as powered, and a fence confirmation of
-   * the earlier boot ends. Does nothing for a lower or equal number. Result: the boot number in force.
+   * the earlier boot ends, as does a planned shutdown. Does nothing for a lower or equal number. Result: the boot number in force.
    */
   'node-boot': command({
     level: 1,
@@ -149,7 +148,14 @@ export const node_commands = {
       const node = draft.node(command.uuid);
       if (command.boot <= node.boot) return node.boot;
       const { powered: _, word: __, ...rest } = node;
-      draft.put('nodes', node.uuid, touched({ ...rest, boot: command.boot }, command.time));
+      const booted = { ...rest, boot: command.boot };
+      const is_back =
+        isPlannedDown(node) && levelHas(draft.cluster().feature_level, 'a shutdown that ends with a boot');
+      draft.put(
+        'nodes',
+        node.uuid,
+        touched(is_back ? endShutdown(draft, booted, command.time) : booted, command.time),
+      );
       return command.boot;
     },
   }),
@@ -333,10 +339,6 @@ function refuseIfItOwns(draft: Draft, node: Node, what: string): void {
     'in-use',
     `node ${node.name} ${what}: it has the secondary replica of ${disk.iv_name} of instance ${name}`,
   );
-}
-
-function hasOtherCandidate(draft: Draft, node: Node): boolean {
-  return [...draft.values('nodes')].some((other) => other.uuid !== node.uuid && other.master_candidate);
 }
 
 export function refuseIfLastCandidate(draft: Draft, node: Node): void {

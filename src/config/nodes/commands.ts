@@ -7,11 +7,19 @@ import { ballooning_commands } from './apply-ballooning.ts';
 import { group_commands } from './apply-group.ts';
 import { join_commands } from './apply-join.ts';
 import { node_commands } from './apply-node.ts';
+import { hasShutdownState, shutdown_commands } from './apply-shutdown.ts';
 import { setsBallooning } from './balloon-parameters.ts';
 
-export const commands = mergeUnique([ballooning_commands, group_commands, join_commands, node_commands]);
+export const commands = mergeUnique([
+  ballooning_commands,
+  group_commands,
+  join_commands,
+  node_commands,
+  shutdown_commands,
+]);
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  if (level < 5 && hasShutdownState(draft)) yield [9, 'hosts that are shutting down; start them again first'];
   if (level >= 3) return;
   for (const { ndparams } of [draft.cluster(), ...draft.values('groups'), ...draft.values('nodes')])
     if (setsBallooning(ndparams))
@@ -22,6 +30,8 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
 }
 
 export function forgetAbove(draft: Draft, level: number): void {
+  for (const { planned_restart, awaits_instances, ...node } of [...draft.values('nodes')])
+    if (level < 5 && (planned_restart || awaits_instances)) draft.put('nodes', node.uuid, node);
   for (const { cpu_support, ballooned, ...node } of [...draft.values('nodes')])
     if (level < 3 && (cpu_support || ballooned)) draft.put('nodes', node.uuid, node);
   for (const { noted, ...node } of [...draft.values('nodes')])

@@ -147,6 +147,14 @@ export const node = z.strictObject({
    * instances.
    */
   returns: z.exactOptional(returns),
+  /** Only together with `returns`. `stopping`: it shuts down its guests. `leaving`: it may be switched off now. */
+  shutdown: z.exactOptional(z.enum(['stopping', 'leaving'])),
+  /** It is back after a planned shutdown, and its instances are to be moved back once it has been stable. */
+  awaits_instances: z.exactOptional(z.literal(true)),
+  /** Its last return from a planned shutdown. The next start of each of these instances is no cause for an alert. */
+  planned_restart: z.exactOptional(
+    z.strictObject({ time: is.time, first_job: is.count, instances: z.array(is.id) }),
+  ),
   /** Set while the node is degraded: the host reports a fault, or the leader has found its clock rate to be wrong. */
   ailing: z.exactOptional(
     z.strictObject({

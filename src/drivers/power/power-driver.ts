@@ -1,7 +1,7 @@
 /**
  * Takes hosts down and up again: this one by the operator's program, another one by Ganeti's out-of-band program.
  *
- * Never: a program that no operator put there. Nothing that Skein ships can reboot a host.
+ * Only an operator's program can reboot a host. `systemctl poweroff` runs without one, because a UPS cannot wait.
  */
 import { findProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
@@ -11,9 +11,13 @@ import { type OobCommand, type OobPayload, oob_health_states, type PowerDriver }
 export interface PowerDriverOptions {
   /** Absolute path of the program that reboots this host; it is given the node's name, and `hard` if it is to be at once. */
   readonly reboot_program: string;
+  /** Absolute path of the program that switches this host off. Absent: {@link default_poweroff_program} if it exists. */
+  readonly poweroff_program?: string | undefined;
   /** For one run of the reboot program; the most for asking an out-of-band program whether a host has power. */
   readonly timeout_ms: number;
 }
+
+const default_poweroff_program = '/etc/skein/poweroff-node';
 
 async function need(program: string, hint: string): Promise<string> {
   if (!program.startsWith('/'))
@@ -82,7 +86,11 @@ async function outOfBand(
 }
 
 /** Creates the power driver of this host. */
-export function createPowerDriver({ reboot_program, timeout_ms }: PowerDriverOptions): PowerDriver {
+export function createPowerDriver({
+  reboot_program,
+  poweroff_program,
+  timeout_ms,
+}: PowerDriverOptions): PowerDriver {
   return {
     async reboot(node, hard) {
       const program = await need(
@@ -90,6 +98,15 @@ export function createPowerDriver({ reboot_program, timeout_ms }: PowerDriverOpt
         'create a program that reboots the host, for example a script with the two lines "#!/bin/sh" and "exec systemctl reboot"',
       );
       await runCommand([program, node, ...(hard ? ['hard'] : [])], { timeout_ms });
+    },
+
+    async powerOff(node) {
+      // A program that was named but is missing is an error: a lab must never switch off the machine that it runs on.
+      const program =
+        poweroff_program === undefined
+          ? await findProgram(default_poweroff_program)
+          : await need(poweroff_program, 'create it, or unset SKEIN_POWEROFF_PROGRAM');
+      await runCommand(program === null ? ['systemctl', 'poweroff'] : [program, node], { timeout_ms });
     },
 
     outOfBand,

@@ -16,6 +16,8 @@ export interface PowerDriver {
    * @param hard `PROGRAM NODE hard`: at once, whatever runs there
    */
   reboot(node: string, hard: boolean): Promise<void>;
+  /** Runs the program that switches this host off, `PROGRAM NODE`. The host may be gone before this resolves. */
+  powerOff(node: string): Promise<void>;
   /**
    * Runs Ganeti's out-of-band program, `PROGRAM COMMAND NODE`, for another host, and reads what it says.
    * @throws DriverError when it fails, takes longer than `timeout_ms`, or says what Ganeti's interface does not know

@@ -18,6 +18,7 @@ import { renumber_methods } from '../membership/renumber.ts';
 import { usage_methods } from '../monitor/usage-methods.ts';
 import { query_methods } from '../query/methods.ts';
 import { recover_methods, superseded_next, supersededText } from '../recovery/recover-api.ts';
+import { shutdown_methods } from '../shutdown/api-methods.ts';
 import { realm_methods } from '../sign-on/realm-methods.ts';
 import { site_methods } from '../sites/site-methods.ts';
 import { site_status_methods } from '../sites/status/status-methods.ts';
@@ -67,6 +68,7 @@ const member_methods = {
   ...instance_methods,
   ...raft_methods,
   ...renumber_methods,
+  ...shutdown_methods,
   ...support_methods,
   ...test_methods,
 };

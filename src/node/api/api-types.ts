@@ -11,6 +11,7 @@ export type { ConsoleData } from '../../ops/opcodes/instance/console-data.ts';
 export type { InstanceUsage, NodeUsage, Usage } from '../monitor/usage-types.ts';
 
 export type { Cell, FieldDefinition, FieldKind, QueryKind } from '../query/types.ts';
+export type { ShutdownEvent } from '../shutdown/host-shutdown.ts';
 export type { FailoverReport, WhatIf } from './plan-types.ts';
 
 type Declared = typeof api_methods;

@@ -38,7 +38,11 @@ function describeNode(node: Node, before: Node | undefined): string | null {
     return powerOffText(attempt);
   if (before.boot !== node.boot) return `rebooted (boot ${node.boot})`;
   if (node.returns !== before.returns && (node.returns !== undefined || node.drained))
-    return node.returns === undefined ? 'is back and remains drained' : 'is drained for a planned shutdown';
+    return node.returns === undefined
+      ? 'is back and remains drained'
+      : node.drained
+        ? 'is drained for a planned shutdown'
+        : 'is shutting down';
   for (const flag of ['offline', 'drained', 'master_capable', 'vm_capable'] as const) {
     if (before[flag] !== node[flag]) return `${flag} is ${node[flag]}`;
   }

@@ -12,6 +12,7 @@ import { keptReplicas } from '../../config/disks/kept-replicas.ts';
 import { stoppedSyncObstacle } from '../../config/disks/stopped-sync.ts';
 import { waitForSite, waitForTurn } from '../../config/ha/cold-start.ts';
 import { openChoice } from '../../config/ha/good-replica.ts';
+import { isDisarmedForShutdown, waitsForHost } from '../../config/ha/planned-shutdown.ts';
 import {
   type AutorepairPolicy,
   autorepairPolicy,
@@ -24,7 +25,6 @@ import {
   permitsReinstall,
 } from '../../config/ha/protected.ts';
 import { remakeProblem, remakeView } from '../../config/ha/recreate.ts';
-import { waitsForHost } from '../../config/ha/waits-for-host.ts';
 import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
 import { cluster_key, meta_key } from '../../config/keys.ts';
 import type { Cluster, Disk, Instance, Job, JobOp, Node } from '../../config/model.ts';
@@ -102,7 +102,12 @@ function ofNode(state: StateView, node: Node): readonly string[] {
         ]),
     ...(node.ailing === undefined ? [] : [`node ${name} is degraded: ${node.ailing.text}`]),
     ...(node.power_off?.boot === node.boot ? [`node ${name} ${powerOffText(node.power_off)}`] : []),
-    ...(node.disarmed === undefined
+    ...(isDisarmedForShutdown(node)
+      ? [
+          `node ${name} was disarmed when planned shutdowns ended the quorum: its instances are not failed over until it reports that it is armed again. If it is powered off: skein node confirm-off ${name}`,
+        ]
+      : []),
+    ...(node.disarmed === undefined || isDisarmedForShutdown(node)
       ? []
       : [
           `node ${name} is disarmed, or has not yet confirmed that it is armed again: its instances may still run while it is unreachable (skein ha status)`,

@@ -35,6 +35,8 @@ export interface ReplicaView {
   readonly may_record_sync: boolean;
   /** The options that DRBD was last given; null if they are unknown. */
   readonly link: LinkOptions | null;
+  /** The other replica's host is about to be switched off, or the quorum is about to end. */
+  readonly peer_leaves?: boolean;
   /** What a job step is waiting to use the disk for. */
   readonly wanted: DiskUse | null;
 }
@@ -55,6 +57,8 @@ export type Step =
         | 'record-alone'
         /** Commits a new `mirror-alone` entry, and then resumes the frozen writes. */
         | 'resume-alone'
+        /** Commits a new `mirror-alone` entry, and then disconnects, so that no write freezes when the peer goes. */
+        | 'leave-peer'
         | 'record-in-sync'
         | 'record-failed'
         /** Nothing is to be done, and the disk can be used as wanted. */
@@ -78,6 +82,8 @@ export function decide(view: ReplicaView): Step {
     const is_news = owns && view.is_missing && record.peer === 'in-sync' && !record.owner_failed;
     return { kind: is_news ? 'record-failed' : 'up' };
   }
+  if (view.peer_leaves && owns && status.role === 'primary' && !record.owner_failed && !record.migrating)
+    return status.connection === 'standalone' ? useStep(view, status) : { kind: 'leave-peer' };
   return (
     (owns ? null : stepDown(record, status)) ??
     repairDevice(view, status) ??

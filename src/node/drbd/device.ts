@@ -4,6 +4,7 @@ import { default_ha } from '../../config/defaults.ts';
 import { failed_volume } from '../../config/disks/drbd.ts';
 import { isKeptOn } from '../../config/disks/kept-replicas.ts';
 import { volumeSpec } from '../../config/disks/volume.ts';
+import { secondaryLeaves } from '../../config/ha/planned-shutdown.ts';
 import type { ReplicationStatus } from '../../drivers/storage/replication.ts';
 import type { DiskSpec, DiskUse } from '../../drivers/storage/types.ts';
 import { copyPatienceMs } from '../ha/secondary-replicas.ts';
@@ -121,6 +122,11 @@ export class DrbdDevice {
     }
   }
 
+  /** Whether this side is primary, and would freeze its writes if it lost the other side. */
+  get is_replicating(): boolean {
+    return this.#status?.role === 'primary' && isConnected(this.#status);
+  }
+
   /** null unless this is the owner, and the other replica is out of sync. */
   progress(): MirrorLeft | null {
     const [replica, status] = [this.#replica(), this.#status];
@@ -192,6 +198,10 @@ export class DrbdDevice {
       is_missing: memory.volume === 'missing',
       configured: memory.settings === settingsOf(deps, replica),
       knows_peer: memory.pair === pair,
+      peer_leaves:
+        replica.instance !== null &&
+        replica.peer_node !== null &&
+        secondaryLeaves(deps.state, replica.peer_node),
       // A permission to write alone that is still on its way could take effect after the next loss of the peer.
       may_record_sync:
         replica.instance !== null &&

@@ -13,6 +13,8 @@ export interface DrbdLoop {
   /** The host's storage drivers. The one for DRBD activates a disk only if the Raft log allows it. */
   readonly storage: ReadonlyMap<string, StorageDriver>;
   progress(): readonly MirrorLeft[];
+  /** The UUIDs of the disks that are primary here and connected. */
+  replicating(): readonly string[];
   /** Call it when entries were applied. */
   wake(): void;
   stop(): void;
@@ -25,7 +27,13 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
   const [template = ''] = templatesWhere(usesDrbd);
   const storage = drivers.storage.get(template);
   if (storage?.replication === undefined)
-    return { storage: drivers.storage, progress: () => [], wake: () => undefined, stop: () => undefined };
+    return {
+      storage: drivers.storage,
+      progress: () => [],
+      replicating: () => [],
+      wake: () => undefined,
+      stop: () => undefined,
+    };
   let stopped = false;
   let cancel: (() => void) | null = null;
   let unregister: (() => void) | null = null;
@@ -61,6 +69,7 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
   return {
     storage: new Map([...drivers.storage, [template, guardedDriver(deps, storage, deviceOf)]]),
     progress: () => [...devices.values()].flatMap((device) => device.progress() ?? []),
+    replicating: () => [...devices].flatMap(([uuid, device]) => (device.is_replicating ? uuid : [])),
     wake() {
       if (stopped) return;
       if (cancel === null) tick();

@@ -132,6 +132,9 @@ export async function carryOut(
       return resume(deps, replica, memory);
     case 'record-alone':
       return recordAlone(deps, replica);
+    case 'leave-peer':
+      await recordAlone(deps, replica);
+      return replication.disconnect(spec);
     case 'resume-alone':
       await recordAlone(deps, replica);
       return resume(deps, replica, memory);

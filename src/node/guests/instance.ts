@@ -140,7 +140,10 @@ export async function bootInstance(
   return null;
 }
 
-export const stopInstance: Actions['instance.stop'] = async (world, args) => {
+export const stopInstance = async (
+  world: ActionWorld,
+  args: NodeVerbs['instance.stop']['args'],
+): Promise<NodeVerbs['instance.stop']['result']> => {
   const driver = hypervisorOf(world.drivers, args.hypervisor);
   const guest = (await driver.list()).find((candidate) => candidate.name === args.name);
   if (guest && guest.uuid !== args.instance) return { was_running: false };

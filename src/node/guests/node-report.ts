@@ -36,6 +36,7 @@ export interface NodeReportDeps {
   readonly node_uuid: string;
   readonly boot: number;
   mayStart(): string | null;
+  isShuttingDown(): boolean;
   mirrorProgress(): ReturnType<MirrorLoop['progress']>;
 }
 
@@ -125,6 +126,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       return {
         ...found,
         ...deps.memory.report(found.guests),
+        ...(deps.isShuttingDown() && { shutting_down: true }),
         ...(progress.length > 0 && { mirrors: progress }),
       };
     },

@@ -121,6 +121,20 @@ export function runsNot(
   return guest === undefined || (awaitsStart(guest) && guest.epoch === instance.owner.epoch);
 }
 
+/** Changes whenever a node fails, returns or becomes a possible target. */
+export const standingOf = (nodes: HaView['nodes']): string =>
+  nodes.map((node) => [node.boot, node.health, node.offline, node.drained, node.returns].join()).join(' ');
+
+/** Lets every failed repair be tried once more at once. Its delay was for a cause that may be gone, or be another by now. */
+export function withoutDelays(attempts: Attempts): Map<string, Attempt> {
+  return new Map(
+    [...attempts].map(([uuid, attempt]) => [
+      uuid,
+      attempt.state === 'failed' ? { ...attempt, at_ms: -Infinity } : attempt,
+    ]),
+  );
+}
+
 /** What the decider sees of them: only failures make it wait. */
 export function failuresOf(attempts: Attempts): HaView['failures'] {
   return new Map([...attempts].filter(([, attempt]) => attempt.state === 'failed'));

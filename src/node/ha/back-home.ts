@@ -21,7 +21,7 @@ export function backSince(
   world: HaWorld,
   jobs: () => readonly Job[],
 ): ReadonlyMap<string, number> {
-  const returning = world.nodes.filter(({ returns }) => returns !== undefined);
+  const returning = world.nodes.filter((node) => node.returns !== undefined || node.awaits_instances);
   if (returning.length === 0) return returning.length === before.size ? before : new Map();
   const all = jobs();
   return new Map(
@@ -29,6 +29,8 @@ export function backSince(
       .filter(
         (node) => node.health === 'member' && isHealthy(world, node) && goDownJob(all, node) === undefined,
       )
+      // It may be waiting for the guests of other hosts.
+      .filter(({ uuid }) => world.live.get(uuid)?.shutting_down !== true)
       .map(({ uuid }) => [uuid, before.get(uuid) ?? world.now_ms]),
   );
 }

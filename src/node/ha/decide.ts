@@ -7,10 +7,10 @@
 
 import { byUuid } from '../../config/by-uuid.ts';
 import { soundNode } from '../../config/ha/good-replica.ts';
+import { waitsForHost } from '../../config/ha/planned-shutdown.ts';
 import { isProtected, nodesInSync } from '../../config/ha/protected.ts';
 import { remakeProblem } from '../../config/ha/recreate.ts';
 import { instancePriority } from '../../config/ha/start-order.ts';
-import { waitsForHost } from '../../config/ha/waits-for-host.ts';
 import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
 import type { Evidence, Instance, Node } from '../../config/model.ts';
 import { fillHvParams } from '../../config/params.ts';

@@ -5,7 +5,10 @@
 
 import { byUuid } from '../../config/by-uuid.ts';
 import type { Command } from '../../config/commands.ts';
-import type { Evidence, Node } from '../../config/model.ts';
+import { endsQuorum } from '../../config/ha/planned-shutdown.ts';
+import { meta_key } from '../../config/keys.ts';
+import type { Cluster, Evidence, Node } from '../../config/model.ts';
+import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
 import type { Env } from '../host/env.ts';
 import { CommandRefused } from '../leader/command-refused.ts';
 import type { LeaseGranter } from '../lease/lease-granter.ts';
@@ -37,6 +40,7 @@ import {
 import { createNodeNotes } from './node-notes.ts';
 import { createPowerOff, unfreeable } from './power/power-off.ts';
 import { createPowerWatch } from './power/power-watch.ts';
+import { knowsAllNodes, nodesToDisarm, quorumOf } from './quorum-ending.ts';
 import { createRepairJobs } from './repair-jobs.ts';
 import { createRepairWaves } from './repair-waves.ts';
 
@@ -51,6 +55,8 @@ export interface HaLoop {
   held(): string;
   /** Names of the nodes that are logged as lost by it; null: it was not on. @throws CommandRefused when it is too early */
   liftBrake(): Promise<readonly string[] | null>;
+  /** Records that a host is about to switch off. Resolves with the index of the entry. */
+  leave(node_uuid: string, boot: number): Promise<number>;
   stop(): void;
 }
 
@@ -63,6 +69,8 @@ export interface HaLoopDeps {
   /** The leader's. */
   readonly self_member: number;
   readonly self_boot: number;
+  /** Their member numbers; null while they are being changed. */
+  voters(): readonly number[] | null;
   votesAlone(): boolean;
   readonly term: number;
   /** When this leader's own-term entry was applied. */
@@ -137,6 +145,31 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     return cluster && deps.votesAlone() ? awaitedPeers(view.nodes(cluster), deps.self_boot) : [];
   }
 
+  async function rearmWithQuorum(cluster: Cluster): Promise<void> {
+    if (state.get('meta', meta_key)?.shutdown_disarm === undefined) return;
+    const voters = deps.voters();
+    const quorum = voters && quorumOf(view.nodes(cluster), voters);
+    if (quorum === null || endsQuorum(state, quorum)) return;
+    await attemptCommand(ports, 'arming', { type: 'shutdown-rearm', time: env.wall_s(), quorum });
+  }
+
+  async function leave(uuid: string, boot: number): Promise<number> {
+    const [seen, voters] = [view.nodes(clusterOf(state)), deps.voters()];
+    // The caller repeats a request that is refused with this code.
+    if (voters === null || !knowsAllNodes(seen))
+      throw Object.assign(new Error('the leader does not know the voters yet'), { code: 'busy' });
+    const facts = { quorum: quorumOf(seen, voters), disarm: nodesToDisarm(seen, granter.live()) };
+    const command = {
+      type: 'node-leaving',
+      time: env.wall_s(),
+      uuid,
+      boot,
+      id: env.uuid(),
+      ...facts,
+    } as const;
+    return (await deps.propose(command)).index;
+  }
+
   const hasMoved = ({ instances }: HaWorld, uuid: string): boolean =>
     byUuid(instances, uuid)?.owner.epoch !== state.get('instances', uuid)?.owner.epoch;
 
@@ -146,6 +179,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     await armWhenDue();
     const cluster = state.get('cluster', 'cluster');
     if (!cluster) return;
+    await rearmWithQuorum(cluster);
     const silent = view.silentNodes(cluster);
     power.look(silent);
     if (silent.length > 0) deps.onSilence?.();
@@ -211,6 +245,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
         : evidenceFor(view.nodes(cluster), node_uuid);
     },
     awaitsPeer,
+    leave,
     held() {
       const cluster = state.get('cluster', 'cluster');
       const peers = awaited();

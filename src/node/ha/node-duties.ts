@@ -125,8 +125,17 @@ export function createReturnHandler(ports: HaPorts): (seen: HaWorld) => Promise<
   return async (seen) => {
     back_since_ms = backSince(back_since_ms, seen, () => state.find('jobs', 'open'));
     for (const { node, request_id } of backHome(seen, back_since_ms)) {
-      if (ports.stopped() || state.get('requests', request_id) !== undefined) continue;
+      if (ports.stopped()) return;
       const what = `return of ${node.name}`;
+      if (state.get('requests', request_id) !== undefined) {
+        if (node.awaits_instances)
+          await attemptCommand(ports, what, {
+            type: 'node-instances-recalled',
+            time: env.wall_s(),
+            uuid: node.uuid,
+          });
+        continue;
+      }
       if (node.returns === 'drained') {
         const changes = { returns: null };
         await attemptCommand(ports, what, { type: 'node-set', time: env.wall_s(), uuid: node.uuid, changes });

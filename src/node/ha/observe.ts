@@ -3,6 +3,7 @@
  * brake is on (docs/reference/repair.md). Pure: (memory, view) → memory. A new leader starts from nothing.
  */
 
+import { isPlannedDown } from '../../config/ha/planned-shutdown.ts';
 import { isSuspect } from './evidence.ts';
 import type { HaView } from './ha-types.ts';
 
@@ -48,7 +49,7 @@ export function observe(memory: HaMemory, view: HaView): HaMemory {
 /**
  * On when more nodes than the threshold fell silent within one calm time; off when no more than the threshold have
  * been silent for as long. A node already declared lost is not counted: while the brake is on none is declared so,
- * hence a new leader sees the storm that its predecessor saw.
+ * hence a new leader sees the storm that its predecessor saw. Nor is a host that was shut down as planned.
  */
 function nextStorm(
   storm: HaMemory['storm'],
@@ -58,7 +59,11 @@ function nextStorm(
   const counted = view.nodes.filter((node) => !node.offline);
   const threshold = stormThreshold(counted.length);
   const silent = counted.filter(
-    (node) => suspect_since_ms.has(node.uuid) && node.health !== 'lost' && node.health !== 'fenced',
+    (node) =>
+      suspect_since_ms.has(node.uuid) &&
+      node.health !== 'lost' &&
+      node.health !== 'fenced' &&
+      !isPlannedDown(node),
   );
   const calm_ms = calmMs(view.ha);
   if (!storm.on) {

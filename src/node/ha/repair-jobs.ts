@@ -7,7 +7,15 @@ import { jobKey } from '../../config/keys.ts';
 import type { OpInput } from '../../config/model.ts';
 import { createSharedEntries } from '../../ops/engine/shared-entries.ts';
 import { repairRequestId } from '../../ops/engine/urgent-repairs.ts';
-import { type Attempt, type AttemptsView, failuresOf, retryDelayMs, updateAttempts } from './attempts.ts';
+import {
+  type Attempt,
+  type AttemptsView,
+  failuresOf,
+  retryDelayMs,
+  standingOf,
+  updateAttempts,
+  withoutDelays,
+} from './attempts.ts';
 import { attempt, type HaPorts, instanceName, nodeName } from './ha-ports.ts';
 import type { HaAction } from './ha-types.ts';
 import { forgetRemoved } from './job-watch.ts';
@@ -54,6 +62,8 @@ function repairOp(state: StateView, action: Repair): OpInput {
 export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
   const { env, state } = ports;
   let attempts = new Map<string, Attempt>();
+  /** Of the nodes, at the last review that had attempts. */
+  let standing: string | null = null;
   let copies: CopyAttempts = new Map();
   /** How many jobs this leader has submitted for each instance. */
   const submitted = new Map<string, number>();
@@ -110,6 +120,9 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
         wait_ms,
       });
     }
+    const now = attempts.size === 0 ? null : standingOf(seen.nodes);
+    if (standing !== null && now !== standing) attempts = withoutDelays(attempts);
+    standing = now;
     forgetRemoved(state, submitted);
     return failuresOf(attempts);
   }

@@ -4,6 +4,7 @@
  */
 import type { StateView } from '../../config/api.ts';
 import { lastResort } from '../../config/ha/last-resort.ts';
+import { waitsForHost } from '../../config/ha/planned-shutdown.ts';
 import { isProtected, nodesInSync, outlivesItsHost } from '../../config/ha/protected.ts';
 import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
 import { meta_key } from '../../config/keys.ts';
@@ -81,6 +82,8 @@ function whyNoFailover(
   if (!isProtected(cluster, instance, disks, group, wall_s, node))
     return 'its repair policy, DRBD protocol or hypervisor does not allow automatic failover';
   if (!instance.guarded) return 'it was not HA-managed when it was started; reboot or migrate it';
+  if (waitsForHost(instance, node))
+    return `${node.name} is shutting down, and the instance waits for its return`;
   if (nodesInSync(disks)?.size === 1) return 'it has no secondary replica that is in sync';
   if (state.get('meta', meta_key)?.disarmed || node.disarmed !== undefined) return 'HA is disarmed';
   return isWatcherPaused(cluster.tags, wall_s) ? 'the watcher is paused' : null;

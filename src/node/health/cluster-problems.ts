@@ -1,4 +1,5 @@
 /** Problems of the cluster as a whole: its quorum, a hold on failover, and N+1 redundancy. Pure. */
+import { isPlannedDown } from '../../config/ha/planned-shutdown.ts';
 import type { Node } from '../../config/model.ts';
 import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import { counted } from '../../text/quantities.ts';
@@ -36,7 +37,7 @@ export function quorumProblem(facts: Facts): Finding | null {
     command: 'skein status',
     since: null,
     // When all hosts are shut down in order, the last ones lose their quorum.
-    alert_after_s: self.returns === undefined ? 30 : maintenance_s,
+    alert_after_s: isPlannedDown(self) ? maintenance_s : 30,
   };
 }
 

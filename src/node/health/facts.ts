@@ -1,5 +1,6 @@
 /** What the health of a cluster is judged by, and the basic questions about it. Pure. */
 import type { StateView } from '../../config/api.ts';
+import { isPlannedDown } from '../../config/ha/planned-shutdown.ts';
 import type { Cluster, Instance, Node } from '../../config/model.ts';
 import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import type { LiveNode, SharedPoolSpace } from '../../ops/types.ts';
@@ -75,7 +76,7 @@ export const neededVoters = ({ voters }: Facts): number => Math.floor(voters.len
 
 /** An administrator took it out of service, so that its absence is no surprise. */
 export function isInMaintenance({ state }: Facts, node: Node): boolean {
-  if (node.offline || node.returns !== undefined) return true;
+  if (node.offline || isPlannedDown(node)) return true;
   return node.drained && !state.find('instances', `owner ${node.uuid}`).some(shouldRun);
 }
 

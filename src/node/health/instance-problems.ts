@@ -1,5 +1,5 @@
 /** Instances that are down or paused on a full disk, and those that were restarted or failed over lately. Pure. */
-import { waitsForHost } from '../../config/ha/waits-for-host.ts';
+import { waitsForHost } from '../../config/ha/planned-shutdown.ts';
 import type { Instance, Job } from '../../config/model.ts';
 import { isRepair } from '../../ops/engine/urgent-repairs.ts';
 import { isLost } from '../../ops/opcodes/common/lookup.ts';
@@ -19,6 +19,8 @@ import { maintenance_s } from './node-problems.ts';
 const recent_s = 10 * 60;
 /** A job may keep a guest stopped for this long before that is reported. It exceeds the default timeout of a shutdown. */
 const short_job_s = 150;
+/** Guests that start in order may take this long after their host's return. */
+const cold_start_s = 60 * 60;
 
 export const aboutInstance = ({ name }: Instance) =>
   ({ subject: { type: 'instance', name }, command: `skein instance why ${name}` }) as const;
@@ -90,6 +92,23 @@ function afterPlannedStop(succeeded: readonly Job[]): ReadonlySet<number> {
   return found;
 }
 
+/** IDs of the jobs that first started each instance after its host's return. A host stops guests without a job too. */
+function afterPlannedRestart(facts: Facts, succeeded: readonly Job[]): readonly number[] {
+  return facts.state.list('nodes').flatMap(({ name, planned_restart }) => {
+    if (planned_restart === undefined) return [];
+    const { time, first_job, instances } = planned_restart;
+    const stopped = new Set(instances);
+    return succeeded.flatMap((job) => {
+      const input = job.ops[0]?.input;
+      const starts_there =
+        input?.OP_ID === 'OP_INSTANCE_STARTUP' ||
+        (input?.OP_ID === 'OP_INSTANCE_FAILOVER' && input['target_node'] === name);
+      const is_soon = job.id >= first_job && Math.abs(job.received_timestamp - time) < cold_start_s;
+      return starts_there && is_soon && stopped.delete(instanceOf(facts, job)?.uuid ?? '') ? job.id : [];
+    });
+  });
+}
+
 function repaired(facts: Facts, job: Job): Finding | null {
   const instance = instanceOf(facts, job);
   const opcode = job.ops[0]?.input.OP_ID;
@@ -128,7 +147,7 @@ function recentRepairs(facts: Facts): readonly Finding[] {
   const succeeded = facts.state.list('jobs').filter(({ status }) => status === 'success');
   const repairs = succeeded.filter((job) => (job.end_timestamp ?? 0) > since_s && isRepair(job));
   if (repairs.length === 0) return [];
-  const planned = afterPlannedStop(succeeded);
+  const planned = new Set([...afterPlannedStop(succeeded), ...afterPlannedRestart(facts, succeeded)]);
   const findings = repairs.flatMap((job) => (planned.has(job.id) ? [] : (repaired(facts, job) ?? [])));
   return [...new Map(findings.map((finding) => [finding.id, finding])).values()];
 }

@@ -131,6 +131,7 @@ export function createDrivers(
     }),
     power: createPowerDriver({
       reboot_program: options.reboot_program,
+      poweroff_program: options.poweroff_program,
       timeout_ms: power_program_timeout_ms,
     }),
     health: createHealthDriver({

@@ -55,6 +55,7 @@ export interface LeaderDuties {
   held(): string;
   /** {@link HaLoop.liftBrake} */
   liftBrake(): Promise<readonly string[] | null>;
+  readonly leave: HaLoop['leave'];
   standings(): readonly MemberStanding[];
   /** @throws CommandRefused `invalid` with nothing proposed, for a command that no replica would take */
   propose(command: Command): Promise<{ index: number; value: unknown }>;
@@ -145,6 +146,10 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     clocksOff: clocks.off,
     self_member: deps.self_member,
     self_boot: deps.self_boot,
+    voters() {
+      const { voters, voters_outgoing } = replica.status().configuration;
+      return voters_outgoing.length === 0 ? voters : null;
+    },
     votesAlone: () => replica.status().configuration.voters.length === 1,
     term,
     since_ms,
@@ -232,6 +237,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     awaitsPeer,
     held: ha.held,
     liftBrake: ha.liftBrake,
+    leave: ha.leave,
     standings: () => voters.standings(),
     propose,
     wake() {

@@ -62,6 +62,7 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
   });
   mesh.handle('lead.propose', (_from, { command }) => afterTakeover(() => led().propose(command)));
   mesh.handle('lead.lift-brake', () => led().liftBrake());
+  mesh.handle('lead.leave', async (_from, { uuid, boot }) => ({ index: await led().leave(uuid, boot) }));
   mesh.handle('lead.vouch', async (_from, { uuid, ...confirmation }) => {
     await led().vouch(uuid, confirmation);
     return null;

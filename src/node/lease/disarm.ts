@@ -1,10 +1,11 @@
 /**
- * This host's part in `skein ha disarm` (docs/internals/fencing.md, "Disarming"): its agent and keeper let guests run on without a lease.
+ * This host's part in `skein ha disarm`, and in a planned loss of the quorum (docs/internals/fencing.md, "Disarming"): its agent and keeper let guests run on without a lease.
  * Guarantees: they do so only after the log says that silence proves nothing of this node; and the log says that it does
  * again only after the keeper is armed. A host that is cut off when the cluster arms again stays as it is.
  */
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
+import { isDisarmInEffect } from '../../config/ha/fencing.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { Env } from '../host/env.ts';
 import type { KeeperClient } from '../keeper/keeper-client.ts';
@@ -36,7 +37,7 @@ export function createDisarm(deps: DisarmDeps): Disarm {
 
   async function follow(): Promise<void> {
     const since = state.get('nodes', deps.node_uuid)?.disarmed;
-    const off = since !== undefined && state.get('meta', meta_key)?.disarmed?.id === since;
+    const off = isDisarmInEffect(state.get('meta', meta_key), since);
     if (off) {
       armed = false;
       await keeper.setArmed(false);
@@ -53,7 +54,7 @@ export function createDisarm(deps: DisarmDeps): Disarm {
 
   function isSettled(): boolean {
     const since = state.get('nodes', deps.node_uuid)?.disarmed;
-    const off = since !== undefined && state.get('meta', meta_key)?.disarmed?.id === since;
+    const off = isDisarmInEffect(state.get('meta', meta_key), since);
     return off ? !armed : armed && since === undefined;
   }
 

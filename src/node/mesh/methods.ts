@@ -51,6 +51,8 @@ export interface PeerMethods {
   'lead.renew': { params: { renewal: SentRenewal }; result: LeaseGrant };
   /** Returns the nodes that are now declared down, or null if mass-failure protection was not active. */
   'lead.lift-brake': { params: None; result: readonly string[] | null };
+  /** Records that the caller is about to switch off. Feature level 5. */
+  'lead.leave': { params: { uuid: string; boot: number }; result: { index: number } };
   /** Records a manual fence confirmation. */
   'lead.vouch': { params: { uuid: string; boot: number; by: string; text: string }; result: null };
   /** `doing` is missing if the leader runs an older release. */
@@ -77,6 +79,11 @@ export interface PeerMethods {
   };
   'member.removed': { params: None; result: null };
   'recover.ask': { params: None; result: RecoverAnswer };
+
+  // Planned shutdowns. Older releases lack these methods.
+  'shutdown.status': { params: None; result: ShutdownStatus };
+  /** The node shuts down its guests and switches its host off. It answers at once. */
+  'shutdown.begin': { params: { timeout_s: number }; result: null };
 
   // Job steps, and what one node needs from another during a step.
   /** The result is that of the verb in `NodeVerbs`. */
@@ -259,6 +266,15 @@ export interface FollowAsk extends SyncAsk {
   readonly fingerprint: string;
   /** The copy answered writes with errors before. */
   readonly failed?: true;
+}
+
+/** A host's answer to one that wants to switch off. */
+export interface ShutdownStatus {
+  readonly shutting_down: boolean;
+  /** Whether its guests would be paused without a lease. */
+  readonly armed: boolean;
+  /** The names of its guests that write to secondary replicas, by the UUID of the secondary node. */
+  readonly replicating: Readonly<Record<string, readonly string[]>>;
 }
 
 export interface DryStart {

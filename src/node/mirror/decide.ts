@@ -32,6 +32,8 @@ export interface MirrorView {
   readonly newly_failed: boolean;
   /** The log gives up no second copy of this instance, since an own one has failed. */
   readonly needs_second: boolean;
+  /** The secondary's host is about to be switched off, or the quorum is about to end. */
+  readonly secondary_leaves?: boolean;
   /** `unknown`: the hypervisor was not asked, or has not answered. */
   readonly job: MirrorJob['state'] | 'unknown';
 }
@@ -62,6 +64,8 @@ export function decideMirror(view: MirrorView): MirrorAct {
   if (gate === null || gate.epoch < epoch) return 'lead';
   const may_release = !view.in_sync && withdrawn < epoch;
   if (may_release && gate.mode !== 'release') return 'release';
+  const stays_alone = view.secondary_leaves === true && view.has_second && !view.needs_second;
+  if (stays_alone && gate.mode !== 'release') return 'alone';
   if (gate.waiting_ms >= mirror_patience_ms && gate.mode !== 'release') {
     if (!view.needs_second) return 'alone';
     return view.follows && gate.mode === 'hold' ? 'relay' : 'ask';
@@ -70,7 +74,7 @@ export function decideMirror(view: MirrorView): MirrorAct {
   if (view.job === 'unknown') return null;
   // None: who began it died halfway.
   if (may_release && (view.job === 'none' || !view.same_pair)) return 'renew';
-  if (!view.has_second) return null;
+  if (!view.has_second || stays_alone) return null;
   if (!view.follows) return 'ask';
   if (gate.compares === view.in_sync) return 'compare';
   if (gate.mode === 'release' && !view.may_copy) return null;

@@ -13,7 +13,7 @@ import {
   rest_max_ms,
   rest_min_ms,
 } from './disk-memory.ts';
-import { type MirroredDisk, mirrorSpec, otherNode, resyncRate } from './disks.ts';
+import { isSecondaryLeaving, type MirroredDisk, mirrorSpec, otherNode, resyncRate } from './disks.ts';
 import { follow_method } from './follow.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 
@@ -52,7 +52,10 @@ export async function carryOut(
     case 'resume':
       return resumeResync(deps, target);
     case 'alone': {
-      env.log('warn', 'a secondary replica does not respond; marking it out of sync', {
+      const cause = isSecondaryLeaving(deps.state, mirrored)
+        ? 'is about to be shut down'
+        : 'does not respond';
+      env.log('warn', `a secondary replica ${cause}; marking it out of sync`, {
         instance: instance.name,
         disk: uuid,
         node: otherNode(mirrored, deps.node_uuid),

@@ -4,6 +4,7 @@
 
 import type { StateView } from '../../config/api.ts';
 import { usesDiskGate } from '../../config/disk-templates.ts';
+import { secondaryLeaves } from '../../config/ha/planned-shutdown.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Disk, DiskMirror, Instance } from '../../config/model.ts';
 import { paramsOfDisk } from '../../config/params.ts';
@@ -81,4 +82,9 @@ export function mirrorSpec(
 /** The bytes per second at which this node resynchronizes or compares a disk; 0 means no limit. */
 export function resyncRate(state: Pick<StateView, 'get'>, { disk }: MirroredDisk, node_uuid: string): number {
   return Number(paramsOfDisk(state, disk, node_uuid)['resync-rate']) * 1024;
+}
+
+/** Whether the guest must stop writing to this disk's secondary replica, because of a planned shutdown. */
+export function isSecondaryLeaving(state: StateView, { instance, mirror }: MirroredDisk): boolean {
+  return mirror.nodes.some((node) => node !== instance.owner.node && secondaryLeaves(state, node));
 }

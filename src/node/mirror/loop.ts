@@ -16,7 +16,7 @@ import { copyPatienceMs } from '../ha/secondary-replicas.ts';
 import { within } from '../host/within.ts';
 import type { MirrorView } from './decide.ts';
 import { type DiskMemory, isNewlyFailed, type MirrorLeft, newDiskMemory, progressOf } from './disk-memory.ts';
-import { type MirroredDisk, mirroredDisks } from './disks.ts';
+import { isSecondaryLeaving, type MirroredDisk, mirroredDisks } from './disks.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 import { type LoopControl, reconcileDisk } from './reconcile-disk.ts';
 import { removeStaleReplicas, staleReplicas } from './stale-replicas.ts';
@@ -88,7 +88,10 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     }
     // If all disks are in sync and connected, nothing that the hypervisor says would change the decision.
     const healthy = disks.every(
-      (one) => isHealthy(one, statuses) && !isNewlyFailed(one, memoryOf(one.disk.uuid)),
+      (one) =>
+        isHealthy(one, statuses) &&
+        !isNewlyFailed(one, memoryOf(one.disk.uuid)) &&
+        !isSecondaryLeaving(state, one),
     );
     const waits = disks.some(({ disk }) => (gateOf(disk.uuid, statuses)?.waiting_ms ?? 0) > silent_ms);
     const drain = disks.some((one) => needsDrain(one, statuses, memoryOf(one.disk.uuid)));
@@ -198,6 +201,18 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       cancel();
     },
   };
+}
+
+/** The UUIDs of this host's primary disks whose writes would wait for their secondary replicas. */
+export async function relayedDisks(deps: MirrorLoopDeps): Promise<readonly string[]> {
+  if (ownMirrored(deps).length === 0) return [];
+  const statuses = await within(
+    deps.env.after,
+    deps.drivers.mirror.status(),
+    poll_timeout_ms,
+    'querying the disk gate',
+  );
+  return statuses.flatMap((one) => (one.role === 'primary' && one.mode !== 'release' ? one.disk : []));
 }
 
 function ownMirrored({ state, node_uuid, boot }: MirrorLoopDeps): readonly Instance[] {

@@ -6,7 +6,7 @@ import { within } from '../host/within.ts';
 import { decideMirror, type MirrorView } from './decide.ts';
 import { carryOut, type MirrorTarget, resumeResync } from './disk-actions.ts';
 import { isNewlyFailed, noteProblem, rest_min_ms } from './disk-memory.ts';
-import { resyncRate } from './disks.ts';
+import { isSecondaryLeaving, resyncRate } from './disks.ts';
 import { act_timeout_ms, type MirrorLoopDeps } from './loop-deps.ts';
 import { followProblem, writeProblem } from './write-problem.ts';
 
@@ -111,6 +111,7 @@ async function viewOf(
     may_copy: loop.mayResync(disk.instance),
     newly_failed: isNewlyFailed(mirrored, memory),
     needs_second: soundNodeIn(state, instance) !== null,
+    secondary_leaves: isSecondaryLeaving(state, mirrored),
     job: jobs === null ? 'unknown' : (job?.state ?? 'none'),
   };
 }

@@ -20,7 +20,6 @@ export function voterNodes(state: Pick<StateView, 'get' | 'list'>): readonly Vot
       tags: node.tags,
       group: state.get('groups', node.group)?.name ?? node.group,
     }),
-    // Neither disk latency nor a clock's quality is reported by the nodes yet.
-    trouble: '',
+    trouble: node.returns === undefined ? '' : 'is shutting down',
   }));
 }

@@ -6,8 +6,8 @@
  * fails or the node is lost, the instance stays where it is and is left to repair.
  */
 
+import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
 import { isProtected, nodesInSync } from '../../../config/ha/protected.ts';
-import { waitsForHost } from '../../../config/ha/waits-for-host.ts';
 import type { Owner } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { replanStep } from '../../planning/choices.ts';

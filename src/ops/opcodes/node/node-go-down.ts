@@ -7,6 +7,7 @@
  * left is shut down. It never fails because of one instance.
  */
 
+import { levelHasCommand } from '../../../config/commands.ts';
 import type { HostShutdown, Node } from '../../../config/model.ts';
 import type { EvacuationMove } from '../../../placement/allocate/evacuation-plan.ts';
 import { counted } from '../../../text/quantities.ts';
@@ -29,12 +30,15 @@ const parse = parser({
   time_limit: nullable(integer(0, 86_400)),
   /** Seconds, given to a guest to shut down. */
   shutdown_timeout: optional(integer(0, 86_400), 120),
+  /** The boot that is shutting down. The job may begin only after the next one, if the quorum ends before it runs. */
+  skein_boot: nullable(integer(0, Number.MAX_SAFE_INTEGER)),
 });
 
 interface GoDownParams {
   readonly node: string;
   readonly time_limit: number | null;
   readonly shutdown_timeout: number;
+  readonly skein_boot: number | null;
 }
 
 /** So many may go down at once, and have their guests move: a whole room that is shut down shall not carry them around. */
@@ -62,11 +66,12 @@ export const nodeGoDown: Opcode<GoDownParams> = {
   async run(ctx: RunContext, given) {
     // What was begun is of use as it is.
     ctx.pointOfNoReturn();
-    const { node, drained, may_drain, how, until_s } = await ctx.learn('plan', () => {
+    const { node, drained, may_drain, log_drains, how, until_s } = await ctx.learn('plan', () => {
       const found = needNode(ctx.state, given.node);
       const { host_shutdown = 'migrate', host_shutdown_ms = 300_000 } = clusterOf(ctx.state).ha;
       return {
-        node: { name: found.name, uuid: found.uuid, boot: found.boot },
+        node: { name: found.name, uuid: found.uuid, boot: given.skein_boot ?? found.boot },
+        log_drains: levelHasCommand(clusterOf(ctx.state).feature_level, 'node-going-down'),
         // The last one that may vote cannot be, and goes down all the same.
         may_drain: ctx.state
           .list('nodes')
@@ -80,7 +85,12 @@ export const nodeGoDown: Opcode<GoDownParams> = {
     });
     // Whom somebody drained stays so.
     const changes = { ...may_drain, returns: drained ? 'drained' : 'undrained' } as const;
-    await ctx.commit('drain', [{ type: 'node-set', time: ctx.wall(), uuid: node.uuid, changes }]);
+    const about = { time: ctx.wall(), uuid: node.uuid };
+    await ctx.commit('drain', [
+      log_drains
+        ? { type: 'node-going-down', ...about, boot: node.boot }
+        : { type: 'node-set', ...about, changes },
+    ]);
     await ctx.log(`node ${node.name} is shutting down: ${told[how]}`);
     const moved = how === 'stop' ? 0 : await letLeave(ctx, node, how, until_s);
     if (await ctx.learn('canceled', () => cancelWanted(ctx))) {
@@ -172,6 +182,7 @@ async function moveAll(
     const found = await ctx.learn(`move-${first + at}`, () => {
       // Never longer than it was given, whatever became of the wall clock between two leaders.
       if (ctx.wall() >= until_s || cancelWanted(ctx)) return 'late';
+      if (ctx.state.get('nodes', node.uuid)?.boot !== node.boot) return 'gone';
       const now = ctx.state.get('instances', instance.uuid);
       if (now?.owner.node !== node.uuid) return 'gone';
       const way = howItMoves(clusterOf(ctx.state), now);
