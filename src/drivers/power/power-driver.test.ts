@@ -66,3 +66,10 @@ test('commands that switch a host have nothing to say; health is a list of items
     },
   );
 });
+
+test('the poweroff program gets the name of the node, and nothing stands in for one that is missing', async () => {
+  const powerOff = (poweroff_program) =>
+    createPowerDriver({ reboot_program: '/none', poweroff_program, timeout_ms: 5_000 }).powerOff('n2');
+  await assert.rejects(powerOff(program('poweroff', 'echo "got $1" >&2; exit 3')), /got n2/);
+  await assert.rejects(powerOff('/no/such/program'), { code: 'missing-program' });
+});

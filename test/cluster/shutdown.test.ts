@@ -1,0 +1,75 @@
+/** Planned shutdowns with real agents and a real mirrored guest: of the whole cluster, and of one host after another. */
+import assert from 'node:assert/strict';
+import { before, describe, test } from 'node:test';
+import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
+import { cli, cliOk, type Lab, leaderOf, rowOf, statusOf, suiteLab, waitUntil } from './support.ts';
+import { consoleLog, countedOn, countOnConsole, guestProcesses, runsOnce } from './support-guest.ts';
+import { addMirrored, inSync, instance } from './support-mirror.ts';
+
+const hosts = ['n1', 'n2', 'n3'];
+const slow = { timeout_ms: 180_000 };
+
+describe('planned shutdowns', { timeout: 900_000 }, () => {
+  const started = suiteLab({ hypervisor: 'kvm', lease: 'default' });
+  let lab: Lab;
+
+  before(async () => {
+    lab = started();
+    await addMirrored(lab, 'n1', 'n1', 'n2');
+    await inSync(lab, 'n1');
+    await countOnConsole(lab, 'n1', instance);
+  });
+
+  async function returns(order: readonly string[]): Promise<void> {
+    for (const name of order) await labPowerOn(lab, name);
+    await leaderOf(lab);
+    assert.equal((await runsOnce(lab, 'n1', instance)).node, 'n1');
+    await countOnConsole(lab, 'n1', instance);
+    await inSync(lab, 'n1');
+    for (const name of hosts) {
+      const { drained, health } = await rowOf(lab, 'n1', 'node', name);
+      assert.deepEqual([name, drained, health], [name, false, 'member']);
+    }
+    const { problems } = await lab.node('n1').call('health', {});
+    assert.deepEqual(
+      problems.filter(({ kind }) => /^(instance|node|failover|quorum)-/.test(kind)),
+      [],
+    );
+  }
+
+  test('cluster shutdown on all hosts at once stops the guest, then the hosts, and all returns without an alert', async () => {
+    const results = await Promise.all(
+      hosts.map((name) => cli(lab, name, ['cluster', 'shutdown', '--timeout', '90s'], slow)),
+    );
+    for (const { code, stderr } of results)
+      assert.deepEqual([code, /WARNING/.test(stderr)], [0, false], stderr);
+    assert.match(consoleLog(lab, 'n1', instance), /Power down/);
+    for (const name of hosts) {
+      await waitUntil(async () => (await statusOf(lab, name)) === null, `${name} to be off`);
+      await labPowerOff(lab, name);
+    }
+    await returns(['n3', 'n2', 'n1']);
+  });
+
+  test('the guest keeps writing when its secondary takes the quorum with it, and gets its shutdown', async () => {
+    for (const name of ['n3', 'n2']) {
+      await cliOk(lab, name, ['node', 'prepare-shutdown'], slow);
+      await labPowerOff(lab, name);
+    }
+    // It counts once a second, and only after its disk has the number. A lease would run out meanwhile.
+    const count = countedOn(lab, 'n1', instance);
+    await waitUntil(() => countedOn(lab, 'n1', instance) > count + 15, 'the guest to keep counting');
+    const { stderr } = await cli(lab, 'n1', ['node', 'prepare-shutdown'], slow);
+    assert.match(stderr, /there is no leader/);
+    assert.deepEqual(guestProcesses(lab, instance), []);
+    assert.match(consoleLog(lab, 'n1', instance).slice(-500), /Power down/);
+    await labPowerOff(lab, 'n1');
+    await returns(hosts);
+  });
+
+  test('a host that dies just after its return fails over', async () => {
+    await labPowerOff(lab, 'n1');
+    await waitUntil(() => guestProcesses(lab, instance).some(({ node }) => node === 'n2'), 'the failover');
+    await countOnConsole(lab, 'n2', instance);
+  });
+});
