@@ -150,6 +150,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/simulator/big-cluster.test.ts': { seconds: 180, covers: ['consensus'] },
   'sim/cluster/acts.test.ts': { seconds: 15, covers: ['simulator'] },
   'sim/cluster/run-shutdowns.test.ts': { seconds: 20, covers: ['power', 'simulator'] },
+  'sim/cluster/clocks.test.ts': { seconds: 20, covers: ['simulator'] },
   'sim/cluster/cluster.test.ts': { seconds: 60, covers: ['consensus', 'simulator'] },
   'sim/cluster/host/drbd/drbd.test.ts': { seconds: 5, covers: ['simulator'] },
   'sim/cluster/host/sim-disk.test.ts': { seconds: 5, covers: ['simulator'] },

@@ -36,6 +36,14 @@ function tagsOp(OP_ID: string, { kind, name }: Target, tags: readonly string[]):
   return { OP_ID, kind, tags, ...(name === null ? {} : { name }) };
 }
 
+/** The leader ends a suspension, so this host's clock must not set its length. Earlier releases cannot be asked. */
+function leaderTime(session: Session): Promise<number> {
+  return session.call('cluster.time', {}).then(
+    ({ time }) => time,
+    () => Date.now() / 1000,
+  );
+}
+
 export async function suspendRepair(
   session: Session,
   words: readonly string[],
@@ -43,8 +51,8 @@ export async function suspendRepair(
 ): Promise<ExitStatus> {
   const target = wanted(words, 'suspend');
   const { for: duration } = options;
-  const until_s =
-    duration === undefined ? null : Math.ceil(Date.now() / 1000) + parseDuration(duration, '--for');
+  const for_s = duration === undefined ? null : parseDuration(duration, '--for');
+  const until_s = for_s === null ? null : Math.ceil(await leaderTime(session)) + for_s;
   const tag = until_s === null ? suspend_tag : `${suspend_tag}:${until_s}`;
   const tags = options.pause_watcher ? [tag, `${pause_prefix}${until_s}`] : [tag];
   const before = withPauses(await tagsOfTarget(session, target)).filter((other) => !tags.includes(other));

@@ -11,6 +11,7 @@ import { Clients } from './clients.ts';
 import { cluster_name, type SimCluster } from './cluster.ts';
 import type { SimHost } from './host/sim-host.ts';
 import type { SlowVerb } from './host/slow-steps.ts';
+import type { TimedKind } from './oracles-lifetimes.ts';
 import { Registers } from './registers.ts';
 
 /** Hosts by name; `ways` are like `n1>n2 n2>n1`. */
@@ -82,6 +83,10 @@ export type Act =
   | { readonly do: 'ail'; readonly host: string; readonly text: string }
   /** The wall clock is set forward or back. */
   | { readonly do: 'step-clock'; readonly host: string; readonly ms: number }
+  /** Its wall clock is wrong by so many years from now on, also after a reboot. 0 corrects it. */
+  | { readonly do: 'wrong-clock'; readonly host: string; readonly years: number }
+  /** The host issues a record that expires, by its own wall clock (oracles-lifetimes.ts). */
+  | { readonly do: 'issue'; readonly host: string; readonly kind: TimedKind; readonly for_s: number }
   /** From now on its boot-time clock runs so many milliseconds in one of true time. */
   | { readonly do: 'clock-rate'; readonly host: string; readonly rate: number }
   /** Another version is installed, whose newest feature level is `level`, and its agent started. */
@@ -205,6 +210,7 @@ export class Acts {
       host.journal.fault = null;
       host.board_stuck = false;
       host.ailing = '';
+      host.wrong_years = 0;
       host.newest_level = known_levels.newest;
       host.powerOn();
     }
@@ -362,7 +368,13 @@ export class Acts {
       case 'step-clock':
         cluster.note(host.name, `wall clock set by ${act.ms} ms`);
         host.wall_offset_ms += act.ms;
-        cluster.wall_offsets_ms.push(host.wall_offset_ms);
+        return true;
+      case 'wrong-clock':
+        cluster.note(host.name, `wall clock is wrong by ${act.years} years`);
+        host.wrong_years = act.years;
+        return true;
+      case 'issue':
+        cluster.lifetimes.issue(host, act.kind, act.for_s);
         return true;
       case 'clock-rate':
         cluster.note(host.name, `clock runs at ${act.rate}`);

@@ -26,6 +26,7 @@ import { DeletionOracle } from './oracles-deletion.ts';
 import { DrbdOracle } from './oracles-drbd.ts';
 import { HarmOracle } from './oracles-harm.ts';
 import { doneAgain } from './oracles-jobs.ts';
+import { LifetimeOracle } from './oracles-lifetimes.ts';
 import { MirrorOracle } from './oracles-mirror.ts';
 import { writesOn } from './oracles-programs.ts';
 import { RepairOracle } from './oracles-repair.ts';
@@ -79,8 +80,7 @@ export class SimCluster {
   readonly injected: InjectedFaults = new InjectedFaults();
   readonly time: VirtualTime;
   readonly knobs: Knobs;
-  /** What any host's wall clock was ever off by. */
-  readonly wall_offsets_ms = [0];
+  readonly lifetimes: LifetimeOracle = new LifetimeOracle(this);
   readonly marks = new Marks(mark_names);
   readonly oracles: Oracles;
   readonly links: Links;

@@ -110,9 +110,8 @@ export function lostJob(cluster: SimCluster): string | null {
   const state = cluster.leader()?.member.state;
   if (state === undefined) return 'no leader';
   const jobs = new Map(state.list('jobs').map((job) => [job.id, job.request_id]));
-  // Old ones are archived, by the wall clock of whoever leads: it may have been hours behind when they ended.
-  const oldest_ms =
-    cluster.time.now_ms + Math.max(...cluster.wall_offsets_ms) - Math.min(...cluster.wall_offsets_ms);
+  // Old ones are archived, by the boot-time clock of whoever leads, which may run a few percent fast.
+  const oldest_ms = cluster.time.now_ms * 1.05;
   // Of jobs that have ended only so many are kept, the last to end.
   const all_kept =
     oldest_ms < archive_after_s * 1000 &&

@@ -2,10 +2,12 @@
  * What goes wrong in a run: each kind of fault at its own rate (fault-knobs.ts). Every fault ends by itself, or by
  * {@link Faults.healAll}; except a disaster (disaster.ts), after which nothing else goes wrong.
  */
+
 import { known_levels } from '../../src/config/levels.ts';
 import { Knobs } from '../kit/knobs.ts';
 import type { Acts } from './acts.ts';
 import { Ambushes } from './ambushes.ts';
+import { startClockFaults } from './clock-faults.ts';
 import type { SimCluster } from './cluster.ts';
 import { CopyFaults } from './copy-faults.ts';
 import { Disaster } from './disaster.ts';
@@ -69,6 +71,7 @@ export class Faults {
       this.#repeat(shutdowns, calm * shutdowns.range(40_000, 150_000), () =>
         shutDownHosts(this.#scene, shutdowns),
       );
+    startClockFaults(this.#scene, (own, mean_ms, strike) => this.#repeat(own, calm * mean_ms, strike));
     if (disaster !== null)
       acts.after(disaster * duration_ms, () => {
         if (this.#scene.on) this.#disaster.strike(this.#disks.damaged);

@@ -11,6 +11,7 @@ export type SimulatorName =
   | 'drills'
   | 'shutdowns'
   | 'quotas'
+  | 'clocks'
   | 'sites'
   | 'scenarios'
   | 'rot'

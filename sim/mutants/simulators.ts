@@ -45,6 +45,11 @@ async function quotas(turn: Turn): Promise<Simulator> {
   };
 }
 
+async function clocks(turn: Turn): Promise<Simulator> {
+  const { runClocks } = await import('../cluster/run-clocks.ts');
+  return (seed) => runClocks(seed, turn);
+}
+
 async function sites(turn: Turn): Promise<Simulator> {
   const { runSites } = await import('../cluster/sites/run-sites.ts');
   return async (seed) => {
@@ -115,6 +120,7 @@ export const simulators: Readonly<Record<SimulatorName, (turn: Turn) => Promise<
   drills,
   shutdowns,
   quotas,
+  clocks,
   sites,
   scenarios,
   rot,

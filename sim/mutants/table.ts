@@ -3,6 +3,7 @@
 import { agent_mutants } from './agents.ts';
 import { balloon_mutants } from './balloons.ts';
 import { ceph_mutants } from './ceph.ts';
+import { clock_mutants } from './clocks.ts';
 import { damage_mutants } from './damage.ts';
 import { deletion_mutants } from './deletions.ts';
 import { drbd_mutants } from './drbd.ts';
@@ -44,5 +45,6 @@ export const mutants: readonly Mutant[] = [
   ...xen_mutants,
   ...balloon_mutants,
   ...quota_mutants,
+  ...clock_mutants,
   ...site_mutants,
 ];

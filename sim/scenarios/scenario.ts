@@ -2,7 +2,9 @@
  * A scenario as it is written down: a cluster, steps one after the other, and what must hold. Read strictly: a key that
  * means nothing here is an error, since a misspelt expectation would pass for ever. Pure.
  */
+
 import { z } from 'zod';
+import { timed_kinds } from '../cluster/oracles-lifetimes.ts';
 
 /** `all`: both ways between any two hosts. */
 const ways = z.string().regex(/^(all|(\w+>\w+)( \w+>\w+)*)$/);
@@ -54,6 +56,8 @@ const act = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('board'), host, stuck: z.boolean() }),
   z.strictObject({ do: z.literal('ail'), host, text: z.string() }),
   z.strictObject({ do: z.literal('step-clock'), host, ms: z.number() }),
+  z.strictObject({ do: z.literal('wrong-clock'), host, years: z.number() }),
+  z.strictObject({ do: z.literal('issue'), host, kind: z.enum(timed_kinds), for_s: z.number().min(1) }),
   z.strictObject({ do: z.literal('clock-rate'), host, rate: z.number().min(0.1).max(10) }),
   z.strictObject({ do: z.literal('install'), host, level: z.number().int().min(1) }),
   z.strictObject({ do: z.literal('transfer'), host, to: host.optional() }),

@@ -17,6 +17,7 @@ import * as ha from './ha/commands.ts';
 import * as images from './images/commands.ts';
 import * as instances from './instances/commands.ts';
 import * as jobs from './jobs/commands.ts';
+import * as lifetimes from './lifetimes/commands.ts';
 import * as networks from './networks/commands.ts';
 import * as nodes from './nodes/commands.ts';
 import * as projects from './projects/commands.ts';
@@ -43,6 +44,7 @@ export const subjects = [
   images,
   instances,
   jobs,
+  lifetimes,
   networks,
   nodes,
   projects,

@@ -56,6 +56,7 @@ const since = {
   'a network with filters, DHCP, an MTU or an overlay': 4,
   'the order of snapshots': 5,
   'a shutdown that ends with a boot': 5,
+  'the skipped steps of one-time codes': 5,
 };
 
 type Feature = keyof typeof since;

@@ -11,6 +11,7 @@ import { ha_tables } from './ha/tables.ts';
 import { image_tables } from './images/tables.ts';
 import { instance_tables } from './instances/tables.ts';
 import { job_tables } from './jobs/tables.ts';
+import { lifetime_tables } from './lifetimes/tables.ts';
 import { network_tables } from './networks/tables.ts';
 import { node_tables } from './nodes/tables.ts';
 import { project_tables } from './projects/tables.ts';
@@ -31,6 +32,7 @@ const declared = mergeUnique([
   image_tables,
   instance_tables,
   job_tables,
+  lifetime_tables,
   network_tables,
   node_tables,
   project_tables,
@@ -71,6 +73,7 @@ export const table_names = [
   'sites',
   'replication_rules',
   'site_replicas',
+  'lifetimes',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

@@ -2,6 +2,7 @@
  * Starts a member of a cluster. This file only wires the parts together, and fixes the order in which they start, wake
  * and stop. The rules of each part are in its own file.
  */
+
 import type { Change } from '../config/api.ts';
 import { levelHas } from '../config/levels.ts';
 import { openReplica } from '../consensus/index.ts';
@@ -22,6 +23,7 @@ import { createLeaderReads } from './leader/leader-reads.ts';
 import { type Leadership, startLeadership } from './leader/leadership.ts';
 import { serveLeaderMethods } from './leader/methods.ts';
 import { timeoutFactor } from './lease/timeout-factor.ts';
+import { countLifetimes } from './lifetimes/count-lifetimes.ts';
 import type { Member } from './member-types.ts';
 import { watchAddresses } from './membership/address-watch.ts';
 import { isDestroyed } from './membership/destroyed.ts';
@@ -241,6 +243,13 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
   });
   const { master, duties, takingOver } = leadership;
 
+  const lifetimes = countLifetimes({
+    ...{ env, state },
+    leads: () => replica.status().role === 'leader',
+    propose: node.world.propose,
+  });
+  replica.on('role', lifetimes.wake);
+
   let closing = false;
   let ended = false;
   function endWithCluster(): void {
@@ -253,6 +262,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
   machine.onChanges((index, changes) => {
     reads.applied();
     wake(index, changes);
+    lifetimes.changed(changes);
     for (const handler of applied_handlers) handler();
     endWithCluster();
   });
@@ -350,6 +360,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       addresses.stop();
       const written = own_number.stop();
       leftovers.stop();
+      lifetimes.stop();
       site_server.stop();
       node.stopProposing();
       leadership.reconcile();

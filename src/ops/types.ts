@@ -192,6 +192,8 @@ export interface LiveNode extends DiskSpace {
   readonly network_problems?: readonly string[];
   /** Guests that shut themselves down here, and the epoch that they had. Absent: none. */
   readonly ended?: readonly { readonly uuid: string; readonly epoch: number }[];
+  /** Its wall clock when it sent its last renewal. Earlier releases do not report it. */
+  readonly wall_s?: number;
   readonly age_ms: number;
 }
 

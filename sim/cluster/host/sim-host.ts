@@ -68,6 +68,8 @@ export class SimHost {
   ailing = '';
   /** By how much its wall clock is wrong; a fault. */
   wall_offset_ms = 0;
+  /** It adds to that, and is corrected when the faults end. */
+  wrong_years = 0;
   /** The newest feature level that the software installed here knows. */
   newest_level = known_levels.newest;
   /** Told when something of it is about to be written and synced. */
@@ -413,7 +415,7 @@ export class SimHost {
       knobs: this.#knobs,
       proc,
       life: `${this.name}-${this.#agents}`,
-      wall_offset_ms: () => this.wall_offset_ms,
+      wall_offset_ms: () => this.wall_offset_ms + this.wrong_years * 365 * 86_400_000,
       levels: { ...known_levels, newest: this.newest_level },
       connect: () => keeper.connect(proc),
       host: (env) => this.#hostOf(proc, env),

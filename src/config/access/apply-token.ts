@@ -4,6 +4,7 @@
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
+import { beginLifetime, countsLifetimes, lifetimeKey } from '../lifetimes/lifetime.ts';
 import { limits } from '../limits.ts';
 import { joinSettings } from '../nodes/node-schemas.ts';
 import { needProject } from '../projects/lookup.ts';
@@ -19,17 +20,18 @@ const max_tokens_of_project = 20;
 /** The rest of the table is kept for the administrators of the cluster. */
 const max_tokens_of_all_projects = 800;
 
-function addApiToken(draft: Draft, token: ApiToken): void {
+function addApiToken(draft: Draft, token: ApiToken, time: number): void {
   if (draft.get('api_tokens', token.name) !== undefined)
     refuse('exists', `API token ${token.name} already exists`);
   draft.checkLimit('api_tokens');
   // Below feature level 4 there are no users of realms, so every owner is refused.
   if (!mayExist(draft, token)) refuse('denied', 'the creator of the token no longer has its rights');
   draft.put('api_tokens', token.name, token);
+  if (token.expires !== null) beginLifetime(draft, lifetimeKey('api-token', token.name), time, token.expires);
 }
 
 export const token_commands = {
-  /** Forgets tokens that expired more than a day ago. */
+  /** Below feature level 5 it forgets tokens that expired more than a day ago. Later, `lifetimes-count` does that. */
   'token-add': command({
     level: 1,
     fields: {
@@ -51,13 +53,14 @@ export const token_commands = {
       }
       const forgotten_before = command.time - limits.token_memory_s;
       for (const token of [...draft.values('tokens')]) {
-        if (token.expires < forgotten_before) draft.delete('tokens', token.id);
+        if (token.expires < forgotten_before && !countsLifetimes(draft)) draft.delete('tokens', token.id);
       }
       if (draft.count('tokens') >= limits.tokens) {
         refuse('full', `the limit of ${limits.tokens} join tokens is reached; revoke some first`);
       }
       const { type: _type, time: _time, ...token } = command;
       draft.put('tokens', command.id, { ...token, used_by: '' });
+      beginLifetime(draft, lifetimeKey('join-token', command.id), command.time, command.expires);
     },
   }),
   /** A used token may be revoked as well: its host's retry is refused from then on. */
@@ -74,9 +77,9 @@ export const token_commands = {
   'api-token-add': command({
     level: 2,
     fields: { token: schemas.apiToken, owner: z.exactOptional(is.secretHash) },
-    apply(draft, { token, owner }): void {
+    apply(draft, { token, owner, time }): void {
       checkRights(token.rights, draft.cluster().feature_level);
-      addApiToken(draft, owner ? { ...token, owner } : token);
+      addApiToken(draft, owner ? { ...token, owner } : token, time);
     },
   }),
   'project-token-add': command({
@@ -86,9 +89,9 @@ export const token_commands = {
       owner: z.exactOptional(is.secretHash),
       maker: z.exactOptional(is.name),
     },
-    apply(draft, { token, owner, maker }): void {
+    apply(draft, { token, owner, maker, time }): void {
       needProject(draft, token.project);
-      addApiToken(draft, { ...token, rights: [], ...(owner && { owner }), ...(maker && { maker }) });
+      addApiToken(draft, { ...token, rights: [], ...(owner && { owner }), ...(maker && { maker }) }, time);
       const all = [...draft.values('api_tokens')].filter(({ project }) => project !== undefined);
       if (all.filter(({ project }) => project === token.project).length > max_tokens_of_project)
         refuse('full', `a project can have at most ${max_tokens_of_project} tokens; remove some first`);

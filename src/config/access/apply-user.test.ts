@@ -26,8 +26,8 @@ function login(
   return { type: 'session-add', time, session, proof: { password_hash: 'hash', totp_step } };
 }
 
-test('a login ends the expired sessions, and the oldest one of a user who has too many', () => {
-  const state = stateWith(init, add);
+test('at level 4, a login ends the expired sessions, and the oldest one of a user who has too many', () => {
+  const state = stateWith(init, toLevel(4), add);
   for (let number = 0; number <= limits.sessions_of_user; number += 1) accept(state, login(number, number));
   assert.equal(state.count('sessions'), limits.sessions_of_user);
   assert.equal(state.get('sessions', login(0, 0).session.id), undefined);

@@ -3,12 +3,14 @@
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { requireLevel } from '../levels.ts';
+import { beginLifetime, countsLifetimes, lifetimeKey } from '../lifetimes/lifetime.ts';
 import { limits } from '../limits.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import { checkRights } from './api-token.ts';
 import { dropGrants } from './ownership.ts';
+import { isUnusedStep, withUsedStep } from './totp-steps.ts';
 import { type LoginProof, loginProof, type Session, session, type User, user } from './user-schemas.ts';
 
 function needUser(draft: Draft, name: string): User {
@@ -30,27 +32,31 @@ function endSessions(draft: Draft, sessions: readonly Session[]): void {
 }
 
 /** Returns the user with the TOTP step used up. The Raft log orders logins, so no two nodes accept the same step. */
-function withProof(user: User, { password_hash, totp_step }: LoginProof): User {
+function withProof(draft: Draft, user: User, { password_hash, totp_step }: LoginProof): User {
   if (password_hash !== user.password_hash) refuse('denied', `the password of ${user.name} has changed`);
   if (user.totp === null) return user;
-  if (totp_step === null || totp_step <= user.totp.step)
+  if (totp_step === null || !isUnusedStep(user.totp, totp_step))
     return refuse('denied', 'this code was already used; wait for the next one');
-  return { ...user, totp: { ...user.totp, step: totp_step } };
+  return { ...user, totp: withUsedStep(user.totp, totp_step, draft.cluster().feature_level) };
 }
 
 /** Ends the oldest of these sessions, so that one more fits into the limit. */
 function makeRoom(draft: Draft, sessions: readonly Session[], limit: number): void {
-  const newest_first = sessions.toSorted((a, b) => b.expires - a.expires || (a.id < b.id ? -1 : 1));
+  const indexOf = ({ id }: Session): number => draft.get('lifetimes', lifetimeKey('session', id))?.index ?? 0;
+  const newest_first = sessions.toSorted(
+    (a, b) => indexOf(b) - indexOf(a) || b.expires - a.expires || (a.id < b.id ? -1 : 1),
+  );
   endSessions(draft, newest_first.slice(limit - 1));
 }
 
-/** Also removes the sessions that have expired, or that exceed a limit. */
+/** Also removes the sessions that exceed a limit, and below feature level 5 those that have expired. */
 export function putSession(draft: Draft, session: Session, time: number): void {
   const expired = [...draft.values('sessions')].filter(({ expires }) => expires <= time);
-  endSessions(draft, expired);
+  if (!countsLifetimes(draft)) endSessions(draft, expired);
   makeRoom(draft, sessionsOf(draft, session.user), limits.sessions_of_user);
   makeRoom(draft, [...draft.values('sessions')], limits.sessions);
   draft.put('sessions', session.id, session);
+  beginLifetime(draft, lifetimeKey('session', session.id), time, session.expires);
 }
 
 export const user_commands = {
@@ -82,8 +88,12 @@ export const user_commands = {
       const user = needUser(draft, name);
       if (changes.rights) checkUserRights(draft, changes.rights);
       // Only a change of the second factor needs a code.
-      if (proof) withProof('totp' in changes ? user : { ...user, totp: null }, proof);
-      draft.put('users', name, { ...user, ...changes });
+      if (proof) withProof(draft, 'totp' in changes ? user : { ...user, totp: null }, proof);
+      // No code of a new secret was used before the one that has confirmed it.
+      const totp =
+        changes.totp &&
+        withUsedStep({ ...changes.totp, step: 0 }, changes.totp.step, draft.cluster().feature_level);
+      draft.put('users', name, { ...user, ...changes, ...(totp && { totp }) });
       if (changes.password_hash !== undefined) endSessions(draft, sessionsOf(draft, name));
     },
   }),
@@ -97,7 +107,7 @@ export const user_commands = {
       dropGrants(draft, time, (member) => member === `user:${name}`);
     },
   }),
-  /** `proof` is null for a user of the users file. Also removes the sessions that have expired. */
+  /** `proof` is null for a user of the users file. */
   'session-add': command({
     level: 3,
     fields: { session, proof: z.nullable(loginProof) },
@@ -107,7 +117,7 @@ export const user_commands = {
       if ((proof === null) === (session.file_entry === null))
         refuse('invalid', 'a session needs either a proof or an entry of the users file');
       const user = draft.get('users', session.user);
-      if (user && proof) draft.put('users', user.name, withProof(user, proof));
+      if (user && proof) draft.put('users', user.name, withProof(draft, user, proof));
       else if (user || proof) refuse('denied', `user ${shown(session.user)} was added or removed`);
       putSession(draft, session, time);
     },

@@ -1,5 +1,6 @@
 /** The commands on tokens, users and sessions, and the rules for a downgrade. */
 
+import { levelHas } from '../levels.ts';
 import type { Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { mergeUnique } from '../store/merge-unique.ts';
@@ -16,4 +17,11 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
   for (const { rights } of draft.values('api_tokens'))
     if (level < 3 && namesConsole(rights))
       yield [3, 'API tokens with the right instance:console; change them first'];
+}
+
+export function forgetAbove(draft: Draft, level: number): void {
+  if (levelHas(level, 'the skipped steps of one-time codes')) return;
+  for (const { totp, ...user } of [...draft.values('users')])
+    if (totp?.skipped)
+      draft.put('users', user.name, { ...user, totp: { secret: totp.secret, step: totp.step } });
 }

@@ -1,4 +1,5 @@
 /** The name and the rights of a user of a realm. Both are computed, never stored. */
+import { clock_tolerance_s } from '../lifetimes/lifetime.ts';
 import type { ExternalUser, Realm } from './realm-schemas.ts';
 
 interface Realms {
@@ -17,7 +18,8 @@ export function externalRights(
 /** The user's sessions and tokens work only while this is true. */
 export function isConfirmed(state: Realms, { realm, confirmed_at }: ExternalUser, wall_s: number): boolean {
   const valid_s = state.get('realms', realm)?.valid_s;
-  return confirmed_at !== null && valid_s !== undefined && wall_s < confirmed_at + valid_s;
+  if (confirmed_at === null || valid_s === undefined) return false;
+  return wall_s >= confirmed_at - clock_tolerance_s && wall_s < confirmed_at + valid_s;
 }
 
 /** No local user and no entry of the users file can contain a colon. The suffix tells subjects of the same name apart. */

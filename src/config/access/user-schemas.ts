@@ -30,7 +30,13 @@ export const session = z.strictObject({
 /** What the proposer has verified. The command is refused if that is out of date when it is applied. */
 export const loginProof = z.strictObject({ password_hash: is.text, totp_step: z.nullable(is.count) });
 
-export type User = Infer<typeof user>;
+export interface Totp extends NonNullable<Infer<typeof user>['totp']> {
+  /** No code of a step between these two was accepted (totp-steps.ts). */
+  readonly skipped?: { readonly after: number; readonly before: number };
+}
+export interface User extends Infer<typeof user> {
+  readonly totp: Totp | null;
+}
 export interface Session extends Infer<typeof session> {
   /** The ID of its user, if that is a user of a realm. */
   readonly owner?: string;

@@ -5,6 +5,7 @@
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { cluster_key } from '../keys.ts';
+import { beginTagLifetimes } from '../lifetimes/timed-tags.ts';
 import { type CommandWith, command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
@@ -33,6 +34,7 @@ export const tags_commands = {
       const after = [...tags].sort();
       const same = after.length === before.length && after.every((tag, at) => tag === before[at]);
       if (!same) putTags(draft, command, after);
+      if (command.kind !== 'network') beginTagLifetimes(draft, command.add, command.time);
       return after;
     },
   }),

@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { meta_key } from '../keys.ts';
+import { beginLifetime, lifetimeKey } from '../lifetimes/lifetime.ts';
 import { watchdogTest } from '../nodes/node-schemas.ts';
 import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
@@ -31,6 +32,7 @@ export const commands = {
     fields: { id: is.id, for_s: z.int().min(1).max(86_400) },
     apply(draft, { id, for_s, time }): void {
       draft.put('meta', meta_key, { ...draft.meta(), disarmed: { id, time, for_s } });
+      beginLifetime(draft, lifetimeKey('disarm', id), time, time + for_s);
       for (const node of [...draft.values('nodes')])
         draft.put('nodes', node.uuid, touched({ ...node, disarmed: id }, time));
     },

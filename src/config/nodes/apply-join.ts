@@ -18,6 +18,7 @@ import { forgetUnseen, unseenNodes } from '../cluster/apply-recover.ts';
 import * as is from '../field-schemas.ts';
 import { horizonMs } from '../ha/failover-timeout.ts';
 import { meta_key } from '../keys.ts';
+import { lifetimeKey, validityOf } from '../lifetimes/lifetime.ts';
 import type { JoinToken, Node } from '../model.ts';
 import { type CommandWith, command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
@@ -69,7 +70,7 @@ function applyNodeJoin(draft: Draft, command: NodeJoin): NodeJoined {
     // Entries of before lives were said are applied as they were then.
     if (command.life === undefined || command.life === present.joined_in)
       return { uuid: present.uuid, member: present.member };
-    refuseExpired(token, command);
+    refuseExpired(draft, token, command);
   }
   const former = command.life !== undefined && present?.name === command.name ? present : null;
   if (former !== null) refuseUnlessGone(draft, former, command);
@@ -131,12 +132,18 @@ function tokenFor(draft: Draft, command: NodeJoin): JoinToken {
   if (token.used_by === command.peer_id) return token;
   if (token.used_by !== '')
     refuse('denied', `join token ${token.id} was used by another host; create a new one with skein node add`);
-  refuseExpired(token, command);
+  refuseExpired(draft, token, command);
   return token;
 }
 
-function refuseExpired(token: JoinToken, command: NodeJoin): void {
-  if (token.expires <= command.time)
+function refuseExpired(draft: Draft, token: JoinToken, command: NodeJoin): void {
+  const validity = validityOf(draft, lifetimeKey('join-token', token.id), token.expires, command.time);
+  if (validity === 'early')
+    refuse(
+      'denied',
+      `join token ${token.id} was created at a later time than the clock shows now; correct the clocks, or create a new one with skein node add`,
+    );
+  if (validity === 'expired')
     refuse('denied', `join token ${token.id} has expired; create a new one with skein node add`);
 }
 

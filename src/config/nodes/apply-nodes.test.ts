@@ -140,8 +140,12 @@ describe('tokens and joining', () => {
     refuses(state, nodeJoin(2, 't2'), 'denied', /not valid/);
   });
 
-  it('forgets tokens long expired', () => {
-    const state = stateWith(init, tokenAdd('t2'));
+  it('forgets tokens long expired at level 4', () => {
+    const state = stateWith(
+      init,
+      { type: 'cluster-set', time: now, changes: { feature_level: 4 } },
+      tokenAdd('t2'),
+    );
     accept(state, {
       type: 'token-add',
       time: now + 100_000,

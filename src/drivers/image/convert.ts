@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Image } from '../../config/model.ts';
 import { containedArgv } from '../process/contained-argv.ts';
 import { outputTail, runCommand } from '../process/run-command.ts';
+import { steadyMs } from '../process/steady-clock.ts';
 import { withDiskFiles } from '../storage/uri/uri-files.ts';
 import { parserSaid, qemuFormat } from './inspect.ts';
 import type { ImageTarget } from './types.ts';
@@ -48,12 +49,12 @@ async function withParser(
         failure = error;
       });
     for (
-      const deadline_ms = Date.now() + start_timeout_ms;
+      const deadline_ms = steadyMs() + start_timeout_ms;
       !existsSync(join(cwd, 'ready'));
       await sleep(poll_ms)
     ) {
       if (failure !== undefined) throw failure;
-      if (Date.now() > deadline_ms)
+      if (steadyMs() > deadline_ms)
         throw new Error(`qemu-nbd did not open it within ${start_timeout_ms / 1000} s`);
     }
     await use(join(cwd, 'socket'));

@@ -1,8 +1,10 @@
 /** The one disk gate of this host: a process of the keeper, which is started when it is first needed. */
+
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { default_path } from '../process/program-path.ts';
+import { steadyMs } from '../process/steady-clock.ts';
 import { createTurns } from '../process/turns.ts';
 import type { ProcessKeeper } from '../process/types.ts';
 import { DriverError } from '../types.ts';
@@ -84,14 +86,14 @@ export function createGateProcess(options: GateOptions): GateProcess {
 
   async function connected<T>(act: (gate: GateClient) => Promise<T>): Promise<T> {
     if (!(await isRunning())) await turns.take(gate_name, startGate);
-    const deadline_ms = Date.now() + start_timeout_ms;
+    const deadline_ms = steadyMs() + start_timeout_ms;
     for (;;) {
       let gate: GateClient;
       try {
         gate = await connectGate(control, command_timeout_ms);
       } catch (error) {
         const gone = !(await isRunning());
-        if (!gone && Date.now() < deadline_ms) {
+        if (!gone && steadyMs() < deadline_ms) {
           await pause(poll_ms);
           continue;
         }

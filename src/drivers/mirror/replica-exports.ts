@@ -8,6 +8,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { default_path, requireProgram } from '../process/program-path.ts';
+import { steadyMs } from '../process/steady-clock.ts';
 import type { ProcessKeeper } from '../process/types.ts';
 import { DriverError } from '../types.ts';
 import type { GateClient } from './gate-client.ts';
@@ -61,9 +62,9 @@ async function startExport(options: ExportOptions, spec: MirrorSpec): Promise<st
     log_file: join(options.log_dir, `export-${spec.disk}.log`),
     protected: false,
   });
-  const deadline_ms = Date.now() + start_timeout_ms;
+  const deadline_ms = steadyMs() + start_timeout_ms;
   while (!existsSync(socket)) {
-    if ((await runningExport(keeper, spec.disk)) === undefined || Date.now() > deadline_ms) {
+    if ((await runningExport(keeper, spec.disk)) === undefined || steadyMs() > deadline_ms) {
       await endExport(keeper, spec.disk);
       const log = join(options.log_dir, `export-${spec.disk}.log`);
       throw new DriverError('failed', `cannot export the replica ${spec.path}; see ${log}`);

@@ -1,4 +1,5 @@
 /** Checks a name, a password and a TOTP code, within the limits on failed attempts. */
+import { isUnusedStep } from '../../config/access/totp-steps.ts';
 import type { LoginProof, User } from '../../config/access/user-schemas.ts';
 import { HttpError } from '../api/http-error.ts';
 import type { AccountDeps, Reading } from './account-deps.ts';
@@ -81,7 +82,7 @@ export async function verify(
     return undecided(new HttpError(503, 'The cluster has no leader, so a one-time code cannot be checked'));
   if (code === '') return undecided(codeNeeded('Enter the code from your authenticator app'));
   const totp_step = stepOfCode(deps.unseal(user.totp.secret), code, deps.env.wall_s());
-  if (totp_step === null || totp_step <= user.totp.step) {
+  if (totp_step === null || !isUnusedStep(user.totp, totp_step)) {
     deps.env.log('warn', 'login failed: wrong code', { user: name, address });
     throw codeNeeded('The code is wrong or was already used');
   }

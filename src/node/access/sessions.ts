@@ -9,6 +9,7 @@ import { externalRoles, localRoles } from '../../config/access/member-roles.ts';
 import type { Realm } from '../../config/access/realm-schemas.ts';
 import type { LoginProof, Session, User } from '../../config/access/user-schemas.ts';
 import type { StateView } from '../../config/api.ts';
+import { clock_tolerance_s, isValidNow } from '../../config/lifetimes/lifetime.ts';
 import type { Roles } from '../../config/projects/roles.ts';
 import type { Question } from '../../drivers/sign-on/types.ts';
 import { HttpError } from '../api/http-error.ts';
@@ -48,6 +49,12 @@ const entryOf = (secret: string, user: FileUser): string => digest('file', secre
 export const csrfTokenOf = (secret: string): string => digest('csrf', secret);
 
 export const isDenied = (error: unknown): boolean => (error as { code?: string }).code === 'denied';
+
+/** A session that is not stored yet has no lifetime in the state, so its beginning is computed from its end. */
+function isOpen(state: StateView, session: Session, wall_s: number): boolean {
+  const has_begun = wall_s >= session.expires - session_lifetime_s - clock_tolerance_s;
+  return has_begun && isValidNow(state, 'session', session, wall_s);
+}
 
 function localAccount(state: StateView, user: User): Account {
   return { ...user, roles: localRoles(state.list('projects'), user.name) };
@@ -134,7 +141,7 @@ export class Sessions {
     const reading = await this.deps.read(stale_ok);
     const pending = this.#pending.get(idOf(secret));
     if (!pending || reading.stale_ms !== null) return reading;
-    await this.#store(pending);
+    if (isOpen(reading.state, pending.session, this.deps.env.wall_s())) await this.#store(pending);
     this.#pending.delete(pending.session.id);
     return this.deps.read(stale_ok);
   }
@@ -144,7 +151,7 @@ export class Sessions {
     const stored = state.get('sessions', idOf(secret));
     const unstored = stored ? undefined : this.#pending.get(idOf(secret));
     const session = stored ?? unstored?.session;
-    if (!session || session.expires <= this.deps.env.wall_s()) return null;
+    if (!session || !isOpen(state, session, this.deps.env.wall_s())) return null;
     const pending = unstored !== undefined;
     if (session.owner !== undefined) {
       const user = externalAccount(state, session.owner, this.deps.env.wall_s());

@@ -3,6 +3,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { isConfirmed } from '../../config/access/external-users.ts';
 import type { StateView } from '../../config/api.ts';
+import { lifetimeKey, validityOf } from '../../config/lifetimes/lifetime.ts';
 import type { ApiToken } from '../../config/model.ts';
 import { HttpError } from '../api/http-error.ts';
 import type { Env } from '../host/env.ts';
@@ -28,8 +29,14 @@ export function needToken(state: StateView, text: string, wall_s: number): ApiTo
   const token = state.get('api_tokens', text.split('_')[1] ?? '');
   if (!token || !timingSafeEqual(sha256(text), Buffer.from(token.secret_hash, 'hex')))
     throw new HttpError(401, 'Unauthorized');
-  if (token.expires !== null && token.expires <= wall_s)
-    throw new HttpError(401, `Unauthorized: the token ${token.name} has expired`);
+  const key = lifetimeKey('api-token', token.name);
+  const validity = token.expires === null ? 'valid' : validityOf(state, key, token.expires, wall_s);
+  if (validity === 'expired') throw new HttpError(401, `Unauthorized: the token ${token.name} has expired`);
+  if (validity === 'early')
+    throw new HttpError(
+      401,
+      `Unauthorized: the token ${token.name} was created at a later time than the clock of this node shows; correct the clock, or create a new token`,
+    );
   if (token.owner === undefined) return token;
   const owner = state.get('external_users', token.owner);
   if (owner && isConfirmed(state, owner, wall_s)) return token;

@@ -1,8 +1,10 @@
 /** Makes the leader place each order when it is due. While ACME is disabled, no timer runs here. */
+
 import { acme_key } from '../../config/acme/acme-schemas.ts';
 import type { Member } from '../member-types.ts';
 import { answerChallenges } from './http-challenge.ts';
 import { placeOrder, recordFailure } from './order.ts';
+import { isOrderDue } from './schedule.ts';
 
 const look_every_ms = 1_000;
 
@@ -19,7 +21,7 @@ export function startAcme(member: Member): () => void {
     if (!acme || role !== 'leader' || !established) return;
     // This counts as a failure, so that leaders that keep dying do not exhaust the CA's rate limits.
     if (acme.ordering) await recordFailure(member, acme, 'the order was interrupted by a change of leader');
-    else if (acme.next_order <= env.wall_s()) await placeOrder(member, acme, stopped.signal);
+    else if (isOrderDue(acme, env.wall_s())) await placeOrder(member, acme, stopped.signal);
   }
 
   function wake(): void {

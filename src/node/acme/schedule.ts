@@ -13,6 +13,14 @@ export function renewalTime(
   return Math.max(ends - (ends - starts) / 3, now_s + (ends - now_s) / 4, now_s + shortest_wait_s);
 }
 
+/** A retry that is further away than any wait was planned by a clock that was ahead. */
+export function isOrderDue(
+  { next_order, failure }: Pick<Acme, 'next_order' | 'failure'>,
+  now_s: number,
+): boolean {
+  return next_order <= now_s || (failure !== null && next_order > now_s + 2 * longest_retry_s);
+}
+
 /** The wait doubles with each failure, but leaves a short-lived certificate about ten attempts before it expires. */
 export function retryTime(
   { certificate, failure }: Pick<Acme, 'certificate' | 'failure'>,

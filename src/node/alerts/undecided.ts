@@ -17,7 +17,7 @@ export function isUndecided(facts: Facts, { kind, subject }: Pick<Alert, 'kind' 
   if (node === undefined || node.offline) return false;
   if (kind === 'certificate-expiring') return !facts.certificates.has(node.uuid);
   return (
-    ['pool-nearly-full', 'storage-failing', 'network-failing'].includes(kind) &&
+    ['pool-nearly-full', 'storage-failing', 'network-failing', 'clock-wrong'].includes(kind) &&
     reportOf(facts, node) === undefined
   );
 }

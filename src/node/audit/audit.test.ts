@@ -16,7 +16,7 @@ import { describeCall } from './describe.ts';
 import { recorded_methods, unrecorded_methods } from './method-rules.ts';
 import { type AuditEvent, type AuditFilter, cursorOf, makeRecord } from './record.ts';
 import { aggregateRefusals } from './refusals.ts';
-import { day_s } from './retention.ts';
+import { day_s, keptFiles } from './retention.ts';
 import { TrailFiles } from './trail-files.ts';
 
 const event: AuditEvent = { kind: 'job', user: 'user alice', address: '::1', action: 'X', result: 'success' };
@@ -186,4 +186,24 @@ test('a syslog address needs a protocol, an IP address and a valid port', () => 
   assert.deepEqual(parseSyslogAddress('tcp://[::1]'), { tcp: true, host: '::1', port: 514 });
   for (const url of ['127.0.0.1', 'udp://localhost', 'udp://127.0.0.256', 'tcp://127.0.0.1:65536'])
     assert.equal(parseSyslogAddress(url), null);
+});
+
+test('a wrong clock deletes no day, and a day from the future does not push out today', async (t) => {
+  const { dir, files } = setUp(t);
+  await files.add([...recordsOf(1, 0), ...recordsOf(1, 1)]);
+  const prune = (age_s: number) =>
+    files.prune(
+      4_000 * day_s,
+      async () => undefined,
+      async () => () => age_s,
+    );
+  await prune(364 * day_s);
+  assert.equal(readdirSync(dir).length, 2);
+  await prune(365 * day_s);
+  assert.equal(readdirSync(dir).length, 0);
+  const sizes = new Map([
+    ['1970-01-02.actions', 500],
+    ['1980-01-01.actions', 500],
+  ]);
+  assert.deepEqual(keptFiles(sizes, { days: 365, bytes: 800 }, day_s + 0.5), ['1970-01-02.actions']);
 });

@@ -1,4 +1,5 @@
 /** The audit trail of a member: it takes events and the ends of jobs to the disk, the holders and syslog. No failure leaves it. */
+
 import { join } from 'node:path';
 import type { Change } from '../../config/api.ts';
 import { clusterParameter } from '../../config/cluster/cluster-parameters.ts';
@@ -9,6 +10,7 @@ import { projectByUuid } from '../../ops/members/scope.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { within } from '../host/within.ts';
 import type { Member } from '../member-types.ts';
+import { countFileAges, type FileAges } from '../store/file-ages.ts';
 import { Allowances, accountOf, type Spent } from './allowance.ts';
 import { eventProject } from './attribution.ts';
 import { holdersOf, RemoteCopy } from './copies.ts';
@@ -41,6 +43,7 @@ export class Audit {
     (error) => this.#warn('cannot store audit records', error),
   );
   readonly #unwatch: readonly (() => void)[];
+  readonly #countAges: FileAges;
   #cancelPrune: () => void;
   #unpruned = 0;
   #is_holder = false;
@@ -49,7 +52,9 @@ export class Audit {
     const { env, mesh, options, file } = member;
     this.#member = member;
     // A host that joins another cluster must not bring these records along.
-    this.#files = new TrailFiles(join(options.data_dir, 'audit', file.cluster_uuid), () => this.#retention());
+    const dir = join(options.data_dir, 'audit', file.cluster_uuid);
+    this.#files = new TrailFiles(dir, () => this.#retention());
+    this.#countAges = countFileAges(join(dir, 'ages.json'), env.now_ms);
     this.#refusals = aggregateRefusals(env.after, (event) => void this.#publish(event));
     this.#cancelPrune = env.after(60_000, () => this.#prune());
     mesh.handle('audit.add', (_from, { records }) => this.#write(records));
@@ -163,7 +168,7 @@ export class Audit {
     this.#cancelPrune = env.after(prune_every_ms, () => this.#prune());
     // A replica that is out of date may still have lower limits.
     this.#files
-      .prune(env.wall_s(), () => readBarrier(barrier_timeout_ms, false))
+      .prune(env.wall_s(), () => readBarrier(barrier_timeout_ms, false), this.#countAges)
       .catch((error: Error) => this.#warn('cannot delete old audit records', error));
   }
 

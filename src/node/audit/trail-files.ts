@@ -3,9 +3,11 @@
  * twice has no effect, and a damaged line counts as missing, so other nodes can repair the copy by sending theirs.
  * It makes one file call at a time, so a hung disk occupies only one thread.
  */
+
 import { appendFile, mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { bytes_per_mib } from '../../text/quantities.ts';
+import type { FileAges } from '../store/file-ages.ts';
 import { unlessGone } from '../store/job-archive.ts';
 import { type AuditFilter, type AuditRecord, matches, newest, shortHash } from './record.ts';
 import {
@@ -180,12 +182,13 @@ export class TrailFiles {
   }
 
   /** Deletes the days that are too old or do not fit. @param confirm must resolve before anything is deleted */
-  async prune(now_s: number, confirm: () => Promise<void>): Promise<void> {
+  async prune(now_s: number, confirm: () => Promise<void>, countAges?: FileAges): Promise<void> {
     const sizes = new Map<string, number>();
     for (const file of await this.#files()) sizes.set(file, (await this.#stat(file)).bytes);
-    if (keptFiles(sizes, this.#retention(), now_s).length === sizes.size) return;
+    const ageOf = countAges && (await this.#io(() => countAges(sizes)));
+    if (keptFiles(sizes, this.#retention(), now_s, ageOf).length === sizes.size) return;
     await confirm();
-    for (const file of keptFiles(sizes, this.#retention(), now_s)) sizes.delete(file);
+    for (const file of keptFiles(sizes, this.#retention(), now_s, ageOf)) sizes.delete(file);
     for (const file of sizes.keys()) {
       await this.#io(() => rm(join(this.#dir, file), { force: true }));
       this.#digests.delete(file);

@@ -12,6 +12,8 @@ export interface LeaseRenewal {
   readonly timer_delay_ms?: number;
   /** What the node had applied when it began to collect its report. Earlier releases do not send it. */
   readonly report_index?: number;
+  /** Only the health check reads it. Earlier releases do not send it. */
+  readonly wall_s?: number;
   readonly node: string;
   readonly boot: number;
   readonly sequence: number;

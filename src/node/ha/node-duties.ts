@@ -2,8 +2,10 @@
  * The steps of the HA loop that concern nodes and need no evidence. Each factory returns a step, to be run once in each
  * pass of the loop, and owns what that step remembers during the term.
  */
+
 import { unseenNodes } from '../../config/cluster/apply-recover.ts';
 import { meta_key } from '../../config/keys.ts';
+import { isOver, lifetimeKey } from '../../config/lifetimes/lifetime.ts';
 import type { Node } from '../../config/model.ts';
 import { backHome, backSince } from './back-home.ts';
 import { degradedChanges, healthySince, toLeave } from './degraded.ts';
@@ -74,10 +76,13 @@ export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
     if (disarmed === undefined) return;
     const { id, time, for_s } = disarmed;
     if (disarming?.id !== id) {
-      const passed_s = Math.min(for_s, Math.max(0, env.wall_s() - time));
+      // A clock that is far ahead must not arm HA in the middle of the administrator's work.
+      const wall_passed_s = env.wall_s() - time;
+      const passed_s = wall_passed_s > for_s + 86_400 ? 0 : Math.min(for_s, Math.max(0, wall_passed_s));
       disarming = { id, until_ms: env.now_ms() + (for_s - passed_s) * 1_000 };
     }
-    if (env.now_ms() < disarming.until_ms) return;
+    const lifetime = state.get('lifetimes', lifetimeKey('disarm', id));
+    if (env.now_ms() < disarming.until_ms && !(lifetime && isOver(lifetime))) return;
     await attempt(ports, 'arming', async () => {
       await ports.propose({ type: 'ha-arm', time: env.wall_s(), id });
       env.log('warn', 'HA is armed again: the disarm period has ended');

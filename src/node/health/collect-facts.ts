@@ -154,7 +154,7 @@ export function createFactCollector(member: Member): FactCollector {
       () => false,
     );
     const facts = now(led);
-    const is_old = facts.wall_s - (facts.stranded?.time ?? 0) > (2 * redundancy_age_ms) / 1000;
+    const is_old = Math.abs(facts.wall_s - (facts.stranded?.time ?? 0)) > (2 * redundancy_age_ms) / 1000;
     if (!led || !is_old) return facts;
     // Somebody who asks only once should not get an old answer if the new one takes just a moment.
     const slow_parts = Promise.all(

@@ -284,3 +284,12 @@ test('the summary names nothing that the caller may not read', () => {
     [0, 1, null, null],
   );
 });
+
+test('the node whose clock differs is named, and a repair under a fast clock is not recent for years', () => {
+  const found = (scene: Scene) => findProblems(factsOf(scene)).map(({ text }) => text);
+  const right = aReport({ wall_s: now_s });
+  const reports = { n1: aReport({ wall_s: now_s - 400 * 86_400 }), n2: right, n3: right };
+  assert.deepEqual(found({ reports }), ["The clock of node n1 is 400 days behind the other nodes' clocks."]);
+  assert.deepEqual(found({ reports: { ...reports, n1: right } }), []);
+  assert.deepEqual(found(withWeb({ jobs: [repair('OP_INSTANCE_FAILOVER', -400 * 86_400)] })), []);
+});

@@ -1,7 +1,9 @@
 /** The one definition of what is wrong with a cluster. Alerts, the health route and `skein alert list` all use it. Pure. */
+
 import { redactSecrets } from '../../text/redact.ts';
 import { acmeProblems } from './acme-problems.ts';
 import { backupProblems } from './backup-problems.ts';
+import { clockProblems } from './clock-problems.ts';
 import { clusterProblems } from './cluster-problems.ts';
 import type { Facts, Finding } from './facts.ts';
 import type { Problem } from './health-types.ts';
@@ -13,6 +15,7 @@ import { storageProblems } from './storage-problems.ts';
 const finders = [
   clusterProblems,
   nodeProblems,
+  clockProblems,
   instanceProblems,
   storageProblems,
   backupProblems,

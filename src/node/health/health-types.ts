@@ -9,6 +9,7 @@ export type ProblemKind =
   | 'node-fenced'
   | 'node-unreachable'
   | 'node-degraded'
+  | 'clock-wrong'
   | 'instance-failover'
   | 'instance-crashed'
   | 'instance-down'

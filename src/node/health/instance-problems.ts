@@ -35,7 +35,8 @@ function down(facts: Facts, instance: Instance): Finding | null {
   const { job, effect = 'none' } = facts.jobs.holders.get(instance.uuid) ?? {};
   // An administrator's job, such as a reboot, stops the guest on purpose.
   const on_purpose = effect !== 'none' && !is_repaired && !isLost(node);
-  if (on_purpose && facts.wall_s - (job?.start_timestamp ?? facts.wall_s) < short_job_s) return null;
+  if (on_purpose && Math.abs(facts.wall_s - (job?.start_timestamp ?? facts.wall_s)) < short_job_s)
+    return null;
   const planned = on_purpose || waitsForHost(instance, node);
   const delay = jobInTheWay(facts.jobs, instance.uuid);
   // One that nothing will restart belongs in the same message as its node.
@@ -143,9 +144,11 @@ function repaired(facts: Facts, job: Job): Finding | null {
 
 /** The jobs are replicated, so a new leader finds the same repairs. The newest one of an instance counts. */
 function recentRepairs(facts: Facts): readonly Finding[] {
-  const since_s = facts.wall_s - recent_s * timeScale(facts.cluster);
+  // A job that ended under a clock that was ahead must not count as recent until that time.
+  const isRecent = ({ end_timestamp }: Job): boolean =>
+    Math.abs(facts.wall_s - (end_timestamp ?? 0)) < recent_s * timeScale(facts.cluster);
   const succeeded = facts.state.list('jobs').filter(({ status }) => status === 'success');
-  const repairs = succeeded.filter((job) => (job.end_timestamp ?? 0) > since_s && isRepair(job));
+  const repairs = succeeded.filter((job) => isRecent(job) && isRepair(job));
   if (repairs.length === 0) return [];
   const planned = new Set([...afterPlannedStop(succeeded), ...afterPlannedRestart(facts, succeeded)]);
   const findings = repairs.flatMap((job) => (planned.has(job.id) ? [] : (repaired(facts, job) ?? [])));

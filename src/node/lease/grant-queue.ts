@@ -35,6 +35,7 @@ interface Known {
   held: readonly Held[];
   live: LeaseRenewal['live'];
   report_index: number | undefined;
+  wall_s: number | undefined;
   applied: number;
   /** When `applied` last moved, or had nothing to move to. */
   progressed_at_ms: number;
@@ -114,6 +115,7 @@ export class GrantQueue {
       held: withoutRepeats([...earlier, reported, granted]),
       live: known === undefined ? renewal.live : withKnownGuests(renewal.live, known.live),
       report_index: renewal.report_index,
+      wall_s: renewal.wall_s,
       applied: renewal.applied,
       progressed_at_ms: moved ? now_ms : known.progressed_at_ms,
     };
@@ -214,8 +216,8 @@ function withKnownGuests(live: LeaseRenewal['live'], known: LeaseRenewal['live']
   return live !== known && sameData(known.guests, live.guests) ? { ...live, guests: known.guests } : live;
 }
 
-function liveNode({ live, boot, heard_at_ms }: Known, now_ms: number): LiveNode {
-  return { ...live, boot, age_ms: now_ms - heard_at_ms };
+function liveNode({ live, boot, heard_at_ms, wall_s }: Known, now_ms: number): LiveNode {
+  return { ...live, boot, age_ms: now_ms - heard_at_ms, ...(wall_s !== undefined && { wall_s }) };
 }
 
 /** Beyond L + K + 2 W on the slowest clock a value is in force nowhere. */

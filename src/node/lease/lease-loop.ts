@@ -82,6 +82,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
       boot: deps.boot,
       sequence,
       sent_at_ms: env.now_ms(),
+      wall_s: env.wall_s(),
       applied: deps.applied(),
       report_index: host_report.index(),
       timer_delay_ms,

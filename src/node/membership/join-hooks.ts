@@ -2,10 +2,12 @@
  * Pre hooks of `node-add`. A join is no operation, so they are a job that the joiner waits for. It is the same job however often,
  * and whomever, the joiner asks: scripts may take longer than one request.
  */
+
 import { hash } from 'node:crypto';
 import type { Command } from '../../config/commands.ts';
 import { isFinal } from '../../config/jobs/job-status.ts';
 import { cluster_key, jobKey } from '../../config/keys.ts';
+import { isValidNow } from '../../config/lifetimes/lifetime.ts';
 import type { Job } from '../../config/model.ts';
 import { newNodeEnvironment } from '../../ops/hooks/hook-environment.ts';
 import type { EventHooksDeps } from '../hooks/event-hooks.ts';
@@ -45,7 +47,8 @@ export async function askJoinHooks(
   await deps.catchUp();
   const token = state.get('tokens', join.token);
   // The entry refuses these, or has let this host in before: no stranger has scripts run.
-  if (token?.secret_hash !== join.secret_hash || token.used_by !== '' || token.expires <= join.time) return;
+  if (token?.secret_hash !== join.secret_hash || token.used_by !== '') return;
+  if (!isValidNow(state, 'join-token', token, join.time)) return;
   const { name, primary_ip, peer_id } = join;
   const env = newNodeEnvironment(
     { ...token, name, primary_ip, secondary_ip: primary_ip, ...token.node },

@@ -4,12 +4,14 @@
  * else's does. Whether a host that is a node already is let in anew is decided by that entry too
  * (src/config/nodes/apply-join.ts).
  */
+
 import { isIP } from 'node:net';
 import * as z from 'zod';
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import { cluster_key } from '../../config/keys.ts';
 import { first_level, needKnownLevel } from '../../config/levels.ts';
+import { isValidNow } from '../../config/lifetimes/lifetime.ts';
 import type { NodeJoined } from '../../config/nodes/apply-join.ts';
 import type { Env } from '../host/env.ts';
 import type { LeaderClient } from '../leader/leader-client.ts';
@@ -48,7 +50,7 @@ const propose_timeout_ms = 8_000;
 
 /** Whether any token could still be used: only then are strangers let to the join protocol at all. */
 export function joinIsOpen(state: StateView, wall_s: number): boolean {
-  return state.list('tokens').some((token) => token.expires > wall_s);
+  return state.list('tokens').some((token) => isValidNow(state, 'join-token', token, wall_s));
 }
 
 /** @throws Error with code `denied`, `invalid`, `exists`, `in-use`, `busy` or `no-quorum`, fit for the joiner's eyes. */

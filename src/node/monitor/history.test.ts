@@ -67,3 +67,14 @@ test('the history survives a restart, and a damaged file is ignored', async (t) 
     assert.deepEqual(await readHistoryFile(path), []);
   }
 });
+
+test('a step of the wall clock makes the history forget nobody', () => {
+  let now_ms = 0;
+  const histories = new Histories(() => now_ms);
+  histories.add('u1', ['cpu_cores'], start_s, {});
+  histories.add('u2', ['cpu_cores'], start_s + 400 * 86_400, {});
+  assert.deepEqual(histories.since(0), ['u1', 'u2']);
+  now_ms = 86_400_000;
+  histories.add('u3', ['cpu_cores'], start_s, {});
+  assert.deepEqual(histories.since(0), ['u3']);
+});

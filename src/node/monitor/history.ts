@@ -104,6 +104,25 @@ function emptySubject(names: readonly string[], last_s: number): Subject {
 export class Histories {
   /** By UUID. The subject that was added to last is at the end. */
   readonly #subjects = new Map<string, Subject>();
+  /** When each subject was last added to or loaded, on the boot-time clock. */
+  readonly #touched_ms = new WeakMap<Subject, number>();
+  readonly #now_ms: (() => number) | undefined;
+
+  /** @param now_ms the boot-time clock. With it, a step of the wall clock makes no subject look old. */
+  constructor(now_ms?: () => number) {
+    this.#now_ms = now_ms;
+  }
+
+  #keep(uuid: string, subject: Subject): void {
+    this.#subjects.delete(uuid);
+    this.#subjects.set(uuid, subject);
+    if (this.#now_ms) this.#touched_ms.set(subject, this.#now_ms());
+  }
+
+  #isOld(subject: Subject, time_s: number): boolean {
+    if (!this.#now_ms) return subject.last_s <= time_s - max_history_s;
+    return this.#now_ms() - (this.#touched_ms.get(subject) ?? 0) >= max_history_s * 1000;
+  }
 
   add(uuid: string, names: readonly string[], time_s: number, figures: Figures): void {
     const known = this.#subjects.get(uuid);
@@ -111,10 +130,9 @@ export class Histories {
     const subject = known && `${known.names}` === `${names}` ? known : emptySubject(names, time_s);
     subject.last_s = time_s;
     for (const ring of subject.rings) ring.add(time_s, figures);
-    this.#subjects.delete(uuid);
-    this.#subjects.set(uuid, subject);
-    for (const [key, { last_s }] of this.#subjects) {
-      if (this.#subjects.size <= max_subjects && last_s > time_s - max_history_s) break;
+    this.#keep(uuid, subject);
+    for (const [key, other] of this.#subjects) {
+      if (this.#subjects.size <= max_subjects && !this.#isOld(other, time_s)) break;
       this.#subjects.delete(key);
     }
   }
@@ -142,7 +160,7 @@ export class Histories {
       const own = arraysOf(subject);
       if (own.some(({ length }, at) => arrays[at]?.length !== length)) continue;
       for (const [at, array] of own.entries()) array.set(arrays[at]!);
-      this.#subjects.set(uuid, subject);
+      this.#keep(uuid, subject);
     }
   }
 }

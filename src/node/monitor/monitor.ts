@@ -51,7 +51,7 @@ function servePeers(member: Member, sampler: Sampler, histories: Histories, pool
 export function startMonitor(member: Member): Monitor {
   const { env, options, drivers, node_uuid } = member;
   const path = join(options.data_dir, 'history');
-  const histories = new Histories();
+  const histories = new Histories(member.env.now_ms);
   const loaded = readHistoryFile(path).then((saved) => histories.load(saved));
   let saving: Promise<void> | null = null;
   const save = (): Promise<void> =>

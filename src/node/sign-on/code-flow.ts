@@ -4,9 +4,11 @@
  * The provider sends the browser back to a page of the web interface, which posts the answer. That request comes from our
  * own origin, so it needs no exception from SameSite=Strict or from the guards against other sites.
  */
+
 import { hash } from 'node:crypto';
 import * as z from 'zod';
 import type { OidcSettings } from '../../config/access/realm-schemas.ts';
+import { clock_tolerance_s } from '../../config/lifetimes/lifetime.ts';
 import type { Login, Sessions } from '../access/sessions.ts';
 import { HttpError } from '../api/http-error.ts';
 
@@ -50,7 +52,8 @@ export async function beginLogin(
 function readCookie({ deps }: Sessions, sealed: string): PendingLogin | null {
   try {
     const pending = pendingLogin.parse(JSON.parse(deps.unseal(sealed)));
-    return pending.expires > deps.env.wall_s() ? pending : null;
+    const left_s = pending.expires - deps.env.wall_s();
+    return left_s > 0 && left_s <= flow_lifetime_s + clock_tolerance_s ? pending : null;
   } catch {
     // The client may have sent another sealed secret, which the error would quote.
     return null;

@@ -33,7 +33,9 @@ export class RealmLogins {
   /** The provider's login page. Anybody may ask for it, so requests share an answer for a while, even a failure. */
   async endpoint(realm: Realm): Promise<URL> {
     const now_s = this.#deps.env.wall_s();
-    if ((this.#discovered.get(realm)?.until_s ?? 0) <= now_s)
+    const left_s = (this.#discovered.get(realm)?.until_s ?? 0) - now_s;
+    // More time is left than an answer ever gets if the clock was set back.
+    if (left_s <= 0 || left_s > discovery_lifetime_s + 1)
       this.#discovered.set(realm, {
         until_s: now_s + discovery_lifetime_s,
         answer: this.#ask(realm, { type: 'discover' }),

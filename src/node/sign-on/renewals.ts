@@ -1,6 +1,8 @@
 /** The leader asks the providers again for the groups of users who have a session or a token. Realms do not wait for each other. */
+
 import { externalName } from '../../config/access/external-users.ts';
 import type { ExternalUser, Realm } from '../../config/access/realm-schemas.ts';
+import { clock_tolerance_s } from '../../config/lifetimes/lifetime.ts';
 import { askProvider } from '../../drivers/sign-on/ask-provider.ts';
 import type { Answer, Question } from '../../drivers/sign-on/types.ts';
 import { propose } from '../api/member-calls.ts';
@@ -14,6 +16,8 @@ const max_pause_s = 30;
 /** A renewal is due after a third of the time, so that a short outage of the provider logs nobody out. */
 function dueUsers({ state, env }: Member, realm: Realm): readonly ExternalUser[] {
   const now_s = env.wall_s();
+  // A confirmation from the future no longer counts, so it is renewed too.
+  const isDue = (age_s: number): boolean => age_s >= realm.valid_s / 3 || age_s < -clock_tolerance_s;
   const credentials = [...state.list('sessions'), ...state.list('api_tokens')];
   const owners = new Set(
     credentials.filter(({ expires }) => (expires ?? Infinity) > now_s).map(({ owner }) => owner),
@@ -22,7 +26,7 @@ function dueUsers({ state, env }: Member, realm: Realm): readonly ExternalUser[]
     .list('external_users')
     .filter((user) => user.realm === realm.name && owners.has(user.id))
     .filter(({ refresh_token }) => realm.settings.type === 'ldap' || refresh_token !== null)
-    .filter(({ confirmed_at }) => confirmed_at !== null && confirmed_at + realm.valid_s / 3 <= now_s);
+    .filter(({ confirmed_at }) => confirmed_at !== null && isDue(now_s - confirmed_at));
 }
 
 /** Returns null if the answer changes nothing. */

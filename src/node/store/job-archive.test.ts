@@ -94,13 +94,22 @@ test('a torn line costs that job alone, and one that comes twice is there once',
   assert.deepEqual(await ids(), [1, 3]);
 });
 
-test('the oldest go when there are too many, and after 21 days', async (t) => {
-  const { dir, env, archive, add, ids } = setUp(t, { total_bytes: 2_500 });
+test('the oldest go when there are too many, and after they were unchanged for long enough', async (t) => {
+  const { dir, env, archive, add, ids } = setUp(t, { total_bytes: 2_500, keep_s: 3 * 3_600 });
   add(1, 900, 1_000);
   assert.deepEqual(await ids(), [900, 1_000]);
-  utimesSync(join(dir, '900.jsonl'), 0, env.wall_s() - 21 * 86_400);
-  utimesSync(join(dir, '1000.jsonl'), 0, env.wall_s() - 20 * 86_400);
-  await env.advance(3_600_000);
+  // The wall clock does not decide: these files look as if it had jumped ahead by decades.
+  for (const file of ['900.jsonl', '1000.jsonl']) utimesSync(join(dir, file), 0, 0);
+  const pass = async (hours: number): Promise<readonly number[]> => {
+    for (let hour = 0; hour < hours; hour += 1) {
+      await env.advance(3_600_000);
+      await ids();
+    }
+    return ids();
+  };
+  assert.deepEqual(await pass(2), [900, 1_000]);
+  appendFileSync(join(dir, '1000.jsonl'), '\n');
+  await pass(2);
   assert.deepEqual(await ids(), [1_000]);
   await archive.close();
   await env.advance(0);

@@ -3,6 +3,7 @@
  * people, and nothing rests on it: so nothing is synced, nobody waits for a write, and what cannot be written is a warning.
  * One write and one read at a time: a disk that hangs keeps no more than two threads.
  */
+
 import { appendFile, mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Job } from '../../config/model.ts';
@@ -10,6 +11,7 @@ import { bytes_per_mib } from '../../text/quantities.ts';
 import { ApiFailure } from '../api/api-server.ts';
 import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
+import { countFileAges } from './file-ages.ts';
 
 export interface JobArchive {
   /** Returns at once, and never throws. */
@@ -46,6 +48,7 @@ export function openJobArchive(
 ): JobArchive {
   const limits = { ...default_limits, ...other_limits };
   const pathOf = (file: number) => join(dir, `${file}.jsonl`);
+  const countAges = countFileAges(join(dir, 'ages.json'), env.now_ms);
   const unwritten: Job[] = [];
   let writes = Promise.resolve();
   let reads: Promise<unknown> = Promise.resolve();
@@ -81,12 +84,13 @@ export function openJobArchive(
 
   async function prune(): Promise<void> {
     unpruned_chars = 0;
+    const sizes = new Map<string, number>();
+    for (const file of await files()) sizes.set(`${file}`, (await stat(pathOf(file))).size);
+    const ageOf = await countAges(sizes);
     let total_bytes = 0;
-    for (const file of await files()) {
-      const { size, mtimeMs } = await stat(pathOf(file));
+    for (const [file, size] of sizes) {
       total_bytes += size;
-      if (total_bytes > limits.total_bytes || mtimeMs / 1000 < env.wall_s() - limits.keep_s)
-        await rm(pathOf(file));
+      if (total_bytes > limits.total_bytes || ageOf(file) > limits.keep_s) await rm(pathOf(Number(file)));
     }
   }
 

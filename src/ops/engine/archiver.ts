@@ -17,16 +17,27 @@ export function endedBefore(state: StateView, before_s: number): readonly number
   return ended.filter((id) => !needed.has(id));
 }
 
-export type ArchiverDeps = Pick<OpsPorts, 'state' | 'propose' | 'wall_s' | 'after' | 'log'>;
+export type ArchiverDeps = Pick<OpsPorts, 'state' | 'propose' | 'now_ms' | 'wall_s' | 'after' | 'log'>;
 
 /** On the leader, for one term. To what ends it. */
 export function startArchiver(deps: ArchiverDeps): () => void {
   let cancel = deps.after(look_every_ms, look);
   let stopped = false;
+  /** When this leader first saw that each job had ended. A job's own timestamp may come from a wrong clock. */
+  let ended_ms: ReadonlyMap<number, number> = new Map();
+  noteEnded();
+
+  function noteEnded(): void {
+    const ended = endedBefore(deps.state, Number.POSITIVE_INFINITY);
+    ended_ms = new Map(ended.map((id) => [id, ended_ms.get(id) ?? deps.now_ms()]));
+  }
 
   function look(): void {
     const time = deps.wall_s();
-    const jobs = endedBefore(deps.state, time - archive_after_s);
+    noteEnded();
+    const jobs = [...ended_ms].flatMap(([id, at_ms]) =>
+      deps.now_ms() - at_ms >= archive_after_s * 1000 ? id : [],
+    );
     const done = jobs.length === 0 ? Promise.resolve() : deps.propose({ type: 'job-archive', time, jobs });
     done
       .catch((error: Error) =>

@@ -11,11 +11,11 @@ import type { LvmFinding } from '../../drivers/storage/lvm/types.ts';
 import type { PlacedDisk } from './disk-verbs.ts';
 import { verb } from './verb.ts';
 
-/** What a node's remote API proves itself by: the cluster's `current` or a `former` choice, or a file `given` to this node. */
+/** What a node's remote API proves itself by: the cluster's `current` or a `former` choice, or a file `given` to this node. Earlier releases do not report `starts`. */
 export type CertificateReport =
   | { readonly state: 'none' }
-  | { readonly state: 'current' | 'former'; readonly ends: number }
-  | { readonly state: 'given'; readonly path: string; readonly ends: number }
+  | { readonly state: 'current' | 'former'; readonly starts?: number; readonly ends: number }
+  | { readonly state: 'given'; readonly path: string; readonly starts?: number; readonly ends: number }
   | { readonly state: 'unusable'; readonly path: string; readonly problem: string };
 
 /** What is wrong with a storage directory on one node. */

@@ -1,6 +1,8 @@
 /** The few words that we exchange with a guest's QEMU, each on a connection of its own: it serves one at a time. */
+
 import { existsSync } from 'node:fs';
 import { logTail } from '../../process/log-tail.ts';
+import { steadyMs } from '../../process/steady-clock.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestInfo } from '../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
@@ -68,18 +70,18 @@ export async function firstContact(
   timeout_ms: number,
   lives: () => Promise<boolean>,
 ): Promise<QmpClient> {
-  const deadline_ms = Date.now() + timeout_ms;
+  const deadline_ms = steadyMs() + timeout_ms;
   for (;;) {
     if (existsSync(files.qmp)) {
       try {
-        return await connectQmp(files.qmp, { timeout_ms: Math.max(1, deadline_ms - Date.now()) });
+        return await connectQmp(files.qmp, { timeout_ms: Math.max(1, deadline_ms - steadyMs()) });
       } catch (error) {
         // The socket's file is there a moment before anybody listens.
-        if (Date.now() >= deadline_ms) throw error;
+        if (steadyMs() >= deadline_ms) throw error;
       }
     }
     if (!(await lives())) throw new DriverError('failed', `QEMU exited immediately${await qemuSaid(files)}`);
-    if (Date.now() >= deadline_ms) {
+    if (steadyMs() >= deadline_ms) {
       const said = await qemuSaid(files);
       throw new DriverError('timeout', `QEMU did not open its monitor within ${timeout_ms / 1000} s${said}`);
     }

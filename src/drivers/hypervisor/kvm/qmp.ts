@@ -3,7 +3,9 @@
  * refused or timed out, and that a peer that talks nonsense is hung up on. QEMU serves one client at a time, so
  * connections are short. It never sends `quit`: on a stalled disk that hangs the whole of QEMU.
  */
+
 import { connect } from 'node:net';
+import { steadyMs } from '../../process/steady-clock.ts';
 import { DriverError } from '../../types.ts';
 
 export interface QmpEvent {
@@ -143,7 +145,7 @@ export async function connectQmp(path: string, options: { readonly timeout_ms: n
     });
   }
 
-  const begun_ms = Date.now();
+  const begun_ms = steadyMs();
   const greeting = await greet(path, options.timeout_ms, closed, (handler) => {
     onGreeting = handler;
   }).catch((error: unknown) => {
@@ -153,7 +155,7 @@ export async function connectQmp(path: string, options: { readonly timeout_ms: n
   try {
     const { capabilities } = greeting;
     const oob = Array.isArray(capabilities) && capabilities.includes('oob');
-    const left_ms = Math.max(1, options.timeout_ms - (Date.now() - begun_ms));
+    const left_ms = Math.max(1, options.timeout_ms - (steadyMs() - begun_ms));
     await execute('qmp_capabilities', oob ? { enable: ['oob'] } : undefined, left_ms);
   } catch (error) {
     end('negotiation failed');

@@ -1,4 +1,5 @@
 /** Lists, pauses and resumes guests. It remembers what each monitor said last, for when the monitor is busy or hangs. */
+import { steadyMs } from '../../process/steady-clock.ts';
 import type { KeptProcess } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestInfo, GuestSpec } from '../types.ts';
@@ -111,8 +112,8 @@ export class GuestStatus {
 
   async info(process: KeptProcess, record: GuestRecord | null): Promise<GuestInfo> {
     const name = guestName(process);
-    if (Date.now() - (this.#observed.get(name)?.console_checked_ms ?? 0) > console_check_interval_ms) {
-      this.#note(name, { console_checked_ms: Date.now() });
+    if (steadyMs() - (this.#observed.get(name)?.console_checked_ms ?? 0) > console_check_interval_ms) {
+      this.#note(name, { console_checked_ms: steadyMs() });
       await boundConsoleLog(this.#guests.files(name));
     }
     const state = process.frozen ? 'paused' : await this.currentState(name, record);

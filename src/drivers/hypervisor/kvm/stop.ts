@@ -2,8 +2,10 @@
  * Stops guests. A kill never waits for a guest that is slow to shut down, and a guest counts as gone only when the keeper
  * has proven it. QEMU is never asked to `quit`: on a stalled disk that hangs, while SIGKILL works.
  */
+
 import { rm } from 'node:fs/promises';
 import type { MirrorJob } from '../../mirror/types.ts';
+import { steadyMs } from '../../process/steady-clock.ts';
 import { DriverError } from '../../types.ts';
 import { stillRunning } from '../errors.ts';
 import type { GuestSpec } from '../types.ts';
@@ -100,25 +102,25 @@ async function powerDown(
   keep_qemu: boolean,
 ): Promise<void> {
   const { guests, status } = deps;
-  const deadline_ms = Date.now() + timeout_ms;
+  const deadline_ms = steadyMs() + timeout_ms;
   const pid = (await guests.find(name))?.pid;
   const waiting = new AbortController();
   let is_first = true;
-  let ask_at_ms = Date.now();
+  let ask_at_ms = steadyMs();
   let poll_at_ms = ask_at_ms;
   try {
     for (;;) {
       const process = await guests.find(name);
-      const left_ms = deadline_ms - Date.now();
+      const left_ms = deadline_ms - steadyMs();
       if (process === undefined || process.pid !== pid || left_ms <= 0) return;
-      if (Date.now() >= ask_at_ms) {
-        ask_at_ms = Date.now() + powerdown_interval_ms;
+      if (steadyMs() >= ask_at_ms) {
+        ask_at_ms = steadyMs() + powerdown_interval_ms;
         const request = { name, pid, left_ms, keep_qemu, is_first, signal: waiting.signal };
         const reacts = !process.frozen && (await askToPowerOff(deps, request));
         if (!reacts && is_first) return;
         is_first = false;
-      } else if (keep_qemu && Date.now() >= poll_at_ms) {
-        poll_at_ms = Date.now() + state_poll_ms;
+      } else if (keep_qemu && steadyMs() >= poll_at_ms) {
+        poll_at_ms = steadyMs() + state_poll_ms;
         if ((await status.currentState(name, null)) === 'shutdown') return;
       }
       await pause(Math.min(powerdown_poll_ms, left_ms));

@@ -10,7 +10,7 @@ import { jobsInTheWay } from '../../ha/delayed-repairs.ts';
 import { failoverTimeline } from '../../ha/failover-timeline.ts';
 import { vouchLook } from '../../ha/fence-confirmation.ts';
 import type { HaStatus, VouchLook } from '../api-data.ts';
-import { needNode, propose, submit_timeout_ms } from '../member-calls.ts';
+import { needNode, propose, read_timeout_ms, submit_timeout_ms } from '../member-calls.ts';
 import { clusterMethod, no_params } from '../method.ts';
 import type { FailoverReport } from '../plan-types.ts';
 import { readState } from '../read-state.ts';
@@ -37,6 +37,19 @@ export const ha_methods = {
           return reason === '' ? [] : [{ node: node.name, reason }];
         }),
       };
+    },
+  }),
+  /** The leader's wall clock, by which timed tags end. If it has not reported one, this node's own. */
+  'cluster.time': clusterMethod({
+    params: no_params,
+    access: 'root',
+    async run(member): Promise<{ time: number }> {
+      await member.readBarrier(read_timeout_ms, true);
+      const leader = member.state
+        .list('nodes')
+        .find((node) => node.member === member.replica.status().leader);
+      const { wall_s, age_ms = 0 } = member.liveNodes().get(leader?.uuid ?? '') ?? {};
+      return { time: wall_s === undefined ? member.env.wall_s() : wall_s + age_ms / 1000 };
     },
   }),
   /** Recent node failures, newest first. */

@@ -1,5 +1,7 @@
 /** API methods for join tokens. */
+
 import * as z from 'zod';
+import { isValidNow } from '../../../config/lifetimes/lifetime.ts';
 import { addsJoinToken, administers } from '../../access/administration.ts';
 import { joinSettings } from '../../membership/first-settings.ts';
 import { createJoinToken, join_secret_bytes, peersToJoin } from '../../membership/join-token.ts';
@@ -76,7 +78,7 @@ export const token_methods = {
       const { state, env } = member;
       const open = state
         .list('tokens')
-        .filter(({ used_by, expires }) => used_by === '' && expires > env.wall_s());
+        .filter((token) => token.used_by === '' && isValidNow(state, 'join-token', token, env.wall_s()));
       const tokens = open.map(({ id, expires, group, master_capable, vm_capable }) => ({
         ...{ id, expires, master_capable, vm_capable },
         group: state.get('groups', group)?.name ?? group,

@@ -1,8 +1,10 @@
 /** API methods for the users of the web interface. */
+
 import * as z from 'zod';
 import { expandPresets } from '../../../config/access/api-token.ts';
 import { user as user_schema } from '../../../config/access/user-schemas.ts';
 import type { Command } from '../../../config/commands.ts';
+import { isValidNow } from '../../../config/lifetimes/lifetime.ts';
 import { addsUser, administers, changesUser, removesUser } from '../../access/administration.ts';
 import { hashPassword } from '../../access/passwords.ts';
 import { confirmTotp, offerTotp } from '../../access/totp.ts';
@@ -78,7 +80,9 @@ export const user_methods = {
     access: administers,
     async run(member): Promise<{ users: readonly UserRow[] }> {
       await readState(member, false);
-      const open = member.state.list('sessions').filter(({ expires }) => expires > member.env.wall_s());
+      const open = member.state
+        .list('sessions')
+        .filter((session) => isValidNow(member.state, 'session', session, member.env.wall_s()));
       const sessions_of = Map.groupBy(open, ({ user }) => user);
       const users = member.state.list('users').map(({ name, uuid, rights, totp }) => ({
         ...{ name, uuid, rights },

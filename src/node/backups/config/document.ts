@@ -37,6 +37,7 @@ export const other_tables: Readonly<Record<Exclude<TableName, SavedTable>, strin
   snapshots: 'They are lost with the disks.',
   tokens: 'Join tokens lead to the lost cluster.',
   sessions: 'Users log in again.',
+  lifetimes: 'A restored token begins a new one.',
   external_users: 'Their provider must confirm them again.',
   jobs: 'They are history.',
   steps: 'They are history.',

@@ -26,12 +26,32 @@ export interface AuthorityDeps {
   ask(member: number): Promise<PemPair | null>;
   /** When a certificate ends, in Unix seconds. */
   endOf(cert: string): number;
+  /** When it becomes valid. Absent: it always was. */
+  startOf?(cert: string): number;
   now_ms(): number;
   wall_s(): number;
 }
 
 /** A year before its end it is renewed: what nodes show is good for 13 months at most. */
 export const renew_before_s = 400 * 86_400;
+/** Clocks differ a little, and no certificate is replaced for that. */
+const max_early_s = 60;
+/** A clock that shows a time before 2024 was reset, so it says nothing against a certificate. */
+const earliest_s = Date.UTC(2024, 0) / 1000;
+
+/** Whether a certificate that becomes valid at `starts` was made by a clock that was ahead. */
+export const isFromFuture = (starts: number, now_s: number): boolean =>
+  now_s >= earliest_s && starts > now_s + max_early_s;
+
+/** Whether the CA ends soon, or is not valid yet. */
+export function needsRenewal(
+  deps: Pick<AuthorityDeps, 'endOf' | 'startOf' | 'wall_s'>,
+  cert: string,
+): boolean {
+  const now_s = deps.wall_s();
+  return deps.endOf(cert) - now_s < renew_before_s || isFromFuture(deps.startOf?.(cert) ?? 0, now_s);
+}
+
 /** So long a leader looks for a key that somebody may have who does not answer. */
 const search_ms = 600_000;
 
@@ -69,7 +89,7 @@ export function createAuthority(deps: AuthorityDeps): () => Promise<PemPair | nu
     const cert = deps.published();
     const now = cert === null ? 'lost' : await withKey(cert);
     if (now === null || !deps.leads()) return now === 'lost' ? null : now;
-    if (now !== 'lost' && deps.endOf(now.cert) - deps.wall_s() >= renew_before_s) return now;
+    if (now !== 'lost' && !needsRenewal(deps, now.cert)) return now;
     const made = now === 'lost' ? await deps.make() : { ...(await deps.renew(now)), renews: now.cert };
     await deps.store(made);
     if (deps.published() !== cert || !deps.leads()) return null;

@@ -226,3 +226,38 @@ test('a leader without an API of its own makes one authority for those who ask',
   assert.equal(published.length, 1);
   for (const shown of others) assert.ok((await shown()).cert.endsWith(published[0]!));
 });
+
+test('a certificate and a CA that are not yet valid are replaced, and cluster verify names a given one', async (t) => {
+  const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
+  t.after(() => rm(dir, { recursive: true }));
+  const signer = await makeAuthority(dir, 'c');
+  await writeFile(join(dir, 'authority.json'), JSON.stringify(signer));
+  const cluster = { rapi_authority: signer.cert };
+  const status = { role: 'follower', established: true };
+  let wall_s = Date.now() / 1000;
+  const member = {
+    state: { get: (table: string) => (table === 'cluster' ? cluster : undefined) },
+    mesh: { handle: () => undefined },
+    leader: {
+      call: async (_method: string, { command }: { command?: { changes: object } }) =>
+        Object.assign(cluster, command?.changes),
+    },
+    replica: { status: () => status },
+    env: { wall_s: () => wall_s, now_ms: () => 0, log: () => undefined },
+    file: { node_name: 'n1' },
+  } as unknown as Member;
+  const path = join(dir, 'rapi.pem');
+  const shown = createCertificates(member, dir, path);
+  const first = await shown();
+  // openssl dates certificates by the real clock, so that one plays the clock that was ahead.
+  wall_s -= 2 * 86_400;
+  assert.notEqual((await shown()).cert, first.cert);
+  status.role = 'leader';
+  await shown();
+  assert.notEqual(cluster.rapi_authority, signer.cert);
+  assert.ok(new X509Certificate(cluster.rapi_authority).verify(new X509Certificate(signer.cert).publicKey));
+  await writeFile(path, first.cert + first.key);
+  const report = { certificate: await certificateReport(path, '', '') } as NodeVerifyReport;
+  const found = verifyCertificates([{ uuid: 'u', name: 'n1', report, problem: '' }], wall_s);
+  assert.match(found.join(), /^ERROR.*rapi.pem is not yet valid/);
+});

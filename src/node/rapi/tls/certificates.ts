@@ -1,4 +1,5 @@
 /** What this node's remote API proves itself by: the operator's `rapi.pem` if there is one, else what the cluster was given, or makes. */
+
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
@@ -7,7 +8,8 @@ import type { CertificateReport } from '../../../ops/verbs/host-verbs.ts';
 import { cleanPem, decodeFile } from '../../../text/decode.ts';
 import { input_limits } from '../../../text/input-limits.ts';
 import type { Member } from '../../member-types.ts';
-import { endOf, makeNodeCertificate, type PemPair } from './make-certificate.ts';
+import { isFromFuture } from './authority.ts';
+import { endOf, makeNodeCertificate, type PemPair, startOf } from './make-certificate.ts';
 import { keepAuthority } from './member-authority.ts';
 
 /** What a node shows is made anew so long before its end. */
@@ -30,6 +32,8 @@ async function operatorsPair(path: string): Promise<PemPair | null> {
   return text === null ? null : { cert: text, key: text };
 }
 
+const validity = (cert: string) => ({ starts: startOf(cert), ends: endOf(cert) });
+
 /**
  * How it stands with this node's certificate. An operator's file is judged as it is now: as the next start would find it.
  * @param shown what the server shows; '': nothing yet
@@ -44,13 +48,13 @@ export async function certificateReport(
     const given = await operatorsPair(operators);
     if (given) {
       createSecureContext(given);
-      return { state: 'given', path: operators, ends: endOf(given.cert) };
+      return { state: 'given', path: operators, ...validity(given.cert) };
     }
   } catch (error) {
     return { state: 'unusable', path: operators, problem: (error as Error).message };
   }
   if (shown === '') return { state: 'none' };
-  return { state: authority !== '' && shown.endsWith(authority) ? 'current' : 'former', ends: endOf(shown) };
+  return { state: authority !== '' && shown.endsWith(authority) ? 'current' : 'former', ...validity(shown) };
 }
 
 /** Names and addresses that clients may ask this node by, its own first. */
@@ -96,6 +100,7 @@ export function createCertificates(member: Member, dir: string, operators: strin
     const good =
       known?.authority === signer.cert &&
       known.names.join() === names.join() &&
+      !isFromFuture(startOf(known.cert), env.wall_s()) &&
       endOf(known.cert) - env.wall_s() > renew_before_s;
     if (good) return known;
     const made = await makeNodeCertificate(dir, signer, names);

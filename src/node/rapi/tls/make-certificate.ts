@@ -20,6 +20,11 @@ export function endOf(cert: string): number {
   return Date.parse(new X509Certificate(cert).validTo) / 1000;
 }
 
+/** In Unix seconds. */
+export function startOf(cert: string): number {
+  return Date.parse(new X509Certificate(cert).validFrom) / 1000;
+}
+
 /** Why a server cannot show an operator's certificate, chain and key, in words that tell nothing of the key; '': it can. */
 export function pemProblem(pem: string, wall_s: number): string {
   if (!pem.includes('CERTIFICATE-----')) return 'the file contains no certificate';

@@ -6,8 +6,8 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readJson, writeDurableJson } from '../../../drivers/process/durable-file.ts';
 import type { Member } from '../../member-types.ts';
-import { createAuthority, renew_before_s } from './authority.ts';
-import { endOf, makeAuthority, type PemPair, renewAuthority } from './make-certificate.ts';
+import { createAuthority, needsRenewal } from './authority.ts';
+import { endOf, makeAuthority, type PemPair, renewAuthority, startOf } from './make-certificate.ts';
 
 const ask_timeout_ms = 5_000;
 
@@ -44,6 +44,7 @@ export function keepAuthority(member: Member, dir: string): () => Promise<PemPai
         .map((node) => node.member),
     ask: (of) => mesh.call(of, 'rapi.authority', {}, { timeout_ms: ask_timeout_ms }),
     endOf,
+    startOf,
     now_ms: env.now_ms,
     wall_s: env.wall_s,
   });
@@ -63,7 +64,7 @@ export function keepAuthority(member: Member, dir: string): () => Promise<PemPai
     // One that was begun for somebody else may be of a former authority.
     await Promise.allSettled([refreshing]);
     const found = await refresh();
-    const good = found !== null && endOf(found.cert) - env.wall_s() >= renew_before_s;
+    const good = found !== null && !needsRenewal({ endOf, startOf, wall_s: env.wall_s }, found.cert);
     if (!good && member.replica.status().role !== 'leader')
       // Not waited for: what the leader publishes comes by the log, and is looked at then.
       member.leader

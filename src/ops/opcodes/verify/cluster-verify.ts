@@ -24,6 +24,7 @@ import {
   verifyNodes,
   verifyPolicies,
 } from './verify-checks.ts';
+import { withClockRemedy } from './verify-clocks.ts';
 import { askNodes, finding_params, node_check_params, reportFindings } from './verify-run.ts';
 
 const parse = parser({ ...finding_params, ...node_check_params, group_name: nullable(name) });
@@ -107,7 +108,7 @@ async function nodeFindings(
   // At once: reports are compared with the state and the clock of now.
   const found = [
     ...verifyCertificates(reports, ctx.wall()),
-    ...verifyNodes(ctx.state, reports, ctx.wall()),
+    ...verifyNodes(ctx.state, reports, ctx.wall()).map(withClockRemedy),
     ...verifyDisks(ctx.state, reports, (node) => ctx.ports.live(node), ctx.wall()),
   ];
   if (skipped.includes('nplusone_mem')) return found;

@@ -1,8 +1,10 @@
 /** What `cluster verify` calls wrong with certificates of the remote API. Pure. */
+
 import { counted } from '../../../text/quantities.ts';
 import type { CertificateReport } from '../../verbs/host-verbs.ts';
 import type { Finding } from './finding.ts';
 import type { NodeReport } from './verify-checks.ts';
+import { clock_skew_s } from './verify-clocks.ts';
 
 /** Ganeti's. What the cluster makes is renewed before either, and so is its authority. */
 const warning_days = 30;
@@ -17,6 +19,7 @@ export function verifyCertificate(
   const what = 'path' in certificate ? certificate.path : 'the remote API certificate';
   if (certificate.state === 'unusable')
     return ['ERROR', `${what} is not a valid certificate and key: ${certificate.problem}`];
+  if ((certificate.starts ?? 0) > wall_s + clock_skew_s) return ['ERROR', `${what} is not yet valid`];
   const days = Math.floor((certificate.ends - wall_s) / 86_400);
   if (days < 0) return ['ERROR', `${what} has expired`];
   if (days < warning_days)

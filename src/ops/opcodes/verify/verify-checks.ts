@@ -17,6 +17,7 @@ import { clusterOf, guardWouldChange, isLost } from '../common/lookup.ts';
 import { diskProblems } from '../disk/disk-problems.ts';
 import type { Finding } from './finding.ts';
 import { verifyAccelerator } from './verify-accelerator.ts';
+import { clock_skew_s, referenceTime } from './verify-clocks.ts';
 import { verifyCpus } from './verify-cpus.ts';
 import { verifySnapshots } from './verify-snapshots.ts';
 import { verifyMirrors, verifyStorage } from './verify-storage.ts';
@@ -29,9 +30,6 @@ export interface NodeReport {
   /** Why there is no report. */
   readonly problem: string;
 }
-
-/** Ganeti's limit for the difference of wall clocks. */
-const clock_skew_s = 150;
 
 export function verifyConfiguration(state: StateView): readonly Finding[] {
   const cluster = clusterOf(state);
@@ -128,6 +126,10 @@ export function verifyNodes(
   const answered = reports.filter(
     (each): each is NodeReport & { report: NodeVerifyReport } => each.report !== null,
   );
+  const reference_s = referenceTime(
+    answered.map(({ report }) => report.wall_time),
+    now_s,
+  );
   for (const { uuid, name, report, problem } of reports) {
     const offline = state.get('nodes', uuid)?.offline ?? false;
     if (report === null && !offline)
@@ -177,7 +179,7 @@ export function verifyNodes(
           `to replace it: skein node drain ${name}, systemctl restart skeind on that host, skein node undrain ${name}`,
         'WARNING',
       );
-    const skew_s = Math.abs(report.wall_time - now_s);
+    const skew_s = Math.abs(report.wall_time - reference_s);
     if (skew_s > clock_skew_s)
       say('ENODETIME', `clock is off by ${Math.round(skew_s)} s (maximum: ${clock_skew_s} s)`);
     found.push(...verifyAccelerator(state, { uuid, name }, report));

@@ -95,7 +95,7 @@ export function verifyMirrors(
         obstacle ? ` and does not catch up because ${obstacle}` : ' and has not begun to catch up yet',
       );
     }
-    return now_s - Math.max(disk.mtime, instance.mtime) < copy_begins_s
+    return [disk, instance].some(({ mtime }) => Math.abs(now_s - mtime) < copy_begins_s)
       ? say('WARNING', ' and has not begun to catch up yet')
       : say('ERROR', ` and is not catching up${next}`);
   });

@@ -4,6 +4,7 @@
  * takes too long, QEMU lets the guest's write through and fails all further reads of the capture.
  */
 
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestSpec } from '../../types.ts';
 import { io_timeout_ms } from '../disks/moving-disk.ts';
@@ -87,14 +88,14 @@ export const export_prefix = 'capture-';
 
 /** Disconnects the readers. */
 export async function removeExports(client: QmpClient): Promise<void> {
-  const deadline_ms = Date.now() + io_timeout_ms;
+  const deadline_ms = steadyMs() + io_timeout_ms;
   for (;;) {
     const all = await client.execute('query-block-exports', undefined, command_timeout_ms);
     const left = (all as { id: string; 'shutting-down': boolean }[]).filter(({ id }) =>
       id.startsWith(export_prefix),
     );
     if (left.length === 0) return;
-    if (Date.now() > deadline_ms)
+    if (steadyMs() > deadline_ms)
       throw new DriverError(
         'timeout',
         `QEMU did not close its disk exports within ${io_timeout_ms / 1000} s`,

@@ -7,6 +7,7 @@
  * a link node, which points to an empty node whenever the guest uses that volume directly.
  */
 
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
 import { command_timeout_ms, pause } from '../guest-monitor.ts';
@@ -86,12 +87,12 @@ async function deleteNodes(client: QmpClient, ...names: readonly string[]): Prom
 
 /** Resolves with the job as it ended. @param force do not copy what is left */
 async function endJob(client: QmpClient, moving: MovingDisk, force: boolean): Promise<CopyJob | undefined> {
-  const deadline_ms = Date.now() + io_timeout_ms;
+  const deadline_ms = steadyMs() + io_timeout_ms;
   let job = await jobOf(client, moving);
   if (job !== undefined && job.status !== 'concluded')
     await client.execute('block-job-cancel', { device: job.id, force }, io_timeout_ms);
   while (job !== undefined && job.status !== 'concluded') {
-    if (Date.now() > deadline_ms)
+    if (steadyMs() > deadline_ms)
       throw new DriverError(
         'timeout',
         `the copy of disk ${moving.index} did not end within ${io_timeout_ms / 1000} s`,

@@ -8,6 +8,7 @@
  */
 
 import type { MirrorJob } from '../../../mirror/types.ts';
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
 import { sizeLimit } from '../firmware/ovmf.ts';
@@ -207,9 +208,9 @@ function stateOf(job: BlockJob, left_bytes: number): MirrorJob['state'] {
 
 /** Whether every replica is idle or completes a write soon. A busy guest has writes in flight at almost any moment. */
 async function replicasAnswer(client: QmpClient): Promise<boolean> {
-  const deadline_ms = Date.now() + progress_timeout_ms;
+  const deadline_ms = steadyMs() + progress_timeout_ms;
   let waiting = (await jobsOf(client)).filter(({ offset, len }) => offset !== len);
-  while (waiting.length > 0 && Date.now() < deadline_ms) {
+  while (waiting.length > 0 && steadyMs() < deadline_ms) {
     await pause(poll_ms);
     const now = await jobsOf(client);
     waiting = waiting.filter(({ device, offset }) =>
@@ -244,10 +245,10 @@ export async function pauseAndReport(
   // QEMU does not say which of them it was.
   if (flushed === 'failed') return before.map((job) => ({ ...job, own_failed: true }));
   if (flushed === 'unknown') return [];
-  const deadline_ms = Date.now() + still_timeout_ms;
+  const deadline_ms = steadyMs() + still_timeout_ms;
   for (;;) {
     const jobs = await even();
-    if (jobs.length > 0 || Date.now() > deadline_ms) return jobs;
+    if (jobs.length > 0 || steadyMs() > deadline_ms) return jobs;
     await pause(poll_ms);
   }
 }
@@ -303,12 +304,12 @@ export async function dropReplica(
   const index = disks.findIndex((disk) => disk.uuid === uuid && isMirrored(disk));
   if (index < 0) throw new DriverError('not-found', `the guest has no mirrored disk ${uuid}`);
   const name = jobName(disks, index);
-  const deadline_ms = Date.now() + end_timeout_ms;
+  const deadline_ms = steadyMs() + end_timeout_ms;
   const runs = async () => (await jobsOf(client)).some(({ device }) => device === name);
   if (await runs())
     await client.execute('block-job-cancel', { device: name, force: true }, command_timeout_ms);
   while (await runs()) {
-    if (Date.now() > deadline_ms)
+    if (steadyMs() > deadline_ms)
       throw new DriverError(
         'timeout',
         `the mirror job of disk ${index} did not stop within ${end_timeout_ms / 1000} s`,

@@ -1,4 +1,5 @@
 /** Starts a guest's TPM from its state disk, and lets the relay (tpm-relay.ts) write that disk through QEMU. */
+
 import { existsSync } from 'node:fs';
 import { chown, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -6,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { launch_marker } from '../../../process/launch-marker.ts';
 import { requireProgram } from '../../../process/program-path.ts';
 import { runCommand } from '../../../process/run-command.ts';
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestSpec } from '../../types.ts';
 import type { GuestFiles, GuestRecord } from '../guest-directory.ts';
@@ -108,8 +110,8 @@ export async function exportTpmDisk(client: QmpClient, files: GuestFiles): Promi
 /** For a guest that is paused at the end of a migration: QEMU cannot hand over a disk that it exports. */
 export async function unexportTpmDisk(client: QmpClient, files: GuestFiles): Promise<void> {
   if (!hasTpm(files) || !(await isExported(client))) return;
-  const deadline_ms = Date.now() + idle_timeout_ms;
+  const deadline_ms = steadyMs() + idle_timeout_ms;
   // A command that takes longer fails in the guest, so nothing is acknowledged that was not saved.
-  while (existsSync(tpmFiles(files.directory).busy) && Date.now() < deadline_ms) await pause(idle_poll_ms);
+  while (existsSync(tpmFiles(files.directory).busy) && steadyMs() < deadline_ms) await pause(idle_poll_ms);
   await client.execute('nbd-server-stop', undefined, command_timeout_ms);
 }

@@ -3,7 +3,9 @@
  * removed only when the guest has confirmed the thaw. Whoever finds the marker, also after a restart, owes the thaw.
  * The guest agent handles commands in order, so a thaw also undoes a freeze that had timed out and was finished late.
  */
+
 import { readJson, removeDurable, writeDurableJson } from '../../../process/durable-file.ts';
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { FreezeResult } from '../../types.ts';
 import type { AgentConnection, UseAgent } from './connection.ts';
@@ -74,7 +76,7 @@ export class Freezer {
       this.#finish(),
     );
     try {
-      const refusal = await this.#freeze(Date.now() + limit_ms, signal);
+      const refusal = await this.#freeze(steadyMs() + limit_ms, signal);
       if (refusal !== null) {
         current.abort(refusal);
         return await withoutFreeze(act, refusal);
@@ -94,7 +96,7 @@ export class Freezer {
 
   /** Resolves with why the guest is not frozen, or with null if it is. */
   async #freeze(deadline_ms: number, signal: AbortSignal): Promise<string | null> {
-    const left = (most_ms: number): number => Math.max(1, Math.min(most_ms, deadline_ms - Date.now()));
+    const left = (most_ms: number): number => Math.max(1, Math.min(most_ms, deadline_ms - steadyMs()));
     const freeze = async (agent: AgentConnection): Promise<string | null> => {
       await this.#thaw(agent);
       // Skein must not thaw what it has not frozen.

@@ -5,6 +5,7 @@
  */
 
 import type { NicSpec } from '../../../network/types.ts';
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { DisksOpened, GuestDisk, GuestSpec, Hotplug, PlugChange } from '../../types.ts';
 import { limitNewDisks } from '../disks/throttle.ts';
@@ -294,7 +295,7 @@ export class KvmHotplug implements Hotplug {
   }
 
   async unplug(name: string, uuids: readonly string[], signal: AbortSignal): Promise<void> {
-    const deadline_ms = Date.now() + this.#unplug_timeout_ms;
+    const deadline_ms = steadyMs() + this.#unplug_timeout_ms;
     this.#unplugging.add(name);
     try {
       for (let first = true; ; first = false) {
@@ -303,7 +304,7 @@ export class KvmHotplug implements Hotplug {
         );
         if (!left) return;
         if (signal.aborted) throw new DriverError('failed', `unplugging devices from ${name} was canceled`);
-        if (Date.now() > deadline_ms) {
+        if (steadyMs() > deadline_ms) {
           const devices = left === 1 ? 'the device' : `${left} devices`;
           throw new DriverError(
             'timeout',

@@ -6,6 +6,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { bytes_per_mib } from '../../../../text/quantities.ts';
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestSpec, MayAdd, MemoryModule, Resize, Resized } from '../../types.ts';
 import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
@@ -157,12 +158,12 @@ export class KvmResize implements Resize {
 
   /** Resolves with why the guest still has its last vCPU; null once it is gone. @param index of that vCPU */
   async #release(name: string, index: number, signal: AbortSignal): Promise<string | null> {
-    const deadline_ms = Date.now() + this.#unplug_timeout_ms;
+    const deadline_ms = steadyMs() + this.#unplug_timeout_ms;
     if (!(await this.#guests.monitor(name, (client, files) => askForVcpu(client, files, index))))
       return 'its operating system has not enabled the removal of vCPUs';
     while ((await this.#guests.monitor(name, settleSize)).guest.vcpus > index) {
       if (signal.aborted) throw new DriverError('failed', `removing vCPUs from ${name} was canceled`);
-      if (Date.now() > deadline_ms)
+      if (steadyMs() > deadline_ms)
         return `it did not release a vCPU within ${this.#unplug_timeout_ms / 1000} s`;
       await pause(poll_ms);
     }

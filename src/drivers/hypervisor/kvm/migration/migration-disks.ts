@@ -10,6 +10,7 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { MigrationEndpoint, MigrationLimits } from '../../types.ts';
 import type { GuestFiles } from '../guest-directory.ts';
@@ -203,11 +204,11 @@ export async function dropMirrors(client: QmpClient): Promise<void> {
 }
 
 async function concluded(client: QmpClient): Promise<readonly Job[]> {
-  const deadline_ms = Date.now() + end_timeout_ms;
+  const deadline_ms = steadyMs() + end_timeout_ms;
   for (;;) {
     const jobs = await jobsOf(client);
     if (jobs.every(({ status }) => status === 'concluded')) return jobs;
-    if (Date.now() > deadline_ms)
+    if (steadyMs() > deadline_ms)
       throw new DriverError('timeout', `the disk copy jobs did not stop within ${end_timeout_ms / 1000} s`);
     await pause(job_poll_ms);
   }

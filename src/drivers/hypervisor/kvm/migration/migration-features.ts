@@ -1,4 +1,5 @@
 /** The driver's features `migration` and `postcopy`. They apply migration.ts and postcopy.ts to the guests of this host. */
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestSpec, Migration, Postcopy } from '../../types.ts';
 import type { ChangeCarrier } from '../capture/change-carrier.ts';
@@ -76,7 +77,7 @@ export async function finishArrival(
 
 /** QEMU exits when it cannot load the state. The sender has reported success by then, unless it uses a return path. */
 async function loadProblem(guests: GuestProcesses, name: string, timeout_ms: number): Promise<string | null> {
-  for (const deadline_ms = Date.now() + timeout_ms; Date.now() < deadline_ms; await pause(arrival_poll_ms)) {
+  for (const deadline_ms = steadyMs() + timeout_ms; steadyMs() < deadline_ms; await pause(arrival_poll_ms)) {
     const status = await guests
       .monitor(name, (client) => queryStatus(client, command_timeout_ms))
       .catch(() => null);
@@ -124,11 +125,11 @@ export function createMigration(deps: MigrationDeps): Migration {
     },
     loadProblem: (name, timeout_ms) => loadProblem(guests, name, timeout_ms),
     async arrive(name, timeout_ms, mirrors) {
-      const deadline_ms = Date.now() + timeout_ms;
+      const deadline_ms = steadyMs() + timeout_ms;
       while (
         (await guests.monitor(name, (client) => queryStatus(client, command_timeout_ms))) === 'inmigrate'
       ) {
-        if (Date.now() > deadline_ms)
+        if (steadyMs() > deadline_ms)
           throw new DriverError(
             'timeout',
             `the incoming migration of ${name} did not complete within ${timeout_ms / 1000} s`,

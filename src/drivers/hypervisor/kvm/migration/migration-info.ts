@@ -2,6 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { MigrationProgress } from '../../types.ts';
 import type { GuestFiles } from '../guest-directory.ts';
@@ -104,7 +105,7 @@ export class ProgressWatch {
   readonly #what: MigrationProgress['what'];
   readonly #onProgress: (progress: MigrationProgress) => void;
   #sent_bytes = -1;
-  #changed_at_ms = Date.now();
+  #changed_at_ms = steadyMs();
 
   constructor(what: MigrationProgress['what'], onProgress: (progress: MigrationProgress) => void) {
     this.#what = what;
@@ -114,11 +115,11 @@ export class ProgressWatch {
   update(sent_bytes: number, left_bytes: number): void {
     if (sent_bytes === this.#sent_bytes) return;
     this.#sent_bytes = sent_bytes;
-    this.#changed_at_ms = Date.now();
+    this.#changed_at_ms = steadyMs();
     this.#onProgress({ what: this.#what, sent_bytes, left_bytes });
   }
 
   get stalled_ms(): number {
-    return Date.now() - this.#changed_at_ms;
+    return steadyMs() - this.#changed_at_ms;
   }
 }

@@ -14,6 +14,7 @@ import { postcopy_capability } from '../../../../config/hypervisors/common-param
 import { send_capabilities } from '../../../../config/hypervisors/kvm-values.ts';
 import { requireProgram } from '../../../process/program-path.ts';
 import { runCommand } from '../../../process/run-command.ts';
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { MigrationEndpoint, MigrationLimits, MigrationProgress, MigrationResult } from '../../types.ts';
 import { handIn, takeBack } from '../confinement.ts';
@@ -320,7 +321,7 @@ async function sendAll(
     if (isHandedOver(now.info, now.status)) {
       const total_ms = reported('total-time', now.info['total-time']);
       // Since it was asked to stand still, at most; an agent that died had asked.
-      const stood_ms = limits.live ? Date.now() - (ends_ahead_ms ?? Date.now()) : total_ms;
+      const stood_ms = limits.live ? steadyMs() - (ends_ahead_ms ?? steadyMs()) : total_ms;
       return { total_ms, stood_ms, sent_bytes: reported('ram', now.info.ram?.transferred), postcopy: true };
     }
     if (isSent(now)) {
@@ -353,7 +354,7 @@ async function sendAll(
     const may_follow = limits.capabilities.includes(postcopy_capability);
     if (may_follow && ends_ahead_ms === null && isTimeForPostcopy(now.info, limits.live)) {
       await talk((client) => client.execute('migrate-start-postcopy', undefined, command_timeout_ms));
-      ends_ahead_ms = Date.now();
+      ends_ahead_ms = steadyMs();
     }
     if (now.info.status === 'active' && ends_ahead_ms === null) {
       const pass = now.info.ram?.['dirty-sync-count'] ?? 0;
@@ -398,7 +399,7 @@ async function cancel(client: QmpClient): Promise<boolean> {
 
 /** As {@link import('../../types.ts').Migration.abort}. */
 export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 'paused' | 'lost'> {
-  let begun_ms = Date.now();
+  let begun_ms = steadyMs();
   let asked = false;
   /** Bytes sent so far by a post-copy that QEMU refused to cancel; null: it has not refused. */
   let finishing: number | null = null;
@@ -413,7 +414,7 @@ export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 
       const sent_bytes = info.ram?.transferred ?? 0;
       if (refused || (finishing !== null && sent_bytes !== finishing)) {
         finishing = sent_bytes;
-        begun_ms = Date.now();
+        begun_ms = steadyMs();
       }
       postcopy ||= isPostcopy(info);
       if (info.status === 'postcopy-paused') return 'lost';
@@ -428,7 +429,7 @@ export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 
     } catch (error) {
       if (cut || !isTimeout(error)) throw error;
     }
-    const waited_ms = Date.now() - begun_ms;
+    const waited_ms = steadyMs() - begun_ms;
     if (!cut && waited_ms > (finishing === null ? cancel_timeout_ms : stalled_ms)) {
       await cutConnections(files);
       cut = true;

@@ -9,6 +9,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { postcopy_capability } from '../../../../config/hypervisors/common-parameters.ts';
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { MigrationProgress } from '../../types.ts';
 import type { GuestFiles } from '../guest-directory.ts';
@@ -157,13 +158,13 @@ export async function listenAgain(talk: Talk, files: GuestFiles): Promise<number
 
 /** As {@link import('../../types.ts').Postcopy.isWhole}. */
 export async function isWhole(talk: Talk, timeout_ms: number): Promise<boolean> {
-  for (const until_ms = Date.now() + timeout_ms; ; ) {
+  for (const until_ms = steadyMs() + timeout_ms; ; ) {
     const info = await ask(talk);
     if (info !== null && hasEnded(info)) return info.status !== 'failed';
     // An answer of false would have the guest restarted.
-    if (info !== null && !isKnown(info) && Date.now() >= until_ms) throw unknownStatus(info);
+    if (info !== null && !isKnown(info) && steadyMs() >= until_ms) throw unknownStatus(info);
     // Nobody connects any more.
-    if (info?.status === 'postcopy-paused' || Date.now() >= until_ms) return false;
+    if (info?.status === 'postcopy-paused' || steadyMs() >= until_ms) return false;
     await pause(poll_ms);
   }
 }

@@ -3,6 +3,7 @@
  * an image for 30 s, and the guest could not write on the target for that long. Every other guest is killed without delay.
  */
 
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { command_timeout_ms, pause, queryStatus } from '../guest-monitor.ts';
 import type { GuestProcesses } from '../guest-processes.ts';
 
@@ -22,7 +23,7 @@ export function createSentGuests(guests: GuestProcesses): SentGuests {
 
   async function quit(name: string, pid: number): Promise<void> {
     const lives = async () => (await guests.find(name))?.pid === pid;
-    const deadline_ms = Date.now() + quit_timeout_ms;
+    const deadline_ms = steadyMs() + quit_timeout_ms;
     const asked = await guests
       .monitor(name, async (client) => {
         if (!(await lives()) || (await queryStatus(client, command_timeout_ms)) !== 'postmigrate')
@@ -32,7 +33,7 @@ export function createSentGuests(guests: GuestProcesses): SentGuests {
         return true;
       })
       .catch(() => true);
-    while (asked && Date.now() < deadline_ms && (await lives())) await pause(poll_ms);
+    while (asked && steadyMs() < deadline_ms && (await lives())) await pause(poll_ms);
   }
 
   return {

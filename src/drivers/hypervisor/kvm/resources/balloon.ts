@@ -5,6 +5,7 @@
 
 import { bytes_per_mib } from '../../../../text/quantities.ts';
 import { readProc } from '../../../host/host-counters.ts';
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import { notRunning } from '../../errors.ts';
 import type { Balloon, BalloonReading, GuestSpec } from '../../types.ts';
@@ -133,9 +134,9 @@ export function createBalloon(guests: GuestProcesses): Required<Balloon> {
   return {
     async resize(name, memory_mib) {
       const guest = await setTarget(guests, name, memory_mib, true);
-      for (const deadline_ms = Date.now() + follow_timeout_ms; ; await pause(poll_ms)) {
+      for (const deadline_ms = steadyMs() + follow_timeout_ms; ; await pause(poll_ms)) {
         const now_mib = await guests.monitor(name, (client) => memoryOf(client, guest, command_timeout_ms));
-        if (now_mib === memory_mib || Date.now() > deadline_ms) return now_mib;
+        if (now_mib === memory_mib || steadyMs() > deadline_ms) return now_mib;
       }
     },
     automatic: {

@@ -4,6 +4,7 @@
  * the agent and ends with the guest. A guest is bound before its CPUs run, and others have left its cores by then. The
  * affinity of its threads binds it on every host, and its cpuset does too where the keeper provides one.
  */
+
 import {
   type CpuSet,
   cpuMaskProblem,
@@ -19,6 +20,7 @@ import {
   readCpuTopology,
 } from '../../../process/cpu-topology.ts';
 import { requireProgram } from '../../../process/program-path.ts';
+import { steadyMs } from '../../../process/steady-clock.ts';
 import { createTurns } from '../../../process/turns.ts';
 import type { Cpuset } from '../../../process/types.ts';
 import { DriverError } from '../../../types.ts';
@@ -234,7 +236,7 @@ export function createCpuBinding({
     } catch (error) {
       onWarning(`cannot pin guests to their CPUs: ${String(error)}`);
     }
-    retry_at_ms = Date.now() + retry_ms;
+    retry_at_ms = steadyMs() + retry_ms;
   }
 
   return {
@@ -271,7 +273,7 @@ export function createCpuBinding({
 
     follow(processes) {
       const now = processes.map(({ pid }) => pid).join();
-      if (now === followed && Date.now() < retry_at_ms) return;
+      if (now === followed && steadyMs() < retry_at_ms) return;
       followed = now;
       retry_at_ms = Number.POSITIVE_INFINITY;
       void bindLater();

@@ -1,0 +1,38 @@
+/** Which hosts have a wall clock that differs from the others'. `cluster verify` and the health check share it. Pure. */
+import type { Finding } from './finding.ts';
+
+/** Ganeti's limit for the difference of wall clocks. */
+export const clock_skew_s = 150;
+
+export const clock_remedy = 'timedatectl set-ntp true';
+
+/**
+ * The hosts that disagree with more than half of the others, so that a leader with a wrong clock is named itself. Of two
+ * hosts that disagree, both are named.
+ * @param times what each clock showed at the same moment
+ * @returns by how many seconds each is ahead of the others' median; less than 0 if it is behind
+ */
+export function clocksApart(times: ReadonlyMap<string, number>): ReadonlyMap<string, number> {
+  const sorted = [...times.values()].sort((a, b) => a - b);
+  const apart = new Map<string, number>();
+  if (sorted.length === 0 || sorted.at(-1)! - sorted[0]! <= clock_skew_s) return apart;
+  for (const [host, time] of times) {
+    const others = sorted.toSpliced(sorted.indexOf(time), 1);
+    const differing = others.filter((other) => Math.abs(time - other) > clock_skew_s);
+    if (differing.length > others.length / 2) apart.set(host, time - differing[differing.length >> 1]!);
+  }
+  return apart;
+}
+
+/** The time that reports are compared with. It is the leader's, unless most of three or more reports disagree with that. */
+export function referenceTime(times: readonly number[], leader_s: number): number {
+  const differing = times.filter((time) => Math.abs(time - leader_s) > clock_skew_s);
+  if (times.length < 3 || differing.length <= times.length / 2) return leader_s;
+  return times.toSorted((a, b) => a - b)[times.length >> 1]!;
+}
+
+export function withClockRemedy(finding: Finding): Finding {
+  const [severity, code, type, name, text] = finding;
+  if (code !== 'ENODETIME') return finding;
+  return [severity, code, type, name, `${text}; to correct it, run on that host: ${clock_remedy}`];
+}
