@@ -68,7 +68,7 @@ export class Faults {
       this.#repeat(copies, calm * copies.range(20_000, 100_000), () => this.#copies.strike(copies));
     const shutdowns = new Knobs(seed ^ shutdown_salt);
     if (shutdowns.chance(0.5))
-      this.#repeat(shutdowns, calm * shutdowns.range(40_000, 150_000), () =>
+      this.#repeat(shutdowns, calm * shutdowns.range(20_000, 80_000), () =>
         shutDownHosts(this.#scene, shutdowns),
       );
     startClockFaults(this.#scene, (own, mean_ms, strike) => this.#repeat(own, calm * mean_ms, strike));

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
 import { cli, cliOk, type Lab, leaderOf, rowOf, statusOf, suiteLab, waitUntil } from './support.ts';
-import { consoleLog, countedOn, countOnConsole, guestProcesses, runsOnce } from './support-guest.ts';
+import { consoleLog, countOnConsole, guestProcesses, runsOnce } from './support-guest.ts';
 import { addMirrored, inSync, instance } from './support-mirror.ts';
 
 const hosts = ['n1', 'n2', 'n3'];
@@ -57,8 +57,9 @@ describe('planned shutdowns', { timeout: 900_000 }, () => {
       await labPowerOff(lab, name);
     }
     // It counts once a second, and only after its disk has the number. A lease would run out meanwhile.
-    const count = countedOn(lab, 'n1', instance);
-    await waitUntil(() => countedOn(lab, 'n1', instance) > count + 15, 'the guest to keep counting');
+    const counted = () => consoleLog(lab, 'n1', instance).split('COUNT').length;
+    const count = counted();
+    await waitUntil(() => counted() > count + 15, 'the guest to keep counting');
     const { stderr } = await cli(lab, 'n1', ['node', 'prepare-shutdown'], slow);
     assert.match(stderr, /there is no leader/);
     assert.deepEqual(guestProcesses(lab, instance), []);
