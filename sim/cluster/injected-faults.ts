@@ -30,10 +30,6 @@ export class InjectedFaults {
     this.#hit.set(act.do, (this.#hit.get(act.do) ?? new Set<string>()).add(act.host ?? ''));
   }
 
-  has(act: string, host: string): boolean {
-    return this.#hit.get(act)?.has(host) === true;
-  }
-
   /** Whether a fault was injected that makes a step on this host fail with this text. */
   explain(host: string, text: string): boolean {
     return symptoms.some(

@@ -11,6 +11,7 @@ import type { SimHost } from './host/sim-host.ts';
 const limit_s = 20;
 /** The two limits, the agent's own stop of the guests, and every wait for a leader or another host. */
 const most_ms = 180_000;
+const look_every_ms = 250;
 
 export class PlannedShutdowns {
   readonly #cluster: SimCluster;
@@ -33,16 +34,19 @@ export class PlannedShutdowns {
     this.#stopping.add(kernel);
     cluster.note(host.name, 'prepares its shutdown');
     host.beginShutdown();
-    const was_struck = (): boolean =>
-      ['freeze-agent', 'freeze-keeper', 'freeze-host'].some((act) => cluster.injected.has(act, host.name));
-    let has_ended = false;
-    cluster.time.after(most_ms, () => {
-      if (!has_ended && !was_struck()) cluster.fail(`O26: ${host.name} is still preparing its shutdown`);
-    });
+    const until_ms = cluster.time.now_ms + most_ms;
+    let [has_ended, was_frozen] = [false, false];
+    const look = (): void => {
+      was_frozen ||= host.stands_still;
+      if (has_ended || was_frozen) return;
+      if (cluster.time.now_ms < until_ms) cluster.time.after(look_every_ms, look);
+      else cluster.fail(`O26: ${host.name} is still preparing its shutdown`);
+    };
+    look();
     agent
       .call('host.prepare-shutdown', { time_limit: limit_s, shutdown_timeout: limit_s })
       .then(
-        () => was_struck() || this.#judgeGuests(kernel),
+        () => was_frozen || this.#judgeGuests(kernel),
         (error: Error) => cluster.note(host.name, `cannot prepare its shutdown: ${error.message}`),
       )
       .finally(() => {

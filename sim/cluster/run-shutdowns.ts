@@ -79,10 +79,15 @@ async function createGuests(cluster: SimCluster, acts: Acts, knobs: Knobs): Prom
     const snode = knobs.pick(cluster.hosts.filter(({ name }) => name !== pnode)).name;
     const tags = ['skein:priority:5'];
     const other = knobs.pick(['file', 'sharedfile'] as const);
-    const ops = [
-      op('INSTANCE_CREATE', { ...smallInstance(`web${at}`, replicated), pnode, snode }),
-      op('INSTANCE_CREATE', { ...smallInstance(`base${at}`, other), pnode, tags }),
-    ];
+    const [mirrored, single] = knobs.chance(0.5) ? ['web', 'base'] : ['base', 'web'];
+    const create = (kind: string, template: string, more: object) =>
+      op('INSTANCE_CREATE', {
+        ...smallInstance(`${kind}${at}`, template),
+        pnode,
+        ...(kind === 'base' && { tags }),
+        ...more,
+      });
+    const ops = [create(mirrored, replicated, { snode }), create(single, other, {})];
     acts.perform({ do: 'submit', request: `shutdown-guests-${at}`, ops });
   }
   await settle(cluster, acts);

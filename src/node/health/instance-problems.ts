@@ -93,20 +93,24 @@ function afterPlannedStop(succeeded: readonly Job[]): ReadonlySet<number> {
   return found;
 }
 
-/** IDs of the jobs that first started each instance after its host's return. A host stops guests without a job too. */
+/**
+ * IDs of the jobs that first started each instance after its host's return, because a host stops guests without a job
+ * too. Earlier starts on that node are included: only its last return is recorded.
+ */
 function afterPlannedRestart(facts: Facts, succeeded: readonly Job[]): readonly number[] {
   return facts.state.list('nodes').flatMap(({ name, planned_restart }) => {
     if (planned_restart === undefined) return [];
     const { time, first_job, instances } = planned_restart;
     const stopped = new Set(instances);
-    return succeeded.flatMap((job) => {
+    const isPlanned = (job: Job): boolean => {
       const input = job.ops[0]?.input;
-      const starts_there =
-        input?.OP_ID === 'OP_INSTANCE_STARTUP' ||
-        (input?.OP_ID === 'OP_INSTANCE_FAILOVER' && input['target_node'] === name);
-      const is_soon = job.id >= first_job && Math.abs(job.received_timestamp - time) < cold_start_s;
-      return starts_there && is_soon && stopped.delete(instanceOf(facts, job)?.uuid ?? '') ? job.id : [];
-    });
+      const is_to_node = input?.OP_ID === 'OP_INSTANCE_FAILOVER' && input['target_node'] === name;
+      if (!is_to_node && input?.OP_ID !== 'OP_INSTANCE_STARTUP') return false;
+      const uuid = instanceOf(facts, job)?.uuid ?? '';
+      if (job.id < first_job) return is_to_node || instances.includes(uuid);
+      return Math.abs(job.received_timestamp - time) < cold_start_s && stopped.delete(uuid);
+    };
+    return succeeded.filter(isPlanned).map(({ id }) => id);
   });
 }
 
