@@ -87,7 +87,8 @@ function wrongPlace(cluster: SimCluster, instance: Instance, owner: string): str
 function stopReports({ input, log, result }: Job['ops'][number], name: string): readonly string[] {
   if (input['instance_name'] !== name) return [];
   if (input.OP_ID === 'OP_INSTANCE_SHUTDOWN') return [JSON.stringify(result)];
-  if (input.OP_ID !== 'OP_INSTANCE_STARTUP') return [];
+  // The reboot of a stopped instance is a start.
+  if (input.OP_ID !== 'OP_INSTANCE_STARTUP' && input.OP_ID !== 'OP_INSTANCE_REBOOT') return [];
   return log
     .map(([, , , text]) => String(text))
     .filter((text) => text.startsWith('step "start" was not rolled back'));

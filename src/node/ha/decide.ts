@@ -18,7 +18,7 @@ import { retryDelayMs, runsNot } from './attempts.ts';
 import { durationText } from './duration-text.ts';
 import { evidenceFor, evidenceOn, isHealthy, isSuspect } from './evidence.ts';
 import type { HaAction, HaView } from './ha-types.ts';
-import { calmMs, no_memory, observe } from './observe.ts';
+import { no_memory, observe, probationMs } from './observe.ts';
 import type { HaWorld } from './world.ts';
 
 export { instancePriority } from '../../config/ha/start-order.ts';
@@ -80,7 +80,7 @@ function nodeHealth(
           : become(lossOf(node, evidence), evidence.text);
       if (node.health === 'member') return null;
       return isCalm(world, node, calm_since_ms)
-        ? become('member', `heartbeats were stable for ${durationText(calmMs(world.ha))}`)
+        ? become('member', `heartbeats were stable for ${durationText(probationMs(world.ha))}`)
         : null;
     }
     case 'lost':
@@ -90,7 +90,7 @@ function nodeHealth(
       return heard !== undefined && !isSuspect(world, node.uuid)
         ? become(
             'returning',
-            `reachable again; it accepts instances after ${durationText(calmMs(world.ha))} of stable heartbeats`,
+            `reachable again; it accepts instances after ${durationText(probationMs(world.ha))} of stable heartbeats`,
           )
         : null;
     }
@@ -105,7 +105,7 @@ function lossOf({ boot, power_off }: Node, { kind }: Evidence): 'lost' | 'fenced
 /** Counted by this leader's own clock alone, anew after each election: wall clocks of two leaders may be hours apart. */
 function isCalm(world: HaWorld, node: Node, calm_since_ms: number | undefined): boolean {
   if (!world.heard.has(node.uuid) || isSuspect(world, node.uuid)) return false;
-  return calm_since_ms !== undefined && world.now_ms - calm_since_ms >= calmMs(world.ha);
+  return calm_since_ms !== undefined && world.now_ms - calm_since_ms >= probationMs(world.ha);
 }
 
 /** Failovers and starts, highest priority first, within the limits per node. */

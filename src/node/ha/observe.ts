@@ -24,9 +24,17 @@ export const no_memory: HaMemory = {
   storm: { on: false, below_since_ms: null },
 };
 
-/** 60 s with the default lease of 10 s: the time of a storm, and of calm before a returning node takes new work. */
+/** The time within which failures count as one mass failure: 60 s with the default lease of 10 s. */
 export function calmMs(ha: HaView['ha']): number {
   return 6 * ha.lease_ms;
+}
+
+/**
+ * How long a returning node must be stable before it takes instances. It is no failover target meanwhile, and every new
+ * leader starts counting again, so a long lease does not lengthen this in proportion.
+ */
+export function probationMs(ha: HaView['ha']): number {
+  return Math.min(calmMs(ha), Math.max(60_000, 2 * ha.lease_ms));
 }
 
 /** How many suspect nodes are no storm: max(2, 30 %). */

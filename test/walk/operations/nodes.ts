@@ -96,7 +96,7 @@ export const nodes: readonly Operation[] = [
       walk.note(`OP_NODE_GO_DOWN ${node}`);
       await walk.cluster.must({ OP_ID: 'OP_NODE_GO_DOWN', node_name: node, shutdown_timeout: 0 });
       await walk.strike({ kind: 'power cut', victim: { node }, moment: 0 });
-      // The node is returning for six leases, and is undrained after six more. Each wait has its own timeout.
+      // Its guests return to it after six leases. Each wait has its own timeout.
       await walk.allHealthy();
       await eventually(async () => {
         walk.view = await settle(walk.cluster, { all_healthy: true });
