@@ -81,7 +81,15 @@ const bundles = [
     out: 'agent.mjs',
     ...cjs,
     minify: false,
-    banner: { js: module_banner },
+    // The start guard runs before any of the agent's own code.
+    banner: { js: `import './start-guard.mjs';${module_banner}` },
+  },
+  { entry: 'src/node/keeper/start-guard/guard.ts', out: 'start-guard.mjs', format: 'esm', minify: true },
+  {
+    entry: 'src/node/keeper/start-guard/thread.ts',
+    out: 'start-guard-thread.mjs',
+    format: 'esm',
+    minify: true,
   },
   {
     entry: 'src/node/leader/placement-thread.ts',

@@ -256,6 +256,8 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/storage.test.ts': { seconds: 90, covers: ['file'], needs: ['bindfs'] },
   'test/cluster/torture.test.ts': { seconds: 70, covers: ['consensus'] },
   'test/cluster/tutorial.test.ts': { seconds: 200, covers: ['commands'] },
+  'test/cluster/slow-reload.test.ts': { seconds: 130, covers: ['upgrades'] },
+  'test/cluster/upgrade-from-level-4.test.ts': { seconds: 130, covers: ['upgrades'] },
   'test/cluster/upgrade.test.ts': { seconds: 40, covers: ['upgrades'] },
   'test/cluster/upgrade-during-repair.test.ts': { seconds: 130, covers: ['upgrades'] },
   'test/cluster/upgrade-from-first-release.test.ts': { seconds: 130, covers: ['upgrades'] },

@@ -44,6 +44,8 @@ export type Act =
       readonly timeout_s: number;
       readonly back_ms: number;
     }
+  /** SIGHUP for the keeper. The new agent needs so much longer than usual to start. */
+  | { readonly do: 'reload'; readonly host: string; readonly ms: number }
   /** No signal ends its guests for so long. */
   | { readonly do: 'block-kills'; readonly host: string; readonly ms: number }
   /** Its writes to DRBD peers arrive only after so long, and its connections stay. */
@@ -308,6 +310,9 @@ export class Acts {
       case 'freeze-agent':
         host.freezeAgent(act.ms);
         return true;
+      case 'reload':
+        cluster.rare.handsOver();
+        return host.reloadAgent(act.ms);
       case 'freeze-keeper':
         host.freezeKeeper(act.ms);
         return true;

@@ -18,6 +18,7 @@ import type { SimHost } from './host/sim-host.ts';
 import { cutOff, flap, loseLeaderAnd, oneWay, partition, swizzle } from './link-faults.ts';
 import { armMidway, armPowerMidway, strikeStartMidway } from './midway-faults.ts';
 import { shutDownHosts } from './shutdown-faults.ts';
+import { startReloads } from './reload-faults.ts';
 import { stall, testWatchdogs } from './stalls.ts';
 
 const hour_ms = 3_600_000;
@@ -63,6 +64,7 @@ export class Faults {
       testWatchdogs(this.#scene, stalls);
       this.#repeat(stalls, calm * stalls.range(30_000, 100_000), () => stall(this.#scene, stalls));
     }
+    startReloads(this.#scene, calm);
     const copies = new Knobs(seed ^ copy_salt);
     if (copies.chance(0.5))
       this.#repeat(copies, calm * copies.range(20_000, 100_000), () => this.#copies.strike(copies));

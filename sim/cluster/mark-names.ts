@@ -5,6 +5,7 @@ export const mark_names = [
   'fault: keeper crash',
   'fault: agent frozen',
   'fault: keeper frozen',
+  'fault: slow reload',
   'fault: host frozen',
   'fault: stall under a watchdog',
   'fault: host cut off',

@@ -14,6 +14,7 @@ import { mirror_mutants } from './mirrors.ts';
 import type { Mutant } from './mutant.ts';
 import { quota_mutants } from './quotas.ts';
 import { relay_mutants } from './relays.ts';
+import { reload_mutants } from './reloads.ts';
 import { repair_first_mutants } from './repair-first.ts';
 import { repair_mutants } from './repairs.ts';
 import { replication_mutants } from './replication.ts';
@@ -42,6 +43,7 @@ export const mutants: readonly Mutant[] = [
   ...repair_first_mutants,
   ...shutdown_mutants,
   ...watchdog_mutants,
+  ...reload_mutants,
   ...xen_mutants,
   ...balloon_mutants,
   ...quota_mutants,

@@ -32,7 +32,7 @@ const act = z.discriminatedUnion('do', [
   }),
   z.strictObject({ do: z.enum(['isolate', 'rejoin']), host }),
   z.strictObject({
-    do: z.enum(['freeze-agent', 'freeze-keeper', 'freeze-host', 'block-kills', 'congest-drbd']),
+    do: z.enum(['freeze-agent', 'freeze-keeper', 'freeze-host', 'block-kills', 'congest-drbd', 'reload']),
     host,
     ms,
   }),

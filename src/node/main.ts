@@ -18,16 +18,26 @@ import { version } from './host/version.ts';
 import { connectKeeper } from './keeper/keeper-client.ts';
 import { fatal_status } from './keeper/restart-policy.ts';
 import { withListenAddresses } from './membership/listen-addresses.ts';
+import type { StartGuard } from './keeper/start-guard/guard.ts';
 import { loadOrCreateIdentity } from './secrets/identity.ts';
 
 const exit_usage = 2;
 const close_timeout_ms = 8_000;
-const keeper_fd = 3;
 
 /** The gate's bundle is beside the agent's, its source in a folder of its own. */
 function gateArgv(): readonly string[] {
   const program = import.meta.url.endsWith('.ts') ? './gate/main.ts' : './gate.cjs';
   return [process.execPath, fileURLToPath(new URL(program, import.meta.url))];
+}
+
+/** The bundle of the agent has imported it already, in its first line. */
+async function startGuard(): Promise<StartGuard> {
+  const program = import.meta.url.endsWith('.ts') ? './keeper/start-guard/guard.ts' : './start-guard.mjs';
+  const { start_guard } = (await import(new URL(program, import.meta.url).href)) as {
+    readonly start_guard: StartGuard | null;
+  };
+  if (start_guard === null) throw new UsageError('the agent must be started by skeind');
+  return start_guard;
 }
 
 async function main(): Promise<void> {
@@ -45,7 +55,8 @@ async function main(): Promise<void> {
     process.exit(endStatus(reason) ?? 1);
   });
   makeDirectories(given);
-  const keeper = await connectKeeper({ stream: keeper_fd, data_dir: given.data_dir });
+  const { stream, leased } = await startGuard();
+  const keeper = await connectKeeper({ stream, data_dir: given.data_dir, onLease: leased });
   // An agent without its keeper may not hold a lease, hence may do nothing.
   keeper.onClosed(() => {
     env.log('error', 'lost the connection to the keeper');

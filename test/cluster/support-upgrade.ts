@@ -24,7 +24,8 @@ import {
 import { addGuest, countedOn, countOnConsole, guestProcesses } from './support-guest.ts';
 import { inSync } from './support-mirror.ts';
 
-export const latest_release = '8481dcb';
+export const level_3_release = '8481dcb';
+export const latest_release = '75c3c8e6';
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
 const timeout = 120_000;
@@ -35,16 +36,26 @@ export interface ReleasedLab {
   readonly installation: string;
 }
 
-export async function withReleasedLab(t: CleanUp, commit: string): Promise<ReleasedLab> {
+/** Builds a release in an empty directory. */
+export function buildRelease(installation: string, commit: string): void {
+  execFileSync('git', ['archive', '-o', join(installation, 'release.tar'), commit], { cwd: checkout, timeout });
+  execFileSync('tar', ['-xf', 'release.tar'], { cwd: installation, timeout });
+  symlinkSync(join(checkout, 'node_modules'), join(installation, 'node_modules'));
+  execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: installation, timeout });
+}
+
+function copyCheckout(installation: string): void {
+  for (const part of ['bin', 'dist', 'package.json'])
+    cpSync(join(checkout, part), join(installation, part), { recursive: true });
+  symlinkSync(join(checkout, 'node_modules'), join(installation, 'node_modules'));
+}
+
+/** @param commit null for a copy of this checkout */
+export async function withReleasedLab(t: CleanUp, commit: string | null): Promise<ReleasedLab> {
   const installation = mkdtempSync(join(tmpdir(), 'skt-'));
   try {
-    execFileSync('git', ['archive', '-o', join(installation, 'release.tar'), commit], {
-      cwd: checkout,
-      timeout,
-    });
-    execFileSync('tar', ['-xf', 'release.tar'], { cwd: installation, timeout });
-    symlinkSync(join(checkout, 'node_modules'), join(installation, 'node_modules'));
-    execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: installation, timeout });
+    if (commit === null) copyCheckout(installation);
+    else buildRelease(installation, commit);
     const daemon = [join(installation, 'bin', 'skeind')];
     return { lab: await withLab(t, { hypervisor: 'kvm', lease: 'default', daemon }), installation };
   } finally {

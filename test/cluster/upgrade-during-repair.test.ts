@@ -1,4 +1,4 @@
-/** A leader of the latest release begins the failovers of a dead host's guests, and an upgraded leader finishes them. */
+/** A leader of the release with feature level 3 begins the failovers of a dead host's guests, and an upgraded leader finishes them. */
 import assert from 'node:assert/strict';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,7 +21,7 @@ import { runsOnce } from './support-guest.ts';
 import { whyNoRelease } from './support-old-keeper.ts';
 import {
   installCheckout,
-  latest_release,
+  level_3_release,
   raiseLevel,
   restartAgent,
   withReleasedLab,
@@ -54,11 +54,11 @@ async function repairs(lab: Lab): Promise<readonly Record<string, unknown>[]> {
 }
 
 test('an upgraded leader finishes the failovers that the release has begun', {
-  skip: whyNoRelease(latest_release),
+  skip: whyNoRelease(level_3_release),
   timeout: 580_000,
 }, async (t) => {
   const starts = holdStarts(t);
-  const { lab, installation } = await withReleasedLab(t, latest_release);
+  const { lab, installation } = await withReleasedLab(t, level_3_release);
   for (const { name, target } of guests) {
     await addRecordGuest(lab, 'n1', name, 'mirror', `n3:${target}`);
     await skein(lab, `instance modify --no-hotplug --net add ${name}`);

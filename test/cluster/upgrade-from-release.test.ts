@@ -1,4 +1,4 @@
-/** A cluster of the latest release is upgraded, and the backups and the snapshot that the release made are used afterwards. */
+/** A cluster of the release with feature level 3 is upgraded, and the backups and the snapshot that the release made are used afterwards. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -13,13 +13,13 @@ import {
 } from '../hosts/support/record-backups.ts';
 import { addRecordGuest } from '../long/add-record-guest.ts';
 import { whyNoRelease } from './support-old-keeper.ts';
-import { assertUpgrades, latest_release, withReleasedLab } from './support-upgrade.ts';
+import { assertUpgrades, level_3_release, withReleasedLab } from './support-upgrade.ts';
 
 test('everything is intact after an upgrade from the release', {
-  skip: whyNoRelease(latest_release),
+  skip: whyNoRelease(level_3_release),
   timeout: 580_000,
 }, async (t) => {
-  const released = await withReleasedLab(t, latest_release);
+  const released = await withReleasedLab(t, level_3_release);
   const { lab, installation } = released;
   const oldSkein = (line: string) =>
     runTool([join(installation, 'bin/skein'), '--socket', lab.node('n1').socket, ...line.split(' ')], {

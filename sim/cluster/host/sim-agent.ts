@@ -63,6 +63,7 @@ export interface AgentDeps {
 }
 
 const quiet: ReadonlySet<LogLevel> = new Set(['debug']);
+const close_timeout_ms = 8_000;
 const no_client = { signal: new AbortController().signal, event: () => undefined, upgrade: () => undefined };
 
 export class SimAgent {
@@ -79,6 +80,7 @@ export class SimAgent {
   readonly #superseded: (theirs: ClusterGeneration) => void;
   #waiting: () => WaitingProposals = () => ({ count: 0, bytes: 0 });
   #up = false;
+  #terminating = false;
   #ids = 0;
   /** Clients of this life, told when it ends. */
   readonly #clients = new Set<(error: Error) => void>();
@@ -158,6 +160,16 @@ export class SimAgent {
       const file = await joinCluster(deps, parseJoining(deps, { token }));
       return () => this.#asClient(() => this.#beginNew(file));
     });
+  }
+
+  /** SIGTERM, as main.ts handles it. */
+  terminate(): void {
+    const { proc, exit } = this.#deps;
+    const member = this.#member;
+    proc.after(close_timeout_ms, () => exit(1));
+    if (!this.#up || member === null) exit(0);
+    else if (!this.#terminating) void member.close(true).then(() => exit(0));
+    this.#terminating = true;
   }
 
   /** Its process has ended. */

@@ -88,6 +88,7 @@ export class SimHost {
   #keeper: Life | null = null;
   #agent: { readonly proc: SimProcess; readonly life: SimAgent } | null = null;
   #agents = 0;
+  #slow_start_ms = 0;
   #boots = 0;
   #frozen = false;
   #on_network = false;
@@ -279,6 +280,20 @@ export class SimHost {
     this.#agentEnds(null);
   }
 
+  /** SIGHUP for the keeper. @param slow_ms how much longer than usual the next agent needs to start */
+  reloadAgent(slow_ms: number): boolean {
+    const life = this.#keeper;
+    if (life === null || this.#shuts_down !== null) return false;
+    this.#note(`agent reloaded; the next needs ${slow_ms} ms longer`);
+    life.proc.deliver(() => {
+      this.#slow_start_ms = slow_ms;
+      life.keeper.reload();
+      const agent = this.#agent;
+      agent?.proc.deliver(() => agent.life.terminate());
+    });
+    return true;
+  }
+
   /** SIGKILL for the keeper: guests and agent die with it, and the service manager starts it again. */
   crashKeeper(): void {
     const kernel = this.#kernel;
@@ -442,7 +457,8 @@ export class SimHost {
     });
     this.#agent = { proc, life };
     // The program loads.
-    proc.after(this.#knobs.range(50, 400), () => void life.start());
+    proc.after(this.#knobs.range(50, 400) + this.#slow_start_ms, () => void life.start());
+    this.#slow_start_ms = 0;
   }
 
   /** The agent's process ends; the keeper, which lives on, is told. */

@@ -12,6 +12,7 @@ import {
   agentPatienceMs,
   comesTooLate,
   type FenceLease,
+  type FenceProcess,
   fenceAction,
   leaseIsLive,
   nextLease,
@@ -21,6 +22,7 @@ import { asProof, type FenceTest, timeReset } from '../../../src/node/keeper/fen
 import type { KeeperClient } from '../../../src/node/keeper/keeper-client.ts';
 import { MasterGuard } from '../../../src/node/keeper/master-guard.ts';
 import { epochOf, isReleased, type Release } from '../../../src/node/keeper/release.ts';
+import { Reload } from '../../../src/node/keeper/reload.ts';
 import {
   initial_restart,
   max_delay_ms,
@@ -29,6 +31,7 @@ import {
 } from '../../../src/node/keeper/restart-policy.ts';
 import { type Guarded, Watchdog } from '../../../src/node/keeper/watchdog.ts';
 import type { Knobs } from '../../kit/knobs.ts';
+import { ReloadOracle } from '../oracles-reloads.ts';
 import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
 import type { SimMasterIp } from './master-ip.ts';
@@ -83,6 +86,8 @@ export class SimKeeper {
   readonly #master: MasterGuard;
   readonly #watchdog: Watchdog;
   readonly #fence_test: FenceTest | null;
+  readonly #reload = new Reload();
+  readonly #reload_oracle = new ReloadOracle((what) => this.#deps.world.fail(what));
   #lease: FenceLease = no_lease;
   #restart: RestartState = initial_restart;
   #connection: Connection | null = null;
@@ -147,7 +152,17 @@ export class SimKeeper {
 
   /** It is about to be killed or stopped: if it has something to guard, that is what a watchdog is for. */
   struck(): void {
+    this.#reload_oracle.keeperFrozen();
     if (this.#armed && this.#guarded().present > 0) this.#deps.watchdog?.excuse();
+  }
+
+  /** As Keeper.renewAgent, without the signal for the agent. */
+  reload(): void {
+    // What the fence has to do by now is no fault of the reload.
+    this.#look();
+    this.#reload_oracle.requested(this.#connection);
+    this.#reload.begin(this.#connection !== null);
+    this.#look();
   }
 
   /** Whatever lies in the pipe is lost with the keeper. */
@@ -183,13 +198,15 @@ export class SimKeeper {
     this.#connection = null;
     this.#agent_runs = false;
     proc.deliver(() => {
+      this.#reload.agentGone();
       this.#master.drop();
       this.#watchdog.tend();
       if (this.#ending) return;
       const lived_ms = proc.now_ms() - this.#started_ms;
       const { state, wait_ms } = nextRestart(this.#restart, code, lived_ms, max_delay_ms, this.#guards());
       this.#restart = state;
-      if (this.#armed && comesTooLate(proc.now_ms(), this.#lease, wait_ms)) this.#giveUpAll();
+      if (this.#armed && !this.#reload.is_under_way && comesTooLate(proc.now_ms(), this.#lease, wait_ms))
+        this.#giveUpAll();
       if (wait_ms === null)
         this.#deps.world.fail(`${this.#deps.host}: the agent stays down after fatal failures`);
       else proc.after(wait_ms, () => this.#spawnAgent());
@@ -268,6 +285,8 @@ export class SimKeeper {
         send(() => {
           this.#deps.world.watcher.leases.leased(this.#deps.host, deadline_ms);
           this.#lease = nextLease(keeper.now_ms(), this.#lease, { deadline_ms, guard_slack_ms, reset });
+          this.#reload.agentTookOver();
+          this.#reload_oracle.leased(connection);
         }),
       async setMaster(deadline_ms, params) {
         send(() => master.set(deadline_ms, params));
@@ -283,14 +302,7 @@ export class SimKeeper {
         request(() => {
           const guest = kernel.guests.get(name);
           if (guest === undefined) throw new DriverError('failed', `${name} does not run`);
-          guest.held = true;
-          kernel.setFrozen(guest, true);
-          // A thread that waits for DRBD keeps its cgroup from reporting that it is frozen.
-          if (!fenced_io && this.#deps.world.drbd.stalls(guest))
-            throw new DriverError('failed', `${name} is not frozen`);
-          guest.paused_proven = true;
-          this.#deps.world.marks.hit('keeper held a guest');
-          this.#deps.world.watcher.harmed(kernel.host, guest.guest.name, 'paused');
+          if (!this.#hold(guest, fenced_io)) throw new DriverError('failed', `${name} is not frozen`);
         }),
       letGo: (name) =>
         request(() => {
@@ -415,7 +427,42 @@ export class SimKeeper {
     this.#deps.kernel.kill(guest, this.#deps.knobs.range(0.5, 20));
   }
 
+  /** Returns whether it is proven to be frozen. */
+  #hold(guest: SimGuest, fenced_io = false): boolean {
+    const { kernel, world } = this.#deps;
+    guest.held = true;
+    kernel.setFrozen(guest, true);
+    // A thread that waits for DRBD keeps its cgroup from reporting that it is frozen.
+    if (!fenced_io && world.drbd.stalls(guest)) return false;
+    guest.paused_proven = true;
+    world.marks.hit('keeper held a guest');
+    world.watcher.harmed(kernel.host, guest.guest.name, 'paused');
+    return true;
+  }
+
+  /** As Keeper.#holdForReload. */
+  #holdForReload(now_ms: number): number | null {
+    if (!this.#armed || !this.#reload.is_under_way) return null;
+    const { hold, next_ms } = this.#reload.actions(now_ms, this.#lease, this.#fenceView());
+    for (const name of hold) this.#hold(this.#deps.kernel.guests.get(name)!);
+    return next_ms;
+  }
+
+  #fenceView(): readonly FenceProcess[] {
+    return [...this.#deps.kernel.guests.values()]
+      .filter((guest) => !guest.dying)
+      .map(({ spec, paused_proven, frozen, held }) => ({
+        name: spec.name,
+        protected: spec.protected,
+        paused_proven,
+        frozen,
+        held,
+      }));
+  }
+
   #giveUp(guest: SimGuest): void {
+    // A guest that is held without proof was waiting for DRBD, and one that is frozen without proof may be about to run.
+    if (!guest.frozen) this.#reload_oracle.killed(this.#deps.host, guest.guest.name);
     this.#given_up.add(guest.spec.name);
     this.#kill(guest);
   }
@@ -481,18 +528,7 @@ export class SimKeeper {
   #look(): void {
     const { proc, kernel, world } = this.#deps;
     const now_ms = proc.now_ms();
-    const view = this.#armed ? [...kernel.guests.values()].filter((guest) => !guest.dying) : [];
-    const actions = fenceAction(
-      now_ms,
-      this.#lease,
-      view.map(({ spec, paused_proven, frozen, held }) => ({
-        name: spec.name,
-        protected: spec.protected,
-        paused_proven,
-        frozen,
-        held,
-      })),
-    );
+    const actions = fenceAction(now_ms, this.#lease, this.#armed ? this.#fenceView() : []);
     for (const name of actions.kill) {
       world.marks.hit('keeper killed');
       world.watcher.harmed(kernel.host, name, 'killed');
@@ -518,6 +554,7 @@ export class SimKeeper {
         for (const handler of to.handlers.thawed) handler(actions.thaw);
       });
     }
+    const hold_ms = this.#holdForReload(now_ms);
     this.#master.check();
     if (this.#planned_ms !== null && now_ms > this.#planned_ms + stalled_ms && this.#heard_ms !== null)
       this.#heard_ms = now_ms;
@@ -527,7 +564,8 @@ export class SimKeeper {
       this.#note('agent is silent, is ended');
       this.#deps.killAgent();
     }
-    this.#arm(now_ms, this.#fencePrograms(now_ms) ?? actions.next_ms);
+    const programs_ms = this.#fencePrograms(now_ms);
+    this.#arm(now_ms, hold_ms ?? programs_ms ?? actions.next_ms);
     this.#watchdog.tend();
   }
 

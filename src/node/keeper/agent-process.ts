@@ -14,6 +14,8 @@ import { initial_restart, mended_some_day, nextRestart, type RestartState } from
 export interface AgentProcessOptions {
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** Further variables for the agent that is about to start. */
+  readonly startEnv?: () => Readonly<Record<string, string>>;
   readonly now_ms: () => number;
   /** Longest delay before a restart after an ordinary end; default {@link max_delay_ms}. */
   readonly most_restart_delay_ms?: number;
@@ -66,7 +68,7 @@ export class AgentProcess {
     this.#timer = null;
     const [program = '', ...rest] = this.#options.argv;
     const child = spawn(program, rest, {
-      env: { ...this.#options.env, SKEIN_KEEPER_FD: '3' },
+      env: { ...this.#options.env, ...this.#options.startEnv?.(), SKEIN_KEEPER_FD: '3' },
       stdio: ['ignore', 'inherit', 'inherit', 'pipe'],
     });
     const running: Running = {

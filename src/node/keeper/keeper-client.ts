@@ -60,6 +60,8 @@ export interface KeeperConnection {
   readonly stream: number | Duplex;
   /** The keeper's data directory, which names its cgroups. */
   readonly data_dir?: string;
+  /** Receives each deadline that the keeper is given. */
+  readonly onLease?: (deadline_ms: number) => void;
   readonly beat_ms?: number;
   readonly welcome_timeout_ms?: number;
 }
@@ -127,7 +129,7 @@ export async function connectKeeper(connection: KeeperConnection): Promise<Keepe
     () => channel.close(`the keeper did not respond within ${welcome_timeout_ms / 1000} s`),
     welcome_timeout_ms,
   );
-  channel.send({ type: 'hello', v: keeper_protocol_version, pid: process.pid });
+  channel.send({ type: 'hello', v: keeper_protocol_version, pid: process.pid, thaws: true });
   channel.beatWhenSilent(beat_ms);
   channel.onClosed((reason) => events.welcome.reject(new Error(reason)));
   const welcome = await events.welcome.promise.finally(() => clearTimeout(late));
@@ -136,14 +138,14 @@ export async function connectKeeper(connection: KeeperConnection): Promise<Keepe
     channel.close(mismatch);
     throw new Error(`${mismatch}: restart skeind`);
   }
-  return createClient(channel, events, welcome, connection.data_dir);
+  return createClient(channel, events, welcome, connection);
 }
 
 function createClient(
   channel: KeeperChannel,
   events: KeeperEvents,
   welcome: Welcome,
-  data_dir: string | undefined,
+  { data_dir, onLease }: KeeperConnection,
 ): KeeperClient {
   const send = (line: KeeperInput): void => channel.send(line);
   const request = (build: (id: number) => KeeperInput, timeout_ms = request_timeout_ms): Promise<unknown> =>
@@ -207,8 +209,10 @@ function createClient(
     },
     list,
     onExit: (handler) => events.onExit(handler),
-    setLease: (deadline_ms, guard_slack_ms, reset) =>
-      send({ type: 'lease', deadline_ms, guard_slack_ms, reset }),
+    setLease(deadline_ms, guard_slack_ms, reset) {
+      send({ type: 'lease', deadline_ms, guard_slack_ms, reset });
+      onLease?.(deadline_ms);
+    },
     setMaster(deadline_ms, params) {
       send({ type: 'master', deadline_ms, params });
       return sync();

@@ -14,12 +14,14 @@ export const keeper_protocol_version = 1;
 /**
  * Rises when keepers learn something that an older one, which outlives an upgrade, cannot do. 2: it moves kernel threads out
  * of a guest's cgroup, resets the OOM score of guests, keeps them in its unit, and can use an IPMI watchdog.
+ * 3: it holds the guests during a slow reload.
  */
-export const keeper_revision = 2;
+export const keeper_revision = 3;
 
 /** Agent to keeper. Requests carry `id` and are answered by `reply`. */
 export type ToKeeper =
-  | { readonly type: 'hello'; readonly v: number; readonly pid: number }
+  /** `thaws`: this agent also thaws guests that are held after it has first listed them. */
+  | { readonly type: 'hello'; readonly v: number; readonly pid: number; readonly thaws?: true }
   /** The host's lease: sent-at + L of the last granted renewal; with the slack K in force. Replaces the former one; never lowered by a smaller value unless `reset`. */
   | {
       readonly type: 'lease';

@@ -25,6 +25,8 @@ import { parseKeeperInput } from './parse-input.ts';
 import { type ProcessExit, ProcessTable } from './process-table.ts';
 import type { KeeperInput } from './protocol-more.ts';
 import { epochOf, flushDisks, isReleased, type Release, signRelease, tellRelease } from './release.ts';
+import { Reload } from './reload.ts';
+import { pause_variable, pauseTimeMs } from './start-guard/pause-time.ts';
 import { Watchdog } from './watchdog.ts';
 import type { WatchdogDevice } from './watchdog-device.ts';
 import { DomainRecords, domainRefusal } from './xen-domain.ts';
@@ -65,6 +67,9 @@ export class Keeper {
   readonly #agent: AgentProcess;
   readonly #master: MasterGuard;
   readonly #watchdog: Watchdog;
+  readonly #reload = new Reload();
+  /** When the lease was last extended. */
+  #leased_ms = 0;
   /** As it is on disk. */
   #file: KeeperFile;
   #saving: Promise<void> = Promise.resolve();
@@ -120,6 +125,11 @@ export class Keeper {
     this.#agent = new AgentProcess({
       argv: options.agent_argv,
       env: options.env,
+      startEnv: () => ({
+        [pause_variable]: this.#reload.is_under_way
+          ? String(pauseTimeMs(this.#leased_ms, this.#lease.deadline_ms))
+          : 'never',
+      }),
       now_ms: options.now_ms,
       ...(options.most_restart_delay_ms === undefined
         ? {}
@@ -131,6 +141,7 @@ export class Keeper {
       onDown: (wait_ms) => void this.#agentDown(wait_ms),
       onGone: () => {
         this.#connected = false;
+        this.#reload.agentGone();
         this.#table.killAdopted();
         this.#master.drop();
       },
@@ -144,9 +155,12 @@ export class Keeper {
     this.#poll();
   }
 
-  /** Another version of the agent may have been installed: guests notice nothing. */
+  /** Another version of the agent may have been installed. Guests are paused if it is slow to start. */
   renewAgent(): void {
-    if (!this.#ending) this.#agent.renew();
+    if (this.#ending) return;
+    this.#reload.begin(this.#connected);
+    this.#agent.renew();
+    this.#poll();
   }
 
   /**
@@ -218,6 +232,7 @@ export class Keeper {
       this.#options.log('lease renewed; guests unfrozen', { thawed });
       this.#agent.send({ type: 'thawed', names: thawed });
     }
+    const hold_ms = this.#holdForReload(now_ms);
     this.#watchdog.tend();
     this.#master.check();
     if (this.#planned_ms !== null && now_ms > this.#planned_ms + stalled_ms) {
@@ -225,7 +240,19 @@ export class Keeper {
       this.#agent.forgive();
     }
     this.#agent.check();
-    this.#arm(now_ms, actions.next_ms);
+    this.#arm(now_ms, hold_ms ?? actions.next_ms);
+  }
+
+  /** Returns when to call it again, which is before the fence falls. */
+  #holdForReload(now_ms: number): number | null {
+    if (!this.#armed || !this.#reload.is_under_way) return null;
+    const { hold, next_ms } = this.#reload.actions(now_ms, this.#lease, this.#table.holdable());
+    if (hold.length > 0) this.#options.log('the new agent has no lease yet; pausing guests', { guests: hold });
+    for (const name of hold)
+      this.#table
+        .hold(name)
+        .catch((error: Error) => this.#options.log('cannot pause a guest', { name, error: error.message }));
+    return next_ms;
   }
 
   async #setArmed(armed: boolean): Promise<null> {
@@ -242,6 +269,7 @@ export class Keeper {
 
   /** Guests that the fence will end for certain end now, if that lets others start them sooner. */
   async #agentDown(wait_ms: number | null): Promise<void> {
+    if (this.#reload.is_under_way) return;
     const down_ms = this.#options.now_ms();
     // What is proven paused is only frozen by the fence, and goes on when the lease is back.
     const doomedNow = () => {
@@ -368,6 +396,8 @@ export class Keeper {
   #serve(input: KeeperInput): void {
     switch (input.type) {
       case 'hello':
+        // After a downgrade, the agent would never thaw a guest that is held from now on.
+        if (input.thaws !== true) this.#reload.agentTookOver();
         this.#hello(input.v);
         return;
       case 'lease': {
@@ -377,6 +407,10 @@ export class Keeper {
             deadline_ms: input.deadline_ms,
             held_ms: this.#lease.deadline_ms,
           });
+        }
+        if (next !== this.#lease) {
+          this.#leased_ms = this.#options.now_ms();
+          this.#reload.agentTookOver();
         }
         this.#lease = next;
         return;

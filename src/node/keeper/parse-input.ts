@@ -31,7 +31,7 @@ export function parseKeeperInput(line: Fields): ParsedInput {
 function parse(line: Fields): KeeperInput {
   switch (line.type) {
     case 'hello':
-      return { type: 'hello', v: number(line, 'v'), pid: number(line, 'pid') };
+      return { type: 'hello', v: number(line, 'v'), pid: number(line, 'pid'), ...(line.thaws === true && { thaws: true }) };
     case 'lease':
       return {
         type: 'lease',
@@ -123,6 +123,7 @@ function processSpec(value: unknown): ProcessSpec {
     log_file: string(fields, 'log_file'),
     protected: boolean(fields, 'protected'),
     ...(fields.untied === undefined ? {} : { untied: boolean(fields, 'untied') }),
+    ...(fields.needs_drain === true && { needs_drain: true }),
     ...(fields.cpuset === undefined ? {} : { cpuset: cpuset(fields.cpuset) }),
     ...(fields.domain === undefined ? {} : { domain: keptDomain(fields.domain) }),
     holds_sockets: fields.holds_sockets !== undefined && boolean(fields, 'holds_sockets'),

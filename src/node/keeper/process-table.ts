@@ -26,7 +26,7 @@ export interface ProcessExit {
 }
 
 interface Entry {
-  readonly spec: Pick<ProcessSpec, 'name' | 'tag' | 'protected' | 'log_file' | 'untied' | 'domain'>;
+  readonly spec: Pick<ProcessSpec, 'name' | 'tag' | 'protected' | 'log_file' | 'untied' | 'domain' | 'needs_drain'>;
   readonly child: Pick<ChildProcess, 'pid' | 'kill'>;
   readonly group: group.FreezerGroup;
   readonly ready: Promise<{ readonly pid: number }>;
@@ -289,6 +289,14 @@ export class ProcessTable {
         frozen: entry.frozen,
         held: entry.held,
       }));
+  }
+
+  /** The guests that are safe once they are frozen, whatever they were doing. */
+  holdable(): readonly FenceProcess[] {
+    return this.fenceView().filter(({ name }) => {
+      const spec = this.#entries.get(name)?.spec;
+      return spec?.tag !== '' && spec?.needs_drain !== true;
+    });
   }
 
   /** For the watchdog: one that was sent SIGKILL counts until the kernel shows that it is gone. */

@@ -40,7 +40,7 @@ export interface GuestFencer {
   readonly paused: ReadonlySet<string>;
   /** This pass found a guest that must be paused or gone, and is not proven to be. */
   readonly unproven: boolean;
-  /** In this pass the lease was lost again before all paused guests were resumed. */
+  /** This pass may have left guests paused: the lease was lost again, or they were only thawed. */
   readonly unresumed: boolean;
   /** Clears `unproven` and `unresumed`. */
   beginPass(): void;
@@ -66,6 +66,10 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   const paused = new Set<string>();
   /** Tags of processes that are only needed for their memory, as the keeper was told. */
   const needed = new Set<string>();
+  /** Guests that this agent has held without stopping them first. They run as soon as they are thawed. */
+  const only_held = new Set<string>();
+  /** Guests that were thawed in the last pass, and may have been stopped before they were held. */
+  const thawed = new Set<string>();
   let adopted = false;
   let unproven = false;
   let unresumed = false;
@@ -98,6 +102,8 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     // Before the act: a pause that took effect after we gave it up must be undone too when the lease is back.
     paused.add(guest.name);
     const may_stop = !isMirrored(guest) || isAwaited(guest);
+    if (may_stop) only_held.delete(guest.name);
+    else if (!guest.held && !thawed.has(guest.name)) only_held.add(guest.name);
     const stands =
       may_stop && (await limited(driver.pause(guest.name, timeout_ms), timeout_ms, 'pausing the guest'));
     // What would go on by itself is held as well: it would do so before anybody has compared its epoch.
@@ -142,8 +148,13 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     const { driver, guest } = one;
     if (!ours(guest)) return end(one, 'it was reassigned while this node had no lease');
     // Asked in the moment in which lease and epoch were looked at, and judged by the keeper under the lease of then.
-    if (guest.held && (await limited(deps.letGo(guest.name), driver_timeout_ms, 'thawing the guest')))
+    if (guest.held && (await limited(deps.letGo(guest.name), driver_timeout_ms, 'thawing the guest'))) {
+      if (!only_held.delete(guest.name)) {
+        thawed.add(guest.name);
+        unresumed = true;
+      }
       return resumed(guest);
+    }
     // Of one that is on its way to another host, the log says who lets it go on.
     if (isMigrating(guest)) return;
     const instance = state.get('instances', guest.uuid);
@@ -173,8 +184,22 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     deps.changed();
   }
 
+  /** It was held during a reload, and the guest on the other host waits for its memory. */
+  async function thawNeeded({ guest }: Found): Promise<void> {
+    await limited(deps.letGo(guest.name), driver_timeout_ms, 'thawing the guest');
+    await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'notifying the keeper');
+  }
+
   async function resumeOurs(found: readonly Found[]): Promise<void> {
-    if (paused.size === 0 || deps.mayStart() !== null) return;
+    if (deps.mayStart() !== null) return;
+    for (const { guest } of found)
+      if (thawed.has(guest.name) && guest.state === 'paused') paused.add(guest.name);
+    if (!sweep.failed) thawed.clear();
+    await forEach(
+      found.filter(({ guest }) => guest.held && isNeeded(guest)),
+      thawNeeded,
+    );
+    if (paused.size === 0) return;
     const own = found.filter(({ guest }) => !isNeeded(guest));
     const names = new Set(own.map(({ guest }) => guest.name));
     if (!sweep.failed) for (const name of paused) if (!names.has(name)) paused.delete(name);
@@ -184,8 +209,9 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     );
   }
 
-  /** An earlier agent of this boot may have paused guests. */
+  /** An earlier agent of this boot may have paused guests. During a reload, others hold them at any time. */
   function adoptPaused(found: readonly Found[]): void {
+    for (const { guest } of found) if (guest.held) paused.add(guest.name);
     if (adopted || sweep.failed) return;
     for (const { guest } of found) if (guest.state === 'paused') paused.add(guest.name);
     adopted = true;

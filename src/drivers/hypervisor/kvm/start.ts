@@ -12,6 +12,7 @@ import { otherGuestRunning, stoppedMeanwhile } from '../errors.ts';
 import type { DisksOpened, GuestSpec } from '../types.ts';
 import type { ChangeCarrier } from './capture/change-carrier.ts';
 import { confine } from './confinement.ts';
+import { needsDrain } from './disks/needs-drain.ts';
 import { beginReplicas } from './disks/replica-disks.ts';
 import { limitNewDisks } from './disks/throttle.ts';
 import { checkFirmwarePackages, checkStateDisks } from './firmware/firmware-checks.ts';
@@ -185,6 +186,7 @@ export class GuestStarter {
       cpuset,
       protected: guest.protected,
       untied: changesUser(guest.hvparams),
+      needs_drain: needsDrain(guest),
     });
   }
 
