@@ -198,7 +198,7 @@ test('the built programs print the version of package.json', () => {
       encoding: 'utf8',
       timeout: 20_000,
     });
-    assert.deepEqual([stdout, status], [`${name} ${version}\n`, 0]);
+    assert.deepEqual([stdout.replace(/(?<=-dev)\.\d{14}/, ''), status], [`${name} ${version}\n`, 0]);
   }
 });
 

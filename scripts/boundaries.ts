@@ -56,7 +56,12 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
   { folder: 'src/node/', may: [all('src/')] },
   {
     folder: 'cli/htools/',
-    may: [all('src/placement/'), typesOf('src/config/'), all('cli/runtime/htools-agent.ts')],
+    may: [
+      all('src/placement/'),
+      typesOf('src/config/'),
+      all('cli/runtime/htools-agent.ts'),
+      all('src/node/host/version.ts'),
+    ],
   },
   {
     folder: 'cli/',
@@ -77,6 +82,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       typesOf('src/config/'),
       disk_templates,
       all('src/config/jobs/reason-trail.ts'),
+      all('src/config/nodes/node-versions.ts'),
       all('src/config/disks/template-aliases.ts'),
       all('sim/history/'),
     ],

@@ -11,9 +11,11 @@ import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { putProvider } from './build-provider.mjs';
 import { buildUi } from './build-ui.mjs';
+import { buildVersion } from './build-version.mjs';
 import { putWhole } from './put-whole.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
+const version = buildVersion(root);
 const sourcemap = process.argv.includes('--sourcemap') ? 'inline' : false;
 
 /** Packages with native parts stay outside and are found in node_modules at run time. */
@@ -168,6 +170,7 @@ async function build(esbuild, bundle) {
   const { entry, out, put = putWhole, ...options } = bundle;
   const result = await esbuild.build({
     ...options,
+    define: { ...options.define, SKEIN_BUILD_VERSION: JSON.stringify(version) },
     absWorkingDir: root,
     entryPoints: [entry],
     outfile: join('dist', out),

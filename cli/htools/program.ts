@@ -2,6 +2,7 @@
  * How an htool starts and ends: its command line, its exit status (0 well, 1 failed, 2 command line), and the world that
  * it may touch, handed in so that tests can do without one.
  */
+import { version } from '../../src/node/host/version.ts';
 import type { Agent } from './agent.ts';
 import { type Program as CommandLine, parseCommandLine } from './getopt.ts';
 
@@ -47,7 +48,7 @@ export function fileReason(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-export const version = '0.1.0';
+export { version };
 
 /** As it is shown: behind a program's name. */
 export const skein_version = `(skein) version ${version}`;

@@ -23,7 +23,7 @@ import { dirname, join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { nodeVersionWarning } from '../../src/node/host/node-version.ts';
-import { version } from '../../src/node/host/version.ts';
+import { buildVersion, debianVersion } from '../build-version.mjs';
 import { manPages } from './man-pages.ts';
 
 interface Manifest {
@@ -32,6 +32,9 @@ interface Manifest {
   readonly optionalDependencies?: Readonly<Record<string, string>>;
 }
 
+const root = join(import.meta.dirname, '../..');
+const version = debianVersion(buildVersion(root));
+
 const usage = `Usage: npm run package -- [options]
 
   --node-dir <dir>         take bin/node and LICENSE from this unpacked Node release (default: the pinned Node)
@@ -39,7 +42,6 @@ const usage = `Usage: npm run package -- [options]
   --out <dir>              where to write the package (default: build)
 `;
 
-const root = join(import.meta.dirname, '../..');
 const lib = 'usr/lib/skein';
 const node_package = `node_modules/node-linux-${process.arch}`;
 const stage = mkdtempSync(join(tmpdir(), 'skein-deb-'));

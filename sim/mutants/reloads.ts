@@ -16,7 +16,9 @@ export const reload_mutants: readonly Mutant[] = [
     danger: 'The fence kills the guests before they are paused.',
     simulator: 'scenarios',
     scenario: 'reload-is-slow',
-    edits: [{ file, find: 'deadline_ms - lease.guard_slack_ms', replace: 'deadline_ms + lease.guard_slack_ms' }],
+    edits: [
+      { file, find: 'deadline_ms - lease.guard_slack_ms', replace: 'deadline_ms + lease.guard_slack_ms' },
+    ],
   },
   {
     name: 'reload-holds-at-once',
@@ -30,7 +32,9 @@ export const reload_mutants: readonly Mutant[] = [
     danger: 'The keeper kills the guests while the new agent starts.',
     simulator: 'scenarios',
     scenario: 'reload-is-slow',
-    edits: [{ file, find: "'leaving') this.#phase = 'starting'", replace: "'leaving') this.#phase = 'none'" }],
+    edits: [
+      { file, find: "'leaving') this.#phase = 'starting'", replace: "'leaving') this.#phase = 'none'" },
+    ],
   },
   {
     name: 'guest-held-late-is-not-thawed',

@@ -9,6 +9,7 @@ import { createDrbdLoop } from './drbd/loop.ts';
 import { createCpuRecord } from './guests/cpu-record.ts';
 import { createEndedGuests } from './guests/ended-guests.ts';
 import { startNodeReport } from './guests/node-report.ts';
+import { createRemainsLoop } from './guests/remains.ts';
 import { createHookRecord } from './hooks/hook-record.ts';
 import { createWatcherHooks } from './hooks/watcher-hooks.ts';
 import type { Env } from './host/env.ts';
@@ -119,6 +120,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     ...node,
     options,
     events,
+    version: deps.version,
     ended_guests,
     memory,
     measures: host.measures,
@@ -137,6 +139,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const recordHooks = createHookRecord({ ...node, driver: drivers.hooks, isCurrent, propose });
   const recordReturn = createReturnRecord({ ...node, activity, isCurrent, propose });
   const recordCpus = createCpuRecord({ ...node, isCurrent, propose });
+  const remains = createRemainsLoop({ ...node, isCurrent });
   const stale_snapshots = createStaleCopyRemover({ ...node, isCurrent, propose });
   const networks =
     drivers.guest_networks && startNetworkLoop({ ...deps, node_uuid, isCurrent }, drivers.guest_networks);
@@ -198,6 +201,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     recordReturn();
     networks?.leaseChanged();
     stale_snapshots.wake();
+    remains.wake();
     runWatcherHooks();
     releases.wake();
     disarm.wake();
@@ -205,6 +209,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   };
   keeper.onExit((exit) => {
     ended_guests.exited(exit);
+    remains.exited(exit.name);
     env.log('info', 'process exited', {
       name: exit.name,
       code: exit.code,
@@ -235,7 +240,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
         part.stop();
     },
     stop() {
-      for (const part of [lease, report, guard, networks, sites]) part?.stop();
+      for (const part of [lease, report, guard, remains, networks, sites]) part?.stop();
     },
   };
 }

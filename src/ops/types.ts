@@ -178,6 +178,8 @@ export interface LiveNode extends DiskSpace {
   readonly os: readonly string[];
   /** Feature levels that its agent knows. Absent: the first. */
   readonly levels?: KnownLevels;
+  /** The version of its agent. Absent: 0.1.0. */
+  readonly version?: string;
   /** Names of the instances that it has backups of. Absent: none. */
   readonly backups?: readonly string[];
   /** Path of the program that would reboot it, which it lacks. Absent: it has one, or its agent does not say. */

@@ -15,7 +15,7 @@ const delay_ms = 14_000;
 
 /** Their firmware is guest enough. The last one must be stopped before it is frozen. */
 const guests: Readonly<Record<string, string>> = {
-  mirrored: '-t mirror -n n2:n3',
+  web1: '-t mirror -n n2:n3',
   shared: '-t sharedfile -n n2',
   native: '-t sharedfile -n n2 -H kvm:disk_aio=native,disk_cache=none',
 };
@@ -74,7 +74,7 @@ test('the new agent pauses the guests for the keeper of the release', options, a
 
 test('today’s keeper pauses the guests even if no line of the new agent runs', options, async (t) => {
   const { lab, installation } = await withReleasedLab(t, null);
-  const names = ['mirrored', 'shared'];
+  const names = ['web1', 'shared'];
   await startGuests(lab, names);
   assert.doesNotMatch(await reloadKeepsGuests(lab, names), /paus(ed|ing)/);
   delayBundle(installation, 'start-guard.mjs');

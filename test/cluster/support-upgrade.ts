@@ -38,7 +38,10 @@ export interface ReleasedLab {
 
 /** Builds a release in an empty directory. */
 export function buildRelease(installation: string, commit: string): void {
-  execFileSync('git', ['archive', '-o', join(installation, 'release.tar'), commit], { cwd: checkout, timeout });
+  execFileSync('git', ['archive', '-o', join(installation, 'release.tar'), commit], {
+    cwd: checkout,
+    timeout,
+  });
   execFileSync('tar', ['-xf', 'release.tar'], { cwd: installation, timeout });
   symlinkSync(join(checkout, 'node_modules'), join(installation, 'node_modules'));
   execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: installation, timeout });

@@ -82,6 +82,9 @@ describe('an upgrade, host by host', { timeout: 480_000 }, () => {
       return / n[12] /.test(answer.stderr) ? null : answer;
     }, 'n2 to have told what it knows');
     assert.match(too_early.stderr, new RegExp(`feature level ${newest} is not supported by n3 \\(1 to 1\\)`));
+    const refused = await upgrade();
+    assert.equal(refused.code, 1);
+    assert.match(refused.stderr, /too old for feature level \d+: n3 \(version \S+, up to level 1\)\n/);
     await restart(lab, 'n3');
     await waitUntil(async () => (await upgrade()).code === 0 && (await add()).code === 0, 'the new level');
     assert.match(

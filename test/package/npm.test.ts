@@ -12,6 +12,8 @@ import { promisify } from 'node:util';
 
 const checkout = join(import.meta.dirname, '../..');
 const { version } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')) as { version: string };
+/** A build between releases adds this to the version. */
+const commit_time = /(?<=-dev)\.\d{14}/;
 const dir = mkdtempSync(join(tmpdir(), 'skp-'));
 after(() => rmSync(dir, { recursive: true, force: true }));
 
@@ -71,8 +73,11 @@ function runsAGuest(bin: string, installed: string, name: string): Promise<void>
   const cwd = directory(name);
   const skein = (...args: string[]): Promise<string> => run(cwd, join(bin, 'skein'), ...args);
   const done = labs.then(async () => {
-    assert.equal(await skein('--version'), `skein ${version}`);
-    assert.equal(await run(cwd, join(bin, 'skeind'), '--version'), `skeind ${version}`);
+    assert.equal((await skein('--version')).replace(commit_time, ''), `skein ${version}`);
+    assert.equal(
+      (await run(cwd, join(bin, 'skeind'), '--version')).replace(commit_time, ''),
+      `skeind ${version}`,
+    );
     const provider = `dist/terraform/skein.internal/skein/skein/${version}/linux_amd64/terraform-provider-skein`;
     await assert.rejects(run(cwd, join(installed, provider)), /this program is a plugin/);
     // A boot sector that halts: `hlt`, and a jump back to it.

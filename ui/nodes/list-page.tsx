@@ -39,6 +39,13 @@ const columns: readonly Column<Row>[] = [
   },
   { title: 'Role', cell: nodeRole, sort: nodeRole, wide: true, width: '10%' },
   { title: 'Group', cell: ({ group }) => group, sort: ({ group }) => group, wide: true, width: '9%' },
+  {
+    title: 'Version',
+    cell: ({ version }) => version,
+    sort: ({ version }) => version ?? '',
+    wide: true,
+    width: '9%',
+  },
   meter('CPU', ({ cpu_ratio }) => cpu_ratio),
   meter('Memory', ({ mtotal, mfree }) => usedRatio(mtotal, mfree)),
   meter('Storage', ({ dtotal, dfree }) => usedRatio(dtotal, dfree)),

@@ -57,6 +57,7 @@ function Summary({ node }: { readonly node: Node }) {
           <Facts
             items={[
               ['Role', nodeRole(node)],
+              ['Version', node.version],
               ['Group', node.group],
               ['Address', node.pip],
               ['Fencing', node.watchdog === 'watchdog' ? 'Lease and hardware watchdog' : 'Lease only'],

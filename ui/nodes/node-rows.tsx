@@ -18,12 +18,13 @@ export interface NodeRow {
   readonly mfree: number | null;
   readonly dtotal: number | null;
   readonly dfree: number | null;
+  readonly version: string | null;
   readonly tags: readonly string[];
 }
 
 export const node_fields = [
   ...(['name', 'group', 'condition', 'master', 'voter', 'drained', 'offline', 'vm_capable'] as const),
-  ...(['pinst_cnt', 'sinst_cnt', 'mtotal', 'mfree', 'dtotal', 'dfree', 'tags'] as const),
+  ...(['pinst_cnt', 'sinst_cnt', 'mtotal', 'mfree', 'dtotal', 'dfree', 'version', 'tags'] as const),
 ];
 
 /** Late heartbeats and free memory cause no events, so nodes are also polled. */

@@ -1,8 +1,10 @@
 /** `skein cluster`: its name, master IP, feature level and job queue. */
 import type { Command } from 'commander';
+import { tooOldNodes } from '../../../src/config/nodes/node-versions.ts';
 import { parseWhole } from '../../options/key-values.ts';
 import { confirm, confirmAsGaneti } from '../../runtime/confirm.ts';
 import { addExamples } from '../../runtime/examples.ts';
+import { CliError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
@@ -17,6 +19,17 @@ async function rename(session: Session, name: string, options: RenameOptions): P
   await confirm(session.terminal, loss, options.force === true);
   const ip = options.masterIp === undefined ? {} : { master_ip: options.masterIp };
   return submitJobs(session, [[{ OP_ID: 'OP_CLUSTER_RENAME', name, ...ip }]], options);
+}
+
+/** The job checks this too, but not if the leader is itself one of the old nodes. */
+async function checkVersions(session: Session): Promise<void> {
+  const nodes = (await session.query('node', [], false)).flatMap(
+    ({ name, version, max_feature_level: newest }) =>
+      typeof newest === 'number' ? { name: String(name), version: String(version), newest } : [],
+  );
+  const too_old = tooOldNodes(nodes);
+  if (too_old !== null)
+    throw new CliError(too_old, 'install the new version on them, and run this command again');
 }
 
 const simple = [
@@ -45,14 +58,15 @@ export function registerConf(cluster: Command, wrap: Wrap): void {
     ),
   )
     .description('raise the feature level after an upgrade, or lower it before a downgrade')
-    .option('--to <level>', 'feature level to set (default: the highest that all nodes support)')
+    .option('--to <level>', 'feature level to set (default: the highest that any node supports)')
     .option(
       '-f, --force',
       'continue without nodes that are down; they cannot rejoin until their version supports the level',
     )
     .action(
-      wrap((session, options: SubmitOptions & { readonly to?: string; readonly force?: boolean }) => {
+      wrap(async (session, options: SubmitOptions & { readonly to?: string; readonly force?: boolean }) => {
         const level = options.to === undefined ? null : parseWhole(options.to, '--to', 1);
+        if (level === null) await checkVersions(session);
         return submitJobs(
           session,
           [[{ OP_ID: 'OP_CLUSTER_UPGRADE', level, force: options.force === true }]],

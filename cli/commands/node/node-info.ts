@@ -18,6 +18,7 @@ function summary(row: Row): readonly Fact[] {
     ['Reason', has_trouble ? row.health_reason : ''],
     ['Since', has_trouble && isGiven(row.health_since) ? formatTime(row.health_since) : ''],
     ['Role', row.master === true ? 'leader' : row.voter === true ? 'voter' : 'non-voting member'],
+    ['Version', row.version],
     ['Group', row.group],
     ['Address', row.pip],
     ['Secondary IP', row.sip === row.pip ? '' : row.sip],

@@ -190,7 +190,7 @@ export const register: Register = (program, wrap) => {
           names,
           options,
           null,
-          command.parent?.name() === 'node' ? ['condition', 'flags'] : [],
+          command.parent?.name() === 'node' ? ['condition', 'flags', 'version'] : [],
         ),
       ),
     );

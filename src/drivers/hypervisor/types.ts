@@ -467,6 +467,16 @@ export interface HypervisorFeatures {
 }
 
 /** Every call is idempotent. Guests are identified by the name of their instance. */
+/** A guest whose process is gone, and which may still hold something on this host. */
+export type GuestRemains = Pick<GuestSpec, 'name' | 'uuid'>;
+
+export interface Remains {
+  /** They are listed until {@link HypervisorDriver.cleanup}, whether they were stopped or killed. */
+  list(): Promise<readonly GuestRemains[]>;
+  /** Takes the NICs down and removes the sockets, but keeps the logs. Does nothing if the guest runs again. */
+  disconnect(name: string): Promise<void>;
+}
+
 export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   readonly name: string;
   capabilities(): Promise<Capabilities>;
@@ -520,6 +530,7 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
 
   // A driver leaves out each of the following if it has nothing to do for it.
 
+  readonly remains?: Remains;
   /** The contents of a new UEFI variable store. */
   variableTemplate?(role: DiskRole): Promise<Uint8Array>;
   /** Rejects if this host lacks a file that the parameters name. */

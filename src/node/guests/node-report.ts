@@ -27,6 +27,7 @@ import { createStorageWatch } from './storage-watch.ts';
 export interface NodeReportDeps {
   readonly env: Env;
   readonly options: Pick<AgentOptions, 'data_dir' | 'reboot_program'>;
+  readonly version: string;
   readonly state: StateView;
   readonly drivers: Drivers;
   readonly measures: Measures;
@@ -111,6 +112,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       const found = {
         ...(await facts.collect(defaultHypervisor(state), thorough)),
         levels: env.levels ?? known_levels,
+        version: deps.version,
         ...(volume_group && { volume_group }),
         ...(shared_pools && { shared_pools }),
         ...(!can_reboot && { no_reboot_program: reboot_program }),

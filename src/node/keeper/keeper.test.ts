@@ -292,6 +292,24 @@ test('SIGHUP starts the agent anew, and guests run on', () =>
     assert.ok(!isDead(pid));
   }));
 
+test('after SIGHUP, guests are held until the new agent has a lease, unless their I/O must be drained first', () =>
+  withKeeper(async (harness) => {
+    const { client } = await harness.agent();
+    client.setLease(bootTimeMs() + long_ms, 1000, false);
+    const web = await client.spawn(harness.spec('web'));
+    const native = await client.spawn(harness.spec('native', { needs_drain: true }));
+    client.setLease(bootTimeMs() + 2000, 1000, true);
+    await client.list();
+    harness.keeper.kill('SIGHUP');
+    const next = (await harness.agent()).client;
+    await until('the fence has fallen', () => isDead(native.pid));
+    assert.ok(!isDead(web.pid));
+    await assert.rejects(next.letGo('guest/web'), /stays frozen/);
+    next.setLease(bootTimeMs() + 2000, 1000, false);
+    assert.equal(await next.letGo('guest/web'), true);
+    await until('the usual rules apply again', () => isDead(web.pid));
+  }));
+
 test('SIGTERM ends the agent, then the guests, and leaves nothing', () =>
   withKeeper(async (harness) => {
     const { client, pid: agent } = await harness.agent();

@@ -247,7 +247,8 @@ export class Keeper {
   #holdForReload(now_ms: number): number | null {
     if (!this.#armed || !this.#reload.is_under_way) return null;
     const { hold, next_ms } = this.#reload.actions(now_ms, this.#lease, this.#table.holdable());
-    if (hold.length > 0) this.#options.log('the new agent has no lease yet; pausing guests', { guests: hold });
+    if (hold.length > 0)
+      this.#options.log('the new agent has no lease yet; pausing guests', { guests: hold });
     for (const name of hold)
       this.#table
         .hold(name)

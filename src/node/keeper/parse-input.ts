@@ -31,7 +31,12 @@ export function parseKeeperInput(line: Fields): ParsedInput {
 function parse(line: Fields): KeeperInput {
   switch (line.type) {
     case 'hello':
-      return { type: 'hello', v: number(line, 'v'), pid: number(line, 'pid'), ...(line.thaws === true && { thaws: true }) };
+      return {
+        type: 'hello',
+        v: number(line, 'v'),
+        pid: number(line, 'pid'),
+        ...(line.thaws === true && { thaws: true }),
+      };
     case 'lease':
       return {
         type: 'lease',

@@ -26,7 +26,10 @@ export interface ProcessExit {
 }
 
 interface Entry {
-  readonly spec: Pick<ProcessSpec, 'name' | 'tag' | 'protected' | 'log_file' | 'untied' | 'domain' | 'needs_drain'>;
+  readonly spec: Pick<
+    ProcessSpec,
+    'name' | 'tag' | 'protected' | 'log_file' | 'untied' | 'domain' | 'needs_drain'
+  >;
   readonly child: Pick<ChildProcess, 'pid' | 'kill'>;
   readonly group: group.FreezerGroup;
   readonly ready: Promise<{ readonly pid: number }>;

@@ -35,6 +35,8 @@ interface Rig {
   readonly finishing: Set<string>;
   readonly unprotected: Set<string>;
   armed: boolean;
+  /** Guests are still stopped when they are thawed. */
+  stays_stopped?: boolean;
   /** Of whichever job is asked for. */
   job: OpStatus;
   stage: LeaseStage;
@@ -163,7 +165,7 @@ function createRig(): Rig {
         },
         async letGo(name) {
           note(`let ${name} go`);
-          Object.assign(guests.get(name)!, { state: 'running', held: false });
+          Object.assign(guests.get(name)!, { state: rig.stays_stopped ? 'paused' : 'running', held: false });
           return true;
         },
         isArmed: () => rig.armed,
@@ -269,6 +271,19 @@ test('one that stands still only for the end of a migration is held: it would go
   set(rig, 'ok');
   await rig.env.advance(1_000);
   assert.deepEqual(rig.acts.slice(2), ['let web go']);
+});
+
+test('one that was stopped before it was held, as with a TPM, is resumed after it is thawed', async () => {
+  const rig = createRig();
+  add(rig, 'web');
+  rig.finishing.add('web');
+  rig.stays_stopped = true;
+  rig.start();
+  set(rig, 'pause');
+  await rig.env.advance(500);
+  set(rig, 'ok');
+  await rig.env.advance(1_000);
+  assert.deepEqual(rig.acts, ['pause web', 'hold web', 'let web go', 'resume web']);
 });
 
 test('a pause that took effect after it was given up is undone when the lease is back', async () => {

@@ -55,6 +55,7 @@ export interface GuestRecord {
   readonly capture?: { readonly scratch: readonly string[] };
 }
 
+export const record_name = 'spec.json';
 const max_socket_path_bytes = 107;
 const max_console_log_bytes = 4 << 20;
 
@@ -94,7 +95,7 @@ export function guestFiles(run_dir: string, name: string): GuestFiles {
     jail: join(directory, 'jail'),
     console_log: join(directory, 'console.log'),
     qemu_log: join(directory, 'qemu.log'),
-    record: join(directory, 'spec.json'),
+    record: join(directory, record_name),
     migration_key: join(directory, 'migration-key'),
   };
 }
@@ -119,7 +120,7 @@ export async function writeGuestRecord(files: GuestFiles, record: GuestRecord): 
 }
 
 /** null when there is none, or when it cannot be understood (the process itself is what counts). */
-export async function readGuestRecord(files: GuestFiles): Promise<GuestRecord | null> {
+export async function readGuestRecord(files: Pick<GuestFiles, 'record'>): Promise<GuestRecord | null> {
   let text: string;
   try {
     text = await readFile(files.record, 'utf8');

@@ -44,6 +44,7 @@ import {
 } from './migration/migration-features.ts';
 import { createSentGuests } from './migration/sent-guests.ts';
 import { createPoolUsers } from './pool-users.ts';
+import { createKvmRemains } from './remains.ts';
 import { createRescueMonitors } from './rescue-monitor.ts';
 import { resetOnce } from './reset.ts';
 import { createBalloon } from './resources/balloon.ts';
@@ -220,6 +221,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     stop: (name, ...how) => sent.quit(name).then(() => stopGuest(stopping, name, ...how)),
     endHelper: (name, id, stop_timeout_ms) => stopHelper(stopping, name, id, stop_timeout_ms),
     cleanup: (name) => cleanUp(stopping, name),
+    remains: createKvmRemains(run_dir, guests, networks),
     reset: (name, key) =>
       guests.monitor(name, (client, files) => {
         // Both use the second monitor, which serves one client at a time.

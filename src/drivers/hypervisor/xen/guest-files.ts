@@ -54,7 +54,7 @@ export async function replaceFile(path: string, value: XenRecord | XenStatus): P
   await rename(`${path}.new`, path);
 }
 
-export async function readRecord(files: XenFiles): Promise<XenRecord | null> {
+export async function readRecord(files: Pick<XenFiles, 'record'>): Promise<XenRecord | null> {
   return (await readJson(files.record)) as XenRecord | null;
 }
 

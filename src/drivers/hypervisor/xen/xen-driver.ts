@@ -160,6 +160,7 @@ export function createXenDriver(hypervisor: XenName, options: XenOptions): Hyper
       }),
     stop: (name, timeout_ms) => guests.stop(name, timeout_ms).then(() => []),
     cleanup: (name) => guests.cleanup(name),
+    remains: { list: () => guests.remains(), disconnect: (name) => guests.disconnect(name) },
     reset: async (name, key) =>
       ask((await guests.running(name)).files.control, start_timeout_ms, 'reset', key),
     // Only the keeper can keep a guest from running again by a reboot, so it does all of the pausing when it holds it.

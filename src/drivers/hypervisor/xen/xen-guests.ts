@@ -1,6 +1,7 @@
 /** Starts, lists and stops the guests of one Xen hypervisor. The keeper's list decides which exist. */
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { default_path } from '../../process/program-path.ts';
@@ -9,8 +10,10 @@ import { createTurns } from '../../process/turns.ts';
 import type { KeptProcess, ProcessKeeper } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
 import { notRunning, otherGuestRunning, stillRunning, stoppedMeanwhile } from '../errors.ts';
+import { guestDirectories } from '../guest-directories.ts';
+import { record_name } from '../kvm/guest-directory.ts';
 import { guestIdentity, guestName } from '../kvm/guest-processes.ts';
-import type { GuestInfo, GuestSpec } from '../types.ts';
+import type { GuestInfo, GuestRemains, GuestSpec } from '../types.ts';
 import { checkGuest } from './checks.ts';
 import { ask } from './control.ts';
 import {
@@ -214,6 +217,24 @@ export class XenGuests {
       await this.#clear(this.files(name));
     });
     if (existsSync('/proc/xen')) await this.host.refresh();
+  }
+
+  async remains(): Promise<readonly GuestRemains[]> {
+    const found: GuestRemains[] = [];
+    for (const directory of await guestDirectories(this.#options.run_dir)) {
+      const guest = (await readRecord({ record: join(directory, record_name) }))?.guest;
+      if (guest && !(await this.#find(guest.name))) found.push({ name: guest.name, uuid: guest.uuid });
+    }
+    return found;
+  }
+
+  /** The record stays, so that the guest is still listed among the remains. */
+  disconnect(name: string): Promise<void> {
+    return this.#turns.take(name, async () => {
+      const record = await readRecord(this.files(name));
+      if (record !== null && !(await this.#find(name)))
+        await disconnectNics(this.#options.network, record.guest);
+    });
   }
 
   cleanup(name: string): Promise<void> {

@@ -63,7 +63,9 @@ async function begin(): Promise<StartGuard> {
   const pause_at_ms = readPauseTime(process.env, run_dir);
   if (pause_at_ms === null) return { stream, leased: () => undefined };
   const { armed, processes, revision = 1 } = await greet(stream);
-  const guests = armed ? processes.filter((guest) => guest.protected && guest.tag !== '' && !guest.frozen) : [];
+  const guests = armed
+    ? processes.filter((guest) => guest.protected && guest.tag !== '' && !guest.frozen)
+    : [];
   let thread: Worker | null = await startThread({
     keeper_fd,
     revision,

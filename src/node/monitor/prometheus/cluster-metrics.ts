@@ -16,7 +16,17 @@ export interface ClusterFacts extends SiteFacts {
 }
 
 export const cluster_fields = {
-  node: ['name', 'condition', 'master', 'voter', 'drained', 'offline', 'suspect_cnt', 'repaired_cnt'],
+  node: [
+    'name',
+    'condition',
+    'master',
+    'voter',
+    'drained',
+    'offline',
+    'suspect_cnt',
+    'repaired_cnt',
+    'version',
+  ],
   instance: ['name', 'pnode', 'status', 'mirror'],
   project: ['name', 'usage', 'quota'],
   job: ['status'],
@@ -55,6 +65,15 @@ export const cluster_metrics: readonly Metric<ClusterFacts>[] = [
     nodes.flatMap(({ name, condition }) =>
       conditions.map((one) => [[name, one], String(condition).split(',').includes(one)] as const),
     ),
+  ),
+  metric(
+    'node_info',
+    'The version of Skein that the node runs. A node that is down has none.',
+    ['node', 'version'],
+    ({ nodes }) =>
+      nodes
+        .filter(({ version }) => typeof version === 'string')
+        .map(({ name, version }) => [[name, version], 1]),
   ),
   ofNodes('node_leader', 'Whether the node is the leader.', 'master'),
   ofNodes('node_voter', 'Whether the node is a Raft voter.', 'voter'),

@@ -1,7 +1,9 @@
 /** Fields of nodes. */
 
 import { timeOnlyReason } from '../../../config/ha/fencing.ts';
+import { first_level } from '../../../config/levels.ts';
 import type { Node, Params } from '../../../config/model.ts';
+import { unreported_version } from '../../../config/nodes/node-versions.ts';
 import { fillNdParams, oobProgram } from '../../../config/params.ts';
 import { inheritedState } from '../../../ops/opcodes/common/static-state.ts';
 import { mainLocalTemplate, spaceFor } from '../../../ops/planning/pool-space.ts';
@@ -345,6 +347,20 @@ const skeins_own: readonly Field<NodeRow>[] = [
     'other',
     'Operations for which the node has hook scripts',
     ({ node }) => node.hooks ?? [],
+  ),
+  reported(
+    'version',
+    'Version',
+    'text',
+    'Version of Skein that the node runs',
+    ({ version }) => version ?? unreported_version,
+  ),
+  reported(
+    'max_feature_level',
+    'MaxFeatureLevel',
+    'number',
+    'Highest feature level that the version of the node supports',
+    ({ levels }) => (levels ?? first_level).newest,
   ),
   field('boot', 'Boot', 'number', 'Latest boot number', ({ node }) => node.boot),
   field(

@@ -5,6 +5,7 @@
  */
 import { first_level } from '../../../config/levels.ts';
 import type { Node } from '../../../config/model.ts';
+import { tooOldNodes, unreported_version } from '../../../config/nodes/node-versions.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, nullable, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -31,13 +32,17 @@ function choose(ctx: RunContext, { level: asked, force }: ReturnType<typeof pars
   const here = nodes.filter((node) => !isAway(node));
   const known = here.map(({ name, uuid }) => {
     const live = ctx.ports.live(uuid);
-    if (live !== undefined) return { name, ...(live.levels ?? first_level) };
+    if (live !== undefined)
+      return { name, version: live.version ?? unreported_version, ...(live.levels ?? first_level) };
     throw new OpError(
       'OpPrereqError',
       `no heartbeat from node ${name} yet; try again`,
       'temp_insufficient_resources',
     );
   });
+  const too_old = asked === null ? tooOldNodes(known) : null;
+  if (too_old !== null)
+    throw new OpError('OpPrereqError', `${too_old}; install the new version on them first`, 'wrong_state');
   const highest = Math.min(...known.map(({ newest }) => newest));
   const level = asked ?? Math.max(highest, clusterOf(ctx.state).feature_level);
   const without = known.filter(({ oldest, newest }) => level < oldest || level > newest);

@@ -1,0 +1,2 @@
+export function buildVersion(root: string): string;
+export function debianVersion(version: string): string;
