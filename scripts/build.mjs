@@ -11,11 +11,9 @@ import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { putProvider } from './build-provider.mjs';
 import { buildUi } from './build-ui.mjs';
-import { buildVersion } from './build-version.mjs';
 import { putWhole } from './put-whole.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
-const version = buildVersion(root);
 const sourcemap = process.argv.includes('--sourcemap') ? 'inline' : false;
 
 /** Packages with native parts stay outside and are found in node_modules at run time. */
@@ -166,7 +164,7 @@ function asciiOnly(source) {
   );
 }
 
-async function build(esbuild, bundle) {
+async function build(esbuild, bundle, version) {
   const { entry, out, put = putWhole, ...options } = bundle;
   const result = await esbuild.build({
     ...options,
@@ -192,10 +190,11 @@ async function build(esbuild, bundle) {
 
 const esbuild = await loadEsbuild();
 if (esbuild) {
+  const version = (await import('./build-version.mjs')).buildVersion(root);
   mkdirSync(join(root, 'dist'), { recursive: true });
   for (const asset of assets) copyAsset(join(root, asset), join(root, 'dist', basename(asset)));
   const outcomes = await Promise.allSettled([
-    ...bundles.map((bundle) => build(esbuild, bundle)),
+    ...bundles.map((bundle) => build(esbuild, bundle, version)),
     buildUi(esbuild),
   ]);
   const failures = outcomes.filter((outcome) => outcome.status === 'rejected');

@@ -139,7 +139,7 @@ test('node, group, job and os lists', async () => {
     (await run('node', 'list')).out,
     [
       'Node DTotal DFree MTotal MNode MFree Pinst Sinst Condition Flags  Version',
-      'n1   100.0G 50.0G  23.4G  2.0G 21.4G     1     0 member    leader 0.1.0',
+      'n1   100.0G 50.0G  23.4G  2.0G 21.4G     1     0 member    leader 0.2.0',
       'n2        *     *      *     *     *     1     0 lost      -      *',
       '',
     ].join('\n'),

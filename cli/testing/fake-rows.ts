@@ -63,6 +63,7 @@ export const nodes = [
     health: 'member',
     condition: 'member',
     flags: 'leader',
+    version: '0.2.0',
     tags: [],
   },
   {

@@ -283,7 +283,7 @@ test('one that was stopped before it was held, as with a TPM, is resumed after i
   await rig.env.advance(500);
   set(rig, 'ok');
   await rig.env.advance(1_000);
-  assert.deepEqual(rig.acts, ['pause web', 'hold web', 'let web go', 'resume web']);
+  assert.deepEqual(rig.acts, ['pause web', 'hold web', 'let web go', 'keeper web false', 'resume web']);
 });
 
 test('a pause that took effect after it was given up is undone when the lease is back', async () => {
