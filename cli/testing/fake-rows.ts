@@ -80,6 +80,7 @@ export const nodes = [
     health: 'lost',
     condition: 'lost',
     flags: '-',
+    version: null,
     tags: ['rack1'],
   },
 ];

@@ -14,8 +14,8 @@ test('a host that is cut off removes the network of a killed guest, and its dire
 }, async (t) => {
   const lab = await withLab(t, { hypervisor: 'kvm', lease: 'default' });
   const ok = (line: string) => cliOk(lab, 'n1', line.split(' '));
-  const ip = async (object: string) =>
-    (await runTool(['nsenter', `--net=/proc/${keeperPid(lab, 'n3')}/ns/net`, 'ip', object])).stdout;
+  const ip = (object: string) =>
+    runTool(['nsenter', `--net=/proc/${keeperPid(lab, 'n3')}/ns/net`, 'ip', object]);
   const isConnected = async () =>
     /^192\.0\.2\.1[01] /m.test(await ip('route')) || /alias skein vm /.test(await ip('link'));
   const directory = join(lab.node('n3').run_dir, 'kvm', 'vm');
