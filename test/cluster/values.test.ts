@@ -64,7 +64,7 @@ describe('values as Ganeti reads them', { timeout: 300_000 }, () => {
     await ok('node modify -f --drained yes n2');
     assert.match(
       await ok('node list -o +group'),
-      /Condition +Flags +Group\n.*\nn2 .* (leader,)?drained +default/,
+      /Condition +Flags +Version +Group\n.*\nn2 .* (leader,)?drained +\d\S+ +default/,
     );
     assert.match(await ok('node list'), / leader/);
     await labPowerOff(lab(), 'n3');

@@ -175,7 +175,7 @@ export function verifyNodes(
     if (report.outdated_keeper)
       say(
         'ENODEVERSION',
-        'runs the keeper of an earlier release, which cannot use an IPMI watchdog and keeps guests outside the systemd unit; ' +
+        'runs the keeper of an earlier release, which lacks newer protections for guests; ' +
           `to replace it: skein node drain ${name}, systemctl restart skeind on that host, skein node undrain ${name}`,
         'WARNING',
       );
