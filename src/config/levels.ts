@@ -57,6 +57,8 @@ const since = {
   'the order of snapshots': 5,
   'a shutdown that ends with a boot': 5,
   'the skipped steps of one-time codes': 5,
+  'a reinstalled host in its former place': 5,
+  'a failover to a replica that is out of sync': 5,
 };
 
 type Feature = keyof typeof since;

@@ -99,7 +99,7 @@ main().catch((error: Error) => {
       level: 'error',
       agent: 'agent',
       message: 'fatal',
-      reason: `${error.message}. This disk does not return the data written to it. Replace it, run skein node remove on another node, then skein join`,
+      reason: `${error.message}. This disk does not return the data written to it. Replace it. Then run skein node confirm-off and skein node add --readd on another node, and skein join here`,
     };
     process.stderr.write(`${JSON.stringify(what)}\n`);
     process.exit(fatal_status);

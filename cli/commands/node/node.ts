@@ -44,6 +44,7 @@ import {
   powerCommand,
   powercycleCommand,
 } from './node-power.ts';
+import { awaitsNewHost } from './node-readd.ts';
 import { registerNodeStorage } from './node-storage.ts';
 
 interface AddOptions extends Pick<ModifyOptions, 'secondaryIp' | 'nodeParameters' | 'params'> {
@@ -96,14 +97,7 @@ export function nodeModifyOp(name: string, options: ModifyOptions): OpInput {
 }
 
 /** A host that is back catches up by itself: of Ganeti's `--readd` only the flags are left to do. */
-async function readd(session: Session, name: string | undefined, options: AddOptions): Promise<ExitStatus> {
-  if (name === undefined) throw usageError('--readd needs a node name', '--readd NODE');
-  const { health } = await session.queryOne('node', name);
-  if (health === 'lost' || health === 'fenced')
-    throw new CliError(
-      `node ${name} is ${health}: it must be reachable before it can be re-added`,
-      `start skeind on it; if the host was reinstalled: skein node remove ${name}, then skein node add ${name}`,
-    );
+function clearFlags(session: Session, name: string, options: AddOptions): Promise<ExitStatus> {
   const { masterCapable: _, vmCapable: __, ...given } = options;
   return submitJobs(session, [[nodeModifyOp(name, { ...given, offline: 'no', drained: 'no' })]], given);
 }
@@ -126,6 +120,7 @@ export const register: Register = (program, wrap) => {
     node.command('add').alias('create'),
     'skein node add n4',
     'skein node add -g rack7 --expires 10m n4',
+    { note: 'For a reinstalled host, after skein node confirm-off n2', line: 'skein node add --readd n2' },
   )
     .description('create a one-time join token and print the command to run on the new host')
     .argument('[new-name]', 'name of the new node (default: its host name)')
@@ -135,10 +130,17 @@ export const register: Register = (program, wrap) => {
     .option('-s, --secondary-ip <address>', 'IP address for disk replication')
     .option('--node-parameters <params>', 'node parameters, as key=value,…')
     .option('--expires <time>', 'how long the token is valid', '1h')
-    .option('--readd', 'clear the offline and drained flags of a node that is back; creates no token')
+    .option(
+      '--readd',
+      'if the node is confirmed to be off, let a reinstalled host take its place and its disks; if it is back, only clear its offline and drained flags',
+    )
     .action(
       wrap(async (session, name: string | undefined, options: AddOptions) => {
-        if (options.readd) return readd(session, name, options);
+        if (options.readd && name === undefined)
+          throw usageError('--readd needs a node name', '--readd NODE');
+        const replaces = options.readd ? name : undefined;
+        if (replaces !== undefined && !(await awaitsNewHost(session, replaces)))
+          return clearFlags(session, replaces, options);
         const { secondaryIp, nodeParameters } = options;
         const settings = {
           ...options.params,
@@ -153,8 +155,11 @@ export const register: Register = (program, wrap) => {
           master_capable: parseYesNo(options.masterCapable, '--master-capable'),
           vm_capable: parseYesNo(options.vmCapable, '--vm-capable'),
           ...(Object.keys(settings).length === 0 ? {} : { settings }),
+          ...(replaces === undefined ? {} : { replaces }),
         });
-        const command = `skein join ${name === undefined ? '' : `--name ${shellWord(name)} `}${made.token}`;
+        // The token of a reinstalled host determines its name.
+        const naming = name === undefined || options.readd ? '' : `--name ${shellWord(name)} `;
+        const command = `skein join ${naming}${made.token}`;
         if (session.globals.json) {
           session.printJson({ ...made, command });
           return exit_status.ok;

@@ -4,8 +4,10 @@
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
+import { checkLevel } from '../levels.ts';
 import { beginLifetime, countsLifetimes, lifetimeKey } from '../lifetimes/lifetime.ts';
 import { limits } from '../limits.ts';
+import { needConfirmedOff } from '../nodes/apply-reinstall.ts';
 import { joinSettings } from '../nodes/node-schemas.ts';
 import { needProject } from '../projects/lookup.ts';
 import { command } from '../store/declare-command.ts';
@@ -42,10 +44,15 @@ export const token_commands = {
       master_capable: z.boolean(),
       vm_capable: z.boolean(),
       node: z.exactOptional(joinSettings),
+      replaces: z.exactOptional(is.id),
     },
     apply(draft, command): void {
       draft.cluster();
       draft.group(command.group);
+      if (command.replaces !== undefined) {
+        checkLevel('a reinstalled host in its former place', draft.cluster().feature_level);
+        needConfirmedOff(draft.node(command.replaces));
+      }
       if (draft.get('tokens', command.id) !== undefined)
         refuse('exists', `join token ${command.id} already exists`);
       if (command.expires <= command.time) {

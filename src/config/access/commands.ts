@@ -20,6 +20,8 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
 }
 
 export function forgetAbove(draft: Draft, level: number): void {
+  for (const { id, replaces } of [...draft.values('tokens')])
+    if (level < 5 && replaces !== undefined) draft.delete('tokens', id);
   if (levelHas(level, 'the skipped steps of one-time codes')) return;
   for (const { totp, ...user } of [...draft.values('users')])
     if (totp?.skipped)

@@ -29,6 +29,8 @@ export interface JoinToken {
   readonly master_capable: boolean;
   readonly vm_capable: boolean;
   readonly node?: JoinSettings;
+  /** The UUID of the node whose place the host takes. */
+  readonly replaces?: string;
 }
 export interface ApiToken extends Infer<typeof schemas.apiToken> {
   /** The ID of the user of a realm who has created it, directly or through another token. */

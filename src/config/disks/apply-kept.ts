@@ -1,14 +1,14 @@
 /** Keeps and releases replaced replicas. A kept replica is also listed in `stale`, so releasing it only drops it from `kept`. */
 
 import { usesDrbd } from '../disk-templates.ts';
-import { checkLevel } from '../levels.ts';
+import { checkLevel, levelHas } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Disk, DiskMirror, Instance, KeptReplica, Node } from '../model.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { checkDrbdDisks } from './apply-drbd.ts';
 import { withReplicaOn } from './drbd.ts';
-import { isKeptOn, isReleasedOn } from './kept-replicas.ts';
+import { isKeptOn, isOutOfSyncOn, isReleasedOn } from './kept-replicas.ts';
 
 /** `all`: those that leave now, and those that were kept before. `earlier`: only the latter. Absent: none. */
 export type Keep = 'all' | 'earlier' | undefined;
@@ -50,12 +50,16 @@ export function releaseIfInSync(draft: Draft, instance: Instance, time: number):
 
 /**
  * Makes the replicas that `node` has kept the only current ones. All others are kept in turn, so that a wrong choice can be
- * corrected. A disk that was added after the replacement must have been created on that node.
+ * corrected. A disk that was added after the replacement must have been created on that node. A secondary replica that
+ * is out of sync counts as kept.
  */
 export function promoteKept(draft: Draft, instance: Instance, node: Node, time: number): void {
   checkLevel('a kept replica', draft.cluster().feature_level);
   const disks = disksOf(draft, instance);
-  const has_none = !disks.some(({ mirror }) => isKeptOn(mirror, node.uuid));
+  const is_secondary =
+    levelHas(draft.cluster().feature_level, 'a failover to a replica that is out of sync') &&
+    isOutOfSyncOn(disks, node.uuid);
+  const has_none = !is_secondary && !disks.some(({ mirror }) => isKeptOn(mirror, node.uuid));
   if (has_none || disks.some(({ mirror }) => isReleasedOn(mirror, node.uuid)))
     refuse('invalid', `node ${node.name} has no kept replica of instance ${instance.name}`);
   const nodes = [node.uuid];

@@ -32,3 +32,11 @@ export function keptReplicas(
 export function isReusable({ dev_type, mirror }: Pick<Disk, 'dev_type' | 'mirror'>, node: string): boolean {
   return usesDiskGate(dev_type) && isKeptOn(mirror, node);
 }
+
+/** Whether the node has the secondary `mirror` replicas of these disks, and one of them is out of sync. */
+export function isOutOfSyncOn(disks: readonly Pick<Disk, 'dev_type' | 'mirror'>[], node: string): boolean {
+  return (
+    disks.every(({ dev_type, mirror }) => usesDiskGate(dev_type) && mirror?.nodes.includes(node)) &&
+    disks.some(({ mirror }) => !mirror?.in_sync.includes(node))
+  );
+}

@@ -11,6 +11,8 @@
  * It must never give a number to a host that may have spoken under it, nor the place of a node that owns an instance, is
  * being worked on, or is not proven lost: a second host with its key may be about, or its host may be in already and this
  * entry be a late one, of an asking that it gave up.
+ *
+ * Only a token that names a node gives away a place with instances (apply-reinstall.ts).
  */
 
 import * as z from 'zod';
@@ -24,7 +26,9 @@ import { type CommandWith, command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { refuseIfLastCandidate } from './apply-node.ts';
+import { inheritPlace, needConfirmedOff } from './apply-reinstall.ts';
 import { poolIsShort } from './candidates.ts';
+import { movedTo } from './node-addresses.ts';
 import * as schemas from './node-schemas.ts';
 
 type NodeJoin = CommandWith<typeof node_join_fields>;
@@ -32,6 +36,8 @@ type NodeJoin = CommandWith<typeof node_join_fields>;
 export interface NodeJoined {
   readonly uuid: string;
   readonly member: number;
+  /** Only if the host has taken a node's place, and with it that node's name. */
+  readonly name?: string;
 }
 
 const node_join_fields = {
@@ -57,10 +63,14 @@ export const join_commands = {
 };
 
 /** Uses up a join token. The token stays, bound to the peer that used it: this peer may ask again, and no other. */
-function applyNodeJoin(draft: Draft, command: NodeJoin): NodeJoined {
+function applyNodeJoin(draft: Draft, asked: NodeJoin): NodeJoined {
   draft.cluster();
-  const token = tokenFor(draft, command);
-  const present = nodeOf(draft, command.peer_id);
+  const token = tokenFor(draft, asked);
+  const present = nodeOf(draft, asked.peer_id);
+  const replaced = replacedNode(draft, token);
+  const named = token.replaces === undefined ? null : (replaced ?? present);
+  const command = { ...asked, name: named?.name ?? asked.name };
+  const name = named && { name: named.name };
   if (token.used_by !== '') {
     if (present === null)
       return refuse(
@@ -69,10 +79,11 @@ function applyNodeJoin(draft: Draft, command: NodeJoin): NodeJoined {
       );
     // Entries of before lives were said are applied as they were then.
     if (command.life === undefined || command.life === present.joined_in)
-      return { uuid: present.uuid, member: present.member };
+      return { uuid: present.uuid, member: present.member, ...name };
     refuseExpired(draft, token, command);
   }
-  const former = command.life !== undefined && present?.name === command.name ? present : null;
+  const former = replaced ?? (command.life !== undefined && present?.name === command.name ? present : null);
+  if (former !== null && replaced === null) refuseIfItHasInstances(draft, former);
   if (former !== null) refuseUnlessGone(draft, former, command);
   refuseTaken(draft, command, former);
   draft.group(token.group);
@@ -80,6 +91,7 @@ function applyNodeJoin(draft: Draft, command: NodeJoin): NodeJoined {
   const meta = draft.meta();
   draft.put('meta', meta_key, { ...meta, next_member: meta.next_member + 1 });
   draft.put('tokens', token.id, { ...token, used_by: command.peer_id });
+  if (replaced !== null) inheritPlace(draft, replaced, command.uuid, command.time);
   if (former !== null) {
     forgetUnseen(draft, former.uuid);
     draft.delete('nodes', former.uuid);
@@ -87,7 +99,7 @@ function applyNodeJoin(draft: Draft, command: NodeJoin): NodeJoined {
     for (const disk of draft.find('disks', `detached ${former.uuid}`))
       draft.put('disks', disk.uuid, { ...disk, detached: { ...disk.detached!, node: command.uuid } });
   }
-  const master_candidate = token.master_capable && poolIsShort(draft);
+  const master_candidate = (replaced ?? token).master_capable && poolIsShort(draft);
   if (former?.master_candidate === true && !master_candidate) refuseIfLastCandidate(draft, former);
   draft.put('nodes', command.uuid, {
     uuid: command.uuid,
@@ -114,9 +126,38 @@ function applyNodeJoin(draft: Draft, command: NodeJoin): NodeJoined {
     health: 'member',
     health_since: command.time,
     health_reason: '',
+    ...(replaced && settingsOf(replaced, command)),
     ...token.node,
   });
-  return { uuid: command.uuid, member: meta.next_member };
+  return { uuid: command.uuid, member: meta.next_member, ...name };
+}
+
+/** The node whose place an unused token gives away; null for any other token. */
+function replacedNode(draft: Draft, { id, replaces, used_by }: JoinToken): Node | null {
+  if (replaces === undefined || used_by !== '') return null;
+  const node =
+    draft.get('nodes', replaces) ??
+    refuse('denied', `join token ${id} is for a node that has since been removed or replaced`);
+  needConfirmedOff(node);
+  for (const instance of draft.find('instances', `owner ${node.uuid}`))
+    for (const job of draft.find('jobs', 'open'))
+      if (job.locks.some(({ name }) => name === `instance/${instance.uuid}`))
+        refuse(
+          'in-use',
+          `instance ${instance.name} of node ${node.name} is in use by job ${job.id}: try again when the job has ended`,
+        );
+  return node;
+}
+
+/** What a reinstalled host keeps besides the tags and parameters. */
+function settingsOf(replaced: Node, { primary_ip }: NodeJoin): Partial<Node> {
+  const { group, master_capable, vm_capable, hv_state_static, disk_state_static } = replaced;
+  return {
+    secondary_ip: movedTo(replaced, primary_ip, null).secondary_ip,
+    ...(hv_state_static && { hv_state_static }),
+    ...(disk_state_static && { disk_state_static }),
+    ...{ group, master_capable, vm_capable },
+  };
 }
 
 /** One that is unused, or was used by the same peer, and then perhaps long ago. */
@@ -161,7 +202,7 @@ function refuseTaken(draft: Draft, command: NodeJoin, former: Node | null): void
     if (node.name === command.name)
       refuse(
         'exists',
-        `node ${command.name} already exists; use skein join --name OTHER, or ${removing(node)}`,
+        `node ${command.name} already exists; use skein join --name OTHER, or ${removing(node)}; or, ${readding(node)}`,
       );
     if (node.peer_id === command.peer_id)
       refuse(
@@ -178,14 +219,20 @@ function refuseTaken(draft: Draft, command: NodeJoin, former: Node | null): void
 
 const removing = (node: Node): string => `remove that node first: skein node remove ${node.name}`;
 
+const readding = ({ name }: Node): string =>
+  `to give this host the place and the disks of ${name}, run on another node: skein node confirm-off ${name}, then skein node add --readd ${name}`;
+
+function refuseIfItHasInstances(draft: Draft, node: Node): void {
+  for (const { name } of draft.find('instances', `owner ${node.uuid}`))
+    refuse(
+      'in-use',
+      `node ${node.name} cannot rejoin while it is the primary node of instance ${name}; move the instance first: skein instance failover ${name}; or, ${readding(node)}`,
+    );
+}
+
 /** The host that asks has this node's key. Whether it is this node's host, and alone with that key, is for the log to say. */
 function refuseUnlessGone(draft: Draft, node: Node, command: NodeJoin): void {
   const no = (why: string): never => refuse('in-use', `node ${node.name} ${why}`);
-  for (const { name } of draft.find('instances', `owner ${node.uuid}`)) {
-    no(
-      `cannot rejoin while it is the primary node of instance ${name}; move or remove the instance first: skein instance failover ${name}, or skein instance remove ${name}`,
-    );
-  }
   // A job waits for a node that was not seen since a recovery until it is, or is said to be off.
   const awaited = unseenNodes(draft.meta().recovery).get(node.uuid) === false;
   const wait = (job: number): string =>

@@ -7,7 +7,7 @@ import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import type { SiteReplica } from './replica.ts';
-import { isPaired, type Site, siteName, siteSettings } from './site.ts';
+import { isPaired, max_addresses, type Site, siteName, siteSettings } from './site.ts';
 import { whyUnfitTarget } from './site-target.ts';
 
 export const default_site_settings: Omit<z.infer<typeof siteSettings>, 'target'> = {
@@ -116,6 +116,29 @@ export const site_commands = {
         leaveTarget(draft, name);
       }
       draft.put('sites', name, site);
+    },
+  }),
+  /**
+   * Records where the site's nodes are now. The site's addresses follow only if some of them came from its last report,
+   * so a list that the administrator has given instead, for NAT or a tunnel, stays.
+   */
+  'site-announce': command({
+    level: 5,
+    fields: { name: is.name, announced: siteSettings.shape.addresses.min(1) },
+    apply(draft, { name, announced }): void {
+      const site = needSite(draft, name);
+      const before = site.announced ?? [];
+      const staying = site.addresses.filter(
+        (address) => announced.includes(address) || !before.includes(address),
+      );
+      const follows = site.addresses.some((address) => before.includes(address));
+      const added = follows ? announced.filter((address) => !before.includes(address)) : [];
+      const addresses = [...new Set([...staying, ...added])].slice(0, max_addresses);
+      draft.put('sites', name, {
+        ...site,
+        announced,
+        addresses: follows && addresses.length === 0 ? announced : addresses,
+      });
     },
   }),
   /** Its rules go with it. Its target stays, with the recovery points as ordinary backups. */

@@ -7,10 +7,12 @@ import type { Immutable } from '../table-schema.ts';
 
 export const siteName = z.string().refine((name) => checkTargetName(name) === null);
 
-/** What this cluster's administrator decides. The other site can change none of it. */
+export const max_addresses = 16;
+
+/** What this cluster's administrator decides. The other site can change only the addresses of its own nodes. */
 export const siteSettings = z.strictObject({
   /** `HOST:PORT` of some of the other site's nodes. */
-  addresses: z.array(is.name).max(16),
+  addresses: z.array(is.name).max(max_addresses),
   /** The backup target that stores the recovery points from that site, and nothing else. */
   target: is.name,
   /** Of standby instances. With null, they get the original's if it is enabled here, and otherwise the default. */
@@ -35,6 +37,8 @@ export interface Site extends Immutable<z.infer<typeof siteSettings>> {
   readonly key: string;
   /** Present while `key` is that of the token, which allows only pairing. */
   readonly token_expires?: number;
+  /** The addresses of its nodes, as that site last reported them. */
+  readonly announced?: readonly string[];
   readonly ctime: number;
 }
 

@@ -8,7 +8,7 @@ import type { StateView } from '../../config/api.ts';
 import { unseenNodes } from '../../config/cluster/apply-recover.ts';
 import { isLocal, usesDiskGate } from '../../config/disk-templates.ts';
 import { doubtedCopy } from '../../config/disks/apply-mirror.ts';
-import { keptReplicas } from '../../config/disks/kept-replicas.ts';
+import { isOutOfSyncOn, keptReplicas } from '../../config/disks/kept-replicas.ts';
 import { stoppedSyncObstacle } from '../../config/disks/stopped-sync.ts';
 import { waitForSite, waitForTurn } from '../../config/ha/cold-start.ts';
 import { openChoice } from '../../config/ha/good-replica.ts';
@@ -192,7 +192,7 @@ function behind(state: StateView, instance: Instance, disks: readonly Disk[]): r
     ];
   const is_stopped = instance.admin_state !== 'up' && usesDiskGate(instance.disk_template);
   const obstacle = is_stopped ? stoppedSyncObstacle(state, instance) : null;
-  return disks.flatMap(({ iv_name, mirror }) => {
+  const reasons = disks.flatMap(({ iv_name, mirror }) => {
     if (mirror === undefined || mirror.in_sync.length > 1) return [];
     if (mirror.nodes.length < 2)
       return [
@@ -206,6 +206,16 @@ function behind(state: StateView, instance: Instance, disks: readonly Disk[]): r
         : [`${iv_name} does not resync while the instance is stopped, because ${obstacle}`]),
     ];
   });
+  return [...reasons, ...lastReplica(state, instance, disks)];
+}
+
+/** It is offered only when the primary node has been given up, because waiting for that node loses nothing. */
+function lastReplica(state: StateView, { name, owner }: Instance, disks: readonly Disk[]): readonly string[] {
+  const secondary = state.get('nodes', disks[0]?.mirror?.nodes.find((uuid) => uuid !== owner.node) ?? '');
+  if (!state.get('nodes', owner.node)?.word || !secondary || !isOutOfSyncOn(disks, secondary.uuid)) return [];
+  return [
+    `if the primary replica is lost for good, to use the one on ${secondary.name} and lose the writes that it lacks: skein instance failover --from-kept-replica -n ${secondary.name} ${name}`,
+  ];
 }
 
 function kept(state: StateView, instance: Instance): readonly string[] {

@@ -66,7 +66,7 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'site.set': { objects: ['name', 'target'], details: ['paused', 'addresses', 'min_keep_s'] },
   'test.crash': {},
   'test.propose': {},
-  'token.create': { objects: ['group'], details: ['expires_s'] },
+  'token.create': { objects: ['group', 'replaces'], details: ['expires_s'] },
   'token.revoke': { objects: ['id'] },
   'upload.create': { objects: ['name'], details: ['size_bytes'] },
   'upload.remove': { objects: ['id'] },

@@ -16,6 +16,7 @@ import type { PeerNote, PeerParams } from '../mesh/methods.ts';
 import type { ClusterKey } from '../secrets/cluster-key.ts';
 import { lagsOf } from './lags.ts';
 import type { LeaderDuties } from './leader-duties.ts';
+import { proposeJoin } from './propose-join.ts';
 
 export interface LeaderMethodsDeps {
   readonly env: Pick<Env, 'after' | 'wall_s'>;
@@ -60,7 +61,11 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
       lags: with_live ? [...lagsOf(replica.status().commit, replica.progress())] : [],
     };
   });
-  mesh.handle('lead.propose', (_from, { command }) => afterTakeover(() => led().propose(command)));
+  mesh.handle('lead.propose', (_from, { command }) =>
+    afterTakeover(() =>
+      command.type === 'node-join' ? proposeJoin(led(), state, command) : led().propose(command),
+    ),
+  );
   mesh.handle('lead.lift-brake', () => led().liftBrake());
   mesh.handle('lead.leave', async (_from, { uuid, boot }) => ({ index: await led().leave(uuid, boot) }));
   mesh.handle('lead.vouch', async (_from, { uuid, ...confirmation }) => {

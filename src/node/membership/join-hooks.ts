@@ -42,6 +42,7 @@ export async function askJoinHooks(
   const { state } = deps;
   const nodes = state
     .list('nodes')
+    .filter(({ uuid }) => uuid !== state.get('tokens', join.token)?.replaces)
     .filter(({ hooks, offline }) => !offline && hooks?.includes('node-add-pre'));
   if (nodes.length === 0) return;
   await deps.catchUp();
@@ -49,7 +50,8 @@ export async function askJoinHooks(
   // The entry refuses these, or has let this host in before: no stranger has scripts run.
   if (token?.secret_hash !== join.secret_hash || token.used_by !== '') return;
   if (!isValidNow(state, 'join-token', token, join.time)) return;
-  const { name, primary_ip, peer_id } = join;
+  const { primary_ip, peer_id } = join;
+  const name = state.get('nodes', token.replaces ?? '')?.name ?? join.name;
   const env = newNodeEnvironment(
     { ...token, name, primary_ip, secondary_ip: primary_ip, ...token.node },
     state.get('cluster', cluster_key)?.cluster_name ?? '',

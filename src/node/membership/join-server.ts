@@ -103,14 +103,14 @@ export async function admitJoiner(
   return {
     uuid: value.uuid,
     member: value.member,
-    name,
+    name: value.name ?? name,
     cluster_uuid: cluster.uuid,
     cluster_name: cluster.cluster_name,
     generation: cluster.generation,
     // As this replica knows them, perhaps without what it was just told: under its former number the joiner is nobody.
     peers: deps.state
       .list('nodes')
-      .filter((node) => node.peer_id !== peer_id)
+      .filter((node) => node.peer_id !== peer_id && node.name !== value.name)
       .map((node) => ({ member: node.member, peer_id: node.peer_id, addresses: node.addresses })),
   };
 }

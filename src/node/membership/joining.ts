@@ -148,7 +148,7 @@ export async function joinCluster(deps: JoiningDeps, joining: Joining): Promise<
     generation: answer.generation,
     member: answer.member,
     node_uuid: answer.uuid,
-    node_name: joining.name,
+    node_name: answer.name,
     peers: answer.peers.map((peer) => ({
       member: peer.member,
       peer_id: peer.peer_id,

@@ -1,12 +1,13 @@
 /** What two sites tell each other about their roles. The caller and the site that answers do the same with it. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Command } from '../../config/commands.ts';
+import { type Command, levelHasCommand } from '../../config/commands.ts';
 import { isFinal } from '../../config/jobs/job-status.ts';
-import { jobKey } from '../../config/keys.ts';
+import { cluster_key, jobKey } from '../../config/keys.ts';
 import { type ReplicaReport, reportOf, type SiteReplica } from '../../config/sites/replica.ts';
 import { observed } from '../../config/sites/roles.ts';
 import type { TableReader } from '../../config/store/table-reader.ts';
+import { ownSiteAddresses } from './link/addresses.ts';
 import type { SiteHandler } from './types.ts';
 
 const replicasOf = (state: TableReader, site: string): readonly SiteReplica[] =>
@@ -47,11 +48,26 @@ export function observation(
     : { type: 'site-observe', time, site, reports, missing };
 }
 
-export const exchange: SiteHandler<'exchange'> = async (world, site, { replicas }) => {
+/** The command that records a site's addresses; null if they are known, or cannot be recorded yet. */
+export function announcement(
+  state: TableReader,
+  name: string,
+  announced: readonly string[] | undefined,
+  time: number,
+): Command | null {
+  const level = state.get('cluster', cluster_key)?.feature_level ?? 1;
+  if (announced === undefined || !levelHasCommand(level, 'site-announce')) return null;
+  if (isDeepStrictEqual(state.get('sites', name)?.announced, announced)) return null;
+  return { type: 'site-announce', time, name, announced };
+}
+
+export const exchange: SiteHandler<'exchange'> = async (world, site, { replicas, addresses }) => {
+  const moved = announcement(world.state, site.name, addresses, world.env.wall_s());
+  if (moved !== null) await world.propose(moved);
   const command = observation(world.state, site.name, replicas, world.env.wall_s());
   if (command !== null) {
     await world.propose(command);
     await world.catchUp();
   }
-  return { replicas: reportsFor(world.state, site.name) };
+  return { replicas: reportsFor(world.state, site.name), addresses: ownSiteAddresses(world.state) };
 };

@@ -4,10 +4,15 @@ import * as z from 'zod';
 import * as is from '../../config/field-schemas.ts';
 import { pointId, replicaReport } from '../../config/sites/replica.ts';
 import { replicationSchedule } from '../../config/sites/site.ts';
+import { siteAddresses } from './link/addresses.ts';
 import { status_call } from './status/status-types.ts';
 import { file_calls, transfer } from './transfer/file-calls.ts';
 
-const reports = z.object({ replicas: z.array(replicaReport).max(2_000) });
+const reports = z.object({
+  replicas: z.array(replicaReport).max(2_000),
+  /** Where the sender's nodes listen. Older releases do not say. */
+  addresses: siteAddresses.optional(),
+});
 const sender = replicaReport.pick({ instance: true, epoch: true });
 
 export const site_calls = {

@@ -6,7 +6,7 @@ import { addsJoinToken, administers } from '../../access/administration.ts';
 import { joinSettings } from '../../membership/first-settings.ts';
 import { createJoinToken, join_secret_bytes, peersToJoin } from '../../membership/join-token.ts';
 import { ApiFailure } from '../api-server.ts';
-import { propose } from '../member-calls.ts';
+import { needNode, propose } from '../member-calls.ts';
 import { clusterMethod, no_params } from '../method.ts';
 import { readState } from '../read-state.ts';
 
@@ -23,6 +23,8 @@ export const token_methods = {
       vm_capable: z.boolean(),
       /** `secondary_ip`, `ndparams`, `hv_state` and `disk_state`, as OP_NODE_SET_PARAMS takes them. */
       settings: z.record(z.string(), z.unknown()).optional(),
+      /** The node whose place the host takes. Its group and capabilities count instead of those above. */
+      replaces: z.string().min(1).optional(),
     }),
     access: addsJoinToken,
     async run(member, wanted) {
@@ -37,6 +39,7 @@ export const token_methods = {
         );
       if (!cluster || !group)
         throw new ApiFailure('not-found', `node group ${JSON.stringify(wanted.group)} does not exist`);
+      const replaced = wanted.replaces === undefined ? undefined : needNode(member, wanted.replaces);
       const now_s = env.wall_s();
       const id = env.uuid();
       const expires = now_s + wanted.expires_s;
@@ -44,7 +47,7 @@ export const token_methods = {
         id,
         secret: env.secret(join_secret_bytes),
         cluster_name: cluster.cluster_name,
-        peers: peersToJoin(member.state.list('nodes')),
+        peers: peersToJoin(member.state.list('nodes').filter((node) => node !== replaced)),
         expires: Math.floor(expires * 1000),
       });
       await propose(member, {
@@ -53,9 +56,10 @@ export const token_methods = {
         id,
         secret_hash,
         expires,
-        group: group.uuid,
-        master_capable: wanted.master_capable,
-        vm_capable: wanted.vm_capable,
+        group: replaced?.group ?? group.uuid,
+        master_capable: (replaced ?? wanted).master_capable,
+        vm_capable: (replaced ?? wanted).vm_capable,
+        ...(replaced && { replaces: replaced.uuid }),
         ...(wanted.settings === undefined ? {} : { node: joinSettings(wanted.settings) }),
       });
       return { token: text, id, expires };

@@ -3,7 +3,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ReplicaReport } from '../../../config/sites/replica.ts';
 import type { OpsPorts } from '../../../ops/types.ts';
-import { observation, reportsFor } from '../exchange.ts';
+import { announcement, observation, reportsFor } from '../exchange.ts';
+import { ownSiteAddresses } from '../link/addresses.ts';
 import type { AskSite } from '../protocol.ts';
 
 export interface ContactDeps extends Pick<OpsPorts, 'state' | 'propose' | 'now_ms' | 'wall_s' | 'log'> {
@@ -36,9 +37,16 @@ export function createContact(
   async function once(): Promise<null> {
     const replicas = reportsFor(deps.state, site);
     told = replicas;
-    const answer = await deps.ask(site, 'exchange', { replicas }, signal);
+    const answer = await deps.ask(
+      site,
+      'exchange',
+      { replicas, addresses: ownSiteAddresses(deps.state) },
+      signal,
+    );
     const command = observation(deps.state, site, answer.replicas, deps.wall_s());
     if (command !== null) await deps.propose(command);
+    const moved = announcement(deps.state, site, answer.addresses, deps.wall_s());
+    if (moved !== null) await deps.propose(moved);
     contact.answered_at = deps.wall_s();
     return null;
   }

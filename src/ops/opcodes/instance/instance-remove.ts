@@ -3,6 +3,7 @@
  * it is still listed and can be removed again.
  */
 
+import type { StateView } from '../../../config/api.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -71,7 +72,7 @@ export const instanceRemove: Opcode<RemoveParams> = {
       if (!given.ignore_failures) {
         throw new OpError(
           'OpExecError',
-          `${text}; to remove instance ${facts.name} from the configuration anyway: skein instance remove --ignore-failures ${facts.name}`,
+          `${text}; ${replicaAdvice(ctx.state, facts)}to remove instance ${facts.name} from the configuration anyway: skein instance remove --ignore-failures ${facts.name}`,
           'environment_error',
         );
       }
@@ -208,4 +209,15 @@ async function removeDisk(
     }
     throw failure;
   }
+}
+
+/** Whoever removes an instance because its node is down may not know that it can be rescued. */
+function replicaAdvice(state: StateView, { uuid, name, owner }: InstanceFacts): string {
+  const mirrors =
+    state.get('instances', uuid)?.disks.flatMap((disk) => state.get('disks', disk)?.mirror ?? []) ?? [];
+  const holders = mirrors.flatMap(({ nodes, kept = [] }) => [...nodes, ...kept.map(({ node }) => node)]);
+  const holder = state.get('nodes', holders.find((node) => node !== owner.node) ?? '');
+  return holder === undefined
+    ? ''
+    : `node ${holder.name} still has a replica, and skein instance why ${name} says how to use it; `;
 }

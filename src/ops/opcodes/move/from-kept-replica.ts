@@ -1,11 +1,12 @@
 /** The checks of `failover --from-kept-replica` (docs/runbooks/kept-replica.md). Automatic repair never asks for it. */
 
 import type { StateView } from '../../../config/api.ts';
-import { isKeptOn, keptReplicas } from '../../../config/disks/kept-replicas.ts';
+import { isKeptOn, isOutOfSyncOn, keptReplicas } from '../../../config/disks/kept-replicas.ts';
+import { levelHas } from '../../../config/levels.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
-import { type InstanceFacts, needNode } from '../common/lookup.ts';
+import { clusterOf, type InstanceFacts, isLost, needNode } from '../common/lookup.ts';
 
 export interface KeptSource {
   readonly warning: string;
@@ -13,8 +14,25 @@ export interface KeptSource {
   readonly added: readonly string[];
 }
 
+/** While the primary node is up, a secondary replica that is out of sync is resynced instead. */
+function isLastReplica(state: StateView, { disks, owner }: Instance, node: Node): boolean {
+  return (
+    levelHas(clusterOf(state).feature_level, 'a failover to a replica that is out of sync') &&
+    isLost(needNode(state, owner.node)) &&
+    isOutOfSyncOn(
+      disks.flatMap((uuid) => state.get('disks', uuid) ?? []),
+      node.uuid,
+    )
+  );
+}
+
 /** @throws OpError unless `node` keeps a replica of the instance */
 export function keptSource(state: StateView, instance: Instance, node: Node): KeptSource {
+  if (isLastReplica(state, instance, node))
+    return {
+      warning: `instance ${instance.name} continues from its replica on node ${node.name}, which was out of sync: it lacks the latest writes, and is damaged if a resync to it was unfinished; check its data, and then create a secondary replica with skein instance replace-disks ${instance.name}`,
+      added: [],
+    };
   const all = keptReplicas(state, instance);
   const replica = all.find((each) => each.node === node.uuid);
   if (replica === undefined) {

@@ -1,0 +1,104 @@
+/**
+ * A reinstalled host takes the place of a node that is confirmed to be off (docs/internals/consensus.md). It is a new
+ * node, with its own UUID, member number and key, so no vote, lease or epoch of the former node is valid for it. It
+ * inherits the former node's instances, replicas, snapshots and backup targets.
+ */
+
+import { endDoubts, promoteMirrors } from '../disks/apply-mirror.ts';
+import { nodesInSync } from '../ha/protected.ts';
+import { giveTo } from '../instances/apply-instance.ts';
+import type { Disk, DiskMirror, Instance, Node, TableName } from '../model.ts';
+import { type Draft, touched } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+
+/** No keeper has this boot number. Whatever was owned in it needs a new epoch before it starts, as after a reboot. */
+const earlier_boot = 0;
+
+const isUsable = ({ offline, health }: Node): boolean =>
+  !offline && (health === 'member' || health === 'returning');
+
+export function needConfirmedOff(node: Node): void {
+  if (node.word?.boot !== node.boot)
+    refuse(
+      'in-use',
+      `node ${node.name} is not confirmed to be powered off, so no other host can take its place; if its old system is gone: skein node confirm-off ${node.name}`,
+    );
+}
+
+/** The usable nodes that have a replica in sync of a disk that `node` has in sync too. Their replicas are preferred to its own. */
+export function replicaPartners(state: Pick<Draft, 'get' | 'find'>, node: Node): readonly Node[] {
+  const sets = state.find('disks', `copy ${node.uuid}`).map(({ mirror }) => mirror?.in_sync ?? []);
+  const uuids = new Set(sets.filter((set) => set.includes(node.uuid)).flat());
+  uuids.delete(node.uuid);
+  return [...uuids].flatMap((uuid) => state.get('nodes', uuid) ?? []).filter(isUsable);
+}
+
+/** Call it while the former node is still in the state. */
+export function inheritPlace(draft: Draft, former: Node, heir: string, time: number): void {
+  for (const instance of draft.find('instances', `owner ${former.uuid}`))
+    handToSecondary(draft, instance, former, time);
+  endDoubts(draft, former.uuid, time);
+  for (const disk of draft.find('disks', `copy ${former.uuid}`)) distrustReplica(draft, disk, former, time);
+  renameReferences(draft, former.uuid, heir);
+}
+
+/**
+ * Nobody knows whether the host's disks have survived. A start there would mark the secondary replica out of sync before
+ * it finds that out, so a secondary that has everything becomes the primary.
+ */
+function handToSecondary(draft: Draft, instance: Instance, former: Node, time: number): void {
+  const in_sync = nodesInSync(instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? []));
+  const secondary = draft.get('nodes', [...(in_sync ?? [])].find((uuid) => uuid !== former.uuid) ?? '');
+  if (secondary === undefined || !isUsable(secondary) || instance.forthcoming) return;
+  const text = `${former.word!.by} confirmed that ${former.name} is powered off, and a reinstalled host has taken its place`;
+  promoteMirrors(draft, instance, secondary, false, time);
+  giveTo(draft, instance, secondary, { time, evidence: { kind: 'word', text } }, null);
+}
+
+/**
+ * A secondary replica on the host is resynced, unless it may be the last good one. Either way the disk gets a new epoch,
+ * because the host has forgotten what it promised under the old one.
+ */
+function distrustReplica(draft: Draft, disk: Disk, former: Node, time: number): void {
+  const { even: _unknown, ...known } = disk.mirror!;
+  const instance = draft.instance(disk.instance);
+  const owner = draft.node(instance.owner.node);
+  const has_failed = instance.disks.some((uuid) => draft.get('disks', uuid)?.mirror?.own_failed);
+  const is_dispensable = owner.uuid !== former.uuid && isUsable(owner) && !has_failed;
+  const epoch = known.epoch + 1;
+  const mirror: DiskMirror = {
+    ...known,
+    epoch,
+    since: epoch,
+    in_sync: is_dispensable ? [owner.uuid] : known.in_sync,
+  };
+  draft.put('disks', disk.uuid, touched({ ...disk, mirror }, time));
+}
+
+/** The tables whose objects name nodes by UUID. Jobs and the history of failures keep the former one. */
+const referring_tables = [
+  'instances',
+  'disks',
+  'snapshots',
+  'images',
+  'backup_targets',
+] as const satisfies readonly TableName[];
+
+function renameReferences(draft: Draft, from: string, to: string): void {
+  function renamed(value: unknown): unknown {
+    if (value === from) return to;
+    if (typeof value !== 'object' || value === null) return value;
+    if (Array.isArray(value)) return value.map(renamed);
+    const copy = Object.fromEntries(
+      Object.entries(value).map(([key, inner]) => [renamed(key), renamed(inner)]),
+    );
+    // The new host counts its boots from 1 again.
+    return copy.node === to && 'boot' in copy ? { ...copy, boot: earlier_boot } : copy;
+  }
+  for (const table of referring_tables)
+    for (const key of draft.keysUnder(table, '')) {
+      const object = draft.get(table, key)!;
+      if (JSON.stringify(object).includes(JSON.stringify(from)))
+        draft.put(table, key, renamed(object) as typeof object);
+    }
+}
