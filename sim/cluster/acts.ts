@@ -11,6 +11,7 @@ import { Clients } from './clients.ts';
 import { cluster_name, type SimCluster } from './cluster.ts';
 import type { SimHost } from './host/sim-host.ts';
 import type { SlowVerb } from './host/slow-steps.ts';
+import { readd, renumber } from './host-changes.ts';
 import type { TimedKind } from './oracles-lifetimes.ts';
 import { Registers } from './registers.ts';
 
@@ -119,6 +120,14 @@ export type Act =
   | { readonly do: 'arm'; readonly host: string }
   /** A new host, powered on and joined: the next by number. Or `again` the host of that name, which is in no cluster. */
   | { readonly do: 'join'; readonly again?: string }
+  /** The host has another IP address from now on. Its connections end, and its guests keep running. */
+  | { readonly do: 'readdress'; readonly host: string; readonly ip: string }
+  /** An operator records the hosts' new addresses. */
+  | { readonly do: 'renumber' }
+  /** As `wipe`. With `blank`, its replicas of mirrored disks lose their content too. */
+  | { readonly do: 'reinstall'; readonly host: string; readonly blank?: boolean }
+  /** An operator gives the reinstalled host its former place, or tries to without confirming that it was off. */
+  | { readonly do: 'readd'; readonly host: string; readonly unconfirmed?: boolean }
   /** From now on, steps with these verbs take so much longer on every host, and all others do not. */
   | { readonly do: 'slow-steps'; readonly verbs: readonly SlowVerb[]; readonly ms: number }
   /** Every host gets scripts for these hooks, such as `instance-start-pre`. */
@@ -250,6 +259,9 @@ export class Acts {
       case 'join':
         this.#clients.join(act.again === undefined ? cluster.addHost() : this.#host(act.again));
         return true;
+      case 'renumber':
+        this.#clients.operate('renumber', (knobs) => renumber(cluster, knobs));
+        return true;
       case 'slow-steps':
         cluster.note('steps', `[${act.verbs.join(' ')}] take ${act.ms} ms longer`);
         cluster.slow_steps.set(act.verbs, act.ms);
@@ -296,6 +308,17 @@ export class Acts {
         return true;
       case 'wipe':
         host.wipe();
+        return true;
+      case 'readdress':
+        host.readdress(act.ip);
+        return true;
+      case 'reinstall':
+        host.wipe();
+        host.mirrors.promises.clear();
+        for (const disk of act.blank ? host.mirrors.copies.keys() : []) host.mirrors.copies.set(disk, 0);
+        return true;
+      case 'readd':
+        this.#clients.operate(`readd ${host.name}`, (knobs) => readd(cluster, host, knobs, !act.unconfirmed));
         return true;
       case 'kill-agent':
         host.crashAgent();

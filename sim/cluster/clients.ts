@@ -66,6 +66,13 @@ export class Clients {
     if (host !== undefined) this.#track(this.#join(host, knobs));
   }
 
+  /** An operator's work of several commands, with draws of its own. */
+  operate(what: string, work: (knobs: Knobs) => Promise<void>): void {
+    const times = (this.#asked.get(what) ?? 0) + 1;
+    this.#asked.set(what, times);
+    this.#track(work(new Knobs(seedOf(this.#cluster.options.seed, `${what} ${times}`))));
+  }
+
   /** The cluster goes on from this survivor, if its agent finds nothing against it. */
   recover(host: SimHost, off: readonly string[]): void {
     const kept = new Set(host.member?.state.list('jobs').map(({ id }) => id));

@@ -5,6 +5,7 @@
 import { levelHas } from '../../src/config/levels.ts';
 import type { SimCluster } from './cluster.ts';
 import type { SimHost } from './host/sim-host.ts';
+import { hasOldAddress } from './host-changes.ts';
 
 /** A fault that ended this recently may still have swallowed the probes. */
 const aftermath_ms = 1_000;
@@ -38,6 +39,7 @@ export class TimingOracle {
     const target = hosts.find((host) => host.member?.file.member === leader);
     // An agent that is not the one that led has restarted meanwhile.
     if (!voter || !target?.member || !this.#leaders.has(target.member)) return;
+    if (hasOldAddress(voter, target)) return;
     if (links.wasSound(voter.peer_id, target.peer_id, aftermath_ms, most_round_trip_ms))
       this.#cluster.fail(`O14: ${name} gives up its leader ${target.name}, whose host it can reach`);
   }

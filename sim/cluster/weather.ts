@@ -7,6 +7,7 @@ import { meta_key } from '../../src/config/keys.ts';
 import type { Member } from '../../src/node/member-types.ts';
 import type { SimCluster } from './cluster.ts';
 import type { SimHost } from './host/sim-host.ts';
+import { hasOldAddress } from './host-changes.ts';
 
 const look_every_ms = 200;
 /** The mesh's longest silence of a connection, and a moment to make another. */
@@ -111,6 +112,7 @@ export class Weather {
     const { member } = host;
     if (member === null || this.#members.get(host) !== member || host.stands_still) return false;
     if (host.disk_is_slow) return false;
+    if (host.was_readdressed && this.#cluster.hosts.some((other) => hasOldAddress(other, host))) return false;
     // Nobody was told that it lost its power: others take their old connections for good until it has asked to be dialled, which
     // a cut or a slow network may delay, or they have been silent for long.
     if (this.#cluster.time.now_ms - host.on_since_ms < old_connection_ms) return false;

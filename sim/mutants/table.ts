@@ -8,6 +8,7 @@ import { damage_mutants } from './damage.ts';
 import { deletion_mutants } from './deletions.ts';
 import { drbd_mutants } from './drbd.ts';
 import { election_mutants } from './elections.ts';
+import { host_change_mutants } from './host-changes.ts';
 import { latecomer_mutants } from './latecomers.ts';
 import { membership_mutants } from './membership.ts';
 import { mirror_mutants } from './mirrors.ts';
@@ -49,4 +50,5 @@ export const mutants: readonly Mutant[] = [
   ...quota_mutants,
   ...clock_mutants,
   ...site_mutants,
+  ...host_change_mutants,
 ];

@@ -18,6 +18,7 @@
  *   n2 is heard in an old boot                      the leader goes by a report of a boot that the log says is over
  *   job make is running | ended | success | error | canceled | held   by request
  *   request make is taken                           a client was told of its job
+ *   all addresses are known                         no host's state has an outdated address of a host
  *   all is well                                     everything is as it should be
  *
  * `not` before it turns it round. What is asked of the configuration is asked of the leader's; without one it does not
@@ -32,6 +33,7 @@ import type { SimCluster } from '../cluster/cluster.ts';
 import { notConverged } from '../cluster/convergence.ts';
 import { sizeOf } from '../cluster/host/balloon.ts';
 import type { SimHost } from '../cluster/host/sim-host.ts';
+import { hasOldAddress } from '../cluster/host-changes.ts';
 import { tooManyConnections } from '../cluster/oracles-connections.ts';
 
 export type Condition = () => boolean;
@@ -72,6 +74,10 @@ function meaning(cluster: SimCluster, words: string): Look | null {
           (cluster.leader()?.member.replica.progress() ?? []).some(({ via }) => via === id)
         );
       },
+    ],
+    [
+      /^all addresses are known$/,
+      () => () => cluster.hosts.every((a) => cluster.hosts.every((b) => !hasOldAddress(a, b))),
     ],
     [/^a node leads$/, () => () => cluster.leader() !== null],
     [/^(\S+) leads$/, (names) => () => names.split('|').includes(cluster.leader()?.host.name ?? '')],

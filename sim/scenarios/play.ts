@@ -184,6 +184,7 @@ class Player {
       case 'delays':
       case 'registers':
       case 'join':
+      case 'renumber':
       case 'mend':
         return act;
       case 'submit': {

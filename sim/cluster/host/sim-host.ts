@@ -52,7 +52,8 @@ export interface HostTold {
 export class SimHost {
   readonly name: string;
   readonly peer_id: string;
-  readonly ip: string;
+  ip: string;
+  was_readdressed = false;
   readonly log_disk = new SimDisk();
   readonly image = new SimImage();
   readonly journal = new SimRecords('/var/lib/skein/journal');
@@ -264,6 +265,16 @@ export class SimHost {
     this.#boots = 0;
     this.#keeper_file.fence_test = null;
     this.#note('is wiped');
+  }
+
+  /** The simulated network knows an agent's address from its start, so the agent is restarted, without a word to its peers. */
+  readdress(ip: string): void {
+    this.ip = ip;
+    this.was_readdressed = true;
+    this.#note(`has the address ${ip}`);
+    if (this.#agent === null) return;
+    this.#endAgent(true);
+    this.#keeper?.keeper.agentEnded(null);
   }
 
   /** It burns down. */
@@ -500,6 +511,7 @@ export class SimHost {
         usedBy: async () => 0,
         lookUpName: async () => null,
         isProgram: async () => true,
+        hasAddress: async (ip) => ip === this.ip,
       },
       openPlacement: () => direct_placement_service,
       membership: this.membership.open(sync),
