@@ -233,6 +233,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/maintenance.test.ts': { seconds: 150, covers: ['moves'] },
   'test/cluster/master-ip.test.ts': { seconds: 70, covers: ['networks'] },
   'test/cluster/membership.test.ts': { seconds: 90, covers: ['membership'] },
+  'test/cluster/reinstall.test.ts': { seconds: 70, covers: ['membership', 'mirror'] },
   'test/cluster/addresses.test.ts': { seconds: 120, covers: ['membership', 'mirror'] },
   'test/cluster/migration.test.ts': { seconds: 200, covers: ['kvm', 'moves'] },
   'test/cluster/kept-replica.test.ts': { seconds: 60, covers: ['mirror', 'disks'] },

@@ -202,7 +202,7 @@ function refuseTaken(draft: Draft, command: NodeJoin, former: Node | null): void
     if (node.name === command.name)
       refuse(
         'exists',
-        `node ${command.name} already exists; use skein join --name OTHER, or ${removing(node)}; or, ${readding(node)}`,
+        `node ${command.name} already exists; ${readding(node)}; otherwise use skein join --name OTHER, or ${removing(node)}`,
       );
     if (node.peer_id === command.peer_id)
       refuse(

@@ -50,6 +50,12 @@ function handToSecondary(draft: Draft, instance: Instance, former: Node, time: n
   const in_sync = nodesInSync(instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? []));
   const secondary = draft.get('nodes', [...(in_sync ?? [])].find((uuid) => uuid !== former.uuid) ?? '');
   if (secondary === undefined || !isUsable(secondary) || instance.forthcoming) return;
+  // Where a guest runs is for a failover to decide, which checks the node's memory and the repair policy.
+  if (instance.admin_state === 'up')
+    refuse(
+      'in-use',
+      `instance ${instance.name} has a replica in sync on node ${secondary.name}, and must continue there; run skein instance failover ${instance.name} or skein instance shutdown --ignore-offline ${instance.name}, and try again`,
+    );
   const text = `${former.word!.by} confirmed that ${former.name} is powered off, and a reinstalled host has taken its place`;
   promoteMirrors(draft, instance, secondary, false, time);
   giveTo(draft, instance, secondary, { time, evidence: { kind: 'word', text } }, null);
