@@ -21,7 +21,7 @@ export const drbd_mutants: readonly Mutant[] = [
     danger: 'The agent resumes frozen writes without an entry, so a failover loses them.',
     simulator: 'scenarios',
     scenario: 'drbd-agent-killed-while-frozen',
-    edits: [inLoop('steps', 'await recordAlone(deps, replica);', '')],
+    edits: [inLoop('steps', "'resume-alone':\n      await recordAlone(deps, replica);", "'resume-alone':")],
   },
   {
     name: 'drbd-resyncs-backwards',
