@@ -85,6 +85,28 @@ test('one that is still leaving when the time is up stays, and is stopped like t
   assert.ok(after.all_up && after.all_remembered);
 });
 
+test('a wall clock that goes back by years does not extend the time limit', async () => {
+  let of: FakeWorld | undefined;
+  const after = await goDown({
+    op: { time_limit: 5 },
+    prepare: (world) => {
+      of = world;
+      const { ports } = world;
+      const isDrained = (): boolean => world.state.get('nodes', home)!.drained;
+      Object.assign(world, {
+        ports: (hooks: Hooks) => ({ ...ports(hooks), wall_s: () => (isDrained() ? 1e6 : 1e9) }),
+      });
+    },
+    hooks: {
+      async call({ verb }) {
+        while (verb === 'instance.send' && !of!.state.list('jobs').some((job) => job.cancel_requested))
+          await new Promise((resolve) => setImmediate(resolve));
+      },
+    },
+  });
+  assert.deepEqual([after.status, after.runs], ['success', []]);
+});
+
 test('one that fails to leave is stopped, and holds up nobody', async () => {
   const after = await goDown({
     ha: { host_shutdown: 'failover' },

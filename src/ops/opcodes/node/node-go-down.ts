@@ -23,6 +23,7 @@ import { beginPlannedMove, howItMoves, moveOp } from '../../planning/move-op.ts'
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { clusterOf, findNode, needNode, node_ref, refOf } from '../common/lookup.ts';
+import { clock_skew_s } from '../verify/verify-clocks.ts';
 
 const parse = parser({
   ...node_ref,
@@ -92,7 +93,13 @@ export const nodeGoDown: Opcode<GoDownParams> = {
         : { type: 'node-set', ...about, changes },
     ]);
     await ctx.log(`node ${node.name} is shutting down: ${told[how]}`);
-    const moved = how === 'stop' ? 0 : await letLeave(ctx, node, how, until_s);
+    const limit_s = given.time_limit ?? (clusterOf(ctx.state).ha.host_shutdown_ms ?? 300_000) / 1000;
+    const leftMs = (): number => {
+      const left_s = until_s - ctx.wall();
+      // More is left than was given if the wall clock has gone back. The host cannot wait for that.
+      return left_s > limit_s + clock_skew_s ? 0 : Math.max(0, left_s) * 1000;
+    };
+    const moved = how === 'stop' ? 0 : await letLeave(ctx, node, how, leftMs);
     if (await ctx.learn('canceled', () => cancelWanted(ctx))) {
       await ctx.log('canceled; the moved instances return if the host stays up', 'warning');
       throw new OpCanceled();
@@ -126,7 +133,12 @@ function returningSecondaries({ state }: RunContext, { uuid }: Name): readonly s
 }
 
 /** Moves what can leave now, and then what had to wait for its secondary node. Resolves to how many have left. */
-async function letLeave(ctx: RunContext, node: Name, how: HostShutdown, until_s: number): Promise<number> {
+async function letLeave(
+  ctx: RunContext,
+  node: Name,
+  how: HostShutdown,
+  leftMs: () => number,
+): Promise<number> {
   const plan = async () => {
     const awaited = returningSecondaries(ctx, node);
     const request = { node: node.uuid, to: null, mode: 'primary-only' } as const;
@@ -137,7 +149,7 @@ async function letLeave(ctx: RunContext, node: Name, how: HostShutdown, until_s:
   };
   // A job that an earlier release has begun has recorded only the moves.
   let { moves, stuck = [], awaited = [], at_a_time = 1 } = await ctx.learn('moves', plan);
-  const leaving = { node, how, until_s, at_a_time };
+  const leaving = { node, how, leftMs, at_a_time };
   let moved = await moveAll(ctx, leaving, moves, 0);
   if (awaited.length > 0 && stuck.length > 0) {
     const first = moves.length;
@@ -145,7 +157,7 @@ async function letLeave(ctx: RunContext, node: Name, how: HostShutdown, until_s:
     await ctx.log(`waiting for ${what}`);
     ({ moves, stuck } = await ctx.learn('later-moves', async () => {
       const isOver = () => returningSecondaries(ctx, node).length === 0 || cancelWanted(ctx);
-      await ctx.until(isOver, Math.max(0, until_s - ctx.wall()) * 1000, what);
+      await ctx.until(isOver, leftMs(), what);
       return plan();
     }));
     moved += await moveAll(ctx, leaving, moves, first);
@@ -158,7 +170,7 @@ async function letLeave(ctx: RunContext, node: Name, how: HostShutdown, until_s:
 interface Leaving {
   readonly node: Name;
   readonly how: HostShutdown;
-  readonly until_s: number;
+  readonly leftMs: () => number;
   readonly at_a_time: number;
 }
 
@@ -169,7 +181,7 @@ interface Leaving {
  */
 async function moveAll(
   ctx: RunContext,
-  { node, how, until_s, at_a_time }: Leaving,
+  { node, how, leftMs, at_a_time }: Leaving,
   moves: readonly EvacuationMove[],
   first: number,
 ): Promise<number> {
@@ -181,7 +193,7 @@ async function moveAll(
     if (under_way.length >= at_a_time) await under_way.shift()!();
     const found = await ctx.learn(`move-${first + at}`, () => {
       // Never longer than it was given, whatever became of the wall clock between two leaders.
-      if (ctx.wall() >= until_s || cancelWanted(ctx)) return 'late';
+      if (leftMs() === 0 || cancelWanted(ctx)) return 'late';
       if (ctx.state.get('nodes', node.uuid)?.boot !== node.boot) return 'gone';
       const now = ctx.state.get('instances', instance.uuid);
       if (now?.owner.node !== node.uuid) return 'gone';
@@ -202,8 +214,7 @@ async function moveAll(
     const op = moveOp(instance, to, found, may_restart);
     const finish = await beginPlannedMove(ctx, `move-${first + at}`, op, `node ${node.name} goes down`);
     under_way.push(async () => {
-      const left_ms = Math.max(0, until_s - ctx.wall()) * 1000;
-      const { job, problem } = await finish(() => ctx.wall() >= until_s, left_ms);
+      const { job, problem } = await finish(() => leftMs() === 0, leftMs());
       if (problem !== null)
         return ctx.log(`instance ${instance.name} was not moved (job ${job}): ${problem}`, 'warning');
       await ctx.commitNow(`home-${first + at}`, () =>
