@@ -301,7 +301,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/cpu-model.test.ts': { seconds: 90, covers: ['kvm'], needs: ['qemu10'] },
   'test/hosts/devices.test.ts': { seconds: 150, covers: ['kvm', 'images'], needs: ['kernel', 'uefi'] },
   'test/hosts/debian-guest.test.ts': { seconds: 900, covers: ['os'], alone: true, release_only: too_long },
-  'test/hosts/drbd.test.ts': { seconds: 240, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },
+  'test/hosts/drbd.test.ts': { seconds: 320, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },
   'test/hosts/drbd-driver.test.ts': { seconds: 260, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },
   'test/hosts/drbd-kept-replica.test.ts': { seconds: 120, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },
   'test/hosts/drbd-operations.test.ts': { seconds: 240, covers: ['drbd', 'disks'], needs: ['uml', 'drbd'], alone: true },

@@ -40,6 +40,10 @@ test('the status says what holds, and whose silence proves nothing', () => {
     /since HA was disarmed: n2/,
   );
   assert.match(
+    haLines({ ...free, disarmed: null, unconfirmed: [], shut_down: ['n3'], time_only: [] })[1]!,
+    /planned shutdown: n3\. /,
+  );
+  assert.match(
     haLines({ ...free, disarmed: { left_s: 61 }, unconfirmed: [], time_only: [] })[0]!,
     /another 2 min/,
   );

@@ -22,7 +22,7 @@ function periodText(seconds: number): string {
 
 /** Lines for people. */
 export function haLines(status: HaStatus): readonly string[] {
-  const { too_few, held, disarmed, unconfirmed, jobs = [], time_only } = status;
+  const { too_few, held, disarmed, unconfirmed, shut_down = [], jobs = [], time_only } = status;
   const minutes = (s: number) => `${Math.ceil(s / 60)} min`;
   const limits = [held, too_few].filter((text) => text !== '');
   const armed =
@@ -35,6 +35,11 @@ export function haLines(status: HaStatus): readonly string[] {
     ...(disarmed === null && unconfirmed.length > 0
       ? [
           `No automatic failover for nodes that have not reported since HA was disarmed: ${unconfirmed.join(', ')}. If one is powered off: skein node confirm-off NODE`,
+        ]
+      : []),
+    ...(shut_down.length > 0
+      ? [
+          `Stopped guests wait for these nodes to return from a planned shutdown: ${shut_down.join(', ')}. If one stays off: skein node confirm-off NODE`,
         ]
       : []),
     ...jobs.map(({ instance, reason }) => `Instance ${instance}: ${reason}`),

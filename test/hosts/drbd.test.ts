@@ -52,6 +52,20 @@ test('an instance on DRBD', { skip: await whyNoDrbd() }, async (t) => {
     assert.equal(cluster.boots, 1);
   });
 
+  await step('it keeps writing when planned shutdowns take its secondary node and the quorum', async () => {
+    await cluster.allHealthy();
+    for (const host of [h1, h3]) {
+      assert.doesNotMatch(await ok(host.sh('skein node prepare-shutdown 2>&1')), /WARNING/);
+      await host.powerOff();
+    }
+    // Its lease ends meanwhile, which must not pause it.
+    await sleep(15_000);
+    await cluster.writesOn(h2);
+    await Promise.all([h1, h3].map((host) => cluster.powerOn(host)));
+    await cluster.checkAll();
+    assert.equal(cluster.boots, 1);
+  });
+
   await step('it fails over after a power loss, and the old host catches up', async () => {
     await h2.powerOff();
     await cluster.writesOn(h3).finally(() => cluster.powerOn(h2));

@@ -66,6 +66,8 @@ export interface HaStatus {
   readonly disarmed: { readonly left_s: number } | null;
   /** Names of nodes that were disarmed and have not said yet that they guard their guests again. */
   readonly unconfirmed: readonly string[];
+  /** Names of the nodes that are shutting down or were shut down. Agents of earlier releases leave this out. */
+  readonly shut_down?: readonly string[];
   /** The instances whose repair is under way or would wait for a job. Agents of earlier releases leave this out. */
   readonly jobs?: readonly { readonly instance: string; readonly reason: string }[];
   /** Nodes without a watchdog that is proven, and why. */

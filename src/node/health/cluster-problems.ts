@@ -1,5 +1,5 @@
 /** Problems of the cluster as a whole: its quorum, a hold on failover, and N+1 redundancy. Pure. */
-import { isPlannedDown } from '../../config/ha/planned-shutdown.ts';
+import { isDisarmedForShutdown, isPlannedDown } from '../../config/ha/planned-shutdown.ts';
 import type { Node } from '../../config/model.ts';
 import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import { counted } from '../../text/quantities.ts';
@@ -33,7 +33,9 @@ export function quorumProblem(facts: Facts): Finding | null {
         ? `Node ${self.name} reaches ${count}, but no leader answers it.`
         : `Node ${self.name} has no quorum: it reaches ${count} and needs ${needed}. Either the cluster has lost its quorum, or ${self.name} is cut off from the rest.`,
     detail: missing.length === 0 ? '' : sentence('Unreachable voters', named(missing)),
-    next: 'Check the other hosts and the network. Without a quorum, nothing can be changed and HA-managed guests are stopped.',
+    next: isDisarmedForShutdown(self)
+      ? 'Start the hosts that were shut down. Until then guests keep running, but nothing can be changed or repaired.'
+      : 'Check the other hosts and the network. Without a quorum, nothing can be changed and HA-managed guests are stopped.',
     command: 'skein status',
     since: null,
     // When all hosts are shut down in order, the last ones lose their quorum.

@@ -31,6 +31,7 @@ export const ha_methods = {
         held: member.repairHeld(),
         disarmed: disarmed ? { left_s: disarmedLeft_s(disarmed, member.env.wall_s()) } : null,
         unconfirmed: nodes.filter((node) => node.disarmed !== undefined).map(({ name }) => name),
+        shut_down: nodes.filter((node) => node.returns !== undefined).map(({ name }) => name),
         jobs: jobsInTheWay(state),
         time_only: nodes.flatMap((node) => {
           const reason = timeOnlyReason(node);
