@@ -15,10 +15,11 @@ import { DiskFaults } from './disk-faults.ts';
 import type { FaultKind, FaultKnobs } from './fault-knobs.ts';
 import { FaultScene } from './fault-scene.ts';
 import type { SimHost } from './host/sim-host.ts';
+import { startHostChanges } from './host-change-faults.ts';
 import { cutOff, flap, loseLeaderAnd, oneWay, partition, swizzle } from './link-faults.ts';
 import { armMidway, armPowerMidway, strikeStartMidway } from './midway-faults.ts';
-import { shutDownHosts } from './shutdown-faults.ts';
 import { startReloads } from './reload-faults.ts';
+import { shutDownHosts } from './shutdown-faults.ts';
 import { stall, testWatchdogs } from './stalls.ts';
 
 const hour_ms = 3_600_000;
@@ -74,6 +75,7 @@ export class Faults {
         shutDownHosts(this.#scene, shutdowns),
       );
     startClockFaults(this.#scene, (own, mean_ms, strike) => this.#repeat(own, calm * mean_ms, strike));
+    startHostChanges(this.#scene, this.#settings);
     if (disaster !== null)
       acts.after(disaster * duration_ms, () => {
         if (this.#scene.on) this.#disaster.strike(this.#disks.damaged);

@@ -92,7 +92,8 @@ export async function readd(
         if (node.health === 'lost') await clearWay(by, node, attempt, cluster.time.now_ms);
       }
       const wanted = {
-        expires_s: 3600,
+        // The hosts' clocks may be hours apart.
+        expires_s: 7 * 86_400,
         master_capable: true,
         vm_capable: true,
         ...(node && { replaces: host.name }),

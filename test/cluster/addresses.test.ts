@@ -9,12 +9,12 @@ import { openLab } from '../../cli/lab/lab.ts';
 import { resetHostNetwork } from '../../cli/lab/network.ts';
 import { saveRecord } from '../../cli/lab/record.ts';
 import { runTool } from '../../cli/lab/run-tool.ts';
-import { cli, cliOk, type Lab, onClient, rowOf, rows, statusOf, suiteLab, waitUntil } from './support.ts';
+import { cli, cliOk, type Lab, onClient, rowOf, rows, statusOf, waitUntil, withLab } from './support.ts';
 import { countOnConsole, runsOnce } from './support-guest.ts';
 import { addMirrored, inSync, instance } from './support-mirror.ts';
 
 // An agent restarts to listen on a new address, which must not take a whole lease.
-const started = suiteLab({ hypervisor: 'kvm', lease: 'default' });
+const lease = 'default';
 
 async function askApi(lab: Lab, options: object): Promise<{ status: number; authority: string }> {
   const probe = join(import.meta.dirname, 'rapi-probe.ts');
@@ -24,7 +24,7 @@ async function askApi(lab: Lab, options: object): Promise<{ status: number; auth
 }
 
 test('hosts change their addresses and names', { timeout: 600_000 }, async (t) => {
-  const lab = started();
+  const lab = await withLab(t, { hypervisor: 'kvm', lease });
   const skein = (line: string) => cliOk(lab, 'n3', line.split(' '));
   const refusal = async (line: string) => {
     const { code, stderr } = await cli(lab, 'n3', line.split(' '));
@@ -129,5 +129,26 @@ test('hosts change their addresses and names', { timeout: 600_000 }, async (t) =
       await isTrustedAt('10.77.0.43');
       assert.doesNotMatch(await warnings('n3'), /primary IP/);
     },
+  );
+});
+
+test('an agent starts and says so although --listen names an address that is gone', {
+  timeout: 200_000,
+}, async (t) => {
+  const lab = await withLab(t, { nodes: 2, lease });
+  await labPowerOffAll(lab, ['n2']);
+  await resetHostNetwork({ ...lab.node('n2'), address: '10.77.0.32' });
+  await labPowerOn(lab, 'n2');
+  const remedy = 'node modify --primary-ip 10.77.0.32 n2';
+  await waitUntil(async () => (await statusOf(lab, 'n2'))?.warnings.join().includes(remedy), 'the warning');
+  await waitUntil(
+    async () => (await cli(lab, 'n1', ['cluster', 'verify'])).stdout.includes(remedy),
+    'verify to report it',
+  );
+  await cliOk(lab, 'n1', remedy.split(' '));
+  const sockets = ['ip', 'netns', 'exec', lab.node('n2').namespace!, 'ss', '-Htln'];
+  await waitUntil(
+    async () => (await runTool(sockets)).includes('10.77.0.32:1820'),
+    'the agent to listen there',
   );
 });
