@@ -205,7 +205,8 @@ export const plan: Readonly<Record<string, Row>> = {
 
   // Packages.
   'test/package/npm.test.ts': { seconds: 180, covers: ['packaging'], alone: true },
-  'test/hosts/package.test.ts': { seconds: 150, covers: ['packaging'], needs: ['containers'], alone: true },
+  'test/hosts/package.test.ts': { seconds: 290, covers: ['packaging'], needs: ['containers'], alone: true },
+  'test/hosts/life-cycle.test.ts': { seconds: 540, covers: ['packaging', 'upgrades'], needs: ['containers'], alone: true, release_only: too_long },
 
   // Real agents.
   'test/cluster/bad-input-api.test.ts': { seconds: 40, covers: ['api'] },

@@ -17,8 +17,8 @@ import { agentLogPath, createRealHost } from './host/real-host.ts';
 import { version } from './host/version.ts';
 import { connectKeeper } from './keeper/keeper-client.ts';
 import { fatal_status } from './keeper/restart-policy.ts';
-import { withListenAddresses } from './membership/listen-addresses.ts';
 import type { StartGuard } from './keeper/start-guard/guard.ts';
+import { withListenAddresses } from './membership/listen-addresses.ts';
 import { loadOrCreateIdentity } from './secrets/identity.ts';
 
 const exit_usage = 2;

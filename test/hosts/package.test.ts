@@ -110,6 +110,14 @@ for (const suite of ['bookworm', 'trixie'])
       await host.sh('grep -x SKEIN_REMOTE_COMMANDS=no /etc/skein/skeind.conf');
     });
 
+    test('an upgrade fails if the new agent cannot start, and the guest outlives that', async () => {
+      const guest = await guestRuns();
+      await host.sh(`dpkg --unpack /share/${deb}; echo 'process.exit(1)' >/usr/lib/skein/dist/agent.mjs`);
+      await assert.rejects(host.sh('apt-get install --yes --fix-broken'), /the new agent has not answered/);
+      await host.sh(`dpkg --install /share/${deb}`);
+      assert.equal(await guestRuns(), guest);
+    });
+
     test('the guest is in the unit’s cgroup, and an OOM kill does not stop the unit', async () => {
       assert.match(await host.sh(`cat /proc/${await guestRuns()}/cgroup`), /^0::.*\/skeind\.service\/./m);
       assert.equal(await unit('OOMPolicy'), 'continue');

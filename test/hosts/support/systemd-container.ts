@@ -26,7 +26,20 @@ const run = promisify(execFile);
 export interface Container {
   /** Runs a shell command inside and returns its output. Rejects with that output if it fails. */
   sh(command: string): Promise<string>;
+  /** Its root directory, as this machine sees it while the container runs. */
+  root(): string;
+  /** False once it has powered off, or has asked for a reboot. */
+  isRunning(): boolean;
+  /** Kills all of its processes at once. */
   stop(): Promise<void>;
+}
+
+export interface ContainerOptions {
+  readonly name?: string;
+  /** A directory that keeps the container's changes for its next boot. */
+  readonly disk?: string;
+  /** Shell commands that set up the container's new network namespace before it boots. */
+  readonly network?: string;
 }
 
 /** Why this machine cannot run containers, or false. */
@@ -97,19 +110,27 @@ function removeCgroup(dir: string): void {
   rmdirSync(dir);
 }
 
-/** $1: the work directory, $2: the root, $3: the shared directory, then the cgroups to join. */
-const boot = `work=$1 root=$2 share=$3; shift 3
+/** The last arguments are the cgroups to join. */
+const boot = `work=$1 root=$2 share=$3 name=$4 network=$5; shift 5
+ip link set lo up
+eval "$network"
 for group; do echo $$ >"$group/cgroup.procs"; done
 mount -t tmpfs tmpfs /run
 mount -t overlay overlay -o "lowerdir=$root,upperdir=$work/upper,workdir=$work/work" "$work/root"
-exec systemd-nspawn --quiet --directory "$work/root" --machine host1 --register=no --keep-unit --private-network \\
+exec systemd-nspawn --quiet --directory "$work/root" --machine "$name" --register=no --keep-unit \\
+  --network-namespace-path /proc/self/ns/net --capability CAP_NET_ADMIN \\
   --link-journal=no --resolv-conf=off --console=passive --bind-ro "$share:/share" --boot`;
 
 /** Boots `root`. The directory `share` is /share inside. */
-export async function bootContainer(root: string, share: string): Promise<Container> {
-  const work = mkdtempSync(join(tmpdir(), 'skein-container-'));
-  for (const name of ['upper/etc', 'work', 'root']) mkdirSync(join(work, name), { recursive: true });
-  writeFileSync(join(work, 'upper/etc/hostname'), 'host1\n');
+export async function bootContainer(
+  root: string,
+  share: string,
+  options: ContainerOptions = {},
+): Promise<Container> {
+  const { name = 'host1', disk, network = '' } = options;
+  const work = disk ?? mkdtempSync(join(tmpdir(), 'skein-container-'));
+  for (const part of ['upper/etc', 'work', 'root']) mkdirSync(join(work, part), { recursive: true });
+  writeFileSync(join(work, 'upper/etc/hostname'), `${name}\n`);
   // The version 2 tree comes first. A machine with both versions has a second tree for systemd.
   const trees = existsSync('/sys/fs/cgroup/unified') ? ['unified', 'systemd'] : [''];
   const groups = trees
@@ -117,15 +138,24 @@ export async function bootContainer(root: string, share: string): Promise<Contai
     .filter((tree) => existsSync(tree))
     .map((tree) => join(tree, basename(work)));
   for (const group of groups) mkdirSync(group);
-  const nspawn = spawn('unshare', ['--mount', 'sh', '-ec', boot, 'sh', work, root, share, ...groups], {
+  const args = [work, root, share, name, network, ...groups];
+  const nspawn = spawn('unshare', ['--mount', '--net', 'sh', '-ec', boot, 'sh', ...args], {
     stdio: ['ignore', 'ignore', 'inherit'],
     // As on a real host, systemd sees only cgroup version 2.
     env: { ...process.env, SYSTEMD_NSPAWN_UNIFIED_HIERARCHY: '1' },
   });
   const ended = once(nspawn, 'exit');
 
-  async function sh(command: string): Promise<string> {
+  function initPid(): string {
     const init = readFileSync(`/proc/${nspawn.pid}/task/${nspawn.pid}/children`, 'utf8').trim();
+    // Never the machine's own namespaces: before the boot, the child is `mount` or a helper of nspawn.
+    if (init === '' || readFileSync(`/proc/${init}/comm`, 'utf8') !== 'systemd\n')
+      throw new Error('systemd has not started');
+    return init;
+  }
+
+  async function sh(command: string): Promise<string> {
+    const init = initPid();
     const enter = [
       '--target',
       init,
@@ -139,9 +169,6 @@ export async function bootContainer(root: string, share: string): Promise<Contai
       '--wd',
     ];
     const env = { PATH: '/usr/sbin:/usr/bin', HOME: '/root', DEBIAN_FRONTEND: 'noninteractive' };
-    // Never the machine's own namespaces: before the boot, the child is `mount` or a helper of nspawn.
-    if (readFileSync(`/proc/${init}/comm`, 'utf8') !== 'systemd\n')
-      throw new Error('systemd has not started');
     const { stdout } = await run('nsenter', [...enter, 'bash', '-ec', command], {
       env,
       timeout: 240_000,
@@ -152,10 +179,10 @@ export async function bootContainer(root: string, share: string): Promise<Contai
   }
 
   async function stop(): Promise<void> {
-    writeFileSync(join(groups[0]!, 'cgroup.kill'), '1');
+    if (existsSync(groups[0]!)) writeFileSync(join(groups[0]!, 'cgroup.kill'), '1');
     await ended;
     await until('the cgroups to be empty', async () => groups.forEach(removeCgroup));
-    rmSync(work, { recursive: true, force: true });
+    if (disk === undefined) rmSync(work, { recursive: true, force: true });
   }
 
   try {
@@ -164,5 +191,10 @@ export async function bootContainer(root: string, share: string): Promise<Contai
     await stop();
     throw error;
   }
-  return { sh, stop };
+  return {
+    sh,
+    stop,
+    root: () => `/proc/${initPid()}/root`,
+    isRunning: () => nspawn.exitCode === null && nspawn.signalCode === null,
+  };
 }
