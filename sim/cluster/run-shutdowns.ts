@@ -3,6 +3,7 @@
  * paused, stalled or killed, a shutdown of the cluster keeps the reverse start order and both replicas, and all guests
  * run again afterwards. A host then dies at once, and O16 judges the failover.
  */
+import type { DiskMirror } from '../../src/config/model.ts';
 import { Knobs } from '../kit/knobs.ts';
 import { Trace } from '../kit/trace.ts';
 import { Acts } from './acts.ts';
@@ -129,12 +130,14 @@ async function playEpisode(
 ): Promise<void> {
   const { state } = cluster.leader()!.member;
   const guests = state.list('instances').map(({ uuid }) => uuid);
+  const needsResync = (mirror: DiskMirror | undefined): boolean =>
+    mirror !== undefined && (cluster.options.drbd ? mirror.in_sync.length === 1 : mirror.even !== true);
   const watch = new GuestWatch(cluster, way === 'cluster');
   const off = await shutDown(cluster, acts, knobs, way);
   if (off.length < cluster.hosts.length) await cluster.run(outage_ms);
   watch.stop();
-  if (way === 'cluster' && state.list('disks').some(({ mirror }) => mirror?.in_sync.length === 1))
-    cluster.fail('O27: a replica was given up, although its guest was shutting down');
+  if (way === 'cluster' && state.list('disks').some(({ mirror }) => needsResync(mirror)))
+    cluster.fail('O27: a replica needs a resync, although its guest was shut down first');
   for (const { name } of off.toSorted(() => knobs.random() - 0.5)) {
     await wholeMillisecond(cluster);
     acts.perform({ do: 'power-on', host: name });

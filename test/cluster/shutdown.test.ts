@@ -60,6 +60,7 @@ describe('planned shutdowns', { timeout: 900_000 }, () => {
     const counted = () => consoleLog(lab, 'n1', instance).split('COUNT').length;
     const count = counted();
     await waitUntil(() => counted() > count + 15, 'the guest to keep counting');
+    assert.match(String((await statusOf(lab, 'n1'))?.warnings), /this host is disarmed/);
     const { stderr } = await cli(lab, 'n1', ['node', 'prepare-shutdown'], slow);
     assert.match(stderr, /there is no leader/);
     assert.deepEqual(guestProcesses(lab, instance), []);

@@ -99,6 +99,10 @@ export function nodeModifyOp(name: string, options: ModifyOptions): OpInput {
 /** A host that is back catches up by itself: of Ganeti's `--readd` only the flags are left to do. */
 function clearFlags(session: Session, name: string, options: AddOptions): Promise<ExitStatus> {
   const { masterCapable: _, vmCapable: __, ...given } = options;
+  if (!session.globals.ganeti)
+    session.terminal.err(
+      `Node ${name} is up, so it needs no join token; only its offline and drained flags are cleared.\n`,
+    );
   return submitJobs(session, [[nodeModifyOp(name, { ...given, offline: 'no', drained: 'no' })]], given);
 }
 

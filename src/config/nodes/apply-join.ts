@@ -141,7 +141,7 @@ function replacedNode(draft: Draft, { id, replaces, used_by }: JoinToken): Node 
   needConfirmedOff(node);
   for (const instance of draft.find('instances', `owner ${node.uuid}`))
     for (const job of draft.find('jobs', 'open'))
-      if (job.locks.some(({ name }) => name === `instance/${instance.uuid}`))
+      if (job.locks.some(({ name }) => name === `instance/${instance.name}`))
         refuse(
           'in-use',
           `instance ${instance.name} of node ${node.name} is in use by job ${job.id}: try again when the job has ended`,

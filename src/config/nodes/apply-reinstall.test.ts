@@ -9,6 +9,7 @@ import {
   nodeJoin,
   refuses,
   stateWith,
+  submit,
   three_nodes,
   now as time,
   tokenAdd,
@@ -124,4 +125,11 @@ test('it needs feature level 5, and a downgrade revokes the token', () => {
   const state = clusterWith(...ready, level(4));
   assert.equal(state.get('tokens', 'again'), undefined);
   refuses(state, token, 'invalid', /needs feature level 5/);
+});
+
+test('it waits for a job that is working on one of the instances', () => {
+  const locks = [{ name: 'instance/files', exclusive: true }];
+  const job: Command = { type: 'job-start', time, job: 1, locks };
+  const state = clusterWith(instanceAdd('files', 'file'), ...ready, submit('request-1'), job);
+  refuses(state, join, 'in-use', /instance files of node node1 is in use by job 1/);
 });

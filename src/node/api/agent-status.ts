@@ -1,5 +1,6 @@
 /** What an agent says about itself without a quorum: `status`, the status page, and the notice on API answers. */
 import { disarmedLeft_s, timeOnlyReason } from '../../config/ha/fencing.ts';
+import { isDisarmedForShutdown } from '../../config/ha/planned-shutdown.ts';
 import { tooFewHosts } from '../../config/ha/protected.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { Node } from '../../config/model.ts';
@@ -54,6 +55,10 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
   if (stood) warnings.push(`${supersededText(stood)}; ${superseded_next}`);
   if (member) warnings.push(...unseenWarnings(member.state), ...member.storageWarnings());
   for (const { text, fix } of (await member?.addressProblems()) ?? []) warnings.push(`${text}; run ${fix}`);
+  if (nodes.some((node) => node.uuid === member?.node_uuid && isDisarmedForShutdown(node)))
+    warnings.push(
+      'this host is disarmed, because planned shutdowns ended the quorum: its guests keep running without a lease, and are not failed over; start the other hosts to end this',
+    );
   const too_few = member ? tooFewHosts(nodes) : '';
   if (too_few !== '') warnings.push(too_few);
   if (raft) warnings.push(...faultWarnings(raft, nameOf));

@@ -1,4 +1,5 @@
 /** Instances that are down or paused on a full disk, and those that were restarted or failed over lately. Pure. */
+import { waitForSite, waitForTurn } from '../../config/ha/cold-start.ts';
 import { waitsForHost } from '../../config/ha/planned-shutdown.ts';
 import type { Instance, Job } from '../../config/model.ts';
 import { isRepair } from '../../ops/engine/urgent-repairs.ts';
@@ -37,8 +38,13 @@ function down(facts: Facts, instance: Instance): Finding | null {
   const on_purpose = effect !== 'none' && !is_repaired && !isLost(node);
   if (on_purpose && Math.abs(facts.wall_s - (job?.start_timestamp ?? facts.wall_s)) < short_job_s)
     return null;
-  const planned = on_purpose || waitsForHost(instance, node);
-  const delay = jobInTheWay(facts.jobs, instance.uuid);
+  // A guest that has run since the cold start needs a repair, and has a job for that.
+  const turn =
+    is_repaired || isLost(node)
+      ? null
+      : (waitForSite(facts.state, instance) ?? waitForTurn(facts.state, instance));
+  const planned = on_purpose || waitsForHost(instance, node) || turn !== null;
+  const delay = jobInTheWay(facts.jobs, instance.uuid) ?? turn;
   // One that nothing will restart belongs in the same message as its node.
   const unplanned_s = isLost(node) && !is_repaired ? 5 : 60;
   return {
@@ -53,7 +59,9 @@ function down(facts: Facts, instance: Instance): Finding | null {
       ? 'Wait for the repair job that is starting it.'
       : on_purpose
         ? 'Wait for that job, or cancel it.'
-        : 'Find out why it was not restarted.',
+        : turn !== null
+          ? 'Wait for its turn.'
+          : 'Find out why it was not restarted.',
     since: isLost(node) ? node.health_since : null,
     alert_after_s: planned ? maintenance_s : unplanned_s,
   };

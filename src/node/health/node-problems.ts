@@ -46,13 +46,15 @@ function absence(facts: Facts, node: Node): Finding | null {
   }
   const age_ms = facts.live.get(node.uuid)?.age_ms;
   const guests = facts.state.find('instances', `owner ${node.uuid}`).filter(shouldRun).length;
+  const was_shut_down = node.shutdown === 'leaving';
   const unplanned_s = facts.held === '' ? 60 : 0;
   return {
     ...common,
     kind: 'node-unreachable',
     severity: 'warning',
-    text: `Node ${name} is unreachable.`,
-    detail: guests === 0 ? '' : `The state of its ${counted(guests, 'instance')} is unknown.`,
+    text: `Node ${name} ${was_shut_down ? 'was shut down' : 'is unreachable'}.`,
+    detail:
+      guests === 0 || was_shut_down ? '' : `The state of its ${counted(guests, 'instance')} is unknown.`,
     since: age_ms === undefined ? null : Math.round(facts.wall_s - age_ms / 1000),
     alert_after_s: planned ? maintenance_s : unplanned_s,
   };

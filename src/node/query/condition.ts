@@ -43,7 +43,8 @@ export function nodeCondition(context: QueryContext, node: Node, health: string)
 export function unknownLines(heard: Heard, { owner }: Instance): readonly string[] {
   const node = heard.state.get('nodes', owner.node);
   const since_s = node ? silentSince(heard, node) : null;
-  if (since_s === null) return [];
+  // A host that was ready to be switched off had stopped its guests.
+  if (since_s === null || node?.shutdown === 'leaving') return [];
   const since = since_s === undefined ? 'this leader was elected' : new Date(since_s * 1000).toISOString();
   return [`its state is unknown since ${since}: its node is unreachable`];
 }
