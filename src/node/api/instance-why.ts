@@ -102,7 +102,7 @@ function ofNode(state: StateView, node: Node): readonly string[] {
         ]),
     ...(node.ailing === undefined ? [] : [`node ${name} is degraded: ${node.ailing.text}`]),
     ...(node.power_off?.boot === node.boot ? [`node ${name} ${powerOffText(node.power_off)}`] : []),
-    ...(isDisarmedForShutdown(node)
+    ...(isDisarmedForShutdown(node) && node.word === undefined
       ? [
           `node ${name} was disarmed when planned shutdowns ended the quorum: its instances are not failed over until it reports that it is armed again. If it is powered off: skein node confirm-off ${name}`,
         ]

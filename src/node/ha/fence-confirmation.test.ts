@@ -252,3 +252,15 @@ test('nowhere to go: why says what is wrong with each other node', () => {
   accept(state, { type: 'node-set', time, uuid: 'node-3', changes: { offline: true } });
   assert.match(why(), /^there is no node to start it on: node2 is lost; node3 is marked offline$/m);
 });
+
+test('no restart is promised for a guest whose secondary replica is out of sync', () => {
+  const add = instanceAdd('web', 'mirror', { admin_state: 'up' });
+  const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
+  const state = stateWith(
+    ...three_nodes,
+    { type: 'cluster-set', time: 1, changes: { enabled_disk_templates: ['mirror'] } },
+    { ...add, disks: add.disks.map((disk) => ({ ...disk, mirror })) },
+  );
+  const { moves, stays } = vouchLook(state, state.get('nodes', 'node-1')!, 6);
+  assert.deepEqual([moves, stays], [[], ['web']]);
+});

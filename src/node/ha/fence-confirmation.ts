@@ -3,7 +3,7 @@
  * What it counts for is evidence.ts's to say.
  */
 import type { StateView } from '../../config/api.ts';
-import { isProtected } from '../../config/ha/protected.ts';
+import { isProtected, nodesInSync } from '../../config/ha/protected.ts';
 import { givenUpWith } from '../../config/ha/recreate.ts';
 import type { Instance, Node } from '../../config/model.ts';
 import type { VouchLook } from '../api/api-data.ts';
@@ -29,6 +29,7 @@ export function vouchLook(state: StateView, node: Node, time: number): VouchLook
     .filter(({ admin_state }) => admin_state === 'up');
   const moves = here.filter((instance) => {
     const disks = instance.disks.map((uuid) => state.get('disks', uuid)).filter((disk) => disk !== undefined);
+    if (nodesInSync(disks)?.size === 1) return false;
     return cluster !== undefined && isProtected(cluster, instance, disks, group, time, node);
   });
   const stays = here.filter((instance) => !moves.includes(instance));
