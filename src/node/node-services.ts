@@ -10,6 +10,7 @@ import { createCpuRecord } from './guests/cpu-record.ts';
 import { createEndedGuests } from './guests/ended-guests.ts';
 import { startNodeReport } from './guests/node-report.ts';
 import { createRemainsLoop } from './guests/remains.ts';
+import { timeScale } from './health/facts.ts';
 import { createHookRecord } from './hooks/hook-record.ts';
 import { createWatcherHooks } from './hooks/watcher-hooks.ts';
 import type { Env } from './host/env.ts';
@@ -18,13 +19,15 @@ import type { HostDrivers } from './host/make-drivers.ts';
 import { guardVolumes } from './host/volume-guard.ts';
 import type { KeeperClient } from './keeper/keeper-client.ts';
 import type { LeaderClient } from './leader/leader-client.ts';
-import { type NodeLease, startNodeLease } from './lease/start.ts';
+import { haParams, type NodeLease, startNodeLease } from './lease/start.ts';
 import type { MemberFile } from './membership/member-file.ts';
 import { HostMemory } from './memory/host-memory.ts';
 import type { Mesh } from './mesh/mesh-types.ts';
 import { createMirrorLoop, type MirrorLoop, relayedDisks } from './mirror/loop.ts';
 import { createStoppedLoop } from './mirror/stopped-loop.ts';
 import { type NetworkLoop, startNetworkLoop } from './networks/network-loop.ts';
+import { type ProbeLoop, startProbeLoop } from './probes/probe-loop.ts';
+import { probe_factories } from './probes/registry.ts';
 import { type ClusterKey, createClusterKey } from './secrets/cluster-key.ts';
 import type { ShutdownActivity } from './shutdown/deps.ts';
 import type { ShutdownServerDeps } from './shutdown/peer-methods.ts';
@@ -98,6 +101,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const node = { env, state, drivers, volumes, node_uuid, boot: keeper.boot };
   // The lease starts before these, and uses them as soon as it runs.
   let mirrors: readonly MirrorLoop[] = [];
+  let probes: ProbeLoop | undefined;
   let onLeaseChange: () => void = () => undefined;
 
   async function propose(command: Command): Promise<void> {
@@ -126,6 +130,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     measures: host.measures,
     mayStart: leaseRefusal,
     isShuttingDown: () => activity.running > 0,
+    probes: () => probes?.report(),
     mirrorProgress: () => [...mirrors, drbd].flatMap((loop) => loop.progress()),
   });
   const { lease, watchdog, disarm, releases, updateKeeperPeers, startGuard } = startNodeLease({
@@ -167,6 +172,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     propose,
     masterIpProblem: deps.masterIpProblem,
     addressProblems: deps.addressProblems,
+    probeNow: () => probes!.refresh(),
     flush: deps.flush,
     hash: () => ({ index: state.index, hash: state.hash() }),
   };
@@ -190,6 +196,17 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
       guard.acted();
     },
   });
+
+  probes = startProbeLoop(
+    probe_factories.flatMap((create) => create({ ...world, options, mesh }) ?? []),
+    {
+      env,
+      scale: () => timeScale({ ha: haParams(state) }),
+      mayRun: () =>
+        lease.left_ms() > 0 && activity.running === 0 && state.get('nodes', node_uuid) !== undefined,
+      changed: lease.renewSoon,
+    },
+  );
 
   const guard = startGuard();
   onLeaseChange = () => {
@@ -228,6 +245,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
       for (const part of [lease, guard, watchdog, releases, disarm, ...mirrors, drbd, steps, stale_snapshots])
         part.wake();
       sites.wake();
+      probes.wake();
     },
     enforcedNics: async () => networks?.enforced() ?? [],
     retire(reason) {
@@ -240,7 +258,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
         part.stop();
     },
     stop() {
-      for (const part of [lease, report, guard, remains, networks, sites]) part?.stop();
+      for (const part of [lease, report, guard, remains, networks, sites, probes]) part?.stop();
     },
   };
 }

@@ -10,6 +10,7 @@ import type { KnownLevels } from '../config/levels.ts';
 import type { LockRequest, OpInput, OpLogLine } from '../config/model.ts';
 import type { LockWish } from './engine/locks.ts';
 import type { HookSpec } from './hooks/hook-spec.ts';
+import type { ProbeReport } from './host-problems.ts';
 import type { PlacementQueue } from './placement-types.ts';
 import type { OpRights } from './rights.ts';
 import type { ImportOffer } from './verbs/export-verbs.ts';
@@ -192,6 +193,8 @@ export interface LiveNode extends DiskSpace {
   readonly storage_problems?: readonly string[];
   /** Filters and network services that fail, or were just repaired. Absent: none. */
   readonly network_problems?: readonly string[];
+  /** Earlier releases have no probes. */
+  readonly probes?: ProbeReport;
   /** Guests that shut themselves down here, and the epoch that they had. Absent: none. */
   readonly ended?: readonly { readonly uuid: string; readonly epoch: number }[];
   /** Its wall clock when it sent its last renewal. Earlier releases do not report it. */

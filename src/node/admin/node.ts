@@ -171,12 +171,14 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
 }
 
 export async function verifyNode(world: ActionWorld): ReturnType<Actions['node.verify']> {
+  const probes = await world.probeNow?.();
   const certificate = await world.certificate();
   const master_ip_problem = await world.masterIpProblem?.();
   const address_problems = (await world.addressProblems?.()) ?? [];
   return {
     ...(await verifyReport(world)),
     ...(address_problems.length > 0 && { address_problems }),
+    ...(probes && { probes }),
     ...(certificate && { certificate }),
     ...(master_ip_problem && { master_ip_problem }),
   };

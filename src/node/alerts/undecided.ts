@@ -1,7 +1,9 @@
 /** A problem that cannot be seen is not gone: a full pool is not resolved by the death of its node. Pure. */
+
 import type { Alert } from '../../config/alerts/alert-schemas.ts';
 import { jobInTheWay } from '../ha/delayed-repairs.ts';
 import { type Facts, instanceState, reportOf } from '../health/facts.ts';
+import { probe_summaries } from '../health/probe-problems.ts';
 
 export function isUndecided(facts: Facts, { kind, subject }: Pick<Alert, 'kind' | 'subject'>): boolean {
   const { state } = facts;
@@ -16,6 +18,7 @@ export function isUndecided(facts: Facts, { kind, subject }: Pick<Alert, 'kind' 
     subject.type === 'node' ? state.list('nodes').find(({ name }) => name === subject.name) : undefined;
   if (node === undefined || node.offline) return false;
   if (kind === 'certificate-expiring') return !facts.certificates.has(node.uuid);
+  if (kind in probe_summaries) return reportOf(facts, node) === undefined || node.returns !== undefined;
   return (
     ['pool-nearly-full', 'storage-failing', 'network-failing', 'clock-wrong'].includes(kind) &&
     reportOf(facts, node) === undefined

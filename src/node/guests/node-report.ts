@@ -3,6 +3,7 @@
 import type { StateView } from '../../config/api.ts';
 import { storageDirsOf } from '../../config/cluster/storage-dirs.ts';
 import { known_levels } from '../../config/levels.ts';
+import type { ProbeReport } from '../../ops/host-problems.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import type { EventLog } from '../api/events.ts';
 import type { LeaseRenewal } from '../ha/ha-types.ts';
@@ -38,6 +39,7 @@ export interface NodeReportDeps {
   readonly boot: number;
   mayStart(): string | null;
   isShuttingDown(): boolean;
+  probes(): ProbeReport | undefined;
   mirrorProgress(): ReturnType<MirrorLoop['progress']>;
 }
 
@@ -125,8 +127,10 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         void limitGuests(found.guests);
         void keepSwitch();
       }
+      const probes = deps.probes();
       return {
         ...found,
+        ...(probes && { probes }),
         ...deps.memory.report(found.guests),
         ...(deps.isShuttingDown() && { shutting_down: true }),
         ...(progress.length > 0 && { mirrors: progress }),

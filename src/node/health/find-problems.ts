@@ -9,6 +9,7 @@ import type { Facts, Finding } from './facts.ts';
 import type { Problem } from './health-types.ts';
 import { instanceProblems } from './instance-problems.ts';
 import { nodeProblems } from './node-problems.ts';
+import { probeProblems } from './probe-problems.ts';
 import { siteProblems } from './site-problems.ts';
 import { storageProblems } from './storage-problems.ts';
 
@@ -16,6 +17,7 @@ const finders = [
   clusterProblems,
   nodeProblems,
   clockProblems,
+  probeProblems,
   instanceProblems,
   storageProblems,
   backupProblems,

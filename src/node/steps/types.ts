@@ -5,6 +5,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Instance } from '../../config/model.ts';
+import type { ProbeReport } from '../../ops/host-problems.ts';
 import type { Progress } from '../../ops/types.ts';
 import type { AddressProblem, CertificateReport } from '../../ops/verbs/host-verbs.ts';
 import type { NodeVerbs, VerbName } from '../../ops/verbs/node-verbs.ts';
@@ -53,6 +54,8 @@ export interface ActionWorld {
   /** Why this node does not hold the master IP although it leads; '' if nothing is wrong. */
   masterIpProblem?(): Promise<string>;
   addressProblems?(): Promise<readonly AddressProblem[]>;
+  /** Repeats this host's probes, and ends within seconds. */
+  probeNow?(): Promise<ProbeReport>;
   /** Makes the applied state durable. */
   flush(): Promise<unknown>;
   /** State hash as of an index. */

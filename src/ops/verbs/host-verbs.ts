@@ -8,6 +8,7 @@ import type { GuestPlatform, HostAccelerator } from '../../drivers/hypervisor/ty
 import type { FoundName, NicLink } from '../../drivers/network/types.ts';
 import type { OobCommand, OobPayload } from '../../drivers/power/types.ts';
 import type { LvmFinding } from '../../drivers/storage/lvm/types.ts';
+import type { ProbeReport } from '../host-problems.ts';
 import type { PlacedDisk } from './disk-verbs.ts';
 import { verb } from './verb.ts';
 
@@ -41,6 +42,8 @@ export interface AddressProblem {
 }
 
 export interface NodeVerifyReport {
+  /** Earlier releases have no probes. */
+  readonly probes?: ProbeReport;
   /** Absent: there are none, or an older agent does not look. */
   readonly address_problems?: readonly AddressProblem[];
   /** By directory. Absent: an older agent, which does not look. */

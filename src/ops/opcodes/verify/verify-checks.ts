@@ -19,6 +19,7 @@ import type { Finding } from './finding.ts';
 import { verifyAccelerator } from './verify-accelerator.ts';
 import { clock_skew_s, referenceTime } from './verify-clocks.ts';
 import { verifyCpus } from './verify-cpus.ts';
+import { verifyProbes } from './verify-probes.ts';
 import { verifySnapshots } from './verify-snapshots.ts';
 import { verifyMirrors, verifyStorage } from './verify-storage.ts';
 import { verifyVolumeGroups } from './verify-volume-groups.ts';
@@ -138,6 +139,7 @@ export function verifyNodes(
   const owned = Map.groupBy(state.list('instances'), ({ owner }) => owner.node);
   const shared_dir = `${clusterOf(state).shared_file_storage_dir}/`;
   found.push(...verifyVolumeGroups(state, answered));
+  const silent = new Set(reports.flatMap(({ uuid, report }) => (report === null ? uuid : [])));
   /** Every node sees these: once is enough. */
   const told = new Set<string>();
   for (const { uuid, name, report } of answered) {
@@ -182,6 +184,7 @@ export function verifyNodes(
     const skew_s = Math.abs(report.wall_time - reference_s);
     if (skew_s > clock_skew_s)
       say('ENODETIME', `clock is off by ${Math.round(skew_s)} s (maximum: ${clock_skew_s} s)`);
+    found.push(...verifyProbes(name, report.probes, silent));
     found.push(...verifyAccelerator(state, { uuid, name }, report));
     found.push(...verifyGuests(state, uuid, name, owned.get(uuid) ?? [], report, now_s));
   }

@@ -1,0 +1,4 @@
+/** All probes. */
+import type { ProbeFactory } from './probe.ts';
+
+export const probe_factories: readonly ProbeFactory[] = [];

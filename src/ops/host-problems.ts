@@ -1,0 +1,39 @@
+/** What the probes of a host find (docs/internals/probes.md). Nodes send it with their lease renewals, outside of the Raft log. */
+
+export type HostProblemKind =
+  | 'start-check-failing'
+  | 'path-failing'
+  | 'host-changed'
+  | 'directory-nearly-full'
+  | 'work-stalled';
+
+export interface HostProblem {
+  /** It is unique on its node, and stays the same while the problem lasts. */
+  readonly id: string;
+  readonly kind: HostProblemKind;
+  /** `cluster verify` and `host check` fail on a critical problem. */
+  readonly severity: 'warning' | 'critical';
+  /** The cause. It continues a sentence that begins with the node's name: `cannot reach TCP port 1822 of n2`. */
+  readonly text: string;
+  /** What to do, as a sentence. */
+  readonly remedy: string;
+  /** The UUID of the node at the other end of a path. The problem is not shown while that node is down. */
+  readonly peer?: string;
+  /** A failover prefers other nodes. */
+  readonly avoid?: true;
+  /** The UUIDs of networks in which guests on this node cannot reach all others. */
+  readonly cuts_off?: readonly string[];
+  /** The key of a requirement that this node does not meet, and why. Guests with that requirement cannot start here. */
+  readonly unmet?: { readonly key: string; readonly reason: string };
+  /** `cluster verify` has a check of its own for this, whose error code scripts may rely on. */
+  readonly has_verify_check?: true;
+}
+
+export interface ProbeReport {
+  readonly problems: readonly HostProblem[];
+  /** By the name of a probe: the host's wall clock at its last result, or null if it has no current one. */
+  readonly checked: Readonly<Record<string, number | null>>;
+}
+
+/** The name of the probe that finds out which guests could start on its host. */
+export const start_checks = 'start checks';

@@ -1,0 +1,28 @@
+/** The results of a node's probes, as findings of `cluster verify`. Pure. */
+import type { HostProblemKind, ProbeReport } from '../../host-problems.ts';
+import type { Finding } from './finding.ts';
+
+const codes: Readonly<Record<HostProblemKind, string>> = {
+  'start-check-failing': 'ENODESETUP',
+  'path-failing': 'ENODENET',
+  'host-changed': 'ENODESETUP',
+  'directory-nearly-full': 'ENODESETUP',
+  'work-stalled': 'ENODEHEALTH',
+};
+
+/** @param silent the UUIDs of the nodes that have not answered, which is reported once and not for each path to them */
+export function verifyProbes(
+  name: string,
+  report: ProbeReport | undefined,
+  silent: ReadonlySet<string>,
+): readonly Finding[] {
+  return (report?.problems ?? [])
+    .filter(({ peer = '', has_verify_check }) => !has_verify_check && !silent.has(peer))
+    .map(({ kind, severity, text, remedy }) => [
+      severity === 'critical' ? 'ERROR' : 'WARNING',
+      codes[kind] ?? 'ENODESETUP',
+      'node',
+      name,
+      `${text}. ${remedy}`,
+    ]);
+}
