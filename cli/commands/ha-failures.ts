@@ -4,7 +4,15 @@ import type { FailoverReport, WhatIf } from '../../src/node/api/api-types.ts';
 import { addExamples } from '../runtime/examples.ts';
 import type { Register } from '../runtime/register.ts';
 
-export function whatIfLines({ node, quorum, restarted, stay_down, stopped, lose_replica }: WhatIf): string[] {
+export function whatIfLines({
+  node,
+  quorum,
+  restarted,
+  stay_down,
+  stopped,
+  lose_replica,
+  checks = [],
+}: WhatIf): string[] {
   const voters = `${quorum.voters_left} of ${quorum.voters} voters would be left`;
   return [
     `If ${node} failed now:`,
@@ -17,6 +25,11 @@ export function whatIfLines({ node, quorum, restarted, stay_down, stopped, lose_
     ...stay_down.map(({ name, reason }) => `  ${name} would stay down: ${reason}.`),
     ...stopped.map((name) => `  ${name} is stopped, and would stay on ${node}.`),
     ...lose_replica.map((name) => `  ${name} would lose its secondary replica.`),
+    ...checks.map(({ node: target, age_s }) =>
+      age_s === null
+        ? `  ${target} has no current result of its start checks; run skein cluster verify.`
+        : `  ${target} ran its start checks ${age_s} s ago.`,
+    ),
   ];
 }
 

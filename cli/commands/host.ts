@@ -21,7 +21,10 @@ function findingLines({ check, status, message, fix }: Finding): readonly string
   return fix === '' ? [line] : [line, `        Fix: ${fix}`];
 }
 
-async function askAgent(session: Session, settings: Partial<HostCheckSettings>): Promise<readonly Finding[]> {
+async function askAgent(
+  session: Session,
+  settings: Partial<HostCheckSettings> & { readonly probes?: boolean },
+): Promise<readonly Finding[]> {
   return (await session.call('host.check', settings, { timeout_ms: check_timeout_ms })).findings;
 }
 
@@ -29,7 +32,8 @@ async function askAgent(session: Session, settings: Partial<HostCheckSettings>):
 export async function warnOfHostProblems(session: Session): Promise<void> {
   let findings: readonly Finding[];
   try {
-    findings = await askAgent(session, {});
+    // A host that has only just joined has no lease yet, and the others may not know it.
+    findings = await askAgent(session, { probes: false });
   } catch (error) {
     if (!(error instanceof ApiCallError)) throw error;
     session.terminal.err(`skein: this host could not be checked: ${error.message}\n`);

@@ -2,6 +2,7 @@
 
 import type { Change, StateView } from '../config/api.ts';
 import type { ReplicaApi } from '../consensus/api.ts';
+import type { ProbeReport } from '../ops/host-problems.ts';
 import type { LiveNode } from '../ops/types.ts';
 import type { AddressProblem } from '../ops/verbs/host-verbs.ts';
 import type { AgentOptions } from './agent-options.ts';
@@ -51,6 +52,8 @@ export interface Member {
   liveNodes(): ReadonlyMap<string, LiveNode>;
   /** Storage directories that hang or fail on this node; on the leader, also those of the other nodes. */
   storageWarnings(): readonly string[];
+  /** Repeats this host's probes, and ends within seconds. */
+  probeNow(): Promise<ProbeReport>;
   addressProblems(): Promise<readonly AddressProblem[]>;
   /** What holds repair back in the whole cluster, as the leader said with a read just now; '': nothing, or not known. */
   repairHeld(): string;

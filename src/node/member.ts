@@ -324,6 +324,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       ),
     ],
     addressProblems: addresses.problems,
+    probeNow: node.probeNow,
     liveNodes,
     repairHeld: () => duties()?.held() ?? reads.repairHeld(),
     lags: () => (duties() ? lagsOf(replica.status().commit, replica.progress()) : reads.lags()),

@@ -70,6 +70,7 @@ export interface NodeServices extends Pick<NodeLease, 'lease' | 'releases' | 'up
   readonly steps: StepServer;
   readonly secrets: ClusterKey;
   readonly activity: ShutdownActivity;
+  readonly probeNow: ProbeLoop['refresh'];
   isArmed(): boolean;
   replicatingDisks: ShutdownServerDeps['replicatingDisks'];
   storageProblems(): readonly string[];
@@ -238,6 +239,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
 
   return {
     ...{ lease, releases, updateKeeperPeers, world, steps, secrets, warmUp, activity },
+    probeNow: probes.refresh,
     isArmed: disarm.isArmed,
     replicatingDisks: async () => new Set([...(await relayedDisks(mirror_deps)), ...drbd.replicating()]),
     storageProblems: report.storageProblems,

@@ -1,11 +1,14 @@
 /** What the probes of a host find (docs/internals/probes.md). Nodes send it with their lease renewals, outside of the Raft log. */
 
-export type HostProblemKind =
-  | 'start-check-failing'
-  | 'path-failing'
-  | 'host-changed'
-  | 'directory-nearly-full'
-  | 'work-stalled';
+export const host_problem_kinds = [
+  'start-check-failing',
+  'path-failing',
+  'host-changed',
+  'directory-nearly-full',
+  'work-stalled',
+] as const;
+
+export type HostProblemKind = (typeof host_problem_kinds)[number];
 
 export interface HostProblem {
   /** It is unique on its node, and stays the same while the problem lasts. */

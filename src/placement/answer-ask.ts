@@ -17,6 +17,7 @@ import {
 import { byScore, chooseGroup } from './allocate/allocate-group.ts';
 import { disk_templates } from './formats/names.ts';
 import type { InstancePolicy, PlacementCluster, PlacementInstance } from './model/cluster.ts';
+import { troubledNodes } from './model/obstacles.ts';
 import { withOtherCpu } from './model/same-cpu.ts';
 import {
   buildTable,
@@ -154,7 +155,7 @@ export function placeElsewhere(
       text: `cannot receive instances from ${cluster.nodes[source]!.name} because of migration tags`,
     };
   };
-  const searchWithout = (avoided: ReadonlySet<number>): PlacementAnswer =>
+  const searchWithout = (avoided: ReadonlySet<number>, may_force: boolean): PlacementAnswer =>
     search({
       view,
       placing,
@@ -162,15 +163,25 @@ export function placeElsewhere(
       node_count: 1,
       group: cluster.groups[group]!.uuid,
       refusalOf: (node) =>
-        avoided.has(node) ? { code: 'excluded', text: 'has another CPU' } : refusalOf(node),
+        avoided.has(node) ? { code: 'excluded', text: 'is not preferred' } : refusalOf(node),
       // It is in the cluster already.
       admission: 'warn',
       loss: one_node,
-      may_force: avoided.size === 0,
+      may_force,
     });
   const unlike = withOtherCpu(cluster, index, source);
-  const preferred = searchWithout(unlike);
-  const answer = unlike.size === 0 || preferred.nodes?.length ? preferred : searchWithout(new Set());
+  const { with_problem, with_obstacle, unable } = troubledNodes(cluster, index);
+  const preferring = (avoided: ReadonlySet<number>, may_force: boolean): PlacementAnswer | null => {
+    const found = avoided.size === 0 ? null : searchWithout(avoided, may_force);
+    return found?.nodes?.length ? found : null;
+  };
+  // A probe may be wrong or outdated, so the last search leaves no node out because of one.
+  const answer =
+    (with_problem.size > with_obstacle.size ? preferring(with_problem.union(unlike), false) : null) ??
+    (unlike.size > 0 ? preferring(with_obstacle.union(unlike), false) : null) ??
+    preferring(with_obstacle, true) ??
+    (unable.size < with_obstacle.size ? preferring(unable, true) : null) ??
+    searchWithout(new Set(), true);
   undoTo(table, start);
   return answer;
 }
@@ -245,8 +256,9 @@ function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
   // Nothing is known of it yet: it is asked itself before anything is made there.
   if (view.refusals[node]?.code === 'no-live-data')
     return { nodes: [named], score: null, refused: [], unsafe: null, forced: false };
-  const instance = onNoNode(ask.instance);
-  const index = cluster.instances.findIndex(({ uuid }) => uuid === instance.uuid);
+  const index = cluster.instances.findIndex(({ uuid }) => uuid === ask.instance.uuid);
+  const obstacles = cluster.instances[index]?.obstacles;
+  const instance = { ...onNoNode(ask.instance), ...(obstacles && { obstacles }) };
   const refusal = view.refusals[node];
   if (index === -1 && refusal?.code === 'ailing') return refusedBy([{ ...named, ...refusal }]);
   // Where it is already, its rules were kept or not.

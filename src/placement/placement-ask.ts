@@ -18,6 +18,7 @@ export type RefusedFor =
   | 'group'
   | 'disks-elsewhere'
   | 'no-live-data'
+  | 'obstacle'
   | 'policy'
   | 'memory'
   | 'disk'

@@ -3,11 +3,13 @@ import { DriverError } from '../types.ts';
 import { type Vlans, vlanIds } from '../vlan.ts';
 import { listed, mtuOf, run } from './host-commands.ts';
 import { createTapDriver, isGuestInterface, type TapOptions, vlansOf } from './tap.ts';
-import type { NetworkDriver, NicLink, NicSpec } from './types.ts';
+import type { BridgeState, Bridges, NetworkDriver, NicLink, NicSpec } from './types.ts';
 
 interface Link {
   readonly ifname: string;
   readonly mtu: number;
+  readonly flags: readonly string[];
+  readonly master?: string;
   readonly linkinfo?: {
     readonly info_kind?: string;
     readonly info_data?: { readonly vlan_filtering?: number };
@@ -34,6 +36,22 @@ async function findBridge({ link, vlan = '' }: NicLink): Promise<Link> {
       `ip link set ${link} type bridge vlan_filtering 1`,
     );
   return bridge;
+}
+
+async function bridges(): Promise<Bridges> {
+  const all = await listed<Link>('ip', '-d', 'link', 'show');
+  const stateOf = (bridge: Link): BridgeState => {
+    const uplinks = all.filter((port) => port.master === bridge.ifname && !isGuestInterface(port));
+    return {
+      is_up: bridge.flags.includes('UP'),
+      filters_vlans: bridge.linkinfo?.info_data?.vlan_filtering === 1,
+      uplinks: uplinks.map(({ ifname }) => ifname),
+      has_carrier: uplinks.some(({ flags }) => flags.includes('LOWER_UP')),
+      mtu: Math.min(bridge.mtu, ...uplinks.map(({ mtu }) => mtu)),
+    };
+  };
+  const found = all.filter(({ linkinfo }) => linkinfo?.info_kind === 'bridge');
+  return Object.fromEntries(found.map((bridge) => [bridge.ifname, stateOf(bridge)]));
 }
 
 async function vlansOn(port: string): Promise<readonly number[]> {
@@ -67,5 +85,5 @@ async function attach(tap: string, nic: NicSpec): Promise<void> {
 
 /** Creates the driver of NIC mode `bridged`. */
 export function createBridgedNetworkDriver(options: TapOptions = {}): NetworkDriver {
-  return { ...createTapDriver({ mode: 'bridged', check: findBridge, attach }, options), mtuOf };
+  return { ...createTapDriver({ mode: 'bridged', check: findBridge, attach }, options), mtuOf, bridges };
 }

@@ -61,6 +61,8 @@ export interface NetworkDriver {
   check(link: NicLink): Promise<void>;
   /** The MTU of a bridge or switch, if this host has it. Absent in modes whose link is no device. */
   mtuOf?(link: string): Promise<number | undefined>;
+  /** Only the mode `bridged` has it. */
+  bridges?(): Promise<Bridges>;
   /** The tap alone, of a guest that still runs elsewhere; `up` follows once it is here. Absent: `up` does no harm before. */
   prepare?(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }>;
   /** Makes the tap and connects it (nothing for `user`). Answers what QEMU needs. */
@@ -110,3 +112,16 @@ export const communication_link = 'communication_rt';
 
 /** What every host is on that link. */
 export const communication_address = '169.254.169.254';
+
+export interface BridgeState {
+  readonly is_up: boolean;
+  readonly filters_vlans: boolean;
+  /** The ports that do not lead to a guest, and whether any of them has a carrier. */
+  readonly uplinks: readonly string[];
+  readonly has_carrier: boolean;
+  /** The smallest of the bridge and its uplinks. */
+  readonly mtu: number;
+}
+
+/** By name. */
+export type Bridges = Readonly<Record<string, BridgeState>>;

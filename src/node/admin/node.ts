@@ -18,9 +18,10 @@ import { diskSpecs } from '../guests/guest-spec.ts';
 import { defaultHypervisor, hostAccelerator, hostResources } from '../guests/host-resources.ts';
 import { switchProblem } from '../guests/host-switch.ts';
 import { driverOfPool, spaceOfPool } from '../guests/pools.ts';
-import { hypervisorOf, storageOf } from '../host/drivers.ts';
+import { storageOf } from '../host/drivers.ts';
 import type { Actions, ActionWorld } from '../steps/types.ts';
 import { checkLink, isUntrusted, lacksOf, osProblem } from './lacks.ts';
+import { checkHypervisor, checkParameters, checkStorage } from './start-checks.ts';
 
 /** Everything that would make a creation fail later, found before anything is changed. */
 export const checkNode: Actions['node.check'] = async (world, args) => {
@@ -34,17 +35,12 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
     }
   };
   await attempt(async () => {
-    const driver = hypervisorOf(world.drivers, args.hypervisor);
-    driver.validate(args.hvparams);
-    if (args.paths_of) await driver.checkPaths?.(args.paths_of);
-    const able = await driver.capabilities();
-    if (!able.available) problems.push(`hypervisor ${args.hypervisor}: ${able.reason}`);
-    else if (driver.checkPlatform) await driver.checkPlatform(args.hvparams, args.platform);
+    await checkHypervisor(world, args.hypervisor);
+    await checkParameters(world, args);
   });
-  await attempt(async () => {
-    const able = await storageOf(world.drivers, args.disk_template).capabilities();
-    if (!able.available) problems.push(`disk template ${args.disk_template}: ${able.reason}`);
-  });
+  await attempt(() => checkStorage(world, args.disk_template));
+  for (const program of args.programs ?? [])
+    await attempt(async () => void (await world.measures.requireProgram?.(program)));
   const untrusted = args.os !== '' && (await isUntrusted(world, args.os));
   const os_problem = args.os === '' ? null : await osProblem(world, args.os, args.os_parameters);
   for (const nic of args.nics) await attempt(() => checkLink(world, args.hypervisor, nic));

@@ -48,6 +48,8 @@ export interface WhatIf {
     readonly to: string;
     readonly warning: string | null;
   }[];
+  /** For each target: the seconds since it checked that it can start its guests, or null if it has no current result. */
+  readonly checks?: readonly { readonly node: string; readonly age_s: number | null }[];
   readonly stay_down: readonly { readonly name: string; readonly reason: string }[];
   /** Instances of the node that are not meant to run. */
   readonly stopped: readonly string[];

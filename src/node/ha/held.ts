@@ -7,7 +7,7 @@ import { calmMs } from './observe.ts';
 const most_named = 8;
 
 /** The first few by name, and how many more. */
-export function named(nodes: readonly Node[]): string {
+export function named(nodes: readonly Pick<Node, 'name'>[]): string {
   const names = nodes.map(({ name }) => name).sort();
   const more = names.length > most_named ? ` and ${names.length - most_named} more` : '';
   return `${names.slice(0, most_named).join(', ')}${more}`;

@@ -1,9 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { accept, instanceAdd, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
+import { start_checks } from '../../ops/host-problems.ts';
 import { whatIfNodeFails } from './what-if.ts';
 
-function predict(state: ReturnType<typeof stateWith>) {
+const checked = { probes: { problems: [], checked: { [start_checks]: 100 } }, wall_s: 110, age_ms: 2000 };
+
+function predict(state: ReturnType<typeof stateWith>, report = checked) {
+  const live = new Map([['node2', report]]);
   const named = (uuid: string) => ({ uuid, name: uuid.replace('instance-', '') });
   // There is capacity for the first instance only.
   const place = async ([first, ...others]: readonly string[]) => ({
@@ -13,7 +17,7 @@ function predict(state: ReturnType<typeof stateWith>) {
     copies: [],
     stuck: others.map((uuid) => ({ instance: named(uuid), reason: 'memory' })),
   });
-  return whatIfNodeFails({ state, voters: [1, 2, 3], wall_s: 0, place }, state.get('nodes', 'node-1')!);
+  return whatIfNodeFails({ state, voters: [1, 2, 3], wall_s: 0, live, place }, state.get('nodes', 'node-1')!);
 }
 
 test('instances are placed by priority, and each one that stays down has a reason', async () => {

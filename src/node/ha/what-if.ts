@@ -4,28 +4,27 @@
  */
 import type { StateView } from '../../config/api.ts';
 import { lastResort } from '../../config/ha/last-resort.ts';
-import { waitsForHost } from '../../config/ha/planned-shutdown.ts';
-import { isProtected, nodesInSync, outlivesItsHost } from '../../config/ha/protected.ts';
-import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
-import { meta_key } from '../../config/keys.ts';
-import type { Disk, Instance, Node } from '../../config/model.ts';
-import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
+import { outlivesItsHost } from '../../config/ha/protected.ts';
+import type { Instance, Node } from '../../config/model.ts';
+import { startChecksAge } from '../../ops/planning/obstacles.ts';
+import { whyUnusable } from '../../ops/planning/pick-node.ts';
+import type { LiveNode } from '../../ops/types.ts';
 import type { EvacuationPlan } from '../../placement/allocate/evacuation-plan.ts';
 import type { WhatIf } from '../api/plan-types.ts';
 import { inRepairOrder } from './decide.ts';
+import { disksOf, shouldFailOver, whyHeldBack } from './no-failover.ts';
 
 export interface WhatIfInput {
   readonly state: StateView;
   /** The member numbers of the voters. */
   readonly voters: readonly number[];
   readonly wall_s: number;
+  readonly live: ReadonlyMap<string, LiveNode>;
   /** Places these instances, in this order, in a cluster in which the node is down. */
-  place(instance_uuids: readonly string[]): Promise<EvacuationPlan>;
+  place(instance_uuids: readonly string[], last_resorts: readonly string[]): Promise<EvacuationPlan>;
 }
 
 const isUp = ({ health }: Node): boolean => health === 'member' || health === 'returning';
-const disksOf = (state: StateView, { disks }: Instance): readonly Disk[] =>
-  disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
 
 export async function whatIfNodeFails(input: WhatIfInput, node: Node): Promise<WhatIf> {
   const { state, voters } = input;
@@ -39,20 +38,26 @@ export async function whatIfNodeFails(input: WhatIfInput, node: Node): Promise<W
     running.map((instance) => [instance.uuid, whyNoFailover(input, node, instance, quorum.survives)]),
   );
   const movable = running.filter(({ uuid }) => !reasons.get(uuid));
-  const last_resorts = movable.flatMap((instance) => {
-    const found = lastResort(state, instance, null);
-    return found ? { name: instance.name, to: found.node.name, warning: found.warning } : [];
-  });
-  const placed = movable.filter(({ name }) => !last_resorts.some((other) => other.name === name));
-  const plan = await input.place(placed.map(({ uuid }) => uuid));
+  const last_resorts = new Map(movable.map((one) => [one.uuid, lastResortWarning(state, one)]));
+  const uuids = [...last_resorts.keys()];
+  const plan = await input.place(
+    uuids,
+    uuids.filter((uuid) => last_resorts.get(uuid) !== null),
+  );
   for (const { instance, reason } of plan.stuck) reasons.set(instance.uuid, `no node can take it: ${reason}`);
+  const ageOn = (uuid: string): number | null => startChecksAge(input.live.get(uuid));
   return {
     node: node.name,
     quorum,
-    restarted: [
-      ...plan.moves.map(({ instance, to, warning }) => ({ name: instance.name, to: to.name, warning })),
-      ...last_resorts,
-    ],
+    restarted: plan.moves.map(({ instance, to, warning }) => {
+      const unknown = ageOn(to.uuid) === null && `it is not known whether ${to.name} can start it`;
+      const warnings = [last_resorts.get(instance.uuid), warning, unknown].filter(Boolean);
+      return { name: instance.name, to: to.name, warning: warnings.join('; ') || null };
+    }),
+    checks: [...new Map(plan.moves.map(({ to }) => [to.uuid, to.name]))].map(([uuid, name]) => ({
+      node: name,
+      age_s: ageOn(uuid),
+    })),
     stay_down: running.flatMap(({ name, uuid }) => {
       const reason = reasons.get(uuid);
       return reason ? [{ name, reason }] : [];
@@ -73,18 +78,19 @@ function whyNoFailover(
   instance: Instance,
   has_quorum: boolean,
 ): string | null {
-  const cluster = clusterOf(state);
-  const disks = disksOf(state, instance);
-  const group = state.get('groups', node.group) ?? null;
-  if (!outlivesItsHost(instance, disks))
+  if (!outlivesItsHost(instance, disksOf(state, instance)))
     return `its disks (${instance.disk_template}) exist only on ${node.name}`;
   if (!has_quorum) return 'the cluster would have no quorum';
-  if (!isProtected(cluster, instance, disks, group, wall_s, node))
+  if (!shouldFailOver(state, instance, node, wall_s))
     return 'its repair policy, DRBD protocol or hypervisor does not allow automatic failover';
-  if (!instance.guarded) return 'it was not HA-managed when it was started; reboot or migrate it';
-  if (waitsForHost(instance, node))
-    return `${node.name} is shutting down, and the instance waits for its return`;
-  if (nodesInSync(disks)?.size === 1) return 'it has no secondary replica that is in sync';
-  if (state.get('meta', meta_key)?.disarmed || node.disarmed !== undefined) return 'HA is disarmed';
-  return isWatcherPaused(cluster.tags, wall_s) ? 'the watcher is paused' : null;
+  return whyHeldBack(state, instance, node, wall_s);
+}
+
+/** Null unless the instance would go to a secondary node that takes no other instances. */
+function lastResortWarning(state: StateView, instance: Instance): string | null {
+  const uuid = disksOf(state, instance)[0]?.mirror?.nodes.find((one) => one !== instance.owner.node);
+  const secondary = state.get('nodes', uuid ?? '');
+  if (secondary?.ailing !== undefined && whyUnusable(secondary).length === 0)
+    return `node ${secondary.name} is degraded, but no other node has a replica that is in sync`;
+  return lastResort(state, instance, null)?.warning ?? null;
 }

@@ -65,6 +65,16 @@ export function essentialVoters(facts: Facts): readonly Node[] {
   return reachable.length > neededVoters(facts) ? [] : reachable;
 }
 
+const remedies = {
+  quorum: { next: 'Bring the missing voters back.', command: 'skein node list' },
+  capacity: { next: 'Add capacity, stop instances or rebalance.', command: 'skein cluster capacity' },
+  obstacles: { next: 'Provide what the other nodes lack.', command: 'skein cluster verify' },
+  rules: {
+    next: 'Relax the placement rules, or set auto_balance=false on instances that may stay down.',
+    command: 'skein cluster verify',
+  },
+} as const;
+
 function redundancyLost(facts: Facts): Finding | null {
   // A cluster with one voter never had this redundancy, and an alert about it would never end.
   if (facts.leader === null || facts.state.count('nodes') < 2) return null;
@@ -86,8 +96,7 @@ function redundancyLost(facts: Facts): Finding | null {
     subject: clusterSubject(facts),
     text: `The cluster is not N+1 redundant: if one more host fails, ${loses_quorum ? 'it can lose its quorum' : 'some instances cannot be restarted'}.`,
     detail: first === undefined ? '' : `If ${first.node_name} failed: ${first.reasons[0]}.${more}`,
-    next: loses_quorum ? 'Bring the missing voters back.' : 'Add capacity, stop instances or rebalance.',
-    command: loses_quorum ? 'skein node list' : 'skein cluster capacity',
+    ...remedies[loses_quorum ? 'quorum' : (first?.cause ?? 'capacity')],
     since: null,
     alert_after_s: has_maintenance && !has_failure ? maintenance_s : unplanned_s,
   };

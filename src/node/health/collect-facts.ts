@@ -1,10 +1,12 @@
 /** Collects the facts about a cluster's health on any member. It has no timer: the slow parts are renewed when somebody asks. */
+
 import { poolOf } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Cluster } from '../../config/model.ts';
 import { isRepair } from '../../ops/engine/urgent-repairs.ts';
 import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import { recordedChoices } from '../../ops/planning/choices.ts';
+import { unmetRequirements } from '../../ops/planning/obstacles.ts';
 import { createPlacementViewer } from '../../ops/planning/placement-view.ts';
 import { mainLocalTemplate, reportsFor } from '../../ops/planning/pool-space.ts';
 import type { CertificateReport } from '../../ops/verbs/host-verbs.ts';
@@ -45,7 +47,12 @@ function watchRedundancy(member: Member) {
   const viewer = createPlacementViewer(state);
   const inputsNow = () =>
     (['cluster', 'groups', 'nodes', 'instances'] as const).map((table) => state.list(table));
+  const unmetIn = (live: Facts['live']): string =>
+    unmetRequirements(state, (uuid) => live.get(uuid))
+      .map(({ node, key }) => `${node} ${key}`)
+      .join();
   let inputs: readonly unknown[] = [];
+  let unmet = '';
   const value: BackgroundValue<Facts['stranded']> = backgroundValue(env, 'N+1 redundancy', async () => {
     inputs = inputsNow();
     const live = member.liveNodes();
@@ -56,6 +63,7 @@ function watchRedundancy(member: Member) {
     const judged = state.list('nodes').filter((node) => !node.offline && !isLost(node));
     const ask = { type: 'stranded', nodes: judged.map(({ uuid }) => uuid) } as const;
     const nodes = await member.placement.report(viewer.view(reports, recordedChoices(state)), ask);
+    unmet = unmetIn(live);
     return { time: env.wall_s(), nodes };
   });
   function get(facts: Facts): Facts['stranded'] {
@@ -64,6 +72,11 @@ function watchRedundancy(member: Member) {
       state.find('jobs', 'open').some(isRepair) ||
       state.list('nodes').some((node) => isReachable(facts, node) && !facts.live.has(node.uuid));
     if (must_wait) return value.get(Number.POSITIVE_INFINITY);
+    // The last result must not promise a failover against which a node has found something since.
+    if (unmet !== unmetIn(facts.live)) {
+      const last = value.get(first_answer_ms);
+      return last?.nodes.length ? last : null;
+    }
     const has_changed = inputsNow().some((list, at) => list !== inputs[at]);
     return value.get(
       (has_changed ? redundancy_age_ms : unchanged_redundancy_age_ms) * timeScale(facts.cluster),

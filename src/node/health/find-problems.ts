@@ -10,6 +10,7 @@ import type { Problem } from './health-types.ts';
 import { instanceProblems } from './instance-problems.ts';
 import { nodeProblems } from './node-problems.ts';
 import { probeProblems } from './probe-problems.ts';
+import { protectionProblems } from './protection-problems.ts';
 import { siteProblems } from './site-problems.ts';
 import { storageProblems } from './storage-problems.ts';
 
@@ -19,6 +20,7 @@ const finders = [
   clockProblems,
   probeProblems,
   instanceProblems,
+  protectionProblems,
   storageProblems,
   backupProblems,
   siteProblems,

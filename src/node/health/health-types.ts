@@ -5,6 +5,7 @@ export type Severity = 'warning' | 'critical';
 export type ProblemKind =
   | 'quorum-lost'
   | 'failover-held'
+  | 'failover-suspended'
   | 'node-lost'
   | 'node-fenced'
   | 'node-unreachable'
@@ -17,6 +18,7 @@ export type ProblemKind =
   | 'work-stalled'
   | 'instance-failover'
   | 'instance-crashed'
+  | 'instance-unprotected'
   | 'instance-down'
   | 'instance-disk-full'
   | 'replica-out-of-sync'

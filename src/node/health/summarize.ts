@@ -1,11 +1,14 @@
 /** The health of a cluster, as far as a caller may see it. Pure. */
+
 import { isAmong } from '../../config/access/api-token.ts';
 import type { Node } from '../../config/model.ts';
+import { startChecksAge } from '../../ops/planning/obstacles.ts';
 import { essentialVoters } from './cluster-problems.ts';
 import { type Facts, instanceState, isReachable, neededVoters, reportOf } from './facts.ts';
 import { findProblems, toProblem } from './find-problems.ts';
 import type { Health, Readable, Subject } from './health-types.ts';
 import { poolsOf } from './pools.ts';
+import { nodesWithoutFailover } from './protection-problems.ts';
 
 const most_problems = 500;
 export const everything: Readable = { node: ['*'], instance: ['*'] };
@@ -45,10 +48,18 @@ function capacityOf(facts: Facts, nodes: readonly Node[]): Health['capacity'] {
 function redundancyOf(facts: Facts, isShown: (name: string) => boolean): Health['redundancy'] {
   if (facts.leader === null || facts.state.count('nodes') < 2) return unknown_redundancy;
   const failing = new Set([
-    ...essentialVoters(facts).map(({ name }) => name),
+    ...[...essentialVoters(facts), ...nodesWithoutFailover(facts)].map(({ name }) => name),
     ...(facts.stranded?.nodes ?? []).map(({ node_name }) => node_name),
   ]);
-  const is_known = failing.size > 0 || facts.stranded !== null;
+  const is_checked = facts.state
+    .list('nodes')
+    .every(
+      (node) =>
+        !node.vm_capable ||
+        nodeState(facts, node) !== 'online' ||
+        startChecksAge(reportOf(facts, node)) !== null,
+    );
+  const is_known = failing.size > 0 || (facts.stranded !== null && is_checked);
   return {
     survives: is_known ? failing.size === 0 : null,
     failing: [...failing].filter(isShown).sort(),

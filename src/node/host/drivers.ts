@@ -31,7 +31,7 @@ export interface Drivers {
   /** Absent in simulations. */
   readonly images?: ImageDriver;
   /** By NIC mode. Taps are made by the hypervisor's driver. */
-  readonly network: ReadonlyMap<string, Pick<NetworkDriver, 'check' | 'mtuOf'>>;
+  readonly network: ReadonlyMap<string, Pick<NetworkDriver, 'check' | 'mtuOf' | 'bridges'>>;
   /** Absent in simulations. */
   readonly guest_networks?: GuestNetworks;
   /** Absent in simulations. */

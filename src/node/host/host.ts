@@ -43,6 +43,8 @@ export interface Measures {
   /** null: it has no address. `probe`: also whether that is in use. */
   lookUpName(name: string, probe: boolean): Promise<FoundName | null>;
   isProgram(path: string): Promise<boolean>;
+  /** Rejects with the package to install if the program is missing. Absent in simulations. */
+  requireProgram?(name: string): Promise<string>;
   /** Whether this IP address is configured on the host. If it is absent, every address counts as present. */
   hasAddress?(ip: string): Promise<boolean>;
 }

@@ -1,4 +1,5 @@
 /** The real host: directories under the agent's data directory, libp2p, and what the kernel says. */
+
 import { constants } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,6 +9,7 @@ import { checkHost } from '../../drivers/host/host-check.ts';
 import { readLog } from '../../drivers/host/log-file.ts';
 import { lookUpName } from '../../drivers/network/name-lookup.ts';
 import { readJson, removeDurable, writeDurableJson } from '../../drivers/process/durable-file.ts';
+import { requireProgram } from '../../drivers/process/program-path.ts';
 import { filesFor, filesIn } from '../../drivers/storage/storage-files.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import { createPlacementWorker } from '../leader/placement-worker.ts';
@@ -116,6 +118,7 @@ export function createRealMeasures(
     },
     lookUpName,
     hasAddress,
+    requireProgram,
     async isProgram(path) {
       if (!path.startsWith('/')) return false;
       const files = filesFor(path);

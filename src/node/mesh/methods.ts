@@ -12,7 +12,7 @@ import type { FilePart } from '../../drivers/commands/types.ts';
 import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
 import type { GuestDetails, MigrationEndpoint, SpiceEndpoint } from '../../drivers/hypervisor/types.ts';
 import type { MirrorPeer } from '../../drivers/mirror/types.ts';
-import type { EnforcedNic } from '../../drivers/network/types.ts';
+import type { Bridges, EnforcedNic } from '../../drivers/network/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
 import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
@@ -131,6 +131,8 @@ export interface PeerMethods {
     params: { index: number };
     result: { nics: readonly EnforcedNic[]; problems: readonly string[] };
   };
+  /** What the node last saw of its bridges. */
+  'probe.bridges': { params: Record<string, never>; result: Bridges };
   'instance.dry-start': { params: OfInstance; result: DryStart };
   /** An older release returns null. */
   'console.check': { params: OfInstance; result: ConsoleCheck | null };

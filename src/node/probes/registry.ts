@@ -1,4 +1,6 @@
 /** All probes. */
-import type { ProbeFactory } from './probe.ts';
 
-export const probe_factories: readonly ProbeFactory[] = [];
+import type { ProbeFactory } from './probe.ts';
+import { startProbe } from './starts/start-probe.ts';
+
+export const probe_factories: readonly ProbeFactory[] = [startProbe];

@@ -63,6 +63,7 @@ export async function planEvacuation(
     node: uuid,
     to: to?.uuid ?? null,
     mode,
+    ...(is_lost && { try_unable: true }),
     ...(ask.moves && {
       targets: new Map(ask.moves.map(([instance, , target]) => [instance, needNode(state, target).uuid])),
     }),

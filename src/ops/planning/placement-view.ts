@@ -33,6 +33,7 @@ import type { LiveNode } from '../types.ts';
 import { countedMemory } from './ballooning.ts';
 import { canMigrate } from './can-migrate.ts';
 import { memoryPath, numaRows } from './numa-view.ts';
+import { currentProblems, type ObstacleFinder, obstacleFinder, unmetRequirements } from './obstacles.ts';
 import { instancePolicy } from './placement-policy.ts';
 import { reportedSizeOf, type SizedDisk, spindlesOf, storageOf } from './pool-space.ts';
 
@@ -50,6 +51,7 @@ interface Frame {
   readonly cluster: Cluster;
   /** Places in the view, by uuid. */
   readonly node_at: ReadonlyMap<string, number>;
+  readonly obstaclesOf: ObstacleFinder;
 }
 
 /** An instance on its nodes, and what it will take there beyond what they report. */
@@ -75,6 +77,7 @@ type OwnedChoice = Exclude<Choice, NewChoice>;
 export function createPlacementViewer(state: StateView): PlacementViewer {
   let groups = new Map<string, Kept<PlacementGroup>>();
   let order: Kept<Frame['node_at']> | undefined;
+  let finder: Kept<ObstacleFinder> | undefined;
   let nodes = new Map<string, PlacementNode>();
   const loads = new WeakMap<Node, Kept<Load>>();
   const ownedBy = (node_uuid: string) => state.find('instances', `owner ${node_uuid}`);
@@ -82,6 +85,7 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
   function keptLoad(frame: Frame, node: Node, report: LiveNode | undefined, chosen: readonly Chosen[]): Load {
     const made_of = [
       ...[frame.cluster, frame.node_at, report?.guests, ownedBy(node.uuid), state.get('groups', node.group)],
+      frame.obstaclesOf,
       // Choices are other objects each time; one that comes here is among the instances of its owner.
       ...chosen.flatMap(({ choice, instance }) => [JSON.stringify(choice), ownedBy(instance.owner.node)]),
     ];
@@ -116,7 +120,9 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
       .sort((a, b) => (a.name < b.name ? 1 : -1));
     const uuids = node_list.map(({ uuid }) => uuid);
     order = keep(order, uuids, () => new Map(uuids.map((uuid, at) => [uuid, at])));
-    const frame = { cluster, node_at: order.value };
+    const unmet = only ? [] : unmetRequirements(state, live);
+    finder = keep(finder, [JSON.stringify(unmet)], () => obstacleFinder(state, unmet));
+    const frame = { cluster, node_at: order.value, obstaclesOf: finder.value };
     const reports = uuids.map((uuid) => live(uuid));
     const chosen = choicesByNode(state, choices);
     const node_loads = node_list.map((node, at) =>
@@ -149,6 +155,7 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
         const row = nodeRow(cluster, group_list[group]!, node, reports[at], {
           group,
           offline: refusals[at] !== null,
+          has_problem: currentProblems(state, reports[at]).some(({ avoid }) => avoid),
           guests_mib: node_loads[at]?.guests_mib ?? 0,
           promised_mib: promised_mib[at]!,
           promised_disk_mib: promised_disk_mib[at]!,
@@ -267,14 +274,18 @@ function promisedTo(guest: Guest | undefined, counted_mib: number): number {
 /** @param guest its guest on that node; undefined: there is none */
 function placed(
   state: StateView,
-  { cluster, node_at }: Frame,
+  { cluster, node_at, obstaclesOf }: Frame,
   { instance, disks, node, second, starts }: Where,
   guest: Guest | undefined,
   unmade_mib: number,
 ): Placed {
   const status = statusOf(instance, guest !== undefined, starts);
+  const stored = state.get('instances', instance.uuid);
+  const obstacles = stored && obstaclesOf(stored);
   const row = {
     ...wantedInstance(cluster, instance, disks, status),
+    ...(stored?.guarded && status === 'running' && { is_ha_managed: true as const }),
+    ...(obstacles && { obstacles }),
     memory_mib: countedMemory(state, instance, node, guest),
     ...(usesHostCpu(state, cluster, instance, node) && { uses_host_cpu: true as const }),
     primary: node_at.get(node)!,
@@ -334,6 +345,7 @@ function standingRefusal(
 interface NodePlace {
   readonly group: number;
   readonly offline: boolean;
+  readonly has_problem: boolean;
   readonly guests_mib: number;
   /** Of instances that are to run there and do not yet. */
   readonly promised_mib: number;
@@ -376,6 +388,7 @@ function nodeRow(
     ...(report?.numa && { numa: numaRows(report), hugetlbfs: report.hugetlbfs ?? [] }),
     cpu_speed: Number(nd['cpu_speed'] ?? 1),
     ...(node.cpu_support?.[0]?.accel === 'kvm' && { cpu_kind: cpuKind(node.cpu_support[0]) }),
+    ...(place.has_problem && { has_problem: true }),
     offline: place.offline,
     drained: node.drained,
     vm_capable: node.vm_capable,

@@ -96,6 +96,8 @@ export const host_verbs = {
       nics: readonly NicLink[];
       /** Of a running guest that is to migrate there, from `instance.describe`. Older agents ignore it. */
       platform?: GuestPlatform;
+      /** Programs that the start will run. Older agents ignore them. */
+      programs?: readonly string[];
       /** Names of parameters that `os` must take. */
       os_parameters?: readonly string[];
       /** Hypervisor parameters whose files must be there now. */

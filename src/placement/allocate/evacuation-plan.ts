@@ -5,6 +5,7 @@
  * that hard rules bind to each other's node go together. The largest are placed first, while there is room. The node
  * itself takes none of them, whether it is drained or not.
  */
+
 import { placeElsewhere, withoutPolicies } from '../answer-ask.ts';
 import type { MoveStep } from '../formats/iallocator-answer.ts';
 import type { EvacuationMode } from '../formats/iallocator-format.ts';
@@ -18,6 +19,7 @@ import {
   type PlacementCluster,
 } from '../model/cluster.ts';
 import { FAILOVER, tryMove } from '../model/moves.ts';
+import { obstacleOn, obstacleText, whyNoStart } from '../model/obstacles.ts';
 import {
   addPrimary,
   buildTable,
@@ -43,6 +45,10 @@ export interface EvacuationRequest {
   readonly mode: EvacuationMode;
   /** uuids of the only instances that leave, in the order in which they are placed. Absent: all, the largest first. */
   readonly only?: readonly string[];
+  /** UUIDs of instances that go to their secondary node even if that is drained, degraded or has only just returned. */
+  readonly last_resorts?: readonly string[];
+  /** The node is down, so its guests are tried on nodes whose checks have failed if no other is left. */
+  readonly try_unable?: boolean;
   /** By the name of an instance: the uuid of the only node that will do for it. */
   readonly targets?: ReadonlyMap<string, string>;
 }
@@ -72,7 +78,7 @@ export interface EvacuationPlan {
 
 export function evacuationPlan(
   given: PlacementView,
-  { node, to, mode, only, targets }: EvacuationRequest,
+  { node, to, mode, only, targets, last_resorts, try_unable }: EvacuationRequest,
 ): EvacuationPlan {
   // They exist: whether a policy allows them was asked before.
   const view = { ...given, cluster: withoutPolicies(given.cluster) };
@@ -82,14 +88,28 @@ export function evacuationPlan(
   const warnings = new Map<number, string>();
 
   const leaveOne = (index: number, allowed: (primary: number) => boolean): readonly MoveStep[] | string => {
-    const { template, name } = cluster.instances[index]!;
+    const { template, name, uuid } = cluster.instances[index]!;
     const wanted = targets?.get(name) ?? to;
-    if (mirrorKind[template] === 'internal') return takeOver(view, table, index, wanted, allowed);
+    const whyUnable = (at: number): string | null => (try_unable ? null : whyNoStart(cluster, index, at));
+    if (mirrorKind[template] === 'internal') {
+      const secondary = table.secondary[index]!;
+      const unable = secondary < 0 ? null : whyUnable(secondary);
+      if (unable !== null) return `its secondary node ${cluster.nodes[secondary]!.name} ${unable}`;
+      return takeOver(
+        last_resorts?.includes(uuid) ? { cluster, refusals: [] } : view,
+        table,
+        index,
+        wanted,
+        allowed,
+      );
+    }
     if (mirrorKind[template] !== 'external') return `Instances of type ${template} cannot be relocated`;
     const unwanted = (at: number): Refusal | null => {
       if (at === source) return { code: 'excluded', text: 'is the node being evacuated' };
       if (wanted !== null && cluster.nodes[at]!.uuid !== wanted)
         return { code: 'excluded', text: 'is not the requested node' };
+      const unable = whyUnable(at);
+      if (unable !== null) return { code: 'obstacle', text: unable };
       if (allowed(at)) return null;
       return { code: 'rules', text: 'cannot take all instances that must stay together' };
     };
@@ -115,6 +135,15 @@ export function evacuationPlan(
     return [{ kind: 'take-over', node: target }];
   };
 
+  function warningOf(instance: number, target: number): string | null {
+    const obstacle = obstacleOn(cluster, instance, target);
+    const texts = [
+      obstacle && `node ${cluster.nodes[target]!.name} ${obstacleText(obstacle)}`,
+      warnings.get(instance),
+    ];
+    return texts.filter(Boolean).join('; ') || null;
+  }
+
   const primaries = mode === 'secondary-only' ? [] : primariesOf(cluster, source);
   const chosen = only?.flatMap((uuid) => primaries.filter((at) => cluster.instances[at]!.uuid === uuid));
   const { moved, failed } = inTurn(table, chosen ?? primaries, leaveOne);
@@ -124,7 +153,7 @@ export function evacuationPlan(
       instance: named(cluster.instances[instance]!),
       to: named(cluster.nodes[nodes[0]!]!),
       how: howItMoves(cluster.instances[instance]!),
-      warning: warnings.get(instance) ?? null,
+      warning: warningOf(instance, nodes[0]!),
     })),
     copies: left.flatMap((copy) => ('to' in copy ? [copy] : [])),
     stuck: [

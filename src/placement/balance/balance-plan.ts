@@ -8,6 +8,7 @@
 import { counted } from '../../text/quantities.ts';
 import type { Named } from '../maintenance/maintenance-plan.ts';
 import { howItMoves, mirrorKind, type PlacementCluster } from '../model/cluster.ts';
+import { troubledNodes } from '../model/obstacles.ts';
 import { withOtherCpu } from '../model/same-cpu.ts';
 import { clusterScore } from '../model/score.ts';
 import { buildTable, cloneTable, type Table } from '../model/table.ts';
@@ -118,7 +119,8 @@ function balanceGroup(
     const move = described(trial, step, score);
     const price =
       request.min_gain + (move.mib / 1024) * request.gain_per_gib + move.down_s * request.gain_per_down_s;
-    if (!(move.gain >= price) || leavesItsCpu(table, nodes, step)) {
+    const is_troubled = troubledNodes(cluster, step.instance).with_problem.has(step.primary);
+    if (!(move.gain >= price) || is_troubled || leavesItsCpu(table, nodes, step)) {
       fixed.add(step.instance);
       not_worth += 1;
       continue;

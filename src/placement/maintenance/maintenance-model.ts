@@ -2,7 +2,9 @@
  * A cluster in the course of a maintenance: who is where by now, what that does to its balance, and where an instance
  * would best go next. Changes only its own copy of the table; the rules given to it become its own.
  */
+
 import { failureName } from '../model/cluster.ts';
+import { whyNoStart } from '../model/obstacles.ts';
 import { clusterScore, currentScore, enter, leave, openScore, type RunningScore } from '../model/score.ts';
 import {
   addPrimary,
@@ -122,7 +124,7 @@ export function swapRefusal(model: MaintenanceModel, instance: number, live: boo
   const failure = primaryFailure(table, secondary, demand, true);
   undoTo(table, before);
   if (failure !== FITS) return refused(table, secondary, failure);
-  return ruleRefusal(model, instance, secondary, primary);
+  return startRefusal(table, instance, secondary) ?? ruleRefusal(model, instance, secondary, primary);
 }
 
 /** Why an instance without a secondary cannot go to a node. Soft limits do not count. */
@@ -130,7 +132,13 @@ export function moveRefusal(model: MaintenanceModel, instance: number, node: num
   const { table } = model;
   if (live && !mayMigrate(table, table.primary[instance]!, node)) return refused(table, node, NO_MIGRATION);
   const failure = primaryFailure(table, node, table.demands[instance]!, true);
-  return failure === FITS ? ruleRefusal(model, instance, node, -1) : refused(table, node, failure);
+  if (failure !== FITS) return refused(table, node, failure);
+  return startRefusal(table, instance, node) ?? ruleRefusal(model, instance, node, -1);
+}
+
+function startRefusal(table: Table, instance: number, node: number): Refusal {
+  const reason = whyNoStart(table.cluster, instance, node);
+  return reason && `${nameOf(table, node)} ${reason}`;
 }
 
 /**
@@ -201,6 +209,7 @@ function best(
     let least = Number.POSITIVE_INFINITY;
     for (const node of candidates) {
       const { primary, secondary } = nodesWith(node);
+      if (primary === node && startRefusal(table, instance, node) !== null) continue;
       const failure = failureAt(node, force);
       if (failure !== FITS) {
         if (force) missed(failureName[failureOf(failure)]);
@@ -222,6 +231,8 @@ function best(
   }
   undoTo(table, start);
   if (chosen >= 0) return chosen;
+  const unable = candidates.map((node) => startRefusal(table, instance, node)).find(Boolean);
+  if (unable && reasons.size === 0) return { refused: unable };
   const listed = [...reasons].map(([why, count]) => `${why}: ${count}`).join(', ');
   return {
     refused:

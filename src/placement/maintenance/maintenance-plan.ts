@@ -10,6 +10,7 @@
  */
 
 import { type DiskTemplate, mirrorKind } from '../model/cluster.ts';
+import { troubledNodes } from '../model/obstacles.ts';
 import { withOtherCpu } from '../model/same-cpu.ts';
 import type { Table } from '../model/table.ts';
 import { copyRules, type PlacementRules } from '../rules/rules.ts';
@@ -245,7 +246,9 @@ function leaveNode(making: Making, instance: number, wanted: number | null): voi
     stopMeanwhile(making, instance, why, false);
     return;
   }
-  const unlike = withOtherCpu(table.cluster, instance, primary);
+  const unlike = withOtherCpu(table.cluster, instance, primary).union(
+    troubledNodes(table.cluster, instance).with_obstacle,
+  );
   const choose = (avoided: ReadonlySet<number>): ReturnType<typeof bestNode> =>
     wanted !== null &&
     !avoided.has(wanted) &&

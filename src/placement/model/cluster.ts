@@ -91,6 +91,8 @@ export interface PlacementNode {
   readonly cpu_speed: number;
   /** Equal for nodes with identical CPUs; absent if it is not known. Skein's own. */
   readonly cpu_kind?: string;
+  /** A probe has found a problem, so moves prefer other nodes. */
+  readonly has_problem?: true;
   readonly offline: boolean;
   readonly drained: boolean;
   readonly vm_capable: boolean;
@@ -178,6 +180,9 @@ export interface PlacementInstance {
   readonly migratable?: boolean;
   /** Its guest gets the CPU of the host on which it starts. Skein's own. */
   readonly uses_host_cpu?: true;
+  /** It is meant to run, and to fail over by itself. */
+  readonly is_ha_managed?: true;
+  readonly obstacles?: Obstacles;
   /** The directory that backs its memory. Skein's own. */
   readonly mem_path?: string;
 }
@@ -258,3 +263,13 @@ export const takesNodeDisk = (template: DiskTemplate): boolean =>
 /** The htools do not count on an adopted block device being there on other nodes. */
 export const startsAnywhere = (template: DiskTemplate): boolean =>
   mirrorKind[template] === 'external' && template !== 'blockdev';
+
+/** Why a guest would not work on a node, according to that node's last checks. */
+export interface Obstacle {
+  readonly reason: string;
+  /** Otherwise the guest would start, but be cut off from its network. */
+  readonly prevents_start: boolean;
+}
+
+/** By the UUID of the node. */
+export type Obstacles = Readonly<Record<string, Obstacle>>;

@@ -38,6 +38,7 @@ export function certainlyFits(redundancy: Redundancy, gone: readonly number[]): 
     for (const resident of residents.on[node]!) {
       const { demand, rescue, index, instance } = resident;
       if (rescue === TAKES_OVER) continue;
+      if (instance.obstacles !== undefined) return false;
       any = true;
       if (demand.uses_memory) {
         memory += demand.memory;

@@ -183,20 +183,21 @@ function takeOvers(
 }
 
 /** The rules forget where those are that have to go elsewhere: they are in nobody's way. */
-function liftHomeless({ table }: Redundancy, here: readonly Resident[]): void {
+export function liftHomeless({ table }: Redundancy, here: readonly Resident[]): void {
   if (table.rules === null) return;
   for (const { rescue, index } of here) if (rescue !== TAKES_OVER && index >= 0) lift(table, index);
 }
 
-/** Those of the nodes that rules let an instance restart on. None: it is the rules that keep it down, not want of room. */
-function allowedTargets(
-  { rules }: Table,
+/** The nodes that its rules allow and that have no obstacle for it. If there is none, capacity is not what it lacks. */
+export function allowedTargets(
+  { rules, cluster }: Table,
   targets: readonly number[],
   node: number,
-  { index }: Resident,
+  { index, instance: { obstacles } }: Resident,
 ): readonly number[] {
-  if (rules === null || index < 0) return targets;
-  return targets.filter((target) => mayRestart(rules, index, node, target));
+  const able = obstacles ? targets.filter((target) => !obstacles[cluster.nodes[target]!.uuid]) : targets;
+  if (rules === null || index < 0) return able;
+  return able.filter((target) => mayRestart(rules, index, node, target));
 }
 
 /** Those that start anywhere, the newest first, each where it leaves the group with the least score. */
@@ -338,7 +339,8 @@ function homelessOf(redundancy: Redundancy, node: number, extra: Resident | null
   return { count, memory, disk, refused, bound, ruled };
 }
 
-function isRuled({ rules }: Table, { index }: Resident): boolean {
+function isRuled({ rules }: Table, { index, instance }: Resident): boolean {
+  if (instance.obstacles !== undefined) return true;
   if (rules === null) return false;
   return rules.rules.capacity.any || (index >= 0 && rules.rules.asks[index] === 1);
 }

@@ -50,6 +50,7 @@ import { resetOnce } from './reset.ts';
 import { createBalloon } from './resources/balloon.ts';
 import { checkNamedCpus, createCpuBinding } from './resources/cpu-binding.ts';
 import { KvmUsage } from './resources/usage.ts';
+import { checkAccount } from './sandbox/identity.ts';
 import { followSockets } from './sandbox/sandbox.ts';
 import { GuestStarter } from './start.ts';
 import { checkFiles } from './start-checks.ts';
@@ -127,6 +128,7 @@ function hostChecks(options: KvmDriverOptions, choice: QemuChoice, models: CpuMo
     },
     async checkPaths(hvparams) {
       await checkFiles({ name: 'the instance', hvparams, disks: [] });
+      await checkAccount(hvparams);
       if (hvparams['kvm_path']) await choice.qemu(hvparams);
     },
     async checkPlatform(hvparams, running) {

@@ -30,6 +30,7 @@ export async function checkFiles(
     'cdrom2_image_path',
     'floppy_image_path',
     'vnc_password_file',
+    ...(guest.hvparams['spice_bind'] ? ['spice_password_file'] : []),
   ];
   const wanted = [
     ...parameters.map((name) => [`hypervisor parameter ${name}`, guest.hvparams[name]] as const),

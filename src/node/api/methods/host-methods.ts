@@ -33,6 +33,8 @@ const settings_schema = z.object({
   file_storage_dir: z.exactOptional(z.string().startsWith('/').nullable()),
   shared_file_storage_dir: z.exactOptional(z.string().startsWith('/').nullable()),
   qemu: z.exactOptional(z.boolean()),
+  /** Whether a member repeats its probes, which is the default. */
+  probes: z.exactOptional(z.boolean()),
 });
 
 function settingsOf(cluster: Cluster): HostCheckSettings {
@@ -93,6 +95,23 @@ async function addressFindings(member: Member | null): Promise<readonly Finding[
   }));
 }
 
+async function probeFindings(member: Member | null): Promise<readonly Finding[]> {
+  if (member === null) return [];
+  const { problems, checked } = await member.probeNow();
+  const found = problems.map(
+    ({ kind, severity, text, remedy }): Finding => ({
+      check: kind.replaceAll('-', ' '),
+      status: severity === 'critical' ? 'error' : 'warning',
+      message: `this node ${text}`,
+      fix: remedy,
+    }),
+  );
+  const unknown = Object.keys(checked).filter((name) => checked[name] === null);
+  if (unknown.length === 0) return found;
+  const message = `there is no current result for: ${unknown.join(', ')}`;
+  return [...found, { check: 'probes', status: 'warning', message, fix: 'skein status' }];
+}
+
 async function kvmProblem(drivers: HostDrivers): Promise<string> {
   const found = await [...drivers.hypervisors.values()]
     .find(({ name }) => hypervisorHas(name, 'qemu'))
@@ -103,7 +122,7 @@ async function kvmProblem(drivers: HostDrivers): Promise<string> {
 
 async function checkHost(
   { host, options, drivers, member }: HostDeps,
-  given: z.output<typeof settings_schema>,
+  { probes = true, ...given }: z.output<typeof settings_schema>,
 ): Promise<{ findings: Finding[] }> {
   const joined = member()?.state.get('cluster', 'cluster');
   const settings = { ...(joined ? settingsOf(joined) : default_host_settings), ...given };
@@ -116,6 +135,7 @@ async function checkHost(
       ...(await addressFindings(member())),
       ...(await switchFindings(drivers, member())),
       ...(await sectorFindings(member())),
+      ...(probes ? await probeFindings(member()) : []),
     ],
   };
 }

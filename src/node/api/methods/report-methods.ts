@@ -184,8 +184,12 @@ export const report_methods = {
       const node = needNode(member, given.node);
       const ask = { type: 'evacuation', node: node.uuid, to: null, mode: 'primary-only' } as const;
       const { voters } = member.replica.status().configuration;
-      const place = (only: readonly string[]) => report(member, { ...ask, only }, node.uuid);
-      return whatIfNodeFails({ state, voters, wall_s: member.env.wall_s(), place }, node);
+      const place = (only: readonly string[], last_resorts: readonly string[]) =>
+        report(member, { ...ask, only, last_resorts }, node.uuid);
+      return whatIfNodeFails(
+        { state, voters, wall_s: member.env.wall_s(), live: member.liveNodes(), place },
+        node,
+      );
     },
   }),
 };

@@ -1,5 +1,7 @@
 /** The metrics of `/skein/v1/metrics`: the states of nodes, instances and jobs, which every node reports alike. Pure. */
+
 import { isSize } from '../../../config/projects/usage.ts';
+import { host_problem_kinds } from '../../../ops/host-problems.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { type Metric, metric } from './metric.ts';
 import { type SiteFacts, site_metrics } from './site-metrics.ts';
@@ -26,6 +28,8 @@ export const cluster_fields = {
     'suspect_cnt',
     'repaired_cnt',
     'version',
+    'problems',
+    'start_checks_age',
   ],
   instance: ['name', 'pnode', 'status', 'mirror'],
   project: ['name', 'usage', 'quota'],
@@ -74,6 +78,28 @@ export const cluster_metrics: readonly Metric<ClusterFacts>[] = [
       nodes
         .filter(({ version }) => typeof version === 'string')
         .map(({ name, version }) => [[name, version], 1]),
+  ),
+  metric(
+    'node_problems',
+    'Number of problems of that kind that the probes of the node have found.',
+    ['node', 'kind'],
+    ({ nodes }) =>
+      nodes.flatMap(({ name, problems }) =>
+        Array.isArray(problems)
+          ? host_problem_kinds.map(
+              (kind) => [[name, kind], problems.filter((one) => one === kind).length] as const,
+            )
+          : [],
+      ),
+  ),
+  metric(
+    'node_start_checks_age_seconds',
+    'Time since the node checked which guests it could start; -1 if it has no current result.',
+    ['node'],
+    ({ nodes }) =>
+      nodes.flatMap(({ name, start_checks_age: age }) =>
+        typeof age === 'number' ? [[[name], age] as const] : [],
+      ),
   ),
   ofNodes('node_leader', 'Whether the node is the leader.', 'master'),
   ofNodes('node_voter', 'Whether the node is a Raft voter.', 'voter'),

@@ -6,6 +6,7 @@ import type { Node, Params } from '../../../config/model.ts';
 import { unreported_version } from '../../../config/nodes/node-versions.ts';
 import { fillNdParams, oobProgram } from '../../../config/params.ts';
 import { inheritedState } from '../../../ops/opcodes/common/static-state.ts';
+import { startChecksAge } from '../../../ops/planning/obstacles.ts';
 import { mainLocalTemplate, spaceFor } from '../../../ops/planning/pool-space.ts';
 import type { LiveNode } from '../../../ops/types.ts';
 import { nodeCondition } from '../condition.ts';
@@ -354,6 +355,20 @@ const skeins_own: readonly Field<NodeRow>[] = [
     'text',
     'Version of Skein that the node runs',
     ({ version }) => version ?? unreported_version,
+  ),
+  reported(
+    'problems',
+    'Problems',
+    'other',
+    'Kinds of the problems that the probes of the node have found, one for each problem',
+    ({ probes }) => (probes?.problems ?? []).map(({ kind }) => kind),
+  ),
+  reported(
+    'start_checks_age',
+    'StartChecksAge',
+    'number',
+    'Seconds since the node checked which guests it could start, or -1 if it has no current result',
+    (report) => startChecksAge(report) ?? -1,
   ),
   reported(
     'max_feature_level',

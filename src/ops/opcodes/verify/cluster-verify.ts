@@ -10,6 +10,7 @@
 import type { RunContext } from '../../engine/op-context.ts';
 import { clusterHooks } from '../../hooks/declare-hooks.ts';
 import { verified } from '../../hooks/hook-subjects.ts';
+import type { ProbeReport } from '../../host-problems.ts';
 import { name, nullable, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -26,6 +27,8 @@ import {
 } from './verify-checks.ts';
 import { withClockRemedy } from './verify-clocks.ts';
 import { askNodes, finding_params, node_check_params, reportFindings } from './verify-run.ts';
+
+const renewal_wait_ms = 2_000;
 
 const parse = parser({ ...finding_params, ...node_check_params, group_name: nullable(name) });
 const parseConfig = parser(finding_params);
@@ -113,6 +116,13 @@ async function nodeFindings(
   ];
   if (skipped.includes('nplusone_mem')) return found;
   const nodes = reports.map(({ uuid }) => uuid);
+  // Placement goes by the lease renewals, which follow the probes that the nodes have just repeated.
+  const idsOf = (probes?: ProbeReport): string => probes?.problems.map(({ id }) => id).join() ?? '';
+  const hasArrived = (): boolean =>
+    reports.every(
+      ({ uuid, report }) => !report || idsOf(report.probes) === idsOf(ctx.ports.live(uuid)?.probes),
+    );
+  if (!hasArrived()) await ctx.until(hasArrived, renewal_wait_ms);
   try {
     const stranded = await ctx.ports.placement.report({ type: 'stranded', nodes });
     return [...found, ...stranded.map(strandedFinding)];

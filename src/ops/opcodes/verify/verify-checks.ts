@@ -346,7 +346,8 @@ export function verifyPolicies(state: StateView): readonly Finding[] {
 }
 
 /** N+1: a node whose instances, if it failed, would not all find a place on the others. */
-export function strandedFinding({ node_name, reasons }: Stranded): Finding {
+export function strandedFinding({ node_name, reasons, cause }: Stranded): Finding {
   const what = `is not N+1 redundant: if it failed, ${reasons.length} of its instances could not be restarted: ${reasons[0]}`;
-  return ['ERROR', 'ENODEN1', 'node', node_name, what];
+  // An administrator has chosen the rules, and may accept what follows from them.
+  return [cause === 'rules' ? 'WARNING' : 'ERROR', 'ENODEN1', 'node', node_name, what];
 }

@@ -48,6 +48,12 @@ async function account(name: string): Promise<Omit<SandboxUser, 'gid'>> {
   return { uid, groups: [...(await ids('-G')), image_readers] };
 }
 
+/** Rejects if this host lacks the account that a sandboxed QEMU is to run as. */
+export async function checkAccount(hvparams: GuestSpec['hvparams']): Promise<void> {
+  if (hvparams['security_model'] === 'user' && hvparams['security_domain'] && dropsPrivileges({ hvparams }))
+    await account(String(hvparams['security_domain']));
+}
+
 /**
  * Resolves with null if QEMU is started as the agent's user.
  * @param pool_uid for `security_model=pool`

@@ -1,0 +1,66 @@
+/** Finds bridges on which a guest would start, but reach nothing. An isolated bridge may be intended, so other nodes are compared. */
+import type { BridgeState, Bridges } from '../../../drivers/network/types.ts';
+import { DriverError } from '../../../drivers/types.ts';
+import type { ProbeWorld } from '../probe.ts';
+
+export interface BridgeSurvey {
+  readonly own: Bridges;
+  readonly others: readonly { readonly node: string; readonly bridges: Bridges }[];
+}
+
+const nodes_compared = 2;
+const peer_timeout_ms = 2_000;
+
+/** Returns a function that looks at this host's bridges, and asks other nodes what they last saw of theirs. */
+export function createBridgeSurvey(world: ProbeWorld): () => Promise<BridgeSurvey> {
+  const { state, mesh, drivers, node_uuid } = world;
+  let own: Bridges = {};
+  mesh.handle('probe.bridges', async () => own);
+  return async () => {
+    // Without `ip` the check of each link fails, and says so.
+    own =
+      (await drivers.network
+        .get('bridged')
+        ?.bridges?.()
+        .catch(() => undefined)) ?? {};
+    const group = state.get('nodes', node_uuid)?.group;
+    const answers = state
+      .list('nodes')
+      .filter((node) => node.group === group && node.uuid !== node_uuid)
+      .filter(({ vm_capable, health }) => vm_capable && health === 'member')
+      .sort((a, b) => Number(mesh.isUp(b.member)) - Number(mesh.isUp(a.member)))
+      .slice(0, nodes_compared)
+      .map(async ({ uuid, name }) => ({
+        node: name,
+        bridges: await world.ask(uuid, 'probe.bridges', {}, peer_timeout_ms).catch(() => ({})),
+      }));
+    return { own, others: await Promise.all(answers) };
+  };
+}
+
+/** @throws DriverError if guests on that bridge would be cut off. A missing bridge is left to the check of the link. */
+export function checkUplink({ own, others }: BridgeSurvey, name: string): void {
+  const bridge = own[name];
+  if (bridge === undefined) return;
+  const fail = (what: string, hint: string) => new DriverError('failed', `bridge "${name}" ${what}`, hint);
+  const otherWith = (test: (theirs: BridgeState) => boolean) =>
+    others.find(({ bridges }) => bridges[name] !== undefined && test(bridges[name]));
+  if (!bridge.is_up) throw fail('is down', `ip link set ${name} up`);
+  const connected = otherWith(({ has_carrier }) => has_carrier);
+  if (bridge.uplinks.length > 0 && !bridge.has_carrier)
+    throw fail(
+      `has no carrier on ${bridge.uplinks.join(', ')}`,
+      'bring that interface up, and check its cable',
+    );
+  if (connected && !bridge.has_carrier)
+    throw fail(
+      `has no uplink, although it has one on ${connected.node}`,
+      `ip link set INTERFACE master ${name}`,
+    );
+  const larger = otherWith(({ mtu }) => mtu > bridge.mtu);
+  if (larger)
+    throw fail(
+      `has an MTU of ${bridge.mtu}, but of ${larger.bridges[name]!.mtu} on ${larger.node}`,
+      'give the bridge and its uplink the same MTU on all nodes',
+    );
+}

@@ -1,0 +1,64 @@
+/** Turns what the probes of nodes have found into obstacles for single guests, which placement takes into account. Pure. */
+import type { StateView } from '../../config/api.ts';
+import type { Instance } from '../../config/model.ts';
+import type { Obstacle, Obstacles } from '../../placement/model/cluster.ts';
+import { type HostProblem, start_checks } from '../host-problems.ts';
+import type { LiveNode } from '../types.ts';
+import { networkKey, requirementsOf } from './requirements.ts';
+
+export interface Unmet {
+  readonly node: string;
+  readonly key: string;
+  readonly reason: string;
+}
+
+/** A broken path to a node that is down says nothing about its other end. */
+export function currentProblems(state: StateView, report: LiveNode | undefined): readonly HostProblem[] {
+  return (report?.probes?.problems ?? []).filter(
+    ({ peer }) => peer === undefined || state.get('nodes', peer)?.health === 'member',
+  );
+}
+
+export function unmetRequirements(
+  state: StateView,
+  live: (node_uuid: string) => LiveNode | undefined,
+): readonly Unmet[] {
+  return state
+    .list('nodes')
+    .flatMap(({ uuid: node }) =>
+      currentProblems(state, live(node)).flatMap(({ unmet, cuts_off = [], text }) => [
+        ...(unmet ? [{ node, ...unmet }] : []),
+        ...cuts_off.map((network) => ({ node, key: networkKey(network), reason: `the node ${text}` })),
+      ]),
+    );
+}
+
+export type ObstacleFinder = (instance: Instance) => Obstacles | undefined;
+
+export function obstacleFinder(state: StateView, unmet: readonly Unmet[]): ObstacleFinder {
+  const by_key = Map.groupBy(unmet, ({ key }) => key);
+  // Thousands of guests may lack the same thing on hundreds of nodes, so they share one answer.
+  const answers = new Map<string, Obstacles>();
+  return (instance) => {
+    if (by_key.size === 0 || instance.admin_state !== 'up') return undefined;
+    const lacking = requirementsOf(state, instance).filter(({ key }) => by_key.has(key));
+    if (lacking.length === 0) return undefined;
+    const keys = lacking.map(({ key }) => key).join();
+    if (answers.has(keys)) return answers.get(keys);
+    const found: Record<string, Obstacle> = {};
+    for (const { key, is_for_traffic } of lacking)
+      for (const { node, reason } of by_key.get(key)!)
+        if (!found[node]?.prevents_start) found[node] = { reason, prevents_start: !is_for_traffic };
+    answers.set(keys, found);
+    return found;
+  };
+}
+
+/** The seconds since the node's start checks last ran; null if it has no current result. */
+export function startChecksAge(report: LiveNode | undefined): number | null {
+  const checked_s = report?.probes?.checked[start_checks];
+  if (report?.probes === undefined || checked_s === null) return null;
+  // A simulated host has nothing to check.
+  if (checked_s === undefined) return 0;
+  return Math.max(0, Math.round((report.wall_s ?? checked_s) - checked_s + report.age_ms / 1000));
+}

@@ -1,0 +1,94 @@
+/**
+ * What a guest needs of a host, in parts that many guests share. Hosts check each part in the background and report the
+ * keys of those that they lack, from which any node can tell which guests are affected. Pure.
+ */
+import type { StateView } from '../../config/api.ts';
+import { hasDisks } from '../../config/disk-templates.ts';
+import { nicLink } from '../../config/firewall/nic-link.ts';
+import { hypervisorHas } from '../../config/hypervisors/index.ts';
+import { isSandboxed } from '../../config/hypervisors/kvm-values.ts';
+import { usesCloudInit } from '../../config/instances/os-parameters.ts';
+import { cluster_key } from '../../config/keys.ts';
+import { type Kept, keep } from '../../config/memoize.ts';
+import type { Instance, NodeGroup, Params } from '../../config/model.ts';
+import { ratesIn } from '../../config/networks/nic-rates.ts';
+import { fillHvParams } from '../../config/params.ts';
+import { argsHash } from '../engine/args-hash.ts';
+
+type Link = ReturnType<typeof nicLink>;
+
+export type Requirement = {
+  /** Hosts of different releases compare it, so its form must not change. */
+  readonly key: string;
+  /** Without it the guest starts, but is cut off from its network. */
+  readonly is_for_traffic?: true;
+} & (
+  | { readonly type: 'hypervisor'; readonly hypervisor: string }
+  | { readonly type: 'parameters'; readonly hypervisor: string }
+  | { readonly type: 'program'; readonly program: string }
+  | { readonly type: 'link'; readonly hypervisor: string; readonly nic: Link }
+  | { readonly type: 'uplink'; readonly bridge: string }
+  | { readonly type: 'network' }
+  | { readonly type: 'storage'; readonly template: string }
+  | { readonly type: 'disk'; readonly template: string; readonly disk: string }
+);
+
+export const networkKey = (uuid: string): string => `network/${uuid}`;
+export const storageKey = (template: string): string => `storage/${template}`;
+
+const program = (name: string): Requirement => ({ type: 'program', key: `program/${name}`, program: name });
+
+function ofLink(hypervisor: string, { dhcp, ...nic }: Link): readonly Requirement[] {
+  const { mode, link, vlan, filtered } = nic;
+  const has_rates = ratesIn(nic) !== undefined;
+  const features = [vlan && 'vlan', filtered && 'filter', ...Object.keys(ratesIn(nic) ?? {})].filter(Boolean);
+  const key = ['link', hypervisor, mode, link, ...features].join('/');
+  const found: Requirement[] = [{ type: 'link', key, hypervisor, nic }];
+  if (!hypervisorHas(hypervisor, 'network')) return found;
+  if (filtered) found.push(program('nft'), program('nsenter'));
+  if (has_rates) found.push(program('tc'));
+  if (dhcp) found.push({ ...program('dnsmasq'), is_for_traffic: true });
+  if (mode === 'bridged')
+    found.push({ type: 'uplink', key: `uplink/${link}`, bridge: link, is_for_traffic: true });
+  return found;
+}
+
+/** The programs that the start of a guest runs, besides its hypervisor and those for its NICs. */
+export function startPrograms({ hypervisor, osparams }: Instance, hvparams: Params): readonly string[] {
+  if (!hypervisorHas(hypervisor, 'qemu')) return [];
+  return [
+    ...(isSandboxed(hvparams) ? ['unshare', 'setpriv'] : []),
+    ...(usesCloudInit(osparams) && !hvparams['cdrom2_image_path'] ? ['genisoimage'] : []),
+    ...(hvparams['tpm'] ? ['qemu-img'] : []),
+  ];
+}
+
+function list(state: StateView, instance: Instance, group: NodeGroup | null): readonly Requirement[] {
+  const { hypervisor, disk_template: template, nics, disks } = instance;
+  const hvparams = fillHvParams(state.get('cluster', cluster_key)!, instance);
+  // Defaults may differ between releases, so the key is made of what the instance itself says.
+  const hash = argsHash(hypervisor, instance.os, instance.hvparams).slice(0, 16);
+  return [
+    { type: 'hypervisor', key: `hypervisor/${hypervisor}`, hypervisor },
+    { type: 'parameters', key: `parameters/${hash}`, hypervisor },
+    ...startPrograms(instance, hvparams).map(program),
+    ...nics.flatMap((nic) => ofLink(hypervisor, nicLink(state, nic, group))),
+    ...nics.flatMap(({ network }): Requirement[] =>
+      network === null ? [] : [{ type: 'network', key: networkKey(network), is_for_traffic: true }],
+    ),
+    ...(hasDisks(template) ? [{ type: 'storage', key: storageKey(template), template } as const] : []),
+    ...disks.map((disk): Requirement => ({ type: 'disk', key: `disk/${disk}`, template, disk })),
+  ];
+}
+
+const known = new WeakMap<Instance, Kept<readonly Requirement[]>>();
+
+/** They are the same on every node of the instance's group. */
+export function requirementsOf(state: StateView, instance: Instance): readonly Requirement[] {
+  const group = state.get('groups', state.get('nodes', instance.owner.node)?.group ?? '') ?? null;
+  const networks = instance.nics.map(({ network }) => network && state.get('networks', network));
+  const made_of = [state.get('cluster', cluster_key), group, ...networks];
+  const kept = keep(known.get(instance), made_of, () => list(state, instance, group));
+  known.set(instance, kept);
+  return kept.value;
+}
