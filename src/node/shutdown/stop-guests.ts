@@ -21,6 +21,8 @@ export interface StopPlan {
 const list_timeout_ms = 5_000;
 /** A guest that has just arrived by migration is resumed within this time. */
 const resume_ms = 5_000;
+/** A guest's shutdown waits this long for its migration to end, or a third of its time if that is less. */
+const migration_ms = 30_000;
 /** For a guest to be killed after the deadline, and for the state of its replicas to be recorded. */
 export const kill_allowance_ms = 15_000;
 
@@ -45,6 +47,13 @@ export async function stopGuests({ world, lease }: ShutdownDeps, plan: StopPlan,
   const under_way = new Set<string>();
   const paused_since_ms = new Map<string, number>();
   const keyOf = ({ uuid, pid }: LocalGuest): string => `${uuid} ${pid}`;
+  const hold_until_ms = env.now_ms() + Math.min(migration_ms, (plan.deadline_ms - env.now_ms()) / 3);
+  // A migration may pause its guest at any moment, and a stop kills a guest that it finds paused.
+  const isHeld = (guest: LocalGuest): boolean =>
+    guest.state === 'running' &&
+    state.get('instances', guest.uuid)?.migration !== undefined &&
+    lease.left_ms() > 0 &&
+    env.now_ms() < hold_until_ms;
 
   async function stop(guest: LocalGuest): Promise<void> {
     const { uuid, name, hypervisor } = guest;
@@ -67,7 +76,8 @@ export async function stopGuests({ world, lease }: ShutdownDeps, plan: StopPlan,
     const paused = guests.filter((guest) => guest.state === 'paused');
     const waiting = guests.filter((guest) => !paused.includes(guest) && !asked.has(keyOf(guest)));
     const is_late = env.now_ms() >= plan.deadline_ms;
-    for (const guest of is_late || waiting.length === 0 ? waiting : await plan.due(waiting)) void stop(guest);
+    const ready = waiting.filter((guest) => !isHeld(guest));
+    for (const guest of is_late || ready.length === 0 ? ready : await plan.due(ready)) void stop(guest);
     const has_lease = lease.left_ms() > 0;
     // A guest in the downtime of a migration is about to continue, here or on the other host.
     for (const guest of paused)
