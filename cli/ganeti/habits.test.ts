@@ -182,3 +182,9 @@ test('gnt-storage names a provider that no node has', async () => {
   assert.equal(status, 1);
   assert.match(err, /there is no storage provider "san"/);
 });
+
+test('--readd does not take a silent node for one that is back', async () => {
+  serveRows(agent, { node: [{ name: 'n2', health: 'member', condition: 'suspect' }], job: jobs });
+  assert.deepEqual(await opsOf('node add --readd n2'), []);
+  assert.match((await run('node add --readd n2')).err, /n2 is unreachable.*confirm-off n2/s);
+});
