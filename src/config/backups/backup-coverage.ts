@@ -43,8 +43,8 @@ export interface OverdueBackup {
   readonly target: string;
   /** Null if it has never been backed up to that target. */
   readonly last_success: number | null;
-  /** When it became overdue. */
-  readonly since: number;
+  /** When it became overdue; null if that is unknown, because all recorded times are in the future. */
+  readonly since: number | null;
 }
 
 /** The time that a run gets: half of the period, but between 15 minutes and 12 hours. */
@@ -69,8 +69,9 @@ export function overdueBackups(state: State, now_s: number): readonly OverdueBac
       const last_success = status?.success?.time ?? null;
       // An instance without any attempt may have got its tag only with its last change.
       const covered_since = status === undefined ? instance.mtime : instance.ctime;
-      const since = overdueAt([last_success ?? 0, mtime, covered_since], period_s, now_s);
-      return now_s > since ? [{ instance, schedule: name, target, last_success, since }] : [];
+      const due = overdueAt([last_success ?? 0, mtime, covered_since], period_s, now_s);
+      const since = due === overdueAt([], period_s, now_s) ? null : due;
+      return now_s > due ? [{ instance, schedule: name, target, last_success, since }] : [];
     });
   });
 }

@@ -58,6 +58,7 @@ function ofConfiguration({ state, wall_s }: Facts): readonly Finding[] {
     const active = schedulesOf(state, name).filter(({ paused }) => !paused);
     const due = Math.min(...active.map(({ mtime, period_s }) => overdueAt([mtime, since], period_s, wall_s)));
     if (failure === null && wall_s <= due) return [];
+    const is_undated = active.some(({ period_s }) => due === overdueAt([], period_s, wall_s));
     const kind = failure ? 'backup-failed' : 'backup-overdue';
     return [
       {
@@ -69,7 +70,7 @@ function ofConfiguration({ state, wall_s }: Facts): readonly Finding[] {
         detail: failure ? sentence('Error', failure.error) : 'No schedule has saved it in time.',
         next: 'Remove the cause and save the configuration again.',
         command: `skein backup config create ${name}`,
-        since: failure?.time ?? due,
+        since: failure?.time ?? (is_undated ? null : due),
         alert_after_s: 0,
       },
     ];

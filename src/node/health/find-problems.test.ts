@@ -293,3 +293,27 @@ test('the node whose clock differs is named, and a repair under a fast clock is 
   assert.deepEqual(found({ reports: { ...reports, n1: right } }), []);
   assert.deepEqual(found(withWeb({ jobs: [repair('OP_INSTANCE_FAILOVER', -400 * 86_400)] })), []);
 });
+
+test('a start after a planned reboot is no failover when the node has been renamed since', () => {
+  const kindsOf = (why: string) => {
+    const input = { instance_name: 'web', skein_repair: true, target_node: 'former' };
+    const { job } = aPlanning(1, 'OP_INSTANCE_FAILOVER', null, input);
+    const ended: Job = { ...job, status: 'success', end_timestamp: now_s - 5, reason: [['repair', why, 0]] };
+    const planned_restart = { time: job.received_timestamp, first_job: 1, instances: [web.uuid] };
+    const scene = withWeb({ nodes: { n4: { planned_restart } }, jobs: [ended] });
+    return findProblems(factsOf(scene)).map(({ kind }) => kind);
+  };
+  assert.deepEqual(kindsOf('former has rebooted (boot 1, now 2)'), []);
+  assert.deepEqual(kindsOf('n4 is down: no heartbeat for 26 s'), ['instance-failover']);
+});
+
+test('a backup is not overdue since 1970 when all recorded times are in the future', () => {
+  const mtime = inDays(900);
+  const schedule = { name: 'a', target: 't', tags: [], groups: [], period_s: 3600, mtime };
+  const state = stateOf({
+    instances: new Map([[web.uuid, { ...web, disks: ['d-a'], ctime: mtime, mtime }]]),
+    backup_schedules: new Map([['a', schedule as unknown as Tables['backup_schedules']]]),
+  });
+  const found = backupProblems({ ...factsOf(), state }).map(({ kind, since }) => [kind, since]);
+  assert.deepEqual(found, [['backup-overdue', null]]);
+});

@@ -101,6 +101,13 @@ function afterPlannedStop(succeeded: readonly Job[]): ReadonlySet<number> {
   return found;
 }
 
+/** Whether the job started a guest in place after a reboot, on a node that no longer has the name in the job. */
+function isAfterRebootOfRenamed({ state }: Facts, { ops, reason }: Job): boolean {
+  const target = ops[0]?.input['target_node'];
+  const is_in_place = reason[0]?.[1].startsWith(`${target} has rebooted`) === true;
+  return is_in_place && !state.list('nodes').some(({ name }) => name === target);
+}
+
 /**
  * IDs of the jobs that first started each instance after its host's return, because a host stops guests without a job
  * too. Earlier starts on that node are included: only its last return is recorded.
@@ -112,7 +119,9 @@ function afterPlannedRestart(facts: Facts, succeeded: readonly Job[]): readonly 
     const stopped = new Set(instances);
     const isPlanned = (job: Job): boolean => {
       const input = job.ops[0]?.input;
-      const is_to_node = input?.OP_ID === 'OP_INSTANCE_FAILOVER' && input['target_node'] === name;
+      const is_to_node =
+        input?.OP_ID === 'OP_INSTANCE_FAILOVER' &&
+        (input['target_node'] === name || isAfterRebootOfRenamed(facts, job));
       if (!is_to_node && input?.OP_ID !== 'OP_INSTANCE_STARTUP') return false;
       const uuid = instanceOf(facts, job)?.uuid ?? '';
       if (job.id < first_job) return is_to_node || instances.includes(uuid);
