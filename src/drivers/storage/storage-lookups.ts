@@ -8,6 +8,7 @@ const plain = (stats: Stats) => ({
   mtime_ms: stats.mtimeMs,
   mode: stats.mode,
   gid: stats.gid,
+  dev: stats.dev,
   ino: stats.ino,
   rdev: stats.rdev,
   is_file: stats.isFile(),
@@ -19,7 +20,10 @@ export const lookups = {
   access: (path: string, mode?: number) => fs.access(path, mode),
   stat: (path: string) => fs.stat(path).then(plain),
   lstat: (path: string) => fs.lstat(path).then(plain),
-  statfs: (path: string) => fs.statfs(path).then(({ bsize, blocks, bavail }) => ({ bsize, blocks, bavail })),
+  statfs: (path: string) =>
+    fs
+      .statfs(path)
+      .then(({ bsize, blocks, bavail, files, ffree }) => ({ bsize, blocks, bavail, files, ffree })),
   realpath: (path: string) => fs.realpath(path),
   readdir: async (path: string) =>
     (await fs.readdir(path, { withFileTypes: true })).map((entry) => ({

@@ -117,7 +117,7 @@ async function lackedOs(world: ActionWorld): Promise<readonly string[]> {
 }
 
 /** Of every node: whoever leads may have to switch it off. */
-async function lackedOobPrograms({ state, measures }: ActionWorld): Promise<readonly string[]> {
+export async function lackedOobPrograms({ state, measures }: ActionWorld): Promise<readonly string[]> {
   const paths = state
     .list('nodes')
     .map((node) => oobProgram(fillNdParams(clusterOf(state), needGroup(state, node.group), node)));

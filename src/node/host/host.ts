@@ -6,6 +6,7 @@ import type { LogDisk } from '../../consensus/types.ts';
 import type { StorageProbe } from '../../drivers/health/types.ts';
 import type { HostAddress } from '../../drivers/host/addresses.ts';
 import type { Finding, HostCheckContext, HostCheckSettings } from '../../drivers/host/host-check.ts';
+import type { HostFacts } from '../../drivers/host/host-facts.ts';
 import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
 import type { FoundName } from '../../drivers/network/types.ts';
 import type { PlacementService } from '../leader/placement-service.ts';
@@ -36,6 +37,8 @@ export interface Measures {
   readonly storage?: StorageProbe;
   /** How long the facts of a lease renewal wait for storage. Absent: storage never hangs, as in simulations. */
   readonly storage_patience_ms?: number;
+  /** Absent in simulations. */
+  readonly facts?: HostFacts;
   /** For directories that are not storage pools. Nothing is free in one that does not exist. */
   disk(directory: string): Promise<Space>;
   /** What its files take, in MiB, holes not counted. */

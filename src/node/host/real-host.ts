@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { storage_probe } from '../../drivers/health/storage-probe.ts';
 import { hasAddress, hostAddresses } from '../../drivers/host/addresses.ts';
 import { checkHost } from '../../drivers/host/host-check.ts';
+import { host_facts } from '../../drivers/host/host-facts.ts';
 import { readLog } from '../../drivers/host/log-file.ts';
 import { lookUpName } from '../../drivers/network/name-lookup.ts';
 import { readJson, removeDurable, writeDurableJson } from '../../drivers/process/durable-file.ts';
@@ -86,6 +87,7 @@ export function createRealMeasures(
     // Well within a lease: an agent that has just started renews it only once it has facts.
     storage_patience_ms: 3_000,
     storage: storage_probe,
+    facts: host_facts,
     async disk(directory) {
       try {
         const stats = await filesIn(directory).statfs(directory);

@@ -1,6 +1,12 @@
 /** All probes. */
 
+import { createDirectoryProbe } from './host/directories.ts';
+import { createSettingsProbe } from './host/settings.ts';
 import type { ProbeFactory } from './probe.ts';
 import { startProbe } from './starts/start-probe.ts';
 
-export const probe_factories: readonly ProbeFactory[] = [startProbe];
+export const probe_factories: readonly ProbeFactory[] = [
+  createDirectoryProbe,
+  createSettingsProbe,
+  startProbe,
+];

@@ -1,0 +1,89 @@
+/** Facts about this host that are cheap enough to read every minute. No program is started for them. */
+import { accessSync, constants, existsSync, readdirSync, readFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { filesIn } from '../storage/storage-files.ts';
+import { lookups } from '../storage/storage-lookups.ts';
+
+export interface DirectoryUsage {
+  /** It is the same for all directories of one file system. */
+  readonly device: number;
+  readonly total_bytes: number;
+  readonly free_bytes: number;
+  /** 0 if the file system has no fixed number. */
+  readonly total_inodes: number;
+  readonly free_inodes: number;
+  /** An error code such as `EROFS`, or null if the directory is writable. */
+  readonly write_error: string | null;
+}
+
+export interface HostFacts {
+  /** Rejects as `node:fs` does, or when a share does not answer. */
+  usage(directory: string, may_be_shared: boolean): Promise<DirectoryUsage>;
+  /** Only for paths that are never on a share. */
+  exists(path: string): boolean;
+  /** Creates an empty file if it is missing. It never rejects. */
+  mark(path: string): Promise<void>;
+  hasInterface(name: string): boolean;
+  /** Whether packets that arrive on an uplink are forwarded. */
+  forwards(family: 4 | 6): boolean;
+  /** False without root, where nobody expects cgroups. */
+  lacksFreezer(): boolean;
+  isWatchdogDisabled(): boolean;
+}
+
+/** Unlike /sys/class/net, this always describes the network namespace of the reader. */
+const settingsOf = (family: 4 | 6): string => `/proc/sys/net/ipv${family}/conf`;
+const freezer_files = [
+  '/sys/fs/cgroup/cgroup.procs',
+  '/sys/fs/cgroup/unified/cgroup.procs',
+  '/sys/fs/cgroup/freezer/cgroup.procs',
+];
+
+function isForwarding(family: 4 | 6, name: string): boolean {
+  try {
+    return readFileSync(`${settingsOf(family)}/${name}/forwarding`, 'latin1').trim() !== '0';
+  } catch {
+    // The interface has just been removed, or the kernel lacks IPv6.
+    return false;
+  }
+}
+
+function isWritable(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+export const host_facts: HostFacts = {
+  async usage(directory, may_be_shared) {
+    const calls = may_be_shared ? filesIn(directory) : lookups;
+    const { dev } = await calls.stat(directory);
+    const { bsize, blocks, bavail, files, ffree } = await calls.statfs(directory);
+    return {
+      device: dev,
+      total_bytes: blocks * bsize,
+      free_bytes: bavail * bsize,
+      total_inodes: files,
+      free_inodes: ffree,
+      write_error: await calls.access(directory, constants.W_OK).then(
+        () => null,
+        ({ code, message }: NodeJS.ErrnoException) => code ?? message,
+      ),
+    };
+  },
+  exists: existsSync,
+  mark: (path) => writeFile(path, '', { flag: 'a', mode: 0o600 }).catch(() => undefined),
+  hasInterface: (name) => existsSync(`${settingsOf(4)}/${name}`),
+  forwards: (family) =>
+    isForwarding(family, 'all') ||
+    // Only IPv4 can be enabled for single interfaces.
+    (family === 4 &&
+      readdirSync(settingsOf(4)).some(
+        (name) => !/^(lo$|default$|sk|vif)/.test(name) && isForwarding(4, name),
+      )),
+  lacksFreezer: () => process.getuid?.() === 0 && !freezer_files.some(isWritable),
+  isWatchdogDisabled: () => process.env['SKEIN_WATCHDOG'] === 'none',
+};
