@@ -227,7 +227,7 @@ function rapiOptions(
 }
 
 /** Above the mesh's port and the one next to it, where strangers ask who is there. */
-const gate_port_offset = 2;
+export const gate_port_offset = 2;
 
 /** On the address that most can reach. */
 export function gateListen(listen: readonly string[]): AgentOptions['gate_listen'] {

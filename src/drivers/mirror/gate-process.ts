@@ -30,7 +30,7 @@ export interface GateProcess {
   withGate<T>(act: (gate: GateClient) => Promise<T>): Promise<T>;
 }
 
-const gate_name = 'gate';
+export const gate_name = 'gate';
 const start_timeout_ms = 10_000;
 const command_timeout_ms = 10_000;
 /** Limits how many disks can take the gate's shortcuts for small writes at the same moment. */

@@ -15,6 +15,7 @@ import type { MirrorDriver } from '../../drivers/mirror/types.ts';
 import type { GuestNetworks } from '../../drivers/network/guest-networks.ts';
 import type { NetworkDriver, SwitchDriver } from '../../drivers/network/types.ts';
 import type { OsDriver } from '../../drivers/os/types.ts';
+import type { PathDrivers } from '../../drivers/paths/types.ts';
 import type { PowerDriver } from '../../drivers/power/types.ts';
 import type { ProcessKeeper } from '../../drivers/process/types.ts';
 import type { SiteLinkDriver } from '../../drivers/site-link/types.ts';
@@ -36,6 +37,8 @@ export interface Drivers {
   readonly guest_networks?: GuestNetworks;
   /** Absent in simulations. */
   readonly switches?: SwitchDriver;
+  /** Absent in simulations. */
+  readonly paths?: PathDrivers;
   readonly mirror: MirrorDriver;
   readonly backup: BackupDriver;
   /** Absent in simulations. */

@@ -23,6 +23,8 @@ import { createSwitchDriver } from '../../drivers/network/switch-driver.ts';
 import { createUserNetworkDriver } from '../../drivers/network/user.ts';
 import { default_os_paths } from '../../drivers/os/os-definition.ts';
 import { createOsDriver } from '../../drivers/os/os-driver.ts';
+import { createPortDriver } from '../../drivers/paths/port-driver.ts';
+import { tunnel_driver } from '../../drivers/paths/tunnel-driver.ts';
 import { createPowerDriver } from '../../drivers/power/power-driver.ts';
 import { createSiteLinkDriver } from '../../drivers/site-link/link-driver.ts';
 import { createStorageDrivers } from '../../drivers/storage/registry.ts';
@@ -104,6 +106,7 @@ export function createDrivers(
     network,
     guest_networks,
     switches: createSwitchDriver(),
+    paths: { ports: createPortDriver(), tunnels: tunnel_driver },
     backup: createBackupDriver(join(options.data_dir, 'export')),
     backup_stores: backup_store_driver,
     backup_files: createBackupFilesDriver({

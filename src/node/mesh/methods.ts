@@ -161,6 +161,14 @@ export interface PeerMethods {
     result: { jobs: readonly Job[]; more: readonly number[] };
   };
 
+  // Probes of paths. Older releases lack these methods.
+  /** Whether a program listens on a TCP port of `node`. Any other node passes the question on. */
+  'paths.listens': { params: { node: string; port: number; is_gate: boolean }; result: boolean };
+  /** The node accepts one connection on each of the ports that it returns, for a few seconds. */
+  'paths.hold': { params: { service: 'migration' | 'drbd' }; result: readonly HeldPort[] };
+  /** The node sends test packets to the caller's tunnel port, and says whether it knows its own tunnels to be broken. */
+  'paths.send-tunnel': { params: { mtu: number }; result: { is_at_fault: boolean } };
+
   // The audit trail.
   'audit.add': { params: { records: readonly AuditRecord[] }; result: Spent };
   'audit.files': { params: Record<string, never>; result: readonly FileSummary[] };
@@ -210,6 +218,13 @@ export interface MeshPeer {
   readonly member: number;
   readonly peer_id: string;
   readonly addresses: readonly string[];
+}
+
+export interface HeldPort {
+  readonly host: string;
+  readonly port: number;
+  /** All ports that its service needs. */
+  readonly range: readonly [first: number, last: number];
 }
 
 export interface StepCall {

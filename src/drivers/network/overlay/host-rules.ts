@@ -1,6 +1,6 @@
 /** The rules in the host's own namespace. They never accept a packet that the host's firewall drops. */
 import { isIP, isIPv4 } from 'node:net';
-import { host_transit_prefix, transit_range, transitAddress, tunnel_port } from './names.ts';
+import { host_transit_prefix, probe_device, transit_range, transitAddress, tunnel_port } from './names.ts';
 import { addElements, replaceTable } from './nft-text.ts';
 import type { HostPlan, HostTranslation } from './types.ts';
 
@@ -26,6 +26,7 @@ export function guardRules({ endpoint, endpoints }: HostPlan): string {
   const routed = `${common}
     chain prerouting {
       type filter hook prerouting priority raw
+      iifname "${probe_device}" drop
       ${to_tunnel}
     }
     chain input {

@@ -5,6 +5,7 @@ import { setForwarding } from './host-forwarding.ts';
 import { guard_tables, guardRules, host_nat_table, hostNatRules } from './host-rules.ts';
 import { max_output_bytes } from './listing.ts';
 import { deleteTable } from './nft-text.ts';
+import { createProbeDevice, removeProbeDevice } from './probe-device.ts';
 import { readIfPresent } from './storage-servers.ts';
 import { default_survey_ms } from './survey.ts';
 import { forgetConnections, missingFrom } from './translation.ts';
@@ -35,6 +36,7 @@ export class OverlayHostService implements HostService {
   #loaded: Ruleset | undefined;
   #forwards: HostTranslation['forwards'] | undefined;
   #nat_problem: string | null = null;
+  #probe_endpoint: string | undefined;
   #was_changed = false;
   #next_survey_ms = 0;
 
@@ -51,6 +53,8 @@ export class OverlayHostService implements HostService {
     this.#loaded = undefined;
     if (plan !== null) return this.#load(plan, await this.#compare(loaded));
     await setForwarding(this.#host, false);
+    this.#probe_endpoint = undefined;
+    await removeProbeDevice(this.#host);
     await this.#host.nft(own_tables.map(deleteTable).join(''));
     this.#loaded = { own: [], has_firewall: false };
   }
@@ -78,11 +82,21 @@ export class OverlayHostService implements HostService {
   async #load(plan: HostPlan, { has_firewall }: Ruleset): Promise<void> {
     this.#loaded = undefined;
     await this.#host.nft(guardRules(plan));
+    await this.#prepareProbes(plan);
     await this.#tryNat(() => this.#loadNat(plan.translation, has_firewall));
     const { own } = await readRuleset(this.#host);
     // The rules may have been flushed again in the meantime. The next repair then loads them once more.
     if (own.length >= guard_tables.length) this.#loaded = { own, has_firewall };
     else this.#was_changed = true;
+  }
+
+  async #prepareProbes({ endpoint }: HostPlan): Promise<void> {
+    if (this.#probe_endpoint === endpoint) return;
+    // No guest needs the device, so a failure must not keep the networks from being set up.
+    this.#probe_endpoint = await createProbeDevice(this.#host, endpoint).then(
+      () => endpoint,
+      () => undefined,
+    );
   }
 
   async #loadNat(translation: HostTranslation | null, has_firewall: boolean): Promise<void> {

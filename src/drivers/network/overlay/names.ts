@@ -3,6 +3,7 @@
 /** This is not VXLAN's usual port, so that our rules and identifiers never meet those of the site's own VXLANs. */
 export const tunnel_port = 14_789;
 export const tunnel_device = 'skein-vxlan';
+export const probe_device = 'skein-probe';
 
 /** Gateways use this address in the tunnel. Frames that are sent to it reach the holder of the master IP. */
 export const forwarder_mac = '02:53:4b:00:00:02';

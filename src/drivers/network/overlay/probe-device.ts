@@ -1,0 +1,19 @@
+/**
+ * A VXLAN device that only counts the test packets of other hosts. The kernel owns the tunnel port, so no program could
+ * receive them. It has the identifier 0, which no network has, and neither an address nor a route.
+ */
+import type { NetworkCommands } from '../namespace.ts';
+import { probe_device, tunnel_port } from './names.ts';
+
+export async function removeProbeDevice(host: NetworkCommands): Promise<void> {
+  await host.run(['ip', 'link', 'del', 'dev', probe_device], { allow_failure: true });
+}
+
+/** The guard rules must be loaded first, because they drop whatever comes out of the device. */
+export async function createProbeDevice(host: NetworkCommands, endpoint: string): Promise<void> {
+  await removeProbeDevice(host);
+  // An interface with an MTU below 1280 gets no IPv6 address. The MTU does not limit what it receives.
+  await host.batch('ip', [
+    `link add name ${probe_device} mtu 1000 arp off up type vxlan id 0 local ${endpoint} dstport ${tunnel_port} nolearning`,
+  ]);
+}
