@@ -29,7 +29,17 @@ export interface TunnelDriver {
   underlay(address: string): Promise<{ readonly ifname: string; readonly mtu: number } | undefined>;
 }
 
+export interface TargetSigns {
+  /** A text that changes when a file system above the file is mounted, unmounted or made read-only. */
+  ofFile(path: string): Promise<string>;
+  /** A text that changes when one of the programs is installed or removed. */
+  ofPrograms(names: readonly string[]): Promise<string>;
+  /** Where this host connects to for a URL, which may be a proxy. */
+  serverOf(url: string): Address;
+}
+
 export interface PathDrivers {
+  readonly targets: TargetSigns;
   readonly ports: PortDriver;
   readonly tunnels: TunnelDriver;
 }

@@ -24,6 +24,7 @@ import { createUserNetworkDriver } from '../../drivers/network/user.ts';
 import { default_os_paths } from '../../drivers/os/os-definition.ts';
 import { createOsDriver } from '../../drivers/os/os-driver.ts';
 import { createPortDriver } from '../../drivers/paths/port-driver.ts';
+import { target_signs } from '../../drivers/paths/target-signs.ts';
 import { tunnel_driver } from '../../drivers/paths/tunnel-driver.ts';
 import { createPowerDriver } from '../../drivers/power/power-driver.ts';
 import { createSiteLinkDriver } from '../../drivers/site-link/link-driver.ts';
@@ -106,7 +107,7 @@ export function createDrivers(
     network,
     guest_networks,
     switches: createSwitchDriver(),
-    paths: { ports: createPortDriver(), tunnels: tunnel_driver },
+    paths: { ports: createPortDriver(), tunnels: tunnel_driver, targets: target_signs },
     backup: createBackupDriver(join(options.data_dir, 'export')),
     backup_stores: backup_store_driver,
     backup_files: createBackupFilesDriver({

@@ -13,14 +13,14 @@ const services = {
   drbd: { use: 'the replicas of DRBD disks', severity: 'warning' },
 } as const;
 
-const reasons = {
+export const failure_texts = {
   refused: 'the connection is rejected',
   timeout: 'the connection timed out',
   unreachable: 'a firewall prohibits the connection, or there is no route',
 } as const;
 
 export type Service = keyof typeof services;
-export type Failure = keyof typeof reasons;
+export type Failure = keyof typeof failure_texts;
 
 export interface Path {
   readonly service: Service;
@@ -31,7 +31,7 @@ export interface Path {
 export type Verdict = HostProblem | null | 'unknown';
 
 export const pathId = ({ service, peer }: Path): string => `${service}-port/${peer.name}`;
-export const isFailure = (result: ConnectResult): result is Failure => result in reasons;
+export const isFailure = (result: ConnectResult): result is Failure => result in failure_texts;
 
 /** @param range all ports that the service needs */
 export function portProblem(
@@ -47,7 +47,7 @@ export function portProblem(
     id: pathId(path),
     kind: 'path-failing',
     severity,
-    text: `cannot reach TCP port ${port} of ${name} (${host}), which is for ${use}: ${reasons[failure]}`,
+    text: `cannot reach TCP port ${port} of ${name} (${host}), which is for ${use}: ${failure_texts[failure]}`,
     remedy: `Open TCP ${ports} in the firewall of ${name} and on the way to it, and check the route to ${host}.`,
     peer: uuid,
   };

@@ -1,0 +1,85 @@
+/**
+ * Finds out whether this node has the same shared directory as its neighbours. A share that is not mounted leaves an empty
+ * directory that can be written. One that hangs or cannot be written is reported by guests/storage-watch.ts.
+ */
+import { templateOf } from '../../../config/disk-templates.ts';
+import { cluster_key } from '../../../config/keys.ts';
+import type { Instance, Node } from '../../../config/model.ts';
+import type { StorageProbe } from '../../../drivers/health/types.ts';
+import type { HostProblem } from '../../../ops/host-problems.ts';
+import { marker_method } from '../../disks/node-storage.ts';
+import { diskSpecs } from '../../guests/guest-spec.ts';
+import { storageOf } from '../../host/drivers.ts';
+import { within } from '../../host/within.ts';
+import type { Probe, ProbeWorld } from '../probe.ts';
+import { ask_timeout_ms, every_ms } from './path-world.ts';
+import { groupRing } from './peers.ts';
+
+type World = Pick<ProbeWorld, 'env' | 'state' | 'node_uuid' | 'ask' | 'measures' | 'drivers'>;
+
+const timeout_ms = 20_000;
+
+function firstSharedInstance({ state }: World, nodes: readonly Node[]): Instance | undefined {
+  const isShared = ({ disk_template, forthcoming, disks }: Instance): boolean =>
+    !forthcoming && disks.length > 0 && templateOf(disk_template).pool === 'shared-dir';
+  return nodes.flatMap(({ uuid }) => state.find('instances', `owner ${uuid}`)).find(isShared);
+}
+
+/** The second neighbour is asked only if the first does not see the file. */
+async function askNeighbours(
+  world: World,
+  ring: readonly Node[],
+  name: string,
+): Promise<{ blind: Node[]; is_seen: boolean }> {
+  const blind: Node[] = [];
+  for (const peer of ring.slice(0, 2)) {
+    const is_seen = await world.ask(peer.uuid, marker_method, { name }, ask_timeout_ms).catch(() => null);
+    if (is_seen) return { blind, is_seen };
+    if (is_seen === false) blind.push(peer);
+  }
+  return { blind, is_seen: false };
+}
+
+async function compare(world: World, storage: StorageProbe): Promise<readonly HostProblem[]> {
+  const { state, node_uuid, drivers } = world;
+  const self = state.get('nodes', node_uuid);
+  const directory = state.get('cluster', cluster_key)?.shared_file_storage_dir ?? '';
+  const ring = self && directory !== '' ? groupRing(state, self) : [];
+  const instance = self && ring.length > 0 ? firstSharedInstance(world, [...ring, self]) : undefined;
+  if (instance === undefined) return [];
+  const { blind, is_seen } = await storage.withMarker(directory, (name) => askNeighbours(world, ring, name));
+  if (blind.length === 0) return [];
+  const { exists } = await storageOf(drivers, instance.disk_template).info(diskSpecs(state, instance)[0]!);
+  // The neighbour is at fault, and reports that itself.
+  if (exists && is_seen) return [];
+  const names = blind.map(({ name }) => name).join(' and ');
+  return [
+    {
+      id: 'shared-directory',
+      kind: 'path-failing',
+      severity: 'critical',
+      text: `has a shared storage directory ${directory} that is not shared with ${names}${exists ? '' : ', and the shared disks are missing in it'}`,
+      remedy: `Mount the same share at ${directory} on ${exists ? 'all these nodes' : 'this node'}.`,
+      ...((!exists || blind.length > 1) && { avoid: true }),
+      has_verify_check: true,
+    },
+  ];
+}
+
+export function createShareProbe(world: World): Probe | null {
+  const { storage } = world.measures;
+  if (storage === undefined) return null;
+  let is_busy = false;
+  return {
+    name: 'shared directories',
+    every_ms,
+    async run() {
+      if (is_busy) return [];
+      is_busy = true;
+      const compared = compare(world, storage).finally(() => {
+        is_busy = false;
+      });
+      return within(world.env.after, compared, timeout_ms, 'comparing the shared directory').catch(() => []);
+    },
+  };
+}
