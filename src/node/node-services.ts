@@ -199,7 +199,9 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   });
 
   probes = startProbeLoop(
-    probe_factories.flatMap((create) => create({ ...world, options, mesh }) ?? []),
+    probe_factories.flatMap(
+      (create) => create({ ...world, options, mesh, runningSteps: steps.running }) ?? [],
+    ),
     {
       env,
       scale: () => timeScale({ ha: haParams(state) }),

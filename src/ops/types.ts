@@ -173,8 +173,10 @@ export interface LiveNode extends DiskSpace {
     readonly problem?: string;
     /** It has failed for as long as a lost host is waited for: `since` of the pair that is meant. */
     readonly keeps_failing?: number;
-    /** It has not advanced for a minute. */
+    /** It has not advanced for a minute, or its attempts keep failing. */
     readonly stalled?: true;
+    /** Why they fail. */
+    readonly stall_cause?: string;
   }[];
   readonly os: readonly string[];
   /** Feature levels that its agent knows. Absent: the first. */

@@ -1,6 +1,7 @@
 /** Pools that are nearly full or failing, and replicas that are out of sync. Pure. */
 import type { Disk, Node } from '../../config/model.ts';
 import { isLost } from '../../ops/opcodes/common/lookup.ts';
+import { stallText } from '../../ops/opcodes/disk/disk-problems.ts';
 import {
   clusterSubject,
   type Facts,
@@ -65,15 +66,21 @@ function reportedProblems(facts: Facts, node: Node): readonly Finding[] {
   });
 }
 
-/** Why a replica is behind, and how long that may last without an alert. */
-function replicaState(facts: Facts, disk: Disk, owner: string, behind: Node): readonly [string, number] {
+/** Why a replica is behind, how long that may last without an alert, and what to do if waiting is no use. */
+function replicaState(
+  facts: Facts,
+  disk: Disk,
+  owner: string,
+  behind: Node,
+): readonly [string, number, string?] {
   const { name } = behind;
   if (isInMaintenance(facts, behind)) return [`Its node ${name} is out of service.`, maintenance_s];
   if (isLost(behind)) return [`Its node ${name} is down.`, 0];
   if (!isReachable(facts, behind)) return [`Its node ${name} is unreachable.`, 120];
   const copy = facts.live.get(owner)?.mirrors?.find((each) => each.disk === disk.uuid);
-  if (copy?.problem !== undefined) return [sentence(`The resync to ${name} fails`, copy.problem), 0];
-  if (copy?.stalled) return [`The resync to ${name} makes no progress.`, 0];
+  const next = 'Remove the cause, and the resync continues by itself. Otherwise replace the replica.';
+  if (copy?.problem !== undefined) return [sentence(`The resync to ${name} fails`, copy.problem), 0, next];
+  if (copy?.stalled) return [sentence(`The resync to ${name} is stalled`, stallText(copy)), 0, next];
   if (copy === undefined) return [`The resync to ${name} has not started.`, resync_s];
   return [`The resync to ${name} has ${Math.ceil(copy.left_bytes / 2 ** 20)} MiB left.`, resync_s];
 }
@@ -84,7 +91,7 @@ function outOfSync(facts: Facts, disk: Disk): Finding | null {
   const uuid = disk.mirror?.nodes.find((node) => !disk.mirror?.in_sync.includes(node));
   const behind = facts.state.get('nodes', uuid ?? '');
   if (instance === undefined || behind === undefined || !shouldRun(instance)) return null;
-  const [detail, wait_s] = replicaState(facts, disk, instance.owner.node, behind);
+  const [detail, wait_s, next] = replicaState(facts, disk, instance.owner.node, behind);
   return {
     ...aboutInstance(instance),
     id: `replica-out-of-sync/${instance.name}`,
@@ -92,7 +99,7 @@ function outOfSync(facts: Facts, disk: Disk): Finding | null {
     severity: 'warning',
     text: `The secondary replica of ${instance.name} is out of sync, so the instance cannot fail over.`,
     detail,
-    next: 'Wait for the resync, or replace the replica if its node will not return.',
+    next: next ?? 'Wait for the resync, or replace the replica if its node will not return.',
     since: disk.mtime,
     // A first attempt often fails while a node is still starting.
     alert_after_s: isLost(behind) ? wait_s : Math.max(wait_s, 120),

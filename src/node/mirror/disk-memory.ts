@@ -5,6 +5,7 @@ import type { MirrorJob, MirrorPeer } from '../../drivers/mirror/types.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import type { MirroredDisk } from './disks.ts';
 import { type Failing, failedAgain, keepsFailing } from './failing.ts';
+import { type Setbacks, stallCause } from './setbacks.ts';
 
 export const ask_again_min_ms = 1_000;
 export const ask_again_max_ms = 4_000;
@@ -27,6 +28,8 @@ export interface DiskMemory {
   failing: Failing | null;
   /** How long to wait after the next such failure. */
   rest_ms: number;
+  /** The failed attempts of the present resync. They are only reported, and decide nothing. */
+  setbacks: Setbacks | null;
   /** The owner's epoch in which the primary replica returned an error to the guest; 0 for none. */
   failed_in: number;
   /** The hypervisor's last report; null until it is asked. */
@@ -42,6 +45,8 @@ export interface MirrorLeft {
   readonly problem?: string;
   /** It has failed for as long as a lost host is waited for. The value is `since` of that pair of replicas. */
   readonly keeps_failing?: number;
+  readonly stalled?: true;
+  readonly stall_cause?: string;
 }
 
 export function newDiskMemory(): DiskMemory {
@@ -55,6 +60,7 @@ export function newDiskMemory(): DiskMemory {
     problem: '',
     failing: null,
     rest_ms: rest_min_ms,
+    setbacks: null,
     failed_in: 0,
     job: null,
     rate_bytes_s: null,
@@ -77,7 +83,7 @@ export function noteProblem(
   if (mirror.in_sync.length < 2) memory.failing = failedAgain(memory.failing, mirror.since, now_ms);
 }
 
-/** null unless the secondary replica is resyncing or cannot be written. */
+/** null unless the secondary replica is resyncing, is stalled or cannot be written. */
 export function progressOf(
   disk: Disk,
   memory: DiskMemory,
@@ -85,9 +91,11 @@ export function progressOf(
   patience_ms: number,
 ): MirrorLeft | null {
   const { job, problem, failing } = memory;
-  if (disk.mirror?.in_sync.length !== 1 || (job?.state !== 'copying' && problem === '')) return null;
+  const stall_cause = stallCause(memory.setbacks, now_ms);
+  if (disk.mirror?.in_sync.length !== 1) return null;
+  if (job?.state !== 'copying' && problem === '' && stall_cause === null) return null;
   const left = { disk: disk.uuid, left_bytes: job?.left_bytes ?? disk.size * bytes_per_mib };
-  if (problem === '') return left;
+  if (problem === '') return stall_cause === null ? left : { ...left, stalled: true, stall_cause };
   const { since } = disk.mirror;
   return {
     ...left,

@@ -6,8 +6,9 @@ import { within } from '../host/within.ts';
 import { decideMirror, type MirrorView } from './decide.ts';
 import { carryOut, type MirrorTarget, resumeResync } from './disk-actions.ts';
 import { isNewlyFailed, noteProblem, rest_min_ms } from './disk-memory.ts';
-import { isSecondaryLeaving, resyncRate } from './disks.ts';
+import { isSecondaryLeaving, otherNode, resyncRate } from './disks.ts';
 import { act_timeout_ms, type MirrorLoopDeps } from './loop-deps.ts';
+import { addSetback } from './setbacks.ts';
 import { followProblem, writeProblem } from './write-problem.ts';
 
 export interface Observation {
@@ -40,6 +41,7 @@ export function reconcileDisk(
   decideAndAct(deps, loop, target, seen)
     .catch((error: Error) => {
       noteProblem(mirrored, memory, followProblem(error.message), env.now_ms());
+      noteSetback(deps, target, error.message.slice(0, 200));
       if (loop.isStopped() || error.message === memory.last_error) return;
       memory.last_error = error.message;
       env.log('warn', 'replication of a disk failed', {
@@ -51,6 +53,27 @@ export function reconcileDisk(
     .finally(() => {
       memory.busy = false;
     });
+}
+
+/** A secondary whose node is down or shutting down is expected to fail. */
+function noteSetback(
+  { env, state, node_uuid }: MirrorLoopDeps,
+  { mirrored, memory }: MirrorTarget,
+  cause: string,
+): void {
+  const { nodes, in_sync } = mirrored.mirror;
+  const node = in_sync.length < nodes.length ? state.get('nodes', otherNode(mirrored, node_uuid)) : undefined;
+  const should_work = node?.health === 'member' && !node.offline && node.returns === undefined;
+  memory.setbacks = should_work
+    ? addSetback(memory.setbacks, cause, memory.job?.left_bytes ?? 0, env.now_ms())
+    : null;
+}
+
+function silenceText({ memory }: MirrorTarget, { gate }: Observation): string {
+  const port = memory.peer ? `TCP port ${memory.peer.at.port} of ${memory.peer.at.host}` : 'its node';
+  return gate?.connected
+    ? `the replica at ${port} does not respond to writes in time; check that node's disks and the MTU of the network`
+    : `the primary node cannot connect to ${port}; check the firewall and the route`;
 }
 
 async function decideAndAct(
@@ -79,6 +102,7 @@ async function decideAndAct(
   }
   const view = await viewOf(deps, loop, target, seen);
   const wanted = decideMirror(view);
+  if (wanted === 'alone') noteSetback(deps, target, silenceText(target, seen));
   if (wanted === null || (wanted === 'ask' && env.now_ms() < memory.ask_at_ms)) return;
   await within(
     env.after,

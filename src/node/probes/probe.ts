@@ -2,11 +2,13 @@
 import type { HostProblem } from '../../ops/host-problems.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
+import type { ActProgress } from '../steps/running-acts.ts';
 import type { ActionWorld } from '../steps/types.ts';
 
 export interface ProbeWorld extends ActionWorld {
   readonly options: AgentOptions;
   readonly mesh: Mesh;
+  runningSteps(): readonly ActProgress[];
 }
 
 export interface Probe {

@@ -3,8 +3,11 @@
 import { createDirectoryProbe } from './host/directories.ts';
 import { createSettingsProbe } from './host/settings.ts';
 import { createPortProbe } from './paths/port-probe.ts';
+import { createShareProbe } from './paths/share-probe.ts';
+import { createTargetProbe } from './paths/target-probe.ts';
 import { createTunnelProbe } from './paths/tunnel-probe.ts';
 import type { ProbeFactory } from './probe.ts';
+import { stall_probes } from './stalls/index.ts';
 import { startProbe } from './starts/start-probe.ts';
 
 export const probe_factories: readonly ProbeFactory[] = [
@@ -13,4 +16,7 @@ export const probe_factories: readonly ProbeFactory[] = [
   startProbe,
   createPortProbe,
   createTunnelProbe,
+  createShareProbe,
+  createTargetProbe,
+  ...stall_probes,
 ];

@@ -8,7 +8,17 @@ import type { VerbName } from '../../ops/verbs/node-verbs.ts';
 import type { Outcome } from './journal.ts';
 import type { ActionContext } from './types.ts';
 
+/** It is the same object for as long as its act runs. */
+export interface ActProgress {
+  readonly key: StepKey;
+  readonly verb: VerbName;
+  /** Its last note of progress. */
+  readonly note: Progress | null;
+  readonly note_count: number;
+}
+
 interface RunningAct {
+  readonly status: ActProgress;
   readonly key: StepKey;
   readonly verb: VerbName;
   readonly abort: AbortController;
@@ -18,6 +28,7 @@ interface RunningAct {
 
 export interface RunningActs {
   has(key: StepKey): boolean;
+  progress(): readonly ActProgress[];
   /** Waits for the act with this key, which `start` begins unless it runs already. */
   join(
     key: StepKey,
@@ -39,17 +50,21 @@ export function createRunningActs(after: (delay_ms: number, fn: () => void) => (
   function begin(key: StepKey, verb: VerbName, start: (ctx: ActionContext) => Promise<Outcome>): RunningAct {
     const abort = new AbortController();
     const listeners = new Set<(progress: Progress) => void>();
+    const status = { key, verb, note: null as Progress | null, note_count: 0 };
     const progress = (note: Progress) => {
+      status.note_count += 1;
+      status.note = note;
       for (const listener of listeners) listener(note);
     };
     const ended = start({ signal: abort.signal, progress }).finally(() => running.delete(nameOf(key)));
-    const act: RunningAct = { key, verb, abort, listeners, ended };
+    const act: RunningAct = { key, verb, abort, listeners, ended, status };
     running.set(nameOf(key), act);
     return act;
   }
 
   return {
     has: (key) => running.has(nameOf(key)),
+    progress: () => [...running.values()].map(({ status }) => status),
     async join(key, verb, onProgress, start) {
       const act = running.get(nameOf(key)) ?? begin(key, verb, start);
       act.listeners.add(onProgress);

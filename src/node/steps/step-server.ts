@@ -19,7 +19,7 @@ import { catching_up } from '../lease/node-lease.ts';
 import type { StepCall } from '../mesh/methods.ts';
 import { real_actions } from './actions.ts';
 import type { Journal, Outcome, Undo } from './journal.ts';
-import { createRunningActs } from './running-acts.ts';
+import { type ActProgress, createRunningActs } from './running-acts.ts';
 import type { ActionContext, Actions, ActionWorld } from './types.ts';
 
 /** Thrown when there is nothing to do for this call; `code` travels to the caller. */
@@ -30,6 +30,7 @@ export class StepRefused extends Error {
 export interface StepServer {
   /** Resolves with the verb's result; rejects with code `failed` (the driver's words) or `refused`. */
   serve(call: StepCall, onProgress: (progress: Progress) => void): Promise<unknown>;
+  running(): readonly ActProgress[];
   /** Entries were applied: acts whose step is over are ended. */
   wake(): void;
   /** The lease has run out: programs that write disks are ended. */
@@ -167,6 +168,7 @@ export function createStepServer(deps: StepServerDeps): StepServer {
       if (!outcome.ok) throw new StepFailed(outcome.message);
       return outcome.value;
     },
+    running: acts.progress,
     wake() {
       acts.abort((key, verb) => {
         if (key.undo && !verbTraits(verb).deletes) return null;

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import type { Instance, Node } from '../../../config/model.ts';
 import { findNamedInstance } from '../../../ops/engine/full-names.ts';
-import { diskProblems } from '../../../ops/opcodes/disk/disk-problems.ts';
+import { diskProblems, stalledResyncs } from '../../../ops/opcodes/disk/disk-problems.ts';
 import { mayRead, pinned } from '../../access/bearer.ts';
 import { checkLocalConsole, localConsoleLog, openLocalConsole } from '../../guests/console.ts';
 import { dryStartHere } from '../../guests/dry-start.ts';
@@ -93,7 +93,8 @@ export const instance_methods = {
       const instance = findNamedInstance(state, name);
       if (!instance)
         throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
-      const troubles = diskProblems(state, instance, member.liveNodes().get(instance.owner.node));
+      const report = member.liveNodes().get(instance.owner.node);
+      const troubles = [...diskProblems(state, instance, report), ...stalledResyncs(instance, report)];
       const nodeName = (uuid: string | undefined) =>
         uuid === undefined
           ? ''

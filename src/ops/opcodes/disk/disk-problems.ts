@@ -38,6 +38,24 @@ export function diskProblems(
   return problems;
 }
 
+/** Why a resync that is marked as stalled gets no further. */
+export function stallText({ stall_cause }: { readonly stall_cause?: string }): string {
+  return (
+    stall_cause ??
+    'it has made no progress for a minute or more; check the disks of both nodes, the network between them and the resync rate'
+  );
+}
+
+/** The stalled resyncs that {@link diskProblems} does not explain. */
+export function stalledResyncs(
+  { disks }: Instance,
+  live: Pick<LiveNode, 'mirrors'> | undefined,
+): readonly string[] {
+  return (live?.mirrors ?? [])
+    .filter(({ disk, stalled, problem }) => stalled && problem === undefined && disks.includes(disk))
+    .map((copy) => `has a stalled resync of disk/${disks.indexOf(copy.disk)}: ${stallText(copy)}`);
+}
+
 /** What a second copy of the instance keeps failing with, by the report of its owner's node; null: none does. */
 export function lastingProblem(
   { disks }: Pick<Instance, 'disks'>,

@@ -42,6 +42,10 @@ test('a mirror that is out of sync is an error unless it is catching up', () => 
   assert.equal(said(['u-n1', 'u-n2'], []), '');
   assert.match(said(['u-n1'], [copy]), /^WARNING.*on node n2 and is catching up \(64 MiB left\)/);
   assert.match(said(['u-n1'], [{ ...copy, stalled: true }]), /^ERROR.*no progress/);
+  assert.match(
+    said(['u-n1'], [{ ...copy, stalled: true, stall_cause: 'no route' }]),
+    /^ERROR.*stalled.*no route/,
+  );
   assert.match(said(['u-n1'], []), /^ERROR.*is not catching up/);
   assert.match(said(['u-n1'], [], 10), /^WARNING/);
   assert.match(said(['u-n1'], [], 100, 'down'), /^WARNING/);

@@ -7,6 +7,7 @@ import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { LiveNode } from '../../types.ts';
 import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
+import { stallText } from '../disk/disk-problems.ts';
 import type { Finding } from './finding.ts';
 
 /** Of a directory for disks: images take their room only as they are written. */
@@ -85,7 +86,10 @@ export function verifyMirrors(
     if (copy !== undefined) {
       const left = `${Math.ceil(copy.left_bytes / (1 << 20))} MiB left`;
       return copy.stalled
-        ? say('ERROR', ` and has made no progress for a minute or more (${left})${next}`)
+        ? say(
+            'ERROR',
+            `, so the instance cannot fail over, and its resync is stalled (${left}): ${stallText(copy)}`,
+          )
         : say('WARNING', ` and is catching up (${left})`);
     }
     if (instance.admin_state !== 'up') {

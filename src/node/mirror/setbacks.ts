@@ -1,0 +1,30 @@
+/** Notices a resync whose attempts keep failing. Each attempt is short, so stalls.ts would never see it stand still. Pure. */
+
+export interface Setbacks {
+  readonly first_ms: number;
+  readonly last_ms: number;
+  /** The least that was left to copy at any of them. */
+  readonly left_bytes: number;
+  readonly cause: string;
+}
+
+const stalled_after_ms = 20_000;
+/** This is longer than an attempt that runs into its timeout, with the pause after it. */
+const forgotten_after_ms = 20_000;
+
+export function addSetback(
+  before: Setbacks | null,
+  cause: string,
+  left_bytes: number,
+  now_ms: number,
+): Setbacks {
+  const continues =
+    before !== null && now_ms - before.last_ms < forgotten_after_ms && left_bytes >= before.left_bytes;
+  return { ...(continues ? before : { first_ms: now_ms, left_bytes }), last_ms: now_ms, cause };
+}
+
+/** Null unless the resync is stalled. */
+export function stallCause(setbacks: Setbacks | null, now_ms: number): string | null {
+  if (setbacks === null || now_ms - setbacks.last_ms >= forgotten_after_ms) return null;
+  return setbacks.last_ms - setbacks.first_ms >= stalled_after_ms ? setbacks.cause : null;
+}
