@@ -47,7 +47,8 @@ export interface Opcodes<T> {
 }
 
 async function check(context: Context, ops: readonly OpInput[]): Promise<void> {
-  const { failure } = await dryRun(context, ops);
+  const { failure, warnings } = await dryRun(context, ops);
+  for (const warning of warnings) context.warn(warning);
   // A later opcode may depend on an earlier one. The caller has dealt with a name that is taken.
   if (failure?.op === 0 && failure.code !== 'already_exists') throw failure;
 }

@@ -165,6 +165,15 @@ describe('skein_instance', () => {
     assert.equal(await field('app', 'name'), 'app');
   });
 
+  test('the plan and the apply show the warnings of their jobs', async () => {
+    await run('cluster modify --enabled-hypervisors fake,kvm');
+    const hypervisor_parameters = { vnc_bind_address: '0.0.0.0' };
+    const vm = await manage('open', { hypervisor: 'kvm', hypervisor_parameters, running: false });
+    const warning = /Warning: VNC on 0.0.0.0 has no authentication/;
+    assert.match(await vm.tofu('plan', '-out=saved'), warning);
+    assert.match(await vm.tofu('apply', 'saved'), warning);
+  });
+
   test('a failed wait leaves no tainted resource for the next apply to destroy', async () => {
     const vm = await manage('slow', { disk: [], disk_template: null });
     vm.write('provider "skein" { job_timeout_s = 0 }');

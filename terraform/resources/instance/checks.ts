@@ -55,9 +55,10 @@ async function checkSuccessor(context: Context, wanted: Instance): Promise<void>
   if (!pattern) return context.warn(`the replacement of ${wanted.name} cannot be checked with this token`);
   const name = pattern.replace('*', 'replacement-check');
   const nic = wanted.nic.map((each) => ({ ...each, ip: each.network ? 'pool' : each.ip, mac: null }));
-  const { failure } = await dryRun(context, [
+  const { failure, warnings } = await dryRun(context, [
     creation({ ...wanted, name, nic, tags: [], placement_rules: [] }),
   ]);
+  for (const warning of warnings) context.warn(warning.replaceAll(name, wanted.name));
   if (failure === null || lacksNics(wanted, failure)) return;
   const message = failure.message.replaceAll(name, wanted.name);
   if (!lacksCapacity(failure)) throw new Error(message);
@@ -69,7 +70,8 @@ export async function checkCreate(context: Context, wanted: Instance): Promise<v
   const checked = withoutPending(session, wanted);
   if (session.managed.has(`skein_instance/${wanted.name}`))
     return inTurn(session, () => checkSuccessor(context, checked));
-  const failure = await dryCreation(context, creation(checked));
+  const { failure, warnings } = await dryCreation(context, creation(checked));
+  for (const warning of warnings) context.warn(warning);
   if (lacksNics(checked, failure))
     return context.warn(`${wanted.name} could not be checked without NICs: ${failure?.message}`);
   report(context, failure);
@@ -93,8 +95,9 @@ export async function checkUpdate(context: Context, present: Instance, wanted: I
     context.warn(`disk ${name} of ${present.name} (${size_mib} MiB) will be deleted with its data`);
   const ops = changes(present, withoutPending(context.session, wanted, present));
   const { failure, warnings } = await dryRun(context, ops);
-  if (failure && !mayBeResolved(ops, failure)) report(context, failure);
   // The cluster only warns of more memory than the node has, but the guest would not start again.
-  const refusal = warnings.find((warning) => warning.startsWith(`${present.node}: `));
-  if (refusal && wanted.running) reportCapacity(context, refusal);
+  const refusal = warnings.find((warning) => wanted.running && warning.startsWith(`${present.node}: `));
+  for (const warning of warnings) if (warning !== refusal) context.warn(warning);
+  if (failure && !mayBeResolved(ops, failure)) report(context, failure);
+  if (refusal) reportCapacity(context, refusal);
 }

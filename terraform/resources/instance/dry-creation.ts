@@ -4,8 +4,8 @@ import type { OpInput } from '../../../src/config/model.ts';
 import { awaitDryRun, dryRun, JobFailed, type Outcome } from '../../cluster/jobs.ts';
 import { type Context, inTurn, type Session } from '../../cluster/session.ts';
 
-/** The failure of each instance of a round. */
-type Verdicts = ReadonlyMap<OpInput, JobFailed | null>;
+/** The outcome for each instance of a round. */
+type Verdicts = ReadonlyMap<OpInput, Outcome>;
 
 interface Planned {
   readonly accepted: OpInput[];
@@ -17,16 +17,17 @@ interface Planned {
 
 /** The limit of one request. */
 const max_instances = 200;
+const passed: Outcome = { warnings: [], failure: null };
 const planned_in = new WeakMap<Session, Planned>();
 
-/** Instances that differ only in their name share a dry run, unless it fails. */
-async function checkAlone(context: Context, { samples }: Planned, op: OpInput): Promise<JobFailed | null> {
+/** Instances that differ only in their name share a dry run, unless it fails. The first of them gets its warnings. */
+async function checkAlone(context: Context, { samples }: Planned, op: OpInput): Promise<Outcome> {
   const settings = JSON.stringify({ ...op, instance_name: null });
   const sample = samples.get(settings);
-  if (sample && (await sample).failure === null) return null;
+  if (sample && (await sample).failure === null) return passed;
   const own = dryRun(context, [op]);
   samples.set(settings, own);
-  return (await own).failure;
+  return own;
 }
 
 async function checkTogether(context: Context, ops: readonly OpInput[]): Promise<JobFailed | null> {
@@ -50,18 +51,18 @@ async function runRound(context: Context, planned: Planned, ops: readonly OpInpu
   planned.next = null;
   if (context.session.is_applying) return new Map();
   const alone = await Promise.all(ops.map((op) => checkAlone(context, planned, op)));
-  planned.accepted.push(...ops.filter((_, at) => alone[at] === null));
+  planned.accepted.push(...ops.filter((_, at) => alone[at]!.failure === null));
   const together = await checkTogether(context, planned.accepted.slice(-max_instances));
-  return new Map(ops.map((op, at) => [op, alone[at] ?? together]));
+  return new Map(ops.map((op, at) => [op, { ...alone[at]!, failure: alone[at]!.failure ?? together }]));
 }
 
-/** Resolves with the reason why the instance cannot be created beside those that were planned before, or null. */
-export async function dryCreation(context: Context, op: OpInput): Promise<JobFailed | null> {
+/** Checks whether the instance can be created beside those that were planned before. */
+export async function dryCreation(context: Context, op: OpInput): Promise<Outcome> {
   const { session } = context;
   const planned: Planned = planned_in.get(session) ?? { accepted: [], samples: new Map(), next: null };
   planned_in.set(session, planned);
   const ops = planned.next?.ops ?? [];
   ops.push(op);
   planned.next ??= { ops, verdicts: inTurn(session, () => runRound(context, planned, ops)) };
-  return (await planned.next.verdicts).get(op) ?? null;
+  return (await planned.next.verdicts).get(op) ?? passed;
 }
