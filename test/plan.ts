@@ -358,6 +358,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/web-ui-forms.test.ts': { seconds: 90, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-projects.test.ts': { seconds: 50, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-settings.test.ts': { seconds: 30, covers: ['ui'], needs: ['chromium'] },
+  'test/hosts/web-ui-warnings.test.ts': { seconds: 70, covers: ['ui'], needs: ['chromium'] },
   'test/hosts/web-ui-instances.test.ts': { seconds: 120, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/xen.test.ts': { seconds: 900, covers: ['xen'], needs: ['kernel'], alone: true, release_only: too_long },
 };

@@ -76,7 +76,10 @@ export async function settled(page: Page): Promise<void> {
   await page.locator('main:has(h1):not(:has(.loading))').waitFor();
 }
 
-/** Presses a button of the open dialog, and waits until its jobs have succeeded. @throws with the dialog's error */
+/**
+ * Presses a button of the open dialog, waits until its jobs have succeeded, and dismisses their warnings, which could cover a button.
+ * @throws with the dialog's error
+ */
 export async function confirm(page: Page, verb: string): Promise<void> {
   const dialog = page.getByRole('dialog');
   await dialog.getByRole('button', { name: verb, exact: true }).click();
@@ -86,6 +89,8 @@ export async function confirm(page: Page, verb: string): Promise<void> {
     .first()
     .waitFor();
   if ((await dialog.count()) > 0) assert.fail(await dialog.innerText());
+  const dismiss = page.locator('.toast.warn').getByRole('button', { name: 'Dismiss' });
+  while ((await dismiss.count()) > 0) await dismiss.first().click();
 }
 
 const axe_source = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');

@@ -15,7 +15,7 @@ import {
 } from '../components/form-errors.ts';
 import { JobProgress } from '../components/job-progress.tsx';
 import { Notice } from '../components/states.tsx';
-import { toast } from '../components/toast.tsx';
+import { toastOutcome, Warnings } from '../components/warnings.tsx';
 import { plural } from '../format.ts';
 import type { Action } from './action.ts';
 import { refusalText } from './refusal.ts';
@@ -42,6 +42,7 @@ function Progress({ run }: { readonly run: Run }) {
   const ids = run.ids.value;
   if (ids.length === 1) return <JobProgress id={ids[0]!} />;
   const failed = run.failed.value;
+  const detailed = run.finished.value === ids.length ? failed.slice(0, 3) : [];
   return (
     <>
       <p role="status">
@@ -49,7 +50,10 @@ function Progress({ run }: { readonly run: Run }) {
         {failed.length > 0 && `, and ${failed.length} failed`}.
       </p>
       <progress aria-label="Finished jobs" value={run.finished.value} max={ids.length} />
-      {run.finished.value === ids.length && failed.slice(0, 3).map((id) => <JobProgress key={id} id={id} />)}
+      <Warnings warnings={run.warnings.value.filter(({ job }) => !detailed.includes(job))} />
+      {detailed.map((id) => (
+        <JobProgress key={id} id={id} />
+      ))}
     </>
   );
 }
@@ -112,8 +116,8 @@ export function ActionDialog<Answer>({
 
   async function start(): Promise<void> {
     const outcome = await run.start(action);
-    if (outcome === 'success') toast(`${action.title}: done`, 'ok');
-    else if (!open.current) toast(`${action.title}: ${run.error.value ?? 'failed. See the jobs.'}`, 'bad');
+    const failure = outcome === 'success' ? null : (run.error.value ?? 'failed. See the jobs.');
+    if (failure === null || !open.current) toastOutcome(action.title, failure, run.warnings.value);
     if (outcome !== 'success') return returnToField();
     // A secret is sent only once, so it is shown even if the user has closed the dialog.
     if (result) showResult(action.title, result(run.answer.value as Answer));

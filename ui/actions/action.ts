@@ -9,6 +9,8 @@ export interface ApiRequest {
   readonly method: 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly url: string;
   readonly body?: unknown;
+  /** The answer is the ID of the action's only job, which the dialog follows. */
+  readonly starts_job?: true;
 }
 
 export interface Action {

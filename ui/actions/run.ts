@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals';
 import { ApiError, send } from '../api/client.ts';
 import { resync } from '../api/events.ts';
+import type { JobWarning } from '../api/job-warnings.ts';
 import { submitJobs, waitForJobs } from '../api/jobs.ts';
 import type { Action, ApiRequest } from './action.ts';
 
@@ -18,6 +19,7 @@ export function createRun() {
   const ids = signal<readonly number[]>([]);
   const finished = signal(0);
   const failed = signal<readonly number[]>([]);
+  const warnings = signal<readonly JobWarning[]>([]);
   /** The answer to the last request. */
   const answer = signal<unknown>(undefined);
   const busy = signal(false);
@@ -27,11 +29,15 @@ export function createRun() {
     ids.value = [];
     finished.value = 0;
     failed.value = [];
+    warnings.value = [];
     error.value = null;
   }
 
   async function submit({ requests = [], jobs }: Action): Promise<void> {
-    for (const request of requests) answer.value = await sendOnce(request);
+    for (const request of requests) {
+      answer.value = await sendOnce(request);
+      if (request.starts_job) ids.value = [answer.value as number];
+    }
     await submitJobs(jobs, (accepted) => (ids.value = accepted));
   }
 
@@ -41,7 +47,8 @@ export function createRun() {
     const report = (reason: Error) => (error.value = reason.message);
     // If one job is refused, those that were accepted before it still run.
     await submit(action).catch(report);
-    await waitForJobs(ids.value, (id, status) => {
+    await waitForJobs(ids.value, (id, status, found) => {
+      warnings.value = [...warnings.value, ...found];
       finished.value += 1;
       if (status !== 'success') failed.value = [...failed.value, id];
     }).catch(report);
@@ -50,5 +57,5 @@ export function createRun() {
     return error.value === null && failed.value.length === 0 ? 'success' : 'error';
   }
 
-  return { ids, finished, failed, answer, busy, error, reset, start };
+  return { ids, finished, failed, warnings, answer, busy, error, reset, start };
 }

@@ -20,6 +20,9 @@ export class ApiError extends Error {
 /** The session module sets these, so that this module does not depend on it. */
 export const credentials = { csrf_token: '', onRejected: (_url: string): void => undefined };
 
+/** Emits `answer` for each response of the node, including errors. */
+export const answers = new EventTarget();
+
 const timeout_ms = 30_000;
 const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', '#x27': "'" };
 
@@ -43,6 +46,9 @@ export async function request(url: string, init: RequestInit): Promise<Response>
   const response = await fetch(url, { cache: 'no-store', ...init, headers }).catch(() => {
     throw new ApiError(0, `The node ${location.host} does not answer.`);
   });
+  // A reverse proxy answers for a dead node with an error page of its own, while the node's errors are JSON.
+  if (response.status < 500 || response.headers.get('content-type')?.includes('json'))
+    answers.dispatchEvent(new Event('answer'));
   if (response.ok) return response;
   if (response.status === 401 || (response.status === 403 && init.method !== 'GET'))
     credentials.onRejected(url);

@@ -1,6 +1,7 @@
 /** The one event stream of the page. */
 import { signal } from '@preact/signals';
 import { ApiError, sleep } from './client.ts';
+import { watchNode } from './liveness.ts';
 import { readStream } from './stream.ts';
 
 export interface ClusterEvent {
@@ -58,7 +59,10 @@ export function followEvents(): () => void {
     current.abort();
     current = new AbortController();
     connection.value = 'connecting';
-    if (!document.hidden) void follow(current.signal);
+    if (document.hidden) return;
+    void follow(current.signal);
+    // The old stream may be dead without having been closed.
+    void watchNode(current.signal, restart);
   };
   restart();
   document.addEventListener('visibilitychange', restart);

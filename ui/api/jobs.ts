@@ -4,9 +4,8 @@ import { failureText } from '../../src/text/terms.ts';
 import type { Op } from '../actions/action.ts';
 import { ApiError, get, query, send, sleep } from './client.ts';
 import { onEvent } from './events.ts';
+import { type JobWarning, type LogLine, lineText, warningsOf } from './job-warnings.ts';
 import { readStream } from './stream.ts';
-
-type LogLine = readonly [serial: number, time: readonly [number, number], type: string, text: unknown];
 
 export interface Job {
   readonly id: number;
@@ -49,7 +48,16 @@ export function jobError({ ops }: Job): string | null {
 
 export const jobLog = ({ ops }: Job): readonly { readonly time: number; readonly text: string }[] =>
   ops.flatMap(({ log }) =>
-    log.map(([, [time], , text]) => ({ time, text: typeof text === 'string' ? text : JSON.stringify(text) })),
+    log.map((line) => ({
+      time: line[1][0],
+      text: `${line[2] === 'warning' ? 'WARNING: ' : ''}${lineText(line)}`,
+    })),
+  );
+
+export const jobWarnings = ({ id, ops }: Job): readonly JobWarning[] =>
+  warningsOf(
+    id,
+    ops.flatMap(({ log }) => log),
   );
 
 /** Retries while there is no leader. The idempotency key makes sure that the job is created only once. */
@@ -82,15 +90,15 @@ export async function submitJobs(
 }
 
 function statusesOf(ids: readonly number[]) {
-  type Row = { id: number; status: string };
+  type Row = { id: number; status: string; oplog: LogLine[][] };
   if (ids.length === 1) return get<Row>(`/2/jobs/${ids[0]}`).then((row) => [row]);
-  return query<Row>('job', ['id', 'status'], ['>=', 'id', Math.min(...ids)]);
+  return query<Row>('job', ['id', 'status', 'oplog'], ['>=', 'id', Math.min(...ids)]);
 }
 
 /** Resolves when all the jobs have finished. It polls, and a job's event makes it poll at once. */
 export async function waitForJobs(
   ids: readonly number[],
-  onFinished: (id: number, status: string) => void,
+  onFinished: (id: number, status: string, warnings: readonly JobWarning[]) => void,
 ): Promise<void> {
   const open = new Set(ids);
   let changed = Promise.withResolvers<void>();
@@ -102,7 +110,8 @@ export async function waitForJobs(
         if (error.temporary) return [];
         throw error;
       });
-      for (const { id, status } of rows) if (isFinished(status) && open.delete(id)) onFinished(id, status);
+      for (const { id, status, oplog } of rows)
+        if (isFinished(status) && open.delete(id)) onFinished(id, status, warningsOf(id, oplog.flat()));
       if (open.size > 0) await Promise.race([changed.promise, sleep(retry_ms)]);
     }
   } finally {

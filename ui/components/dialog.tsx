@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals';
 import { type ComponentChildren, Fragment } from 'preact';
 import { useId, useLayoutEffect, useRef } from 'preact/hooks';
+import { SilentNode } from '../shell/silent-node.tsx';
 import { Button } from './button.tsx';
 
 const current = signal<{ readonly key: number; readonly content: ComponentChildren } | null>(null);
@@ -51,7 +52,11 @@ export function Dialog({ title, footer, onSubmit, children }: Props) {
           <h2 id={id}>{title}</h2>
           <Button kind="quiet" icon="close" label="Close the dialog" onClick={closeDialog} />
         </div>
-        <div class="dialog-body">{children}</div>
+        <div class="dialog-body">
+          {/* The links of the page behind a dialog cannot be clicked. */}
+          <SilentNode />
+          {children}
+        </div>
         {footer && <div class="dialog-foot">{footer}</div>}
       </form>
     </dialog>

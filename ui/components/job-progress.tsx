@@ -1,8 +1,9 @@
-import { isFinished, type Job, jobError, jobLog, useJob } from '../api/jobs.ts';
+import { isFinished, type Job, jobError, jobLog, jobWarnings, useJob } from '../api/jobs.ts';
 import { duration, timeOfDay } from '../format.ts';
 import { href } from '../shell/router.ts';
 import { JobBadge } from './badge.tsx';
 import { Notice, Spinner } from './states.tsx';
+import { Warnings } from './warnings.tsx';
 
 export function JobLog({ job, last }: { readonly job: Job; readonly last?: number }) {
   const lines = jobLog(job).slice(last ? -last : 0);
@@ -47,6 +48,7 @@ export function JobProgress({ id }: { readonly id: number }) {
       )}
       <JobLog job={job} last={8} />
       {failure && <Notice tone="bad">{failure}</Notice>}
+      <Warnings warnings={jobWarnings(job)} />
     </div>
   );
 }

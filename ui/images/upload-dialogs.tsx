@@ -107,6 +107,7 @@ export function FinishDialog({ upload }: { readonly upload: Upload }) {
     method: 'POST',
     url: `${uploadUrl(upload)}/finish`,
     body: { checksum: checksum.value.trim() || null },
+    starts_job: true,
   } as const;
   return (
     <ActionDialog

@@ -3,6 +3,7 @@ import { signal } from '@preact/signals';
 import { ApiError, get, path, request, send, sleep } from '../api/client.ts';
 import { resync } from '../api/events.ts';
 import { toast } from '../components/toast.tsx';
+import { toastWarningsOf } from '../components/warnings.tsx';
 
 export interface Upload {
   readonly id: string;
@@ -73,7 +74,8 @@ async function sendRest(known: Upload, file: File): Promise<void> {
   let length = first_part_bytes;
   while (transfers.value.has(upload.id)) {
     if (upload.offset > known.offset) show({ upload, file, state: 'sending' });
-    if (upload.offset === upload.size_bytes) return send('POST', `${uploadUrl(upload)}/finish`);
+    if (upload.offset === upload.size_bytes)
+      return toastWarningsOf(await send('POST', `${uploadUrl(upload)}/finish`), `Upload ${upload.name}`);
     const started = performance.now();
     upload = await sendPart(upload, file, length);
     if (performance.now() - started < 1_000) length = Math.min(max_part_bytes, 2 * length);

@@ -1,5 +1,5 @@
 import { get, path } from '../api/client.ts';
-import { isFinished, type Job, jobError, jobLog, useJob } from '../api/jobs.ts';
+import { isFinished, type Job, jobError, jobLog, jobWarnings, useJob } from '../api/jobs.ts';
 import { useResource } from '../api/resource.ts';
 import { JobBadge } from '../components/badge.tsx';
 import { LinkButton } from '../components/button.tsx';
@@ -7,6 +7,7 @@ import { JobLog } from '../components/job-progress.tsx';
 import { InstanceLink, NodeLink } from '../components/links.tsx';
 import { Card, Facts, Grid, Page } from '../components/page.tsx';
 import { Empty, Notice, Spinner } from '../components/states.tsx';
+import { Warnings } from '../components/warnings.tsx';
 import { dateTime, duration } from '../format.ts';
 import { href, type PageProps } from '../shell/router.ts';
 import { JobControls } from './job-controls.tsx';
@@ -95,6 +96,7 @@ export function JobPage({ params }: PageProps) {
     >
       {error && <Notice tone="warn">This may be out of date. {error.message}</Notice>}
       {failure && <Notice tone="bad">{failure}</Notice>}
+      <Warnings warnings={jobWarnings(job)} />
       {!isFinished(job.status) && <Activity job={job} progress={progress} />}
       <Card title="Log">
         {jobLog(job).length > 0 ? (

@@ -11,6 +11,7 @@ import { Command } from '../components/command.tsx';
 import { InstanceLink } from '../components/links.tsx';
 import { Card } from '../components/page.tsx';
 import { Empty, Notice, Spinner } from '../components/states.tsx';
+import { toastWarningsOf } from '../components/warnings.tsx';
 import { duration, plural } from '../format.ts';
 import { href, navigate } from '../shell/router.ts';
 import { isSamePlan } from './follow.ts';
@@ -87,7 +88,9 @@ export function PlanReview({ request }: { readonly request: PlanRequest }) {
     }
     await submitJobs([[{ ...shown.op, ...request.parameters }]], ([job]) => {
       rememberPlan(job!, shown.steps);
-      navigate(href('maintenance', 'jobs', job!));
+      const run_page = href('maintenance', 'jobs', job!);
+      navigate(run_page);
+      toastWarningsOf(job!, 'Maintenance', () => location.pathname === run_page);
     });
   }
   useEffect(() => {

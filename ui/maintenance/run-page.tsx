@@ -1,12 +1,13 @@
 /** Follows a drain, a rebalance or a rolling reboot step by step, and points out where it leaves the plan. */
 import { useMemo } from 'preact/hooks';
 import { query } from '../api/client.ts';
-import { isFinished, type Job, jobError, jobLog, useJob } from '../api/jobs.ts';
+import { isFinished, type Job, jobError, jobLog, jobWarnings, useJob } from '../api/jobs.ts';
 import { useResource } from '../api/resource.ts';
 import { Badge, JobBadge } from '../components/badge.tsx';
 import { JobLog } from '../components/job-progress.tsx';
 import { Card, Page } from '../components/page.tsx';
 import { Empty, Loaded, Notice, Spinner } from '../components/states.tsx';
+import { Warnings } from '../components/warnings.tsx';
 import { plural } from '../format.ts';
 import { JobControls } from '../jobs/job-controls.tsx';
 import { plan_opcodes } from '../jobs/job-text.ts';
@@ -116,6 +117,7 @@ export function RunPage({ params }: PageProps) {
       actions={<JobControls job={job} />}
     >
       {failure && <Notice tone="bad">{failure}</Notice>}
+      <Warnings warnings={jobWarnings(job)} />
       {paused && <Notice tone="warn">The job is waiting to be resumed: {paused}</Notice>}
       <Loaded resource={run}>
         {(data) => (data ? <Steps id={id} run={data} /> : <Empty title="The job has been archived" />)}

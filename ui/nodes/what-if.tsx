@@ -5,10 +5,10 @@ import { useResource } from '../api/resource.ts';
 import { Badge, type Tone } from '../components/badge.tsx';
 import { Command } from '../components/command.tsx';
 import { InstanceLink } from '../components/links.tsx';
-import { Card } from '../components/page.tsx';
+import { Card, Facts } from '../components/page.tsx';
 import { Empty, Loaded, Notice } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
-import { plural, sentence } from '../format.ts';
+import { duration, plural, sentence } from '../format.ts';
 
 interface Outcome {
   readonly name: string;
@@ -17,14 +17,25 @@ interface Outcome {
   readonly note: string | null;
 }
 
-function outcomes({ restarted, stay_down, stopped, lose_replica, quorum }: WhatIf): Outcome[] {
+/** The targets that have not reported whether they can start the guests. */
+const uncheckedNodes = ({ checks = [] }: WhatIf): readonly string[] =>
+  checks.flatMap(({ node, age_s }) => (age_s === null ? node : []));
+
+function outcomes(answer: WhatIf): Outcome[] {
+  const { restarted, stay_down, stopped, lose_replica, quorum } = answer;
+  const unchecked = uncheckedNodes(answer);
   const replica_note = quorum.survives ? 'it cannot fail over until it has a secondary replica again' : null;
   return [
     ...stay_down.map(
       ({ name, reason }): Outcome => ({ name, label: 'Stays down', tone: 'bad', note: reason }),
     ),
     ...restarted.map(
-      ({ name, to, warning }): Outcome => ({ name, label: `Restarts on ${to}`, tone: 'ok', note: warning }),
+      ({ name, to, warning }): Outcome => ({
+        name,
+        label: `Restarts on ${to}`,
+        tone: warning || unchecked.includes(to) ? 'warn' : 'ok',
+        note: warning,
+      }),
     ),
     ...lose_replica.map(
       (name): Outcome => ({ name, label: 'Loses its replica', tone: 'warn', note: replica_note }),
@@ -46,7 +57,9 @@ const columns: readonly Column<Outcome>[] = [
   },
 ];
 
-function Summary({ answer: { quorum, restarted, stay_down } }: { readonly answer: WhatIf }) {
+function Summary({ answer }: { readonly answer: WhatIf }) {
+  const { quorum, restarted, stay_down } = answer;
+  const unchecked = uncheckedNodes(answer);
   const voters = `${quorum.voters_left} of ${plural(quorum.voters, 'voter')}`;
   if (!quorum.survives)
     return (
@@ -56,13 +69,25 @@ function Summary({ answer: { quorum, restarted, stay_down } }: { readonly answer
       </Notice>
     );
   return (
-    <Notice tone={stay_down.length > 0 ? 'warn' : 'ok'}>
+    <Notice tone={stay_down.length > 0 || unchecked.length > 0 ? 'warn' : 'ok'}>
       <strong>
         {plural(restarted.length, 'guest')} would restart on other nodes, and {stay_down.length || 'none'}{' '}
         would stay down.
       </strong>{' '}
       The cluster would keep its quorum, with {voters}.
+      {unchecked.length > 0 && ` It is not known whether ${unchecked.join(', ')} can start these guests.`}
     </Notice>
+  );
+}
+
+function StartChecks({ answer: { checks = [] } }: { readonly answer: WhatIf }) {
+  if (checks.length === 0) return null;
+  const ageOf = (age_s: number | null) =>
+    age_s === null ? <Badge tone="warn">Not checked</Badge> : `Checked ${duration(Math.max(1, age_s))} ago`;
+  return (
+    <Card title="Start checks on the targets">
+      <Facts items={checks.map(({ node, age_s }) => [node, ageOf(age_s)])} />
+    </Card>
   );
 }
 
@@ -83,6 +108,7 @@ export function NodeWhatIf({ name }: { readonly name: string }) {
               empty={<Empty title="No instance depends on this node" />}
             />
           </Card>
+          <StartChecks answer={answer} />
           <p class="muted">
             This prediction changes nothing. It uses the current load, so a later failover may choose other
             nodes.

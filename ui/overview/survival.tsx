@@ -13,13 +13,6 @@ function verdictOf({
   if (nodes.total === 1) return ['No', 'There is only one host'];
   // The last result says nothing while no guest can fail over.
   if (stale_s !== null) return ['Unknown'];
-  if (redundancy.survives === false)
-    return [
-      'No',
-      <>
-        Not a failure of <Links to="nodes" names={redundancy.failing} />
-      </>,
-    ];
   if (problems.some(({ kind }) => kind === 'failover-held')) return ['No', 'Automatic failover is on hold'];
   const out_of_sync = problems.flatMap(({ kind, subject }) =>
     kind === 'replica-out-of-sync' ? subject.name : [],
@@ -29,6 +22,14 @@ function verdictOf({
       'No',
       <>
         <Links to="instances" names={out_of_sync} /> would stay down
+      </>,
+    ];
+  // The causes above make this false too, but their hints say more.
+  if (redundancy.survives === false)
+    return [
+      'No',
+      <>
+        Not a failure of <Links to="nodes" names={redundancy.failing} />
       </>,
     ];
   return redundancy.survives ? ['Yes', 'There is N+1 capacity for HA-managed guests'] : ['Unknown'];

@@ -3,6 +3,7 @@ import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { connection } from '../api/events.ts';
+import { node_silent } from '../api/liveness.ts';
 import { logOut, session } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { Icon, type IconName, Logo } from '../components/icon.tsx';
@@ -10,6 +11,7 @@ import { Notice } from '../components/states.tsx';
 import { toast } from '../components/toast.tsx';
 import { mayOpen, pages } from '../pages.ts';
 import { current_path, href } from './router.ts';
+import { SilentNode, useKnownNodes } from './silent-node.tsx';
 import { dark, theme_choice } from './theme.ts';
 
 function NavLink({ path, icon, label }: { path: string; icon: IconName; label: string }) {
@@ -24,6 +26,7 @@ function NavLink({ path, icon, label }: { path: string; icon: IconName; label: s
 
 export function Layout({ children }: { readonly children: ComponentChildren }) {
   const menu_open = useSignal(false);
+  useKnownNodes();
   useEffect(() => {
     menu_open.value = false;
   }, [current_path.value]);
@@ -76,7 +79,8 @@ export function Layout({ children }: { readonly children: ComponentChildren }) {
         </div>
       </header>
       <main id="content" tabIndex={-1}>
-        {connection.value === 'lost' && (
+        <SilentNode />
+        {connection.value === 'lost' && !node_silent.value && (
           <Notice tone="warn">
             Live updates from {location.host} have stopped, so this page may be out of date. Reconnecting…
           </Notice>

@@ -1,0 +1,16 @@
+/** Finds the warnings that the command line prints for a job. Pure. */
+
+export type LogLine = readonly [serial: number, time: readonly [number, number], type: string, text: unknown];
+
+export interface JobWarning {
+  readonly job: number;
+  readonly text: string;
+}
+
+export const lineText = ([, , , text]: LogLine): string =>
+  typeof text === 'string' ? text : JSON.stringify(text);
+
+export function warningsOf(job: number, log: readonly LogLine[]): readonly JobWarning[] {
+  const texts = log.filter(([, , type]) => type === 'warning').map(lineText);
+  return [...new Set(texts)].map((text) => ({ job, text }));
+}
