@@ -48,6 +48,8 @@ export interface SitePorts {
     site: string,
     instances: { instance: string; start: boolean }[],
   ): Promise<readonly (string | null)[]>;
+  /** Those of the instances that run at that site with a secondary replica out of sync. */
+  outOfSync(site: string, instances: string[]): Promise<readonly string[]>;
 }
 
 /** What the engine needs. `propose` rejects with ConsensusError-like errors (`code`, `outcome`). */

@@ -1,7 +1,7 @@
 /** The handler of each call in protocol.ts. */
 
 import { exchange } from './exchange.ts';
-import { obstacles } from './obstacles.ts';
+import { obstacles, outOfSync } from './obstacles.ts';
 import { answerStatus } from './status/survey.ts';
 import { file_handlers } from './transfer/file-handlers.ts';
 import { transfer_handlers } from './transfer/transfer-handlers.ts';
@@ -11,6 +11,7 @@ export const site_handlers: SiteHandlers = {
   status: answerStatus,
   exchange,
   obstacles,
+  'out-of-sync': outOfSync,
   ...transfer_handlers,
   ...file_handlers,
 };

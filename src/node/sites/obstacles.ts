@@ -1,7 +1,8 @@
-/** Tells the other site, before a planned switch, what would keep its instances from running here. */
+/** Tells the other site, around a planned switch, what would keep its instances from running or failing over here. */
 
 import type { Instance } from '../../config/model.ts';
 import { clusterOf, isLost, needNode } from '../../ops/opcodes/common/lookup.ts';
+import { runsOutOfSync } from '../../ops/opcodes/site/out-of-sync.ts';
 import type { Choice } from '../../ops/placement-types.ts';
 import { leastMemory } from '../../ops/planning/ballooning.ts';
 import { createPlacementViewer, wantedInstance } from '../../ops/planning/placement-view.ts';
@@ -48,4 +49,10 @@ export const obstacles: SiteHandler<'obstacles'> = async (world, site, { instanc
     return problem;
   });
   return { problems };
+};
+
+export const outOfSync: SiteHandler<'out-of-sync'> = async (world, site, { instances }) => {
+  await world.readBarrier(5_000, true);
+  const shared = instances.filter((uuid) => world.state.get('site_replicas', uuid)?.site === site.name);
+  return { instances: shared.filter((uuid) => runsOutOfSync(world.state, uuid)) };
 };

@@ -23,6 +23,11 @@ export const site_calls = {
     params: z.object({ instances: z.array(z.object({ instance: is.id, start: z.boolean() })).max(2_000) }),
     result: z.object({ problems: z.array(replicaReport.shape.error).max(2_000) }),
   },
+  /** After a planned switch: which of the instances run with a secondary replica out of sync. */
+  'out-of-sync': {
+    params: z.object({ instances: z.array(is.id).max(2_000) }),
+    result: z.object({ instances: z.array(is.id).max(2_000) }),
+  },
   /** The receiver names the new point, and the point that it may build on. `wait` says why it is not ready yet. */
   begin: {
     params: sender.extend({ name: is.instanceName }),

@@ -186,7 +186,12 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       },
       // Queries are the agent's: one row, which tells what was asked.
       query: async ({ form }) => [[form]],
-      sites: { contact: async () => null, obstacles: async () => [], ...hooks.sites },
+      sites: {
+        contact: async () => null,
+        obstacles: async () => [],
+        outOfSync: async () => [],
+        ...hooks.sites,
+      },
       live: hooks.live ?? live,
       evidence: (uuid) => evidence.get(uuid) ?? null,
       barLease(uuid) {

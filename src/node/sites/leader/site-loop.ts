@@ -125,6 +125,8 @@ export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
     contact: (site) => contactOf(site).exchange(),
     obstacles: async (site, instances) =>
       (await deps.ask(site, 'obstacles', { instances }, stopped.signal)).problems,
+    outOfSync: async (site, instances) =>
+      (await deps.ask(site, 'out-of-sync', { instances }, stopped.signal)).instances,
     wake,
     stop() {
       stopped.abort();

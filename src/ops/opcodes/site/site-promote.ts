@@ -10,6 +10,7 @@ import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { type Chosen, choice_params, chooseReplicas, namesOf, wrongState } from './chosen.ts';
 import { awaitEach, type Child, cancelOpen, submitEach, throwFailures } from './each-instance.ts';
+import { warnOutOfSync } from './out-of-sync.ts';
 import { contactSite } from './replica-handover.ts';
 import { type ChosenPoint, choosePoint, promotion_params } from './replica-promote.ts';
 import { startPromoted } from './site-start.ts';
@@ -139,6 +140,7 @@ export const sitePromote: Opcode<Given> = {
       ...(await startPromoted(ctx, 'start-late')),
     ];
     await tellPoints(ctx, children);
+    await warnOutOfSync(ctx, null, chosen);
     await throwFailures(ctx, failures, 'did not complete the promotion');
     return null;
   },

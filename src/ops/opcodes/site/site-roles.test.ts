@@ -45,6 +45,19 @@ test('a switch stops the guests in reverse order, and reports those that were ki
   assert.match(logOf(w), /web did not shut down within 0 s and was killed/);
 });
 
+test('a switch warns of the guests that run there with a replica out of sync', async (t) => {
+  const w = start(t, withDatabase, { sites: { outOfSync: async () => ['inst-db'] } });
+  assert.equal(await runOp(w, switch_op), null);
+  assert.deepEqual(logOf(w).match(/\w+(?= runs with its secondary replica out of sync)/g), ['db']);
+});
+
+test('a switch succeeds if the other site cannot say which replicas are in sync', async (t) => {
+  const w = start(t, withDatabase, {
+    sites: { outOfSync: () => Promise.reject(new Error('unknown method')) },
+  });
+  assert.equal(await runOp(w, switch_op), null);
+});
+
 for (const [sites, expected] of [
   [{ contact: async () => 'no route' }, /needs an answer from site dr: no route/],
   [{ obstacles: async () => [null, 'no memory'] }, /no guest was stopped: web: no memory/],

@@ -10,6 +10,7 @@ import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { type Chosen, choice_params, chooseReplicas, namesOf, wrongState } from './chosen.ts';
 import { awaitEach, type Failure, submitEach, throwFailures } from './each-instance.ts';
+import { warnOutOfSync } from './out-of-sync.ts';
 import { needAnswer, shutdown_timeout } from './replica-handover.ts';
 import { sendEach } from './replication-run.ts';
 
@@ -149,6 +150,7 @@ export const siteSwitch: Opcode<Given> = {
       await ctx.log(
         `site ${site} is now the primary of ${counted(moved.length, 'instance')}: ${namesOf(moved)}`,
       );
+    await warnOutOfSync(ctx, site, moved);
     await throwFailures(ctx, failures, 'did not complete the switch');
     return null;
   },
