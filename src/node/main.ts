@@ -11,6 +11,7 @@ import { startAgent } from './agent.ts';
 import { makeDirectories, parseAgentOptions, UsageError } from './agent-options.ts';
 import { createCrashPoint } from './host/crash-point.ts';
 import { endStatus } from './host/fatal-error.ts';
+import { keepReserve } from './host/keep-reserve.ts';
 import { createDrivers } from './host/make-drivers.ts';
 import { createRealEnv } from './host/real-env.ts';
 import { agentLogPath, createRealHost } from './host/real-host.ts';
@@ -62,6 +63,7 @@ async function main(): Promise<void> {
     env.log('error', 'lost the connection to the keeper');
     process.exit(1);
   });
+  keepReserve(env, given.data_dir);
   const identity = await loadOrCreateIdentity(given.data_dir);
   const options = await withListenAddresses(given, createRealHost(given, identity, env));
   const host = createRealHost(options, identity, env);
@@ -91,6 +93,8 @@ async function main(): Promise<void> {
   process.on('SIGINT', () => void stop(0));
 }
 
+// Standard error may be a file on a full disk, and a lost line must not end the agent.
+process.stderr.on('error', () => undefined);
 main().catch((error: Error) => {
   // A damaged log is set aside; this one was begun just now and reads back wrong. The keeper must not try it for ever.
   if (error instanceof LogCorruptError) {

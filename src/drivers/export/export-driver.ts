@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { decodeFile } from '../../text/decode.ts';
 import { input_limits } from '../../text/input-limits.ts';
 import { createImageStore } from '../storage/file/image-file.ts';
+import { needReserve } from '../storage/space-reserve.ts';
 import { filesFor, filesIn } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
 import { withChunks } from './data-chunks.ts';
@@ -91,8 +92,16 @@ export function createBackupDriver(dir: string): BackupDriver {
   /** A host may keep thousands, and is asked every few seconds. */
   let listed: { readonly changed_ms: number; readonly names: readonly string[] } | null = null;
 
+  const images = createImageStore(dir);
+
   return {
-    images: createImageStore(dir),
+    images: {
+      ...images,
+      async write(disk, offset, bytes) {
+        await needReserve(String(disk.logical_id[1]), bytes.length);
+        await images.write(disk, offset, bytes);
+      },
+    },
     changes: () => changes,
     directoryOf: (name) => placeOf(name).path,
     readText,

@@ -7,6 +7,7 @@
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isReserveRunningOut } from '../process/data-reserve.ts';
 import { findProgram } from '../process/program-path.ts';
 import { outputTail, runCommand } from '../process/run-command.ts';
 import { filesIn } from '../storage/storage-files.ts';
@@ -145,12 +146,19 @@ export function createHealthDriver(options: HealthDriverOptions): HealthDriver {
       const found = await Promise.all([
         ask('memory', memory),
         ask('mounts', () => mounts(directories)),
+        ask('reserve', reserve),
         ask('disks', disks),
         ask('program', () => operators(node)),
       ]);
       return found.flat();
     },
   };
+}
+
+/** The agent stops when the reserve is gone, so the guests leave while it can still migrate them. */
+async function reserve(): Promise<readonly HealthProblem[]> {
+  const text = 'its data directory is full, and the reserved space is running out';
+  return (await isReserveRunningOut()) ? [{ source: 'reserve', text }] : [];
 }
 
 /** Of a directory that need not be there: most virtual hosts have no such memory. */

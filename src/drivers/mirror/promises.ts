@@ -5,6 +5,7 @@
  */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { withReserve } from '../process/data-reserve.ts';
 import { readJson, writeDurableJson } from '../process/durable-file.ts';
 import { createTurns } from '../process/turns.ts';
 import { DriverError } from '../types.ts';
@@ -37,7 +38,7 @@ export function openPromises(dir: string): Promises {
   }
 
   async function store(next: ReadonlyMap<string, Promised>): Promise<void> {
-    await mkdir(dir, { recursive: true, mode: 0o700 });
+    await withReserve(dir, () => mkdir(dir, { recursive: true, mode: 0o700 }));
     await writeDurableJson(path, { version: 1, disks: Object.fromEntries(next) });
     known = next;
   }

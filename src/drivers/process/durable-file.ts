@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { cp, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { withReserve } from './data-reserve.ts';
 
 export async function syncDirectory(path: string): Promise<void> {
   const handle = await open(path, 'r');
@@ -16,7 +17,11 @@ export async function syncDirectory(path: string): Promise<void> {
 }
 
 /** Writes `value` as JSON, mode 0600. Durable when it resolves. */
-export async function writeDurableJson(path: string, value: unknown): Promise<void> {
+export function writeDurableJson(path: string, value: unknown): Promise<void> {
+  return withReserve(path, () => replaceJson(path, value));
+}
+
+async function replaceJson(path: string, value: unknown): Promise<void> {
   const temporary = `${path}.${randomBytes(4).toString('hex')}.tmp`;
   const handle = await open(temporary, 'wx', 0o600);
   try {

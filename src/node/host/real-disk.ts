@@ -1,11 +1,13 @@
 /**
- * The log store's directory on the real file system. Nothing here retries: a failed write or sync is the replica's to
- * die of.
+ * The log store's directory on the real file system. A write to a full disk is repeated with space from the reserve.
+ * Any other failure, and every failed sync, is passed on to the replica.
  */
 import { constants, write } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
+import { reserve_file } from '../../consensus/log/reserve-file.ts';
 import type { LogDisk, LogFile } from '../../consensus/types.ts';
+import { withReserve } from '../../drivers/process/data-reserve.ts';
 import { copyDurable, syncDirectory } from '../../drivers/process/durable-file.ts';
 
 /** @param directory made if it is missing. */
@@ -15,11 +17,16 @@ export async function openRealDisk(directory: string): Promise<LogDisk> {
   return {
     list: () => readdir(directory),
     read: (name) => readFile(at(name)),
-    open: async (name) => realFile(at(name), await openReadWrite(at(name))),
-    rename: (from, to) => rename(at(from), at(to)),
+    open: async (name) => realFile(at(name), await persist(at(name), () => openReadWrite(at(name)))),
+    rename: (from, to) => persist(at(from), () => rename(at(from), at(to))),
     remove: (name) => rm(at(name), { force: true }),
     syncDirectory: () => syncDirectory(directory),
   };
+}
+
+/** The log's own reserve is the last resort, and is not rebuilt from that of the data directory. */
+function persist<T>(path: string, act: () => Promise<T>): Promise<T> {
+  return basename(path).startsWith(reserve_file) ? act() : withReserve(path, act);
 }
 
 async function openReadWrite(path: string): Promise<FileHandle> {
@@ -35,10 +42,10 @@ function realFile(path: string, handle: FileHandle): LogFile {
   /** A second descriptor, because O_DSYNC cannot be chosen for each write. Only segments need it. */
   let durable: FileHandle | null = null;
   return {
-    write: (offset, bytes) => writeAll(handle, offset, bytes),
+    write: (offset, bytes) => persist(path, () => writeAll(handle, offset, bytes)),
     async writeDurable(offset, bytes) {
       durable ??= await open(path, constants.O_WRONLY | constants.O_DSYNC);
-      await writeAll(durable, offset, bytes);
+      await persist(path, () => writeAll(durable!, offset, bytes));
     },
     truncate: (size) => handle.truncate(size),
     sync: () => handle.datasync(),

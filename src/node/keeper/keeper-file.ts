@@ -7,6 +7,7 @@ import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } f
 import { open, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
+import { withReserve } from '../../drivers/process/data-reserve.ts';
 import type { Released } from './release.ts';
 
 export interface KeeperFile {
@@ -60,7 +61,11 @@ export function writeKeeperFile(path: string, file: KeeperFile): void {
  * The same for a keeper that guards something: a sync on a busy disk takes seconds, and the watchdog does not wait for it.
  * One at a time.
  */
-export async function saveKeeperFile(path: string, file: KeeperFile): Promise<void> {
+export function saveKeeperFile(path: string, file: KeeperFile): Promise<void> {
+  return withReserve(path, () => replaceFile(path, file));
+}
+
+async function replaceFile(path: string, file: KeeperFile): Promise<void> {
   const temporary = `${path}.new`;
   const written = await open(temporary, 'w', 0o600);
   try {

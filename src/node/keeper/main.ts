@@ -6,6 +6,7 @@
  */
 import { mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { useReserveOf, withReserve } from '../../drivers/process/data-reserve.ts';
 import { bootTimeMs, readBootId } from './boot-clock.ts';
 import { enableCpusets } from './cpusets.ts';
 import { readFenceTest } from './fence-test.ts';
@@ -90,8 +91,9 @@ function log(message: string, fields: Record<string, unknown> = {}): void {
 
 async function run({ data_dir, run_dir, agent_argv }: Arguments): Promise<void> {
   for (const dir of [data_dir, run_dir]) mkdirSync(dir, { recursive: true, mode: 0o700 });
-  const unlock = takeKeeperLock(join(data_dir, 'keeper.pid'));
-  const boot = beginBoot(data_dir, readBootId(process.env));
+  useReserveOf(data_dir);
+  const unlock = await withReserve(data_dir, async () => takeKeeperLock(join(data_dir, 'keeper.pid')));
+  const boot = await withReserve(data_dir, async () => beginBoot(data_dir, readBootId(process.env)));
   const freezer = detectFreezer(data_dir, process.getuid?.() ?? -1, delegatedCgroup());
   const path = process.env['SKEIN_WATCHDOG'] || '/dev/watchdog';
   const swept = sweepLeftovers(freezer, isLeftRunning(path));

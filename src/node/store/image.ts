@@ -17,6 +17,7 @@ import type { TableName, Tables } from '../../config/model.ts';
 import { canonical } from '../../config/store/canonical.ts';
 import { table_names } from '../../config/tables.ts';
 import type { Configuration } from '../../consensus/types.ts';
+import { withReserve } from '../../drivers/process/data-reserve.ts';
 
 export const image_version = 1;
 
@@ -68,7 +69,7 @@ export async function openImage(dir: string): Promise<Image> {
     valueEncoding: 'view',
   });
   try {
-    await db.open();
+    await withReserve(dir, () => db.open());
   } catch (error) {
     throw new ImageError(`the state image in ${dir} cannot be opened: ${reasonOf(error)}`, error);
   }
@@ -114,6 +115,19 @@ class LevelImage implements Image {
   }
 
   async #commit(meta: ImageMeta, changes: readonly Change[], removed: readonly string[]): Promise<void> {
+    let is_repeated = false;
+    await withReserve(this.#dir, async () => {
+      // After a failed write, LevelDB's own log may end in a torn record. Opening it again recovers as after a crash.
+      if (is_repeated) {
+        await this.#db.close();
+        await this.#db.open();
+      }
+      is_repeated = true;
+      await this.#writeBatch(meta, changes, removed);
+    });
+  }
+
+  async #writeBatch(meta: ImageMeta, changes: readonly Change[], removed: readonly string[]): Promise<void> {
     // The store sees nothing of the batch until it is written.
     const batch = this.#db.batch();
     try {

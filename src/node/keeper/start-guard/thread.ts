@@ -39,7 +39,11 @@ function send(line: KeeperInput): void {
 /** The thread's `console` would wait for the main thread. */
 function log(message: string, fields: Record<string, unknown>): void {
   const line = { time: new Date().toISOString(), level: 'warn', agent: 'agent', message, ...fields };
-  writeSync(2, encodeLine(line));
+  try {
+    writeSync(2, encodeLine(line));
+  } catch {
+    // A full disk must not end this thread before the other guests are paused.
+  }
 }
 
 async function pause(guest: KeptProcess): Promise<void> {

@@ -1,0 +1,99 @@
+/**
+ * Space and inodes that are set aside in the data directory for the writes that guests depend on. Whatever has filled
+ * the file system would also take a reserve that is released at once, so each write gets only about what it needs.
+ * The keeper and the agent share it, and its files are its only state.
+ */
+import { mkdir, readdir, rm, stat, statfs, truncate, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+
+const most_bytes = 128 << 20;
+const first_piece_bytes = 16 << 10;
+const inode_names = Array.from({ length: 64 }, (_, at) => `inode-${at}`);
+const most_attempts = 16;
+const longest_chain = 8;
+
+let data_dir: string | null = null;
+
+const inReserve = (name: string): string => join(data_dir!, 'reserve', name);
+
+/** From now on, this process draws on the reserve of that directory. */
+export function useReserveOf(directory: string): void {
+  data_dir = directory;
+}
+
+/** Whether the error or one of its causes reports a full disk or quota. LevelDB passes on only the system's words. */
+export function isDiskFull(error: unknown): boolean {
+  let at: unknown = error;
+  for (let depth = 0; depth < longest_chain && at instanceof Error; depth += 1) {
+    if ('code' in at && (at.code === 'ENOSPC' || at.code === 'EDQUOT')) return true;
+    if (/\b(ENOSPC|EDQUOT)\b|No space left on device|Disk quota exceeded/.test(at.message)) return true;
+    at = at.cause;
+  }
+  return false;
+}
+
+async function measure() {
+  const { blocks, bavail, bsize, files, ffree } = await statfs(data_dir!);
+  const file = await stat(inReserve('space')).catch(() => null);
+  const wanted_bytes = Math.min(most_bytes, Math.floor(blocks / 16) * bsize);
+  return {
+    wanted_bytes,
+    held_bytes: file?.size ?? 0,
+    /** What the reserve may take. It is negative on a full file system. */
+    spare_bytes: bavail * bsize - wanted_bytes / 4,
+    free_inodes: files === 0 ? Number.POSITIVE_INFINITY : ffree,
+    held_inodes: (await readdir(inReserve('')).catch(() => [])).filter((name) => inode_names.includes(name)),
+  };
+}
+
+/** Resolves with false if nothing is left that would help. */
+async function release(bytes: number): Promise<boolean> {
+  const { held_bytes, spare_bytes, free_inodes, held_inodes } = await measure();
+  const lacks_inodes = free_inodes < 4;
+  const inode = lacks_inodes ? held_inodes[0] : undefined;
+  if (inode !== undefined) await rm(inReserve(inode), { force: true });
+  if (held_bytes === 0 || (lacks_inodes && spare_bytes > 0)) return inode !== undefined;
+  await truncate(inReserve('space'), Math.max(0, held_bytes - bytes));
+  return true;
+}
+
+/**
+ * Repeats `write` with growing pieces of the reserve while the disk is full. It must write all of its data again each
+ * time, because a sync that is merely repeated can succeed without the data.
+ */
+export async function withReserve<T>(path: string, write: () => Promise<T>): Promise<T> {
+  for (let attempt = 0; ; attempt += 1) {
+    try {
+      return await write();
+    } catch (error) {
+      const may_draw = data_dir !== null && join(path, '/').startsWith(join(data_dir, '/'));
+      if (!may_draw || !isDiskFull(error) || attempt === most_attempts) throw error;
+      if (!(await release(first_piece_bytes * 2 ** attempt).catch(() => false))) throw error;
+    }
+  }
+}
+
+/** Creates or refills the reserve, as far as there is space. */
+export async function fillReserve(
+  allocate: (path: string, bytes: number) => Promise<unknown>,
+): Promise<void> {
+  const { wanted_bytes, held_bytes, spare_bytes, free_inodes, held_inodes } = await measure();
+  if (spare_bytes <= 0 || free_inodes < 2 * inode_names.length) return;
+  if (held_bytes < wanted_bytes) {
+    await mkdir(inReserve(''), { recursive: true, mode: 0o700 });
+    await writeFile(inReserve('space'), '', { flag: 'a', mode: 0o600 });
+    await allocate(inReserve('space'), Math.min(wanted_bytes, held_bytes + Math.ceil(spare_bytes)));
+  }
+  for (const name of inode_names)
+    if (!held_inodes.includes(name)) await writeFile(inReserve(name), '', { mode: 0o600 });
+}
+
+/** Whether the file system is full and a quarter of the reserve is gone. The rest is for moving the guests away. */
+export async function isReserveRunningOut(): Promise<boolean> {
+  if (data_dir === null) return false;
+  const { wanted_bytes, held_bytes, spare_bytes, free_inodes, held_inodes } = await measure();
+  return (
+    (spare_bytes <= 0 && held_bytes < 0.75 * wanted_bytes) ||
+    free_inodes + held_inodes.length < 0.75 * inode_names.length
+  );
+}
