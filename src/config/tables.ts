@@ -74,6 +74,7 @@ export const table_names = [
   'replication_rules',
   'site_replicas',
   'lifetimes',
+  'replica_comparisons',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

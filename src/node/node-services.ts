@@ -23,6 +23,7 @@ import { haParams, type NodeLease, startNodeLease } from './lease/start.ts';
 import type { MemberFile } from './membership/member-file.ts';
 import { HostMemory } from './memory/host-memory.ts';
 import type { Mesh } from './mesh/mesh-types.ts';
+import { ComparisonLoop } from './mirror/comparison/loop.ts';
 import { createMirrorLoop, type MirrorLoop, relayedDisks } from './mirror/loop.ts';
 import { createStoppedLoop } from './mirror/stopped-loop.ts';
 import { type NetworkLoop, startNetworkLoop } from './networks/network-loop.ts';
@@ -179,6 +180,8 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   };
   const mirror_deps = { ...node, mayStart: leaseRefusal, ask, propose };
   mirrors = [createMirrorLoop(mirror_deps), createStoppedLoop(mirror_deps)];
+  // Simulated hosts have no data that could decay.
+  const comparisons = host.measures.facts && new ComparisonLoop(mirror_deps, mesh);
   drbd.wake();
   drivers.follow(state, node_uuid, (tag) => {
     if (activity.stopping > 0) return 'this host is shutting down';
@@ -258,6 +261,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
       return networks ? closed.then(networks.retire) : closed;
     },
     stopProposing() {
+      comparisons?.stop();
       for (const part of [watchdog, secrets, releases, disarm, ...mirrors, drbd, stale_snapshots])
         part.stop();
     },

@@ -116,6 +116,7 @@ function disks(row: Row): readonly Fact[] {
     ['Template', row.disk_template],
     ['Secondary node', joined(list(row.snodes))],
     ['Replication', replication],
+    ['Last compared', row.replicas_compared ? formatTime(row.replicas_compared) : null],
     ['Kept replicas', joined(list(row.kept_replicas))],
     ...each,
     ...list(row.state_disks).map(record).flatMap(stateDisk),

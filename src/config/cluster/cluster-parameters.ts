@@ -6,7 +6,7 @@
  * A new parameter is one row with `optional` and a new `level`. Read its value with {@link clusterParameter}.
  */
 import { default_enabled_templates } from '../disk-templates.ts';
-import { boolean, choice, integer, structured, text, type ValueType } from '../value-types.ts';
+import { boolean, choice, integer, number, structured, text, type ValueType } from '../value-types.ts';
 
 export interface ClusterParameter {
   readonly type: ValueType;
@@ -360,6 +360,24 @@ export const cluster_parameters = {
     title: 'AuditSyslog',
     help: 'Syslog server that receives the audit trail, as udp://IP[:PORT] or tcp://IP[:PORT]; empty for none',
     flag: '--audit-syslog <url>',
+  },
+  replica_compare_days: {
+    type: number(0, 3650),
+    default: 30,
+    optional: true,
+    level: 5,
+    title: 'ReplicaCompareDays',
+    help: 'Days between background comparisons of the replicas of a mirrored disk; 0 turns them off',
+    flag: '--replica-compare-days <days>',
+  },
+  replica_compare_rate: {
+    type: integer(1, 1024),
+    default: 16,
+    optional: true,
+    level: 5,
+    title: 'ReplicaCompareRate',
+    help: 'Speed limit of those comparisons on each node, in MiB/s',
+    flag: '--replica-compare-rate <mib>',
   },
   enabled_data_collectors: {
     type: structured,

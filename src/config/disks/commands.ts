@@ -10,9 +10,11 @@ import { disks_commands } from './apply-disks.ts';
 import { mirror_commands } from './apply-mirror.ts';
 import { new_disks_commands } from './apply-new-disks.ts';
 import { overwrite_commands } from './apply-overwrite.ts';
+import { comparison_commands } from './comparisons.ts';
 import { setsLimits } from './disk-limits.ts';
 
 export const commands = mergeUnique([
+  comparison_commands,
   detached_commands,
   disk_commands,
   disks_commands,

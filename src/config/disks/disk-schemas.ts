@@ -59,3 +59,9 @@ export const detached = z.strictObject({
   mode: z.enum(['rw', 'ro']),
   copy: z.exactOptional(z.strictObject({ uuid: is.id, logical_id: is.logicalId })),
 });
+
+/** `differs_at` is the offset of the first block that differs, or null if the replicas are identical. */
+export const comparisonOutcome = z.union([
+  z.strictObject({ differs_at: z.nullable(is.count) }),
+  z.strictObject({ error: is.text }),
+]);

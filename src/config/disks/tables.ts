@@ -7,7 +7,23 @@ import type * as schemas from './disk-schemas.ts';
 
 export const disk_tables = {
   disks: table<Disk>({ level: 1 }),
+  replica_comparisons: table<ReplicaComparison>({ level: 5, disposable: true }),
 };
+
+export type ComparisonOutcome = Infer<typeof schemas.comparisonOutcome>;
+
+/** The last comparison of a disk's replicas. Its key is the UUID of the disk. */
+export interface ReplicaComparison {
+  readonly disk: string;
+  /** These two are those of the disk's mirror at the time. */
+  readonly since: number;
+  readonly epoch: number;
+  /** Null if no attempt has had a result. */
+  readonly time: number | null;
+  readonly differs_at: number | null;
+  /** Why the last attempt had no result. */
+  readonly error: string | null;
+}
 
 export interface DiskMirror extends Infer<typeof schemas.diskMirror> {
   /**

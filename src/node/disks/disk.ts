@@ -2,6 +2,7 @@
  * Disk verbs. Both are idempotent in their drivers.
  */
 
+import { levelHasCommand } from '../../config/commands.ts';
 import { usesDiskGate, volumePath } from '../../config/disk-templates.ts';
 import { volumeSpec } from '../../config/disks/volume.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
@@ -9,7 +10,7 @@ import { bytes_per_mib } from '../../text/quantities.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import type { HashAsk } from '../mesh/methods.ts';
-import { compareCopies, type Hasher, hash_method, hasherOf } from '../mirror/compare.ts';
+import { compareCopies, type Hasher, hash_method, hasherOf, mayDiscard } from '../mirror/compare.ts';
 import { otherNode, replicatedDisks, resyncRate } from '../mirror/disks.ts';
 import { withFencedStorage } from '../steps/fence-program.ts';
 import type { ActionContext, Actions, ActionWorld } from '../steps/types.ts';
@@ -113,8 +114,9 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
     const ask: HashAsk = { ...range, disk: args.disk };
     return await world.ask(other, hash_method, ask);
   };
-  return await compareCopies(own, there, {
+  const found = await compareCopies(own, there, {
     size_bytes,
+    discards: mayDiscard(state, mirrored.instance),
     bytes_per_s: resyncRate(state, mirrored, world.node_uuid),
     now_ms: env.now_ms,
     pause: (delay_ms) => new Promise((resolve) => void env.after(delay_ms, resolve)),
@@ -123,6 +125,19 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
       ctx.progress({ text: 'comparing', done, total: size_bytes, unit: 'bytes', eta_s: null });
     },
   });
+  if (levelHasCommand(state.get('cluster', 'cluster')!.feature_level, 'mirror-compared')) {
+    const outcome = { differs_at: found.differing[0]?.offset ?? null };
+    await world
+      .propose({
+        type: 'mirror-compared',
+        time: env.wall_s(),
+        disk: args.disk,
+        if_epoch: mirrored.mirror.epoch,
+        outcome,
+      })
+      .catch(({ message }: Error) => env.log('info', 'cannot record a comparison', { error: message }));
+  }
+  return found;
 };
 
 export const removeDisk: Actions['disk.remove'] = async (world, { template, disk }, { signal }) => {

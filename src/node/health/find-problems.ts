@@ -5,6 +5,7 @@ import { acmeProblems } from './acme-problems.ts';
 import { backupProblems } from './backup-problems.ts';
 import { clockProblems } from './clock-problems.ts';
 import { clusterProblems } from './cluster-problems.ts';
+import { comparisonProblems } from './comparison-problems.ts';
 import type { Facts, Finding } from './facts.ts';
 import type { Problem } from './health-types.ts';
 import { instanceProblems } from './instance-problems.ts';
@@ -22,6 +23,7 @@ const finders = [
   instanceProblems,
   protectionProblems,
   storageProblems,
+  comparisonProblems,
   backupProblems,
   siteProblems,
   acmeProblems,

@@ -22,6 +22,7 @@ export type ProblemKind =
   | 'instance-down'
   | 'instance-disk-full'
   | 'replica-out-of-sync'
+  | 'replicas-differ'
   | 'pool-nearly-full'
   | 'storage-failing'
   | 'network-failing'

@@ -109,6 +109,8 @@ export interface PeerMethods {
   /** A range of a cached image, by its UUID. */
   'image.read': { params: { image: string; offset: number; length: number }; result: Uint8Array };
   'mirror.hash': { params: HashAsk; result: readonly string[] };
+  /** Claims or returns the node's turn for a background comparison. False: another disk has it. */
+  'mirror.compare-turn': { params: { disk: string; is_over: boolean }; result: boolean };
   'mirror.follow': { params: FollowAsk; result: MirrorPeer };
   /** These copy a disk of a stopped instance to its secondary (mirror/stopped-copy.ts). */
   'mirror.sync-begin': { params: SyncAsk; result: null };

@@ -4,6 +4,8 @@
  * copy stood still and the other was another, several times with a pause between. Nothing is changed.
  */
 import type { StateView } from '../../config/api.ts';
+import type { Instance } from '../../config/model.ts';
+import { fillHvParams } from '../../config/params.ts';
 import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
@@ -28,6 +30,12 @@ export interface Comparison {
 
 export const chunk_bytes = 4 << 20;
 const block_bytes = 4096;
+const sector_bytes = 512;
+/** The hashes of a block and of a sector of zeros. */
+const zero_hashes: readonly unknown[] = [
+  'rX+sslhvxulmwATX0dFrAk9YBf98tHx6hdq9i0iJLKc=',
+  'B2onx55azio9R/ndLoPk/26ohys8Ihj2bJK4m1XzZWA=',
+];
 const looks = 6;
 /** Of so many looks at a block that stood still. */
 const needed = 3;
@@ -41,6 +49,8 @@ export interface CompareOptions {
   readonly size_bytes: number;
   /** 0: no limit. */
   readonly bytes_per_s: number;
+  /** The guest may discard data, which then reads as zeros on only one replica. That is no difference. */
+  readonly discards?: boolean;
   now_ms(): number;
   pause(delay_ms: number): Promise<void>;
   /** Throws when it is to end. */
@@ -61,7 +71,7 @@ export async function compareCopies(
     const whole = { offset, length, block_bytes: length };
     const [one, two] = await Promise.all([own(whole), other(whole)]);
     if (one[0] !== two[0]) {
-      const found = await lookAgain(own, other, { offset, length }, pause);
+      const found = await lookAgain(own, other, { offset, length }, options);
       for (const at of found.differing) join(differing, { offset: at, length: block_bytes });
       restless_bytes += found.restless * block_bytes;
     }
@@ -78,11 +88,18 @@ export async function compareCopies(
   };
 }
 
+const agreeOrZero = (a: string, b: string | undefined): boolean =>
+  a === b || zero_hashes.includes(a) || zero_hashes.includes(b);
+
+/** The value for {@link CompareOptions.discards}. */
+export const mayDiscard = (state: StateView, instance: Instance): boolean =>
+  fillHvParams(state.get('cluster', 'cluster')!, instance)['disk_discard'] === 'unmap';
+
 async function lookAgain(
   own: Hasher,
   other: Hasher,
   range: Range,
-  pause: CompareOptions['pause'],
+  { pause, discards }: CompareOptions,
 ): Promise<{ readonly differing: readonly number[]; readonly restless: number }> {
   const ask = { ...range, block_bytes };
   /** How often each block stood still and differed; one that was the same once is well. */
@@ -94,10 +111,21 @@ async function lookAgain(
     for (const [at, hash] of there.entries()) {
       if (look > 0 && !suspects.has(at)) continue;
       if (hash === before[at] || hash === after[at]) suspects.delete(at);
+      else if (discards && agreeOrZero(hash, after[at])) suspects.delete(at);
       else suspects.set(at, (suspects.get(at) ?? 0) + (before[at] === after[at] ? 1 : 0));
     }
     if (suspects.size === 0) break;
     await pause(look_again_ms);
+  }
+  // The guest may have discarded or rewritten only a part of a block.
+  for (const at of discards ? [...suspects.keys()] : []) {
+    const sectors = {
+      offset: range.offset + at * block_bytes,
+      length: block_bytes,
+      block_bytes: sector_bytes,
+    };
+    const [here, there] = await Promise.all([own(sectors), other(sectors)]);
+    if (here.every((hash, sector) => agreeOrZero(hash, there[sector]))) suspects.delete(at);
   }
   const differing = [...suspects].filter(([, times]) => times >= needed).map(([at]) => at);
   return {

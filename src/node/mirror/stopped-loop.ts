@@ -136,7 +136,7 @@ export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoo
 }
 
 /** Such a job may write the disks under the present epoch. One that is waiting for this very copy does not. */
-function isUsedByJob(state: StateView, { name, uuid }: Instance): boolean {
+export function isUsedByJob(state: StateView, { name, uuid }: Instance): boolean {
   const own = [`instance/${name}`, `instance/${uuid}`];
   return state
     .find('jobs', 'open')

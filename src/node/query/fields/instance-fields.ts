@@ -1,6 +1,7 @@
 /** Fields of instances. */
 
 import { toGanetiTemplate, volumePath } from '../../../config/disk-templates.ts';
+import { lastCompared } from '../../../config/disks/comparisons.ts';
 import { stateDisks } from '../../../config/disks/state-disks.ts';
 import { rolesInUse } from '../../../config/hypervisors/kvm-firmware.ts';
 import { redactedParams } from '../../../config/jobs/secrets.ts';
@@ -313,6 +314,13 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'Secondary replica: "in sync", "behind on NODE" (out of sync) or "no second copy"',
     (row) => row.mirror,
     live,
+  ),
+  field(
+    'replicas_compared',
+    'ReplicasCompared',
+    'timestamp',
+    'When the replicas of all disks were last compared',
+    ({ context, instance }) => lastCompared(context.state, instance),
   ),
   field(
     'kept_replicas',

@@ -18,6 +18,7 @@ import { diskProblems } from '../disk/disk-problems.ts';
 import type { Finding } from './finding.ts';
 import { verifyAccelerator } from './verify-accelerator.ts';
 import { clock_skew_s, referenceTime } from './verify-clocks.ts';
+import { verifyComparisons } from './verify-comparisons.ts';
 import { verifyCpus } from './verify-cpus.ts';
 import { verifyProbes } from './verify-probes.ts';
 import { verifySnapshots } from './verify-snapshots.ts';
@@ -208,6 +209,7 @@ export function verifyDisks(
         (text): Finding => ['ERROR', 'EINSTANCEFAULTYDISK', 'instance', instance.name, text],
       ),
       ...verifyMirrors(state, instance, live(instance.owner.node), now_s),
+      ...verifyComparisons(state, instance),
       ...verifySnapshots(state, instance),
     ]);
 }

@@ -46,6 +46,8 @@ const describes: Readonly<Record<ClusterParameterName, 'hosts' | 'policy'>> = {
   nat_blocked: 'policy',
   balancing: 'policy',
   require_authentication: 'policy',
+  replica_compare_days: 'policy',
+  replica_compare_rate: 'policy',
   audit_days: 'policy',
   audit_size: 'policy',
   audit_syslog: 'policy',

@@ -1,0 +1,37 @@
+/** Compares one chunk of a disk. Nobody reviews the result before it raises an alert, so a difference must be found twice. */
+import { type CompareOptions, compareCopies, type Hasher, type Range } from '../compare.ts';
+
+/** A write that the secondary has not taken by then has ended the disk's epoch. */
+const confirm_ms = 10_000;
+
+/** Resolves with the offset of a block that differs, or with null. */
+export async function findDifference(
+  own: Hasher,
+  other: Hasher,
+  chunk: Range,
+  given: Pick<CompareOptions, 'pause' | 'discards'>,
+): Promise<number | null> {
+  const shifted =
+    (hash: Hasher): Hasher =>
+    (ask) =>
+      hash({ ...ask, offset: chunk.offset + ask.offset });
+  const options = {
+    size_bytes: chunk.length,
+    bytes_per_s: 0,
+    now_ms: () => 0,
+    ...given,
+    progress: () => undefined,
+  };
+  const look = async (): Promise<readonly Range[]> =>
+    (await compareCopies(shifted(own), shifted(other), options)).differing;
+  const first = await look();
+  if (first.length === 0) return null;
+  await given.pause(confirm_ms);
+  for (const { offset, length } of await look()) {
+    const again = first.find(
+      (range) => range.offset < offset + length && offset < range.offset + range.length,
+    );
+    if (again) return chunk.offset + Math.max(offset, again.offset);
+  }
+  return null;
+}
