@@ -167,7 +167,7 @@ export interface PeerMethods {
   /** Whether a program listens on a TCP port of `node`. Any other node passes the question on. */
   'paths.listens': { params: { node: string; port: number; is_gate: boolean }; result: boolean };
   /** The node accepts one connection on each of the ports that it returns, for a few seconds. */
-  'paths.hold': { params: { service: 'migration' | 'drbd' }; result: readonly HeldPort[] };
+  'paths.hold': { params: { service: 'migration' | 'drbd-range' }; result: readonly HeldPort[] };
   /** The node sends test packets to the caller's tunnel port, and says whether it knows its own tunnels to be broken. */
   'paths.send-tunnel': { params: { mtu: number }; result: { is_at_fault: boolean } };
 

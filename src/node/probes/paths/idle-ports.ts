@@ -54,7 +54,7 @@ export function serveIdlePorts({ mesh, state, node_uuid }: PathWorld, ports: Por
 
 export async function tryIdlePorts({ env, ask }: PathWorld, ports: PortDriver, path: Path): Promise<Verdict> {
   const asked_ms = env.now_ms();
-  const service = path.service === 'drbd' ? 'drbd' : 'migration';
+  const service = path.service === 'drbd-range' ? 'drbd-range' : 'migration';
   const held = await ask(path.peer.uuid, 'paths.hold', { service }, ask_timeout_ms).catch(() => []);
   // If this host was frozen in between, the port may belong to a migration by now.
   if (held.length === 0 || env.now_ms() - asked_ms > ask_timeout_ms) return 'unknown';

@@ -72,7 +72,7 @@ test('a firewall that drops or rejects is reported until it is opened', async (t
     [1821, 'keeper'],
     [migration_port, 'migration'],
     [migration_port + 64, 'migration'],
-    [14_999, 'drbd'],
+    [14_999, 'drbd-range'],
   ] as const;
   for (const [port, service] of ports)
     for (const result of ['timeout', 'refused'] as const) {

@@ -12,7 +12,7 @@ import { serveStandingPorts, tryStandingPort } from './standing-ports.ts';
 /** With this many, `cluster verify` tries every pair of a cluster of five. */
 const requested_neighbours = 4;
 
-const isIdle = (service: Service): boolean => service === 'migration' || service === 'drbd';
+const isIdle = (service: Service): boolean => service === 'migration' || service === 'drbd-range';
 
 /** A repair may put a new replica on any node of the group, so the neighbour is probed too. */
 function replicaRing(
@@ -34,7 +34,7 @@ function ringsOf(world: PathWorld, self: Node): readonly (readonly [Service, rea
     ['agent', all],
     ['keeper', all],
     ['mirror', replicaRing(world, self, usesDiskGate)],
-    ['drbd', replicaRing(world, self, usesDrbd)],
+    ['drbd-range', replicaRing(world, self, usesDrbd)],
     ['migration', migrationPorts(state).length > 0 ? groupRing(state, self) : []],
   ];
 }

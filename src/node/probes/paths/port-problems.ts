@@ -10,7 +10,7 @@ const services = {
   mirror: { use: 'the replicas of mirrored disks', severity: 'critical' },
   migration: { use: 'live migration', severity: 'critical' },
   // The port that is tried belongs to no disk, so those of the disks may still be open.
-  drbd: { use: 'the replicas of DRBD disks', severity: 'warning' },
+  'drbd-range': { use: 'the replicas of DRBD disks', severity: 'warning' },
 } as const;
 
 export const failure_texts = {
