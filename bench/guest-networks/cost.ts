@@ -74,3 +74,18 @@ await measureCpu('one new instance on another host', 5, 50, () => {
   host.addInstance(count++, 2, { firewall: 'g1' });
   return host.update();
 });
+
+// Every rule has its own peers and ports, and every group has as many of them as it may.
+const largest = Array.from({ length: 16 }, (_, group) => `large${group}`);
+for (const [group, name] of largest.entries()) {
+  const rule = (at: number): string =>
+    `in tcp ${1_000 + at},${2_000 + group} from 10.${group}.${at}.1,10.${group}.${at}.9,fd00:${group}:${at}::1,fd00:${group}:${at}::9`;
+  host.addGroup(
+    name,
+    Array.from({ length: 256 }, (_, at) => rule(at)),
+  );
+}
+await measureCpu('the start of a NIC with the most rules', 1, 2_000, () => {
+  host.addInstance(count, 1, { firewall: largest.join('+') });
+  return host.startGuest(count++);
+});

@@ -113,6 +113,25 @@ const toB = (protocol, port, allowed, family = 0) => ({
 const onlyWebPasses = () => host.probe([toB('udp', 22, false), toB('tcp', 22, false), toB('tcp', 80, true)]);
 const answered = (token) => waitFor(token, timeout_ms, async () => (await host.seen('answered')).has(token));
 
+/** Most of these lists are loaded without sets, and the shortest ones decide the probes. */
+async function loadsLargestRules() {
+  const groups = Array.from({ length: 15 }, (_, group) => `large${group}`);
+  for (const [group, name] of groups.entries()) {
+    const rule = (at) =>
+      `in tcp 22,${1_000 + at},${2_000 + group} from 172.${group}.${at}.1,172.${group}.${at}.3,172.${group}.${at}.5`;
+    host.setGroup(
+      name,
+      Array.from({ length: 256 }, (_, at) => rule(at)),
+    );
+  }
+  await configure({ [b.name]: { firewall: [...groups, 'web'].join('+') } }, [
+    `in tcp 23-80,8000 from ${a.addresses[0]},192.0.2.0/24`,
+  ]);
+  await onlyWebPasses();
+  await host.probe([toB('tcp', 443, false), toB('tcp', 80, false, 1)]);
+  await configure({});
+}
+
 /** Sends frames from `a` to `b`. Each is built around its own name, and only the honest ones may arrive. */
 async function sendFrames(t, forged, honest) {
   let [captured, log] = ['', ''];
@@ -291,6 +310,7 @@ await inNamespaces(import.meta.url, ['nft', 'conntrack', 'socat', 'ping'], () =>
     await t.test('connections survive a new agent and a move, until a rule forbids them', keepsConnections);
     await t.test('no flush, failed update or lost namespace leaves a guest unfiltered', survivesFailures);
     await t.test('a rule that changes while a guest starts is enforced', followsChangeDuringStart);
+    await t.test('a NIC with 16 full groups gets its rules', loadsLargestRules);
     await t.test('the tracked connections of a NIC are limited', limitsConnections);
     await t.test('rate limits stay when a filter is added or removed', limitsRates);
     await t.test('nothing is left when the guests have stopped', async () => {

@@ -72,15 +72,12 @@ export function policyOf(
     for (const group of groups)
       for (const text of state.get('security_groups', group)?.[action] ?? []) {
         const { direction, protocol, ports, addresses, groups: peers } = parseRule(text);
-        const named = [...addresses, ...peers.flatMap((peer) => members(state, peer, addressScope(network)))];
-        rules[direction].push({
-          group,
-          text,
-          allows: action === 'allow',
-          protocols: protocolNumbers(protocol),
-          ports,
-          peers: addresses.length + peers.length === 0 ? null : named,
-        });
+        const lists = peers.map((peer) => members(state, peer, addressScope(network)));
+        if (addresses.length > 0) lists.unshift(addresses);
+        const rule = { group, text, allows: action === 'allow', protocols: protocolNumbers(protocol), ports };
+        // The lists stay apart, so that a host loads the members of a group once, however many rules name it.
+        for (const list of lists.length === 0 ? [null] : lists)
+          rules[direction].push({ ...rule, peers: list });
       }
   return {
     in: { rules: rules.in, allows_by_default: false },

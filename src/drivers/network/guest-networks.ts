@@ -125,7 +125,9 @@ export class GuestNetworks {
       const problem = this.problems.failure(tapName(nic.uuid));
       if (!applied && problem === null) return [];
       const { groups = [], policy, sources } = applied ?? {};
-      const rules = policy ? policy.in.rules.length + policy.out.rules.length : 0;
+      // A rule is resolved once for each of its lists of peers.
+      const resolved = policy ? [...policy.in.rules, ...policy.out.rules] : [];
+      const rules = new Set(resolved.map(({ group, allows, text }) => `${group} ${allows} ${text}`)).size;
       return [
         { instance: instance_name, nic: nic.index, groups, rules, source_check: Boolean(sources), problem },
       ];

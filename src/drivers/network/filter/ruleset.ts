@@ -1,7 +1,8 @@
 /** Turns a NIC's plan into the nftables script for its namespace. Pure. No name that a user chose appears in it. */
 import { createHash } from 'node:crypto';
-import type { Policy, RuleList } from '../../../config/firewall/policy.ts';
+import type { Policy } from '../../../config/firewall/policy.ts';
 import { service_ipv4, service_mac } from '../services/types.ts';
+import { groupChains } from './group-chains.ts';
 import {
   byFamily,
   type Chains,
@@ -12,7 +13,6 @@ import {
   neighbor_discovery,
   only,
   rarp,
-  setOf,
 } from './nft-text.ts';
 import { sourceChains } from './source-rules.ts';
 import { type FilterPlan, filter_ports, hasServicePort } from './types.ts';
@@ -99,21 +99,6 @@ function bridgeChains(plan: FilterPlan): Chains {
   };
 }
 
-/** The rules look at the connection instead of the packet, so they judge a reply as they judged its request. */
-function groupRules({ rules, allows_by_default }: RuleList, peer: 'saddr' | 'daddr'): readonly string[] {
-  const verdict = (allows: boolean): string => (allows ? 'goto allowed' : 'drop');
-  const lines = rules.flatMap(({ allows, protocols, ports, peers }) => {
-    const ranges = ports.map(([first, last]) => (first === last ? first : `${first}-${last}`));
-    const rest = [
-      ...only(protocols.length > 0, `meta l4proto ${protocols.length > 1 ? setOf(protocols) : protocols[0]}`),
-      ...only(ports.length > 0, `ct original proto-dst ${setOf(ranges)}`),
-      verdict(allows),
-    ].join(' ');
-    return peers === null ? [rest] : byFamily(peers, (ip, set) => `ct original ${ip} ${peer} ${set} ${rest}`);
-  });
-  return [...lines, verdict(allows_by_default)];
-}
-
 function trackingChains(policy: Policy, { dhcp, max_connections }: FilterPlan): Chains {
   const lookups = [6, 17].flatMap((protocol) =>
     byFamily(
@@ -122,14 +107,13 @@ function trackingChains(policy: Policy, { dhcp, max_connections }: FilterPlan): 
         `ct original ${ip} daddr ${set} meta l4proto ${protocol} ct original proto-dst 53 goto allowed`,
     ),
   );
-  const incoming = groupRules(policy.in, 'saddr');
-  const outgoing = [...lookups, ...groupRules(policy.out, 'daddr')];
+  const judging: Chains = {
+    ...groupChains('incoming', policy.in, 'saddr'),
+    ...groupChains('sent', policy.out, 'daddr'),
+    outgoing: [...lookups, 'goto sent'],
+  };
   // A connection remembers which rules allowed it, and is judged again when they change.
-  const version =
-    createHash('sha256')
-      .update(JSON.stringify([incoming, outgoing]))
-      .digest()
-      .readUInt32BE() || 1;
+  const version = createHash('sha256').update(JSON.stringify(judging)).digest().readUInt32BE() || 1;
   const lists = Math.ceil(max_connections / connections_per_list);
   const count = `add @connections_${max_connections} { meta mark ct count over ${Math.floor(max_connections / lists)} }`;
   const pass = 'meta mark set 0 accept';
@@ -138,8 +122,7 @@ function trackingChains(policy: Policy, { dhcp, max_connections }: FilterPlan): 
       `ct status & confirmed == 0 meta mark set numgen inc mod ${lists} ${count} drop`,
       `ct mark set ${version} ${pass}`,
     ],
-    incoming,
-    outgoing,
+    ...judging,
     groups: [
       hook('forward', 0),
       'meta mark 0 accept',
