@@ -30,3 +30,14 @@ export function groupsNaming(groups: Iterable<SecurityGroup>, name: string): rea
     .filter(({ allow, drop }) => allow.some(names) || drop.some(names))
     .map((group) => group.name);
 }
+
+/** A host loads the rules of a NIC with 16 groups of this size within two seconds. Stored groups may be larger. */
+export const max_entries = 1_536;
+
+/** Counts the peers and ports of a group. A host lists a rule's ports once for its addresses, and once for each `group:NAME`. */
+export function entryCount({ allow, drop }: Pick<SecurityGroup, 'allow' | 'drop'>): number {
+  return [...allow, ...drop].map(parseRule).reduce((sum, { addresses, groups, ports }) => {
+    const lists = Math.max(1, groups.length + Math.min(1, addresses.length));
+    return sum + addresses.length + groups.length + lists * ports.length;
+  }, 0);
+}

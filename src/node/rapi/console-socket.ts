@@ -15,7 +15,7 @@ import { type AuthorizeDeps, authorize, type Client } from './authorize.ts';
 import { refuseForeignOrigin } from './browser-guards.ts';
 import { toHttpError } from './cluster-api.ts';
 import { type AuditDeps, RequestAudit } from './request-audit.ts';
-import { needConsole, operates } from './routes/console-routes.ts';
+import { mayUseConsole, needConsole, operates } from './routes/console-routes.ts';
 
 export interface ConsoleDeps extends AuthorizeDeps, AuditDeps, WatchDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'wall_s'>;
@@ -34,6 +34,8 @@ export const close_codes = {
 
 const path_pattern = /^\/skein\/v1\/instances\/([\w._-]+)\/console\/(serial|vnc)(?:\?|$)/;
 const max_consoles = 128;
+/** The members of one project leave the rest to others. */
+const max_consoles_of_project = 32;
 const max_frame_bytes = 64 * 1024;
 /** The guest's output is held back while this much waits for the browser. */
 const high_water_bytes = 256 * 1024;
@@ -89,6 +91,8 @@ function asStream(socket: WebSocket): FlowStream {
 }
 
 interface Opened {
+  /** Present if the caller may open it only as a member of this project. */
+  readonly project: string | undefined;
   readonly client: Pick<Client, 'recheck'>;
   readonly stream: FlowStream;
   admit(): Promise<unknown>;
@@ -131,7 +135,10 @@ async function open(
     address,
   });
   void audit.succeeded(null);
-  return { client: { recheck }, stream, admit };
+  const project = mayUseConsole(client.caller, name)
+    ? undefined
+    : deps.sessions?.deps.state.get('instances', uuid)?.project;
+  return { project, client: { recheck }, stream, admit };
 }
 
 function relay(deps: ConsoleDeps, socket: WebSocket, { client, stream, admit }: Opened): void {
@@ -168,6 +175,16 @@ export function serveConsoleSockets(deps: ConsoleDeps): ConsoleSockets {
     handleProtocols: (offered) => offered.has('binary') && 'binary',
   });
   const connections = new Set<Duplex>();
+  const projects = new WeakMap<Duplex, string>();
+
+  function countFor(project: string, connection: Duplex): void {
+    if ([...connections].filter((each) => projects.get(each) === project).length >= max_consoles_of_project)
+      throw new Refusal(
+        close_codes.try_again,
+        `The project already has ${max_consoles_of_project} open consoles on this node.`,
+      );
+    projects.set(connection, project);
+  }
 
   async function upgrade(request: IncomingMessage, connection: Duplex, head: Buffer): Promise<void> {
     refuseForeignOrigin(request);
@@ -190,6 +207,7 @@ export function serveConsoleSockets(deps: ConsoleDeps): ConsoleSockets {
       connection.once('close', () => opened.stream.close());
       // The right may have ended while the guest's node was being reached.
       opened.client.recheck();
+      if (opened.project !== undefined) countFor(opened.project, connection);
       accept((socket) => relay(deps, socket, opened));
     } catch (error) {
       if (!(error instanceof Refusal)) void audit.failed(error);

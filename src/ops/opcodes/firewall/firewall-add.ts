@@ -8,8 +8,9 @@ import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { description } from '../common/description.ts';
 import { refuseEarly } from '../common/refusals.ts';
+import { needCatalogRoom } from '../project/catalog-share.ts';
 import { peerWarnings } from './filter-warnings.ts';
-import { firewallHooks, firewallLocks, readRules, rules } from './firewall-spec.ts';
+import { checkGroupSize, firewallHooks, firewallLocks, readRules, rules } from './firewall-spec.ts';
 
 const parse = parser({
   firewall_name: name,
@@ -45,6 +46,8 @@ export const firewallAdd: Opcode<Pick<SecurityGroup, 'name' | 'description' | 'a
       const plan = await ctx.learn('plan', () => {
         const uuid = ctx.draw.uuid();
         refuseEarly(ctx, add(uuid));
+        checkGroupSize(group);
+        needCatalogRoom(ctx.state, 'security_groups', group.project);
         return { uuid, warnings: peerWarnings(ctx.state, [...group.allow, ...group.drop]) };
       });
       for (const warning of plan.warnings) await ctx.log(warning, 'warning');

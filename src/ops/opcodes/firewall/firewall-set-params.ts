@@ -11,7 +11,7 @@ import { description } from '../common/description.ts';
 import { refuseEarly } from '../common/refusals.ts';
 import { awaitEnforcement, enforcersOf } from './enforcement.ts';
 import { peerWarnings } from './filter-warnings.ts';
-import { firewallHooks, firewallLocks, readRules, rules } from './firewall-spec.ts';
+import { checkGroupSize, firewallHooks, firewallLocks, readRules, rules } from './firewall-spec.ts';
 
 const parse = parser({
   firewall_name: name,
@@ -94,6 +94,7 @@ export const firewallSetParams: Opcode<SetGroup> = {
       const allow = changedRules(group, 'allow', given.allow);
       const drop = changedRules(group, 'drop', given.drop);
       const changes = { description: given.description ?? group.description, allow, drop };
+      checkGroupSize({ ...group, ...changes }, group);
       refuseEarly(ctx, { ...set, time: ctx.wall(), changes });
       const added = new Set([...allow, ...drop]).difference(new Set([...group.allow, ...group.drop]));
       return {

@@ -1,10 +1,10 @@
 /** What the opcodes on security groups share. */
 
-import { max_rules, storedRules } from '../../../config/firewall/group-rules.ts';
-import type { LockRequest } from '../../../config/model.ts';
+import { entryCount, max_entries, max_rules, storedRules } from '../../../config/firewall/group-rules.ts';
+import type { LockRequest, SecurityGroup } from '../../../config/model.ts';
 import { clusterHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import type { HookSpec } from '../../hooks/hook-spec.ts';
-import { listOf, nullable, type Param, text } from '../../params.ts';
+import { listOf, nullable, type Param, text, wrongInput } from '../../params.ts';
 import { cluster_shared } from '../common/lookup.ts';
 import { asOpError } from '../common/refusals.ts';
 
@@ -19,4 +19,16 @@ export const firewallHooks = (hook: string): HookSpec =>
 
 export function firewallLocks({ name }: { readonly name: string }): readonly LockRequest[] {
   return [cluster_shared, { name: `firewall/${name}`, exclusive: true }];
+}
+
+/** A group that is too large already can be changed, as long as it does not grow. @throws OpError */
+export function checkGroupSize(
+  group: Pick<SecurityGroup, 'name' | 'allow' | 'drop'>,
+  before?: SecurityGroup,
+): void {
+  const count = entryCount(group);
+  if (count <= max_entries || (before && count <= entryCount(before))) return;
+  throw wrongInput(
+    `the rules of security group ${group.name} would have ${count} peers and ports, but the maximum is ${max_entries}; use prefixes and port ranges, or a second group`,
+  );
 }

@@ -13,6 +13,7 @@ import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, clusterOf, needNode, unavailableText } from '../common/lookup.ts';
 import { asOpError } from '../common/refusals.ts';
 import { isImageLocation } from '../instance/os-image.ts';
+import { needCatalogRoom } from '../project/catalog-share.ts';
 
 const checksum: Param<string> = {
   expected: 'a checksum, or lines of a checksum file, of at most 16,384 characters',
@@ -49,6 +50,7 @@ function chooseNodes({ state }: RunContext, given: AddParams): readonly string[]
     throw wrongInput('the image catalog needs feature level 3; run skein cluster upgrade');
   if (state.get('images', image_name) !== undefined)
     throw new OpError('OpPrereqError', `image ${image_name} already exists`, 'already_exists');
+  needCatalogRoom(state, 'images', project);
   const held = state.list('images').flatMap(({ nodes }) => nodes);
   const load = (uuid: string): number => held.filter((each) => each === uuid).length;
   const named = node_name === null ? [] : [needNode(state, node_name)];
