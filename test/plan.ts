@@ -216,6 +216,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/bad-input-membership.test.ts': { seconds: 90, covers: ['membership'] },
   'test/cluster/between-clusters.test.ts': { seconds: 90, covers: ['exports'] },
   'test/cluster/cluster-destroy.test.ts': { seconds: 40, covers: ['membership'] },
+  'test/cluster/refused-settings.test.ts': { seconds: 30, covers: ['api'] },
   'test/cluster/console.test.ts': { seconds: 40, covers: ['api'] },
   'test/cluster/conversion.test.ts': { seconds: 90, covers: ['disks', 'file'] },
   'test/cluster/cores.test.ts': { seconds: 40, covers: ['kvm'] },

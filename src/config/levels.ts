@@ -55,6 +55,7 @@ const since = {
   'filtering the traffic of a NIC': 4,
   'a network with filters, DHCP, an MTU or an overlay': 4,
   'the order of snapshots': 5,
+  'steps that try new settings': 5,
   'a shutdown that ends with a boot': 5,
   'the skipped steps of one-time codes': 5,
   'a reinstalled host in its former place': 5,

@@ -1,5 +1,6 @@
 /** How a job asks for nodes. planning/placement-queue.ts implements it. */
 
+import type { StateView } from '../config/api.ts';
 import type { Disk, Instance, Nic } from '../config/model.ts';
 import type { PlacementAnswer, PlacementAsk } from '../placement/placement-ask.ts';
 import type { Report, ReportOf } from '../placement/reports.ts';
@@ -78,6 +79,6 @@ export interface PlacementQueue {
   choose(ask: PlacementAsk, choiceOf: ChoiceOf): Promise<PlacementAnswer>;
   /** A job begins, or begins again: what it has chosen and not recorded is not to be in its own way. */
   forget(job: number): void;
-  /** Of the cluster as it is now, with what was chosen. @throws OpError when there is no answer */
-  report<R extends Report>(ask: R): Promise<ReportOf<R>>;
+  /** Of the cluster as it is now or is `supposed` to be, with what was chosen. @throws OpError when there is no answer */
+  report<R extends Report>(ask: R, supposed?: StateView): Promise<ReportOf<R>>;
 }

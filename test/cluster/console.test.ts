@@ -41,7 +41,8 @@ test('the console resumes a paused guest, replays its output and names its scree
   const dryStart = () =>
     lab.node('n1').call('instance.dry-start', { instance: 'vm' }, { timeout_ms: 60_000 });
   assert.deepEqual(await dryStart(), { problem: null, unchecked: [] });
-  await run('instance modify -H kvm_extra=-nosuch vm');
+  await assert.rejects(run('instance modify -H kvm_extra=-nosuch vm'), /QEMU rejected the command line/);
+  await run('instance modify --force -H kvm_extra=-nosuch vm');
   assert.match(
     String((await dryStart()).problem),
     /QEMU rejected the command line: .*-nosuch: invalid option/,

@@ -271,7 +271,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .option('--offline', 'mark the instance offline, so that it cannot be started')
     .option('--online', 'clear the offline mark')
     .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
-    .option('-f, --force', 'skip checks')
+    .option('-f, --force', 'only warn of settings with which the instance could not start')
     .action(
       wrap(async (session, name: string, options: ModifyOptions) => {
         const op = modifyOp(name, options);

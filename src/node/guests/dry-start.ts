@@ -19,7 +19,8 @@ export async function dryStartHere({ state, drivers }: Host, instance: Instance)
     const unchecked = (await hypervisorOf(drivers, instance.hypervisor).dryStart?.(guest)) ?? [];
     return { problem: null, unchecked };
   } catch (error) {
-    if (!(error instanceof DriverError)) throw error;
+    // A timeout says nothing about the guest's settings.
+    if (!(error instanceof DriverError) || error.code === 'timeout') throw error;
     return { problem: error.hint ? `${error.message} (${error.hint})` : error.message, unchecked: [] };
   }
 }

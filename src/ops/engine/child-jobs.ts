@@ -5,7 +5,7 @@
  * the number of running jobs (`waits_for_jobs`) may wait for them, or it might wait for ever.
  */
 import { isFinal } from '../../config/jobs/job-status.ts';
-import { opcodeReasons } from '../../config/jobs/reason-trail.ts';
+import { opcodeReasons, type ReasonTrail } from '../../config/jobs/reason-trail.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { JobOp, OpInput } from '../../config/model.ts';
 import type { RunContext } from './op-context.ts';
@@ -50,6 +50,12 @@ export async function submitChildren(
     },
   ]);
   return ctx.learn(`jobs-${name}`, () => ctx.state.get('requests', request_id)?.jobs ?? []);
+}
+
+/** The source by which a job's reasons name the opcode that has submitted it; null if no job has. */
+export function parentSource(reason: ReasonTrail): string | null {
+  const [parent = '', last] = reason.slice(-2).map(([source]) => source);
+  return last === 'skein' && parent.startsWith('gnt:opcode:') ? parent : null;
 }
 
 /**

@@ -44,7 +44,9 @@ test('a dry run refuses what the real one would, and changes nothing otherwise',
     );
   assert.deepEqual(configuration(), before);
   assert.deepEqual(
-    world.calls.filter(({ verb }) => !['node.check', 'disk.info', 'instance.describe'].includes(verb)),
+    world.calls.filter(
+      ({ verb }) => !['node.check', 'disk.info', 'instance.describe', 'takeover.dry-start'].includes(verb),
+    ),
     [],
   );
   assert.deepEqual([world.barred.size, world.removed_members], [0, []]);
@@ -121,4 +123,24 @@ test('dependencies, priority and reason are taken from the opcodes, where Ganeti
       () => gatherJob({ ...plain, ops: [{ ...op, ...wrong }] }),
       /OP_TEST_DELAY: parameter .* expected \[/,
     );
+});
+
+test('a dry run asks the nodes on which guests would start', async () => {
+  const world = createFakeWorld();
+  world.addInstance('web');
+  world.addInstance('idle', { node: node_uuid(2), up: false });
+  const engine = lead(world, 1);
+  const dry = async (op: OpInput) => String(await runOp(world, { ...op, dry_run: true }));
+  const evacuate = { OP_ID: 'OP_NODE_EVACUATE', node_name: 'n1', mode: 'primary-only' };
+  const migrate = { OP_ID: 'OP_NODE_MIGRATE', node_name: 'n1' };
+  world.nodes.get(node_uuid(2))!.problems = ['no bridge'];
+  assert.match(
+    await dry({ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'idle' }),
+    /n2 could not start .*no bridge/,
+  );
+  assert.match(await dry({ ...evacuate, remote_node: 'n2' }), /n2 cannot take instance web: no bridge/);
+  for (const op of [evacuate, migrate]) assert.equal(await dry(op), 'null');
+  world.nodes.get(node_uuid(3))!.problems = ['no bridge'];
+  for (const op of [evacuate, migrate]) assert.match(await dry(op), /cannot take instance web: no bridge/);
+  engine.stop();
 });

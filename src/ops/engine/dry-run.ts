@@ -1,8 +1,10 @@
 /**
  * A dry run is the opcode itself up to its first act: it learns, decides, and asks nodes what they have, and ends well
- * where it would begin to change something. So it refuses what the real one would, and needs no code of its own.
+ * where it would begin to change something. So it refuses what the real one would.
  */
+
 import type { Command } from '../../config/commands.ts';
+import { jobKey } from '../../config/keys.ts';
 import type { OpContext } from '../types.ts';
 import { verbTraits } from '../verbs/node-verbs.ts';
 import type { RunContext } from './op-context.ts';
@@ -18,6 +20,10 @@ export class DryRunEnds extends Error {
     this.result = result;
   }
 }
+
+/** For checks that the real job leaves to its acts, or to the jobs that it submits. */
+export const isDryRun = ({ state, job, op }: RunContext): boolean =>
+  state.get('jobs', jobKey(job))?.ops[op]?.input['dry_run'] === true;
 
 /** The same context, with nothing in it that acts. */
 export function dryContext(context: RunContext): RunContext {
@@ -44,7 +50,8 @@ export function dryContext(context: RunContext): RunContext {
       });
       if (!foreseen.ok)
         throw opErrorOfRefusal(new CommandRefused(foreseen.error.code, foreseen.error.message));
-      return end();
+      // A job reserves its quota before it has made all of its checks.
+      return commands.length === 1 && commands[0]?.type === 'quota-hold' ? [null] : end();
     },
     commitNow: end,
     pointOfNoReturn: end,

@@ -188,7 +188,7 @@ function sessionPorts(session: Session): OpContext['ports'] {
     placement: {
       choose: (ask, choiceOf) => session.wait(ports.placement.choose(ask, choiceOf)),
       forget: (id) => ports.placement.forget(id),
-      report: (ask) => session.wait(ports.placement.report(ask)),
+      report: (ask, supposed) => session.wait(ports.placement.report(ask, supposed)),
     },
     // They are called only inside `learn`, which ends with the session.
     sites: ports.sites,

@@ -36,6 +36,8 @@ export function recordedChoices(state: StateView): readonly Choice[] {
 interface RecordedPlan {
   readonly instance?: ChosenInstance & { readonly primary_node: string };
   readonly disks?: readonly Pick<Disk, 'size' | 'mirror'>[];
+  readonly uuid?: string;
+  readonly grown?: Pick<Instance, 'beparams' | 'hvparams'>;
   readonly facts?: Pick<Instance, 'uuid' | 'owner'>;
   readonly target?: { readonly uuid: string };
   readonly node?: { readonly uuid: string };
@@ -65,7 +67,9 @@ function choicesOf(state: StateView, step: Step, { input }: JobOp): readonly Cho
     case 'OP_INSTANCE_FAILOVER':
     case 'OP_INSTANCE_MOVE':
     case 'OP_INSTANCE_MIGRATE': {
-      const { facts, target } = plan;
+      const { facts, target, grown, uuid = '' } = plan;
+      const growing = grown && state.get('instances', uuid);
+      if (growing) return [{ kind: 'grow', job, op, instance: { ...growing, ...grown } }];
       if (facts === undefined || target === undefined) return [];
       const owner = state.get('instances', facts.uuid)?.owner;
       if (owner === undefined || owner.epoch !== facts.owner.epoch) return [];

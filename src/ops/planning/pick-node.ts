@@ -15,6 +15,7 @@ import {
   type WantedInstance,
 } from '../../placement/placement-ask.ts';
 import { describeLoss, readLoss } from '../../placement/redundancy/loss.ts';
+import type { Loss } from '../../placement/redundancy/redundancy-model.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
 import type { PassedOver } from '../opcodes/move/target-check.ts';
@@ -143,7 +144,7 @@ export async function pickNamed(
 }
 
 /**
- * An instance that runs is to take more memory where it is. Answers what there is to say of it, '' if nothing; throws
+ * An instance is to take more memory where it is. Answers what there is to say of it, '' if nothing; throws
  * where the cluster's parameter `admission` says so.
  */
 export async function admitGrowth(ctx: RunContext, grown: Instance): Promise<string> {
@@ -164,8 +165,9 @@ export async function refusalOfResize(ctx: RunContext, resized: Instance): Promi
 /**
  * An instance that is down is to run where it is. Throws when its node lacks the memory, beside all that is to run there
  * and all that is on its way there: a job that chose the node before may still wait for another host.
+ * @param is_new_load whether `--admission refuse` applies; it does not to a guest that the cluster brings back
  */
-export async function admitStart(ctx: RunContext, instance: Instance): Promise<void> {
+export async function admitStart(ctx: RunContext, instance: Instance, is_new_load = false): Promise<void> {
   const { uuid } = instance;
   const choice = {
     kind: 'making',
@@ -175,8 +177,11 @@ export async function admitStart(ctx: RunContext, instance: Instance): Promise<v
     starts: true,
     disk_mib: 0,
   } as const;
-  // What its start would do to N+1 was asked when it was made.
-  const answer = await admitWhereItIs(ctx, instance, { admission: 'off' }, choice);
+  const rule = admissionOf(clusterOf(ctx.state));
+  // N+1 is a search of the whole group, which a mere warning is not worth at every start.
+  const judges = is_new_load && rule.admission === 'refuse';
+  const answer = await admitWhereItIs(ctx, instance, judges ? rule : { admission: 'off' }, choice);
+  if (answer.unsafe !== null) throw admissionRefusal(rule.loss, answer.unsafe);
   if (answer.refused.length === 0) return;
   throw new OpError(
     'OpPrereqError',
@@ -289,11 +294,16 @@ function picked(ctx: RunContext, answer: PlacementAnswer): Picked {
 /** @throws OpError where what the answer warns of is not to be */
 export function warningOf({ state }: RunContext, { nodes, unsafe }: PlacementAnswer): string {
   if (unsafe === null) return '';
-  const any = describeLoss(admissionOf(clusterOf(state)).loss);
-  if (nodes !== null) return `the cluster can no longer survive the failure of ${any}: ${unsafe}`;
-  throw new OpError(
+  const { loss } = admissionOf(clusterOf(state));
+  if (nodes !== null)
+    return `the cluster can no longer survive the failure of ${describeLoss(loss)}: ${unsafe}`;
+  throw admissionRefusal(loss, unsafe);
+}
+
+export function admissionRefusal(loss: Loss, unsafe: string): OpError {
+  return new OpError(
     'OpPrereqError',
-    `the cluster could no longer survive the failure of ${any}: ${unsafe} (refused because the cluster has --admission refuse)`,
+    `the cluster could no longer survive the failure of ${describeLoss(loss)}: ${unsafe} (refused because the cluster has --admission refuse)`,
     'insufficient_resources',
   );
 }

@@ -88,10 +88,11 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
 
   return {
     forget: (job) => void on_their_way.delete(job),
-    async report(ask) {
+    async report(ask, supposed = state) {
       try {
         const reports = reportsFor(live, mainLocalTemplate(state.get('cluster', 'cluster')));
-        return await engine.report(viewer.view(reports, choices()), ask);
+        const own = supposed === state ? viewer : createPlacementViewer(supposed);
+        return await engine.report(own.view(reports, choices()), ask);
       } catch (error) {
         throw noAnswer(error);
       }

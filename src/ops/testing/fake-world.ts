@@ -51,7 +51,11 @@ export interface FakeWorld extends FakeHosts {
   ports(hooks?: Hooks): OpsPorts;
   submit(...jobs: readonly (readonly OpInput[])[]): readonly number[];
   submitWith(
-    options: { readonly priority?: number; readonly depends?: Job['depends'] },
+    options: {
+      readonly priority?: number;
+      readonly depends?: Job['depends'];
+      readonly reason?: Job['reason'];
+    },
     ...ops: readonly OpInput[]
   ): number;
   job(id: number): Job;
@@ -179,9 +183,12 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       },
       placement: {
         ...queue,
-        report: async (ask) =>
-          ask.type === 'evacuation' || ask.type === 'stranded' || ask.type === 'allocator'
-            ? queue.report(ask)
+        report: async (ask, supposed) =>
+          ask.type === 'evacuation' ||
+          ask.type === 'stranded' ||
+          ask.type === 'allocator' ||
+          ask.type === 'capacity'
+            ? queue.report(ask, supposed)
             : (pretendedReport(state, ask) as never),
       },
       // Queries are the agent's: one row, which tells what was asked.
@@ -238,14 +245,14 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         jobs: request,
       }) as readonly number[];
     },
-    submitWith({ priority = 0, depends = [] }, ...ops) {
+    submitWith({ priority = 0, depends = [], reason = [] }, ...ops) {
       const request_id = `r${++requests}`;
       return (
         apply({
           type: 'job-submit',
           time: 1,
           request_id,
-          jobs: [{ ops, priority, depends, reason: [] }],
+          jobs: [{ ops, priority, depends, reason }],
         }) as readonly number[]
       )[0]!;
     },

@@ -127,7 +127,9 @@ function hostChecks(options: KvmDriverOptions, choice: QemuChoice, models: CpuMo
       checkNamedCpus(hvparams, readCpuTopology());
     },
     async checkPaths(hvparams) {
-      await checkFiles({ name: 'the instance', hvparams, disks: [] });
+      // A start ignores the initrd of a guest that boots from its disk.
+      const used = hvparams['kernel_path'] === '' ? { ...hvparams, initrd_path: '' } : hvparams;
+      await checkFiles({ name: 'the instance', hvparams: used, disks: [] });
       await checkAccount(hvparams);
       if (hvparams['kvm_path']) await choice.qemu(hvparams);
     },

@@ -31,6 +31,7 @@ import {
   text,
   wrongInput,
 } from '../../params.ts';
+import { admitChange, namesBallooning } from '../../planning/admit-change.ts';
 import { needLoss } from '../../planning/loss-query.ts';
 import { newViolators, violators } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
@@ -61,7 +62,7 @@ import { readMacPrefix } from '../network/network-spec.ts';
 import { changedSwitches, checkSwitches, createSwitches } from '../node/switch-change.ts';
 import { balancingChange, changedBalancing } from './balancing-change.ts';
 import { changedCollectors, collector_params } from './collector-change.ts';
-import { checkDefaults } from './defaults-check.ts';
+import { checkDefaultMemory, checkDefaults } from './defaults-check.ts';
 import { checkHa, scalar_parameters } from './parameter-input.ts';
 import { changedPool, uid_ranges } from './uid-pool.ts';
 
@@ -183,7 +184,7 @@ export const clusterSetParams: Opcode<ClusterParams> = {
   summary: () => summary('OP_CLUSTER_SET_PARAMS', null),
   locks: () => [cluster_shared, cluster_params],
   async run(ctx: RunContext, given) {
-    const changes = await ctx.learn('changes', () => {
+    const changes = await ctx.learn('changes', async () => {
       needLevelForLimits(clusterOf(ctx.state), given.diskparams);
       if (given.admission_loss !== null) needLoss(ctx.state, given.admission_loss);
       for (const field of ['file_storage_dir', 'shared_file_storage_dir', 'volume_group_name'] as const)
@@ -199,6 +200,10 @@ export const clusterSetParams: Opcode<ClusterParams> = {
       if (given.hvparams || given.nicparams || given.diskparams)
         for (const instance of ctx.state.list('instances')) checkKeptDevices(ctx.state, defaults, instance);
       if (given.nicparams) checkNicDefaults(ctx.state, defaults);
+      const changed = { ...defaults, ha: clusterOf(ctx.state).ha };
+      if (given.beparams || given.hvparams || given.os_hvp || namesBallooning(given.ndparams))
+        await admitChange(ctx, 'cluster', changed);
+      if (given.beparams) await checkDefaultMemory(ctx, changed, given.force);
       return wanted;
     });
     if (Object.keys(changes).length === 0) return null;

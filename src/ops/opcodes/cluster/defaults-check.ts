@@ -4,11 +4,15 @@ import { template_without_disks } from '../../../config/disk-templates.ts';
 import type { Cluster, Params } from '../../../config/model.ts';
 import { ratesIn } from '../../../config/networks/nic-rates.ts';
 import { fillHvParams, fillNicParams } from '../../../config/params.ts';
+import { inactiveReason } from '../../../config/sites/standby.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
+import { stateWithChanged } from '../../planning/admit-change.ts';
 import { OpError } from '../../types.ts';
 import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 import { clusterOf, isLost } from '../common/lookup.ts';
+import { exceedsHost } from '../instance/start-check.ts';
+import { samplesOf, trySample } from './default-samples.ts';
 
 type Defaults = Pick<Cluster, 'hvparams' | 'os_hvp' | 'nicparams' | 'enabled_hypervisors'>;
 type Question = NodeVerbs['node.check']['args'];
@@ -55,8 +59,13 @@ export async function checkDefaults(
   force: boolean,
 ): Promise<void> {
   if (!changes.hvparams && !changes.os_hvp && !changes.nicparams) return;
-  const { nodes, questions } = await ctx.learn('questions', () => ({
+  const {
+    nodes,
+    questions,
+    samples = [],
+  } = await ctx.learn('questions', () => ({
     questions: questionsOf(clusterOf(ctx.state), { ...clusterOf(ctx.state), ...changes }),
+    samples: samplesOf(ctx, { ...clusterOf(ctx.state), ...changes }),
     nodes: ctx.state
       .list('nodes')
       .filter((node) => node.vm_capable && !node.offline && !isLost(node))
@@ -69,6 +78,25 @@ export async function checkDefaults(
     const warnings = [...problems, ...answers.flatMap((answer) => answer.unasked)];
     if (warnings.length > 0) await ctx.log(some(warnings), 'warning');
   }
+  for (const [at, sample] of samples.entries()) {
+    const problem = await trySample(ctx, `dry-start-${at}`, sample);
+    if (problem !== null) await refuseOrWarn(ctx, [problem], force);
+  }
+}
+
+async function refuseOrWarn(ctx: RunContext, problems: readonly string[], force: boolean): Promise<void> {
+  if (!force) throw wrongInput(`${some(problems)}; use --force to set it anyway`);
+  await ctx.log(some(problems), 'warning');
+}
+
+/** For use inside `learn`. Refuses a default size with which an instance would be larger than its host. */
+export async function checkDefaultMemory(ctx: RunContext, after: Cluster, force: boolean): Promise<void> {
+  const supposed = { ports: ctx.ports, state: stateWithChanged(ctx.state, 'cluster', after) };
+  const problems = ctx.state
+    .list('instances')
+    .filter((one) => !inactiveReason(ctx.state, one) && exceedsHost(ctx, one, one.owner.node) === null)
+    .flatMap((one) => exceedsHost(supposed, one, one.owner.node) ?? []);
+  if (problems.length > 0) await refuseOrWarn(ctx, problems, force);
 }
 
 /** @param at the number of the question, which names the step */

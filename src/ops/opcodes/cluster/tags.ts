@@ -1,10 +1,13 @@
 /** Tags of the cluster, a node group, a node, an instance or a network: set, remove, read. */
+
 import type { StateView } from '../../../config/api.ts';
 import type { Command, TagKind } from '../../../config/commands.ts';
 import type { LockRequest, OpInput } from '../../../config/model.ts';
 import { checkTag } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, nullable, oneOf, optional, parser, text, wrongInput } from '../../params.ts';
+import { admitChange } from '../../planning/admit-change.ts';
+import { leastMemory } from '../../planning/ballooning.ts';
 import { ignoredTags } from '../../planning/ignored-tags.ts';
 import { newRuleProblem } from '../../planning/rule-check.ts';
 import { summary } from '../../summary.ts';
@@ -128,7 +131,7 @@ function tagChange(id: 'OP_TAGS_SET' | 'OP_TAGS_DEL'): Opcode<TagChange> {
     effectOnGuest: () => 'none',
     async run(ctx: RunContext, given) {
       const [add, remove] = id === 'OP_TAGS_SET' ? [given.tags, []] : [[], given.tags];
-      const { uuid, problem } = await ctx.learn('target', () => {
+      const { uuid, problem } = await ctx.learn('target', async () => {
         const found = find(ctx.state, given);
         const missing = given.tags.filter((tag) => !found.tags.includes(tag));
         if (id === 'OP_TAGS_DEL' && missing.length > 0) {
@@ -142,7 +145,11 @@ function tagChange(id: 'OP_TAGS_SET' | 'OP_TAGS_DEL'): Opcode<TagChange> {
         if (kind === 'nodegroup') checkExclusiveGroup(ctx, found, add);
         if (kind === 'instance') {
           const before = needInstance(ctx.state, given.name);
-          checkExclusive(ctx, before.owner.node, { ...before, tags: [...before.tags, ...add] }, before);
+          const after = { ...before, tags: [...before.tags, ...add] };
+          const { node } = before.owner;
+          checkExclusive(ctx, node, after, before);
+          if (leastMemory(ctx.state, after, node) > leastMemory(ctx.state, before, node))
+            await admitChange(ctx, 'instances', after);
         }
         return {
           uuid: found.uuid,

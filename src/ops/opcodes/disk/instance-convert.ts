@@ -201,7 +201,13 @@ async function admit(
   const instance = runningRow(ctx, changed, disks);
   const where = { node: changed.owner.node, ...(second === null ? {} : { second: second.uuid }) };
   const ask = { type: 'admit', instance, ...where, ...admissionOf(cluster) } as const;
-  const answer = await ports.placement.choose(ask, () => null);
+  let answer = await ports.placement.choose(ask, () => null);
+  // A stopped instance reserves memory on its secondary node, even if its primary node has no room to start it.
+  if (ask.admission === 'refuse' && answer.refused.some(({ node }) => node === where.node))
+    answer = await ports.placement.choose(
+      { ...ask, instance: { ...instance, status: 'ADMIN_down' } },
+      () => null,
+    );
   if (answer.refused.some(({ node }) => node === second?.uuid))
     throw new OpError(
       'OpPrereqError',

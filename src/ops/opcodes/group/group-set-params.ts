@@ -5,6 +5,7 @@ import type { NodeGroup, Params } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { groupHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { name, nullable, oneOf, params, paramsByName, parser, wrongInput } from '../../params.ts';
+import { admitChange, namesBallooning } from '../../planning/admit-change.ts';
 import { newViolators, violators } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
@@ -72,12 +73,13 @@ export const groupSetParams: Opcode<GroupParams> = {
   async run(ctx: RunContext, asked) {
     const diskparams = asked.diskparams && ownDiskParamSets(asked.diskparams, clusterOf(ctx.state));
     const given = { ...asked, diskparams };
-    const plan = await ctx.learn('plan', () => {
+    const plan = await ctx.learn('plan', async () => {
       const group = needGroup(ctx.state, given.group);
       const changes = changesOf(group, given);
       const cluster = clusterOf(ctx.state);
       needLevelForLimits(cluster, given.diskparams);
       if (given.diskparams) checkGroupDevices(ctx.state, { ...group, ...changes });
+      if (namesBallooning(given.ndparams)) await admitChange(ctx, 'groups', { ...group, ...changes });
       const after = violators(ctx.state, cluster, (uuid) =>
         uuid === group.uuid ? { ...group, ...changes } : ctx.state.get('groups', uuid),
       );

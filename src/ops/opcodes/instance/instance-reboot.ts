@@ -12,6 +12,7 @@ import { guardWouldChange, instance_ref, instanceFacts, instanceLocks, refOf } f
 import { checkRestart } from '../move/target-check.ts';
 import { instanceStartup } from './instance-startup.ts';
 import { ownForStart, startGuest, stopGuest } from './instance-steps.ts';
+import { checkDryStart } from './start-check.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -77,6 +78,7 @@ export const instanceReboot: Opcode<RebootParams> = {
       );
     }
     if (given.reboot_type !== 'soft') await checkRestart(ctx, facts);
+    else await checkDryStart(ctx, facts);
     // Half a reboot must go on to a running guest, never back.
     ctx.pointOfNoReturn();
     if (given.reboot_type === 'soft') {

@@ -1,8 +1,10 @@
 /** Starts an instance on the node that owns it. Running already: fine. */
 
 import { halfWritten } from '../../../config/disks/overwrite.ts';
+import { jobKey } from '../../../config/keys.ts';
 import type { Params } from '../../../config/model.ts';
 import { fillBeParams } from '../../../config/params.ts';
+import { parentSource } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, params, parser, wrongInput } from '../../params.ts';
@@ -22,6 +24,7 @@ import {
 } from '../common/lookup.ts';
 import { checkBeParams, checkCpuMask, checkHvConflicts, checkHvParams } from '../common/param-check.ts';
 import { commitAdminState, ownForStart, startGuest } from './instance-steps.ts';
+import { checkDryStart } from './start-check.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -91,11 +94,13 @@ export const instanceStartup: Opcode<StartupParams> = {
       checkForOnce(ctx, found.uuid, given);
       // What is up has its room.
       if (found.admin_state === 'down' && !found.node_offline)
-        await admitStart(ctx, needInstance(ctx.state, found.uuid));
+        await admitStart(ctx, needInstance(ctx.state, found.uuid), !bringsBack(ctx));
       const guard_changes =
         found.admin_state === 'down' && guardWouldChange(ctx.state, found.uuid, ctx.wall());
       return { ...found, guard_changes };
     });
+    const hvparams = checkHvParams(facts.hypervisor, given.hvparams);
+    if (!facts.node_offline) await checkDryStart(ctx, facts, { hvparams, beparams: given.beparams });
     if (!given.no_remember) await commitAdminState(ctx, facts, 'up');
     if (facts.node_offline) {
       await ctx.log(
@@ -106,7 +111,7 @@ export const instanceStartup: Opcode<StartupParams> = {
     }
     const epoch = await ownForStart(ctx, facts, facts.guard_changes);
     await startGuest(ctx, facts, facts.owner.node, epoch, {
-      hvparams: checkHvParams(facts.hypervisor, given.hvparams),
+      hvparams,
       beparams: given.beparams,
       paused: given.paused,
       undo: true,
@@ -114,6 +119,14 @@ export const instanceStartup: Opcode<StartupParams> = {
     return null;
   },
 };
+
+/** Whether a repair, a promotion, an undrain or maintenance has submitted the job. The copies of a rehearsal are new guests. */
+function bringsBack({ state, job, op }: RunContext): boolean {
+  const { ops = [], reason = [] } = state.get('jobs', jobKey(job)) ?? {};
+  if (ops[op]?.input['skein_repair'] === true) return true;
+  const parent = parentSource(reason);
+  return parent !== null && parent !== 'gnt:opcode:site_rehearse';
+}
 
 /** Room is kept, here and for a failover, for what the configuration says: one start may take less, never more. */
 function checkForOnce({ state }: RunContext, uuid: string, given: StartupParams): void {

@@ -34,6 +34,7 @@ import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { clusterOf, findNode, node_ref, refOf } from '../common/lookup.ts';
 import { awaitSecondCopy } from '../disk/secondary-replica.ts';
+import { checkDryMoves } from './dry-moves.ts';
 import { drainLocal } from './local-instances.ts';
 
 export const evacuate_id = 'OP_NODE_EVACUATE';
@@ -126,6 +127,13 @@ export const nodeEvacuate: Opcode<EvacuateParams> = {
         ...(plan.local && { local: plan.local }),
       };
     });
+    const planned = [
+      ...moves.map(({ instance, to }) => ({ instance: instance.uuid, to: to.uuid })),
+      ...local.flatMap(({ instance, action }) =>
+        action === 'move' ? { instance: instance.uuid, to: given.to } : [],
+      ),
+    ];
+    await checkDryMoves(ctx, planned, given.to === null);
     // A move that was made is not taken back.
     ctx.pointOfNoReturn();
     if (given.drain) await setDrained(ctx, node, true);

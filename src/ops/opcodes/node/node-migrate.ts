@@ -13,6 +13,7 @@ import { built_in_allocator } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { cluster_shared, findNode, needNode, node_ref, nodeLock, refOf } from '../common/lookup.ts';
+import { checkDryMoves } from './dry-moves.ts';
 
 const parse = parser({
   ...node_ref,
@@ -56,6 +57,8 @@ export const nodeMigrate: Opcode<NodeMigrateParams> = {
       await ctx.log(`node ${node} has no running instances`);
       return { jobs: [] };
     }
+    const moves = ops.map((op) => ({ instance: String(op['instance_uuid']), to: given.target }));
+    await checkDryMoves(ctx, moves, given.target === null);
     // What was submitted is not taken back.
     ctx.pointOfNoReturn();
     const jobs = await submitChildren(ctx, 'migrations', ops, `migration ${ctx.job} of node ${node}`);

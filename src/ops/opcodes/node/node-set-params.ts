@@ -12,6 +12,7 @@ import { checkHostName, checkIp, normalizeName } from '../../../config/validate.
 import type { RunContext } from '../../engine/op-context.ts';
 import { nodeHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, name, nullable, optional, params, parser, wrongInput } from '../../params.ts';
+import { admitChange, namesBallooning } from '../../planning/admit-change.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -124,12 +125,14 @@ export const nodeSetParams: Opcode<NodeParams> = {
     ];
   },
   async run(ctx: RunContext, given) {
-    const plan = await ctx.learn('plan', () => {
+    const plan = await ctx.learn('plan', async () => {
       const node = needNode(ctx.state, given.node);
       checkInstances(ctx, node, given);
       checkPower(ctx, node, given);
       const address = given.primary_ip === null ? null : planAddress(ctx, node, given.primary_ip, given);
       const changes = { ...changesOf(node, given), ...address?.changes };
+      if (changes.ndparams && namesBallooning(given.ndparams))
+        await admitChange(ctx, 'nodes', { ...node, ndparams: changes.ndparams });
       const switches = changedSwitches(ctx.state, { node: ({ uuid }) => uuid === node.uuid && changes });
       return {
         uuid: node.uuid,

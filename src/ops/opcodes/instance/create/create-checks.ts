@@ -1,4 +1,5 @@
 import { templateOf } from '../../../../config/disk-templates.ts';
+import { isDryRun } from '../../../engine/dry-run.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../../hooks/early-addresses.ts';
 import { wrongInput } from '../../../params.ts';
@@ -12,6 +13,7 @@ import { fitNewDisks } from '../../disk/whole-volumes.ts';
 import { withNetworkDefault, withoutNewerParams } from '../../image/cloud-init-params.ts';
 import { checkDiskImage, checkMedia } from '../../image/image-use.ts';
 import {
+  asProblem,
   cannotTake,
   isRefusal,
   most_targets,
@@ -21,6 +23,7 @@ import {
 import { planCommit } from '../instance-commit.ts';
 import { neededOs, osRefused } from '../os-check.ts';
 import { osImageIn } from '../os-image.ts';
+import { exceedsHost, mayTrySettings } from '../start-check.ts';
 import type { CreateParams } from './create-params.ts';
 import { makePlan, type Plan } from './create-plan.ts';
 import { isNewSystem } from './data-source.ts';
@@ -28,7 +31,12 @@ import { lacksTemplate, otherTemplate } from './default-template.ts';
 import { unusedSettings } from './unused-settings.ts';
 
 /** `image` is the OS image for the first disk, or ''. Earlier releases recorded one for a restore too, where it must be ignored. */
-export type CheckedPlan = Plan & { readonly image: string; readonly unused?: readonly string[] };
+export type CheckedPlan = Plan & {
+  readonly image: string;
+  readonly unused?: readonly string[];
+  /** Whether the node is asked for the guest's files. The plan of an earlier release lacks it. */
+  readonly checks_files?: boolean;
+};
 
 function withCloudInitDefaults({ state }: RunContext, { data_source }: CreateParams, plan: Plan): Plan {
   const { instance } = plan;
@@ -62,8 +70,15 @@ export async function planAndCheck(
         if (source.kind === 'images')
           for (const [at, name] of source.disk_images.entries())
             checkDiskImage(ctx.state, name, made.disks[at]?.size ?? 0, made.instance.project);
-        const unused = unusedSettings(ctx.state, given, made);
-        return { ...made, instance: { ...made.instance, nics }, image, ...(unused.length > 0 && { unused }) };
+        const too_large = exceedsHost(ctx, made.instance, made.instance.primary_node);
+        const unused = [...unusedSettings(ctx.state, given, made), ...(too_large ? [too_large] : [])];
+        return {
+          ...made,
+          instance: { ...made.instance, nics },
+          image,
+          checks_files: mayTrySettings(ctx.state),
+          ...(unused.length > 0 && { unused }),
+        };
       })
       .catch((error: unknown) => {
         throw refusal !== null && error instanceof OpError ? noOtherNode(refusal, error) : error;
@@ -80,6 +95,7 @@ export async function planAndCheck(
     await checkName(ctx, node, instance.name, given);
     try {
       const by_helper = await checkNode(ctx, plan, given);
+      await foreseeStart(ctx, plan, given);
       const allocates = !given.forthcoming && source.kind !== 'adoption';
       const fitted = allocates ? await fitNewDisks(ctx, node, instance.name, disks) : disks;
       for (const warning of plan.unused ?? []) await ctx.log(warning, 'warning');
@@ -109,7 +125,7 @@ export const runsScripts = ({ instance, disks }: Plan, given: CreateParams): boo
   given.data_source.kind === 'os' && instance.os !== '' && disks.length > 0;
 
 /** Answers whether a helper guest has to install it now. */
-async function checkNode(ctx: RunContext, plan: Plan, given: CreateParams): Promise<boolean> {
+async function checkNode(ctx: RunContext, plan: CheckedPlan, given: CreateParams): Promise<boolean> {
   const { instance, node_name, memory_mib } = plan;
   const { problems, os_problem, os_untrusted, free_memory_mib } = await ctx.step(
     'check',
@@ -122,6 +138,7 @@ async function checkNode(ctx: RunContext, plan: Plan, given: CreateParams): Prom
       memory_mib: given.start ? memory_mib : 0,
       hvparams: { ...plan.hvparams },
       nics: plan.nics,
+      ...(plan.checks_files && given.start && !given.forthcoming && { paths_of: plan.hvparams }),
       ...(templateOf(instance.disk_template).check_new && { new_disks: placed(instance.name, plan.disks) }),
     },
   );
@@ -136,6 +153,21 @@ async function checkNode(ctx: RunContext, plan: Plan, given: CreateParams): Prom
     );
   }
   return by_helper;
+}
+
+/** A dry run ends before the start, so it asks the hypervisor. Data that is restored without a start only gets a warning. */
+async function foreseeStart(ctx: RunContext, plan: CheckedPlan, given: CreateParams): Promise<void> {
+  const asks = given.start ? isDryRun(ctx) : ['backup', 'import'].includes(given.data_source.kind);
+  if (!asks || !plan.checks_files || given.forthcoming) return;
+  const { osparams_private: _secret, ...instance } = plan.instance;
+  const args = { instance: { ...instance, osparams: {} }, disks: plan.disks };
+  const problems = await ctx
+    .step('dry-start', instance.primary_node, 'takeover.dry-start', args)
+    .then(({ problem }) => (problem === null ? [] : [problem]), asProblem);
+  if (problems.length === 0) return;
+  const text = `node ${plan.node_name} could not start instance ${instance.name}: ${problems.join('; ')}`;
+  if (given.start) throw new OpError('OpPrereqError', text, 'environment_error');
+  await ctx.log(text, 'warning');
 }
 
 /** The secondary node must be able to store the replicas. */

@@ -32,7 +32,7 @@ export interface Plugging {
   readonly reconnects: boolean;
 }
 
-const later: Plugging = { when: 'next-start', reconnects: false };
+export const later: Plugging = { when: 'next-start', reconnects: false };
 const down: Plugging = { when: 'down', reconnects: false };
 
 type PlugChange = NodeVerbs['instance.may-plug']['args']['change'];

@@ -8,6 +8,7 @@ import { os_iso_params, usesCloudInit } from '../../../../config/instances/os-pa
 import { redactedParams } from '../../../../config/jobs/secrets.ts';
 import type { Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
+import { isDryRun } from '../../../engine/dry-run.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { instanceHooks } from '../../../hooks/declare-hooks.ts';
 import { modifiedInstance } from '../../../hooks/hook-subjects.ts';
@@ -22,12 +23,10 @@ import {
   parser,
   wrongInput,
 } from '../../../params.ts';
-import { leastMemory } from '../../../planning/ballooning.ts';
-import { admitGrowth, admitReservation, built_in_allocator } from '../../../planning/pick-node.ts';
+import { admitReservation, built_in_allocator } from '../../../planning/pick-node.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../../planning/policy-check.ts';
 import { summary } from '../../../summary.ts';
 import { type Opcode, OpError } from '../../../types.ts';
-import type { NodeVerbs } from '../../../verbs/node-verbs.ts';
 import { description } from '../../common/description.ts';
 import { checkKeptDevices } from '../../common/device-check.ts';
 import { checkExclusive } from '../../common/exclusive-check.ts';
@@ -51,6 +50,7 @@ import {
   checkHvParams,
   mergeParams,
 } from '../../common/param-check.ts';
+import { refuseEarly } from '../../common/refusals.ts';
 import { withAddedSizes } from '../../disk/adoption.ts';
 import { type Conversion, conversionLocks, convertDisks, convertible } from '../../disk/instance-convert.ts';
 import { waitForSync } from '../../disk/secondary-replica.ts';
@@ -80,9 +80,11 @@ import { osImageIn } from '../os-image.ts';
 import { releaseUnused, servesRetiredNic } from '../retired-devices.ts';
 import { trunkWarning } from '../trunk-warning.ts';
 import { unusedNicSettings } from '../unused-nic-settings.ts';
-import { type PlugWish, whenToPlug } from './device-plug.ts';
+import { admitModified } from './admit-growth.ts';
+import { later, type PlugWish, whenToPlug } from './device-plug.ts';
 import { planResize, resizeGuest } from './live-resize.ts';
 import { planMemory, setMemory } from './runtime-memory.ts';
+import { changedHvParams, checkSettings, planTrial } from './settings-check.ts';
 import { whenToAddState } from './state-disk-changes.ts';
 
 const parse = parser({
@@ -133,7 +135,7 @@ interface SetParams extends DeviceChanges, PlugWish {
   readonly instance_communication: boolean | null;
   readonly ignore_ipolicy: boolean;
   readonly wait_for_sync: boolean;
-  /** Do not ask its node whether it has the OS definition. */
+  /** Settings with which it could not start cause only a warning, and the OS definition is not looked for. */
   readonly force: boolean;
   readonly force_variant: boolean;
   /** null: its disks stay as they are. */
@@ -142,7 +144,7 @@ interface SetParams extends DeviceChanges, PlugWish {
   readonly pnode: string | null;
 }
 
-type Changes = Extract<Command, { type: 'instance-set' }>['changes'];
+type Changes = Omit<Extract<Command, { type: 'instance-set' }>['changes'], 'home'>;
 
 export const instanceSetParams: Opcode<SetParams> = {
   id: 'OP_INSTANCE_SET_PARAMS',
@@ -285,6 +287,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       const cloud_init = [
         ...changeWarnings(ctx.state, instance, after, { ...given.osparams, ...given.osparams_private }),
       ];
+      const paths_of = changedHvParams(ctx, instance, after);
       return {
         uuid: instance.uuid,
         changes,
@@ -313,23 +316,35 @@ export const instanceSetParams: Opcode<SetParams> = {
           hypervisor: instance.hypervisor,
           disk_template: instance.disk_template,
           hvparams:
-            Object.keys(hvparams).length === 0
+            Object.keys({ ...hvparams, ...paths_of }).length === 0
               ? {}
               : { ...fillHvParams(clusterOf(ctx.state), { ...instance, ...changes }) },
-          paths_of: given.force ? {} : mergeParams({}, hvparams),
+          paths_of,
           ...osToCheck({ ...instance, ...changes }, given),
           nics: [...(devices?.links ?? []), ...(devices?.limited ?? [])],
         },
         up: instance.admin_state === 'up',
-        warning: await growthWarning(ctx, instance, changes),
+        trial: planTrial(ctx, instance, after),
+        ...(await admitModified(ctx, instance, after, given.runtime_mem)),
         resize: await planResize(ctx, instance, changes, given),
       };
     });
     const { start } = plan;
-    const devices = plan.devices && (await fitDevices(ctx, plan.devices));
+    let devices = plan.devices && (await fitDevices(ctx, plan.devices));
+    const cannot_start = await checkSettings(ctx, start, plan.trial ?? {}, given.force);
+    // The guest must not lose a working NIC for one that cannot be connected.
+    if (cannot_start && devices?.when === 'now' && devices.links.length > 0) {
+      if (given.disks.length > 0)
+        throw wrongInput('the NICs cannot be hotplugged; change the disks in a separate command');
+      const deferred = await ctx.learn('deferred-devices', () =>
+        planDevices(ctx, needInstance(ctx.state, plan.uuid), given, later, plan.changes.hvparams),
+      );
+      devices = deferred && (await fitDevices(ctx, deferred));
+    }
     ctx.foretell({ changed: { beparams: plan.changes.beparams, nics: devices?.nics ?? undefined } });
-    const asks = Object.keys(start.hvparams).length + start.nics.length > 0 || start.os !== '';
-    if (asks) await checkStart(ctx, start);
+    // A dry run ends at the first disk or NIC that it would touch, which is before the change is recorded.
+    if (isDryRun(ctx))
+      refuseEarly(ctx, { type: 'batch', time: ctx.wall(), commands: setCommands(ctx, plan, devices) });
     if (devices !== null || plan.memory) await holdQuotaFor(ctx, plan.uuid, setCommands(ctx, plan, devices));
     if (devices !== null) await prepareDevices(ctx, devices);
     // The balloon can only give the guest memory that is plugged in.
@@ -412,28 +427,6 @@ function osToCheck(
   return { os: os || neededOs(after.os, true), os_parameters };
 }
 
-/** What its node would refuse at the next start is refused now, while the guest still runs. */
-async function checkStart(
-  ctx: RunContext,
-  {
-    node,
-    ...start
-  }: { readonly node: string } & Pick<
-    NodeVerbs['node.check']['args'],
-    'hypervisor' | 'disk_template' | 'hvparams' | 'paths_of' | 'os' | 'os_parameters' | 'nics'
-  >,
-): Promise<void> {
-  const problems = await ctx
-    .step('check', node, 'node.check', { ...start, memory_mib: 0 })
-    .then(({ problems: found, os_problem }) => [...found, ...(os_problem ? [os_problem] : [])])
-    .catch(async (error: unknown) => {
-      if (!(error instanceof OpError)) throw error;
-      await ctx.log(`could not check the new settings on the node: ${error.message}`, 'warning');
-      return [];
-    });
-  if (problems.length > 0) throw new OpError('OpPrereqError', problems.join('; '), 'wrong_input');
-}
-
 /** A reservation may always shrink, also on a node that has become too full for it. */
 async function admitLarger(
   ctx: RunContext,
@@ -446,18 +439,6 @@ async function admitLarger(
   if (!grows && !devices?.made.length) return;
   const disks = devices?.disks ?? before.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []);
   await admitReservation(ctx, { ...before, beparams }, disks);
-}
-
-/** Of an instance that is up and is to have more memory than now. */
-function growthWarning(ctx: RunContext, before: Instance, { beparams }: Changes): Promise<string> {
-  if (beparams === undefined || before.admin_state !== 'up') return Promise.resolve('');
-  const cluster = clusterOf(ctx.state);
-  const grown = { ...before, beparams };
-  const least = (instance: Instance) => leastMemory(ctx.state, instance, before.owner.node);
-  const grows =
-    fillBeParams(cluster, grown).maxmem > fillBeParams(cluster, before).maxmem ||
-    least(grown) > least(before);
-  return grows ? admitGrowth(ctx, grown) : Promise.resolve('');
 }
 
 /**

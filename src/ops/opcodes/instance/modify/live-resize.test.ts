@@ -62,7 +62,7 @@ test('nothing is added beyond the capacity of the node, or to an exclusive guest
   ] as const) {
     const { create, modify } = setUp();
     await create('web', maximum, { tags });
-    assert.match((await modify({ beparams, ignore_ipolicy: true })).said, why);
+    assert.match((await modify({ beparams, ignore_ipolicy: true, force: true })).said, why);
   }
 });
 

@@ -1,4 +1,4 @@
-/** `runtime_mem`: the memory of a guest that runs. Room is kept for its maxmem all along, so that more needs no admission. */
+/** `runtime_mem`: the memory of a guest that runs. */
 import type { Cluster, Instance } from '../../../../config/model.ts';
 import { fillBeParams } from '../../../../config/params.ts';
 import type { RunContext } from '../../../engine/op-context.ts';

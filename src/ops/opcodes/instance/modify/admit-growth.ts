@@ -1,0 +1,48 @@
+/** Admission for a change of one instance. */
+
+import type { Instance } from '../../../../config/model.ts';
+import { fillBeParams } from '../../../../config/params.ts';
+import { inactiveReason } from '../../../../config/sites/standby.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import { admitChange } from '../../../planning/admit-change.ts';
+import { leastMemory } from '../../../planning/ballooning.ts';
+import { admissionOf, admitGrowth } from '../../../planning/pick-node.ts';
+import { clusterOf } from '../../common/lookup.ts';
+
+interface Growth {
+  /** Empty if there is nothing to say. */
+  readonly warning: string;
+  /** Other jobs count the instance with these parameters until this one has ended. */
+  readonly grown?: Pick<Instance, 'beparams' | 'hvparams'>;
+}
+
+/** For use inside `learn`. @throws OpError where the cluster's parameter `admission` says so */
+export async function admitModified(
+  ctx: RunContext,
+  before: Instance,
+  changed: Instance,
+  runtime_mib: number | null,
+): Promise<Growth> {
+  const { state } = ctx;
+  const cluster = clusterOf(state);
+  const least = (instance: Instance): number => leastMemory(state, instance, before.owner.node);
+  // Automatic ballooning does not take back memory that was set by hand.
+  const is_pinned = runtime_mib !== null && runtime_mib > least(changed);
+  const after = is_pinned ? { ...changed, beparams: { ...changed.beparams, minmem: runtime_mib } } : changed;
+  const [was, is] = [fillBeParams(cluster, before), fillBeParams(cluster, after)];
+  const grows = is.maxmem > was.maxmem || least(after) > least(before);
+  const counts_again =
+    (is.auto_balance && !was.auto_balance) ||
+    (before.admin_state === 'offline' && after.admin_state === 'down');
+  const refuses =
+    admissionOf(cluster).admission === 'refuse' && !before.forthcoming && !inactiveReason(state, before);
+  if (refuses && counts_again) await admitChange(ctx, 'instances', after);
+  const asks = refuses ? grows || is.vcpus > was.vcpus : grows && before.admin_state === 'up';
+  if (!asks) return { warning: '' };
+  const warning = await admitGrowth(ctx, after);
+  const { beparams, hvparams } = after;
+  if (warning === '') return { warning, grown: { beparams, hvparams } };
+  // Its own node has no room for this size, so admitGrowth has not looked at the other nodes.
+  if (refuses) await admitChange(ctx, 'instances', after);
+  return { warning };
+}

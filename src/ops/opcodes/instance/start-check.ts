@@ -1,0 +1,79 @@
+/** Whether a guest could start on its own node, found out without starting it. */
+
+import type { StateView } from '../../../config/api.ts';
+import { levelHas } from '../../../config/levels.ts';
+import type { Instance } from '../../../config/model.ts';
+import { isDryRun } from '../../engine/dry-run.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { stateWithChanged } from '../../planning/admit-change.ts';
+import { leastMemory, type SizedInstance } from '../../planning/ballooning.ts';
+import { OpError } from '../../types.ts';
+import type { NodeVerbs } from '../../verbs/node-verbs.ts';
+import { clusterOf, type InstanceFacts, needInstance, needNode } from '../common/lookup.ts';
+import { needsOn, problemsOn } from '../move/target-check.ts';
+
+export type DryStartArgs = NodeVerbs['takeover.dry-start']['args'];
+
+/** A leader of an earlier release could not resume a job that has these steps. */
+export const mayTrySettings = (state: StateView): boolean =>
+  levelHas(clusterOf(state).feature_level, 'steps that try new settings');
+
+/** The arguments are recorded, so they leave out the OS parameters, which are large or secret. */
+export function dryStartArgs({
+  osparams_private: _secret,
+  owner_log: _log,
+  ...instance
+}: Instance): DryStartArgs {
+  return { instance: { ...instance, osparams: {}, primary_node: instance.owner.node }, disks: [] };
+}
+
+/** Says that the instance would not fit even if the node were empty; null if it would, or if the node has not reported. */
+export function exceedsHost(
+  { state, ports }: Pick<RunContext, 'state' | 'ports'>,
+  instance: SizedInstance & Pick<Instance, 'name'>,
+  node: string,
+): string | null {
+  const needed_mib = leastMemory(state, instance, node);
+  const total_mib = ports.live(node)?.total_memory_mib ?? 0;
+  if (total_mib <= 0 || needed_mib <= total_mib) return null;
+  return `instance ${instance.name} needs ${needed_mib} MiB of memory, but node ${needNode(state, node).name} has only ${total_mib} MiB in total`;
+}
+
+/**
+ * In a dry run, makes the checks of a failover on the guest's own node. A real start finds the same problems by itself,
+ * and has stopped nothing that it would have to start again.
+ * @param once the parameters for this start only
+ * @throws OpError
+ */
+export async function checkDryStart(
+  ctx: RunContext,
+  { uuid, name, owner, node_name, admin_state }: InstanceFacts,
+  once: Partial<Pick<Instance, 'hvparams' | 'beparams'>> = {},
+): Promise<void> {
+  if (!isDryRun(ctx)) return;
+  const trial = await ctx.learn('start-needs', () => {
+    const runs = ctx.ports.live(owner.node)?.guests.some((guest) => guest.uuid === uuid);
+    if (runs && admin_state === 'up') return null;
+    const stored = needInstance(ctx.state, uuid);
+    const instance = {
+      ...stored,
+      hvparams: { ...stored.hvparams, ...once.hvparams },
+      beparams: { ...stored.beparams, ...once.beparams },
+    };
+    const state = stateWithChanged(ctx.state, 'instances', instance);
+    return {
+      needs: needsOn(state, uuid, owner.node, Number.POSITIVE_INFINITY),
+      args: dryStartArgs(instance),
+    };
+  });
+  if (trial === null) return;
+  const problem =
+    (await problemsOn(ctx, 'start-check', owner.node, trial.needs)).join('; ') ||
+    (await ctx.step('dry-start', owner.node, 'takeover.dry-start', trial.args)).problem;
+  if (problem === null) return;
+  throw new OpError(
+    'OpPrereqError',
+    `node ${node_name} could not start instance ${name}: ${problem}`,
+    'environment_error',
+  );
+}

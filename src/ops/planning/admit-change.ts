@@ -1,0 +1,60 @@
+/** Admission for a changed setting, which may raise what many guests need at once. */
+
+import type { StateView } from '../../config/api.ts';
+import type { Params, TableName, Tables } from '../../config/model.ts';
+import type { LossReport } from '../../placement/capacity/cluster-report.ts';
+import type { DiskTemplate } from '../../placement/model/cluster.ts';
+import type { RunContext } from '../engine/op-context.ts';
+import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
+import { admissionOf, admissionRefusal } from './pick-node.ts';
+import { mainLocalTemplate } from './pool-space.ts';
+
+type Changeable = 'cluster' | 'groups' | 'nodes' | 'instances';
+
+/** The state with another version of one object. The change must not affect an index. */
+export function stateWithChanged<T extends Changeable>(
+  state: StateView,
+  table: T,
+  changed: Tables[T],
+): StateView {
+  const swap = <V>(from: TableName, value: V): V =>
+    from === table && (value as Tables[T] | undefined)?.uuid === changed.uuid ? (changed as V) : value;
+  const swapAll = <V>(from: TableName, values: readonly V[]): readonly V[] =>
+    from === table ? values.map((value) => swap(from, value)) : values;
+  return {
+    index: state.index,
+    get: (from, key) => swap(from, state.get(from, key)),
+    list: (from) => swapAll(from, state.list(from)),
+    find: (from, term) => swapAll(from, state.find(from, term)),
+    count: (from) => state.count(from),
+    foresee: (command) => state.foresee(command),
+  };
+}
+
+/** Without automatic ballooning, every guest needs its `maxmem`. */
+export const namesBallooning = (ndparams: Params | null): boolean => ndparams?.['auto_balloon'] !== undefined;
+
+/**
+ * For use inside `learn`. It does nothing unless the cluster has `--admission refuse`.
+ * @throws OpError if a group that has redundancy would lose it
+ */
+export async function admitChange<T extends Changeable>(
+  ctx: RunContext,
+  table: T,
+  changed: Tables[T],
+): Promise<void> {
+  const { state, ports } = ctx;
+  const supposed = stateWithChanged(state, table, changed);
+  const { admission, loss } = admissionOf(clusterOf(supposed));
+  if (admission !== 'refuse') return;
+  const template = mainLocalTemplate(clusterOf(state)) as DiskTemplate;
+  const ask = { type: 'capacity', template, lost: [], losses: [loss], losses_only: true } as const;
+  const fatalLosses = async (view: StateView): Promise<readonly LossReport[]> =>
+    (await ports.placement.report(ask, view)).losses.filter(({ homeless }) => homeless.length > 0);
+  const after = await fatalLosses(supposed);
+  if (after.length === 0) return;
+  const groupOf = ({ nodes }: LossReport): string => needNode(state, nodes[0]!).group;
+  const lacking = new Set((await fatalLosses(state)).map(groupOf));
+  const fresh = after.find((one) => !lacking.has(groupOf(one)));
+  if (fresh) throw admissionRefusal(loss, `if ${fresh.name} failed, ${fresh.homeless[0]!.text}`);
+}
