@@ -128,3 +128,11 @@ test('a project has at most 20 tokens, and none from a user without the role', (
   refuses(state, add('more', 'bank', { maker: 'bob' }), 'denied', /no longer/);
   accept(state, add('more', 'bank'));
 });
+
+test('the members of a project cannot take all consoles of a node', { timeout: 60_000 }, async (t) => {
+  const server = await sessionServer(t, () => Promise.resolve(silent_guest));
+  const bob = await server.user('bob');
+  for (const command of [...setup, grant('operator')]) accept(server.state, command);
+  for (let count = 0; count < 32; count++) await once(bob.console('app', 'serial').socket, 'open');
+  assert.match((await bob.console('app', 'serial').closed).reason, /already has 32 open consoles/);
+});
