@@ -28,7 +28,7 @@ function absence(facts: Facts, node: Node): Finding | null {
     ...about(node),
     id: `node-down/${name}`,
     next: planned
-      ? 'Start the host, or mark the node offline if it will stay down.'
+      ? `Start the host. If it will stay off, "skein node confirm-off ${name}" lets its instances fail over; then mark the node offline.`
       : 'Check the power and the network of the host.',
   };
   if (facts.leader !== null && isLost(node)) {
@@ -92,8 +92,10 @@ function guestNetworks(facts: Facts, node: Node): Finding | null {
   };
 }
 
-function certificate({ certificates, wall_s }: Facts, node: Node): Finding | null {
-  const report = certificates.get(node.uuid);
+function certificate(facts: Facts, node: Node): Finding | null {
+  const report = facts.certificates.get(node.uuid);
+  // A wrong clock on the node that answers must not condemn the certificates of the others.
+  const wall_s = reportOf(facts, node)?.wall_s ?? facts.wall_s;
   // A node replaces a certificate of a former CA by itself, so only its expiry matters here.
   const wrong =
     report && verifyCertificate(report.state === 'former' ? { ...report, state: 'current' } : report, wall_s);

@@ -48,7 +48,8 @@ function tellRunningGuest(
       return await withMonitor(guests.files(name), timeout_ms, async (client) => {
         const state = await queryStatus(client, timeout_ms);
         if (state === 'running') await tell(client);
-        return state === 'running' || state === 'shutdown';
+        // A guest at the end of a migration continues here or on its target, and a kill could end it on both.
+        return ['running', 'shutdown', 'finish-migrate', 'postmigrate'].includes(state);
       });
     } catch (error) {
       // QEMU may have exited or may hang. The caller finds out which, and a kill needs no monitor.
