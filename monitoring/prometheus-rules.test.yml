@@ -30,6 +30,20 @@ tests:
             exp_annotations:
               summary: The agent at a cannot be scraped.
               runbook: /usr/share/doc/skein/runbooks/host-died.md
+  - name: SkeinProbeFailing
+    interval: 1m
+    input_series:
+      - { series: 'skein_cluster_quorum{job="s",instance="a"}', values: '1x60' }
+      - { series: 'skein_node_problems{job="s",instance="a",node="n2",kind="path-failing"}', values: '1x60' }
+      - { series: 'skein_node_problems{job="s",instance="a",node="n1",kind="path-failing"}', values: '0x60' }
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: SkeinProbeFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: s, node: n2, kind: path-failing }
+            exp_annotations:
+              summary: Node n2 has a problem of the kind path-failing.
+              runbook: /usr/share/doc/skein/guide/health-checks.md
   - name: SkeinNodeUnhealthy
     interval: 1m
     input_series:

@@ -29,6 +29,15 @@ groups:
           summary: 'Node {{ $labels.node }} has the condition {{ $labels.condition }}.'
           runbook: /usr/share/doc/skein/runbooks/host-died.md
 
+      - alert: SkeinProbeFailing
+        expr: max by (job, node, kind) (skein_node_problems and on (job, instance) skein_cluster_quorum == 1) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Node {{ $labels.node }} has a problem of the kind {{ $labels.kind }}.'
+          runbook: /usr/share/doc/skein/guide/health-checks.md
+
       - alert: SkeinInstanceDown
         expr: max by (job, name, status) (skein_instance_status{status=~"ERROR_.*|paused"} and on (job, instance) skein_cluster_quorum == 1) == 1
         for: 2m

@@ -51,3 +51,11 @@ test('nothing restarts if the node is needed for the quorum', async () => {
   assert.deepEqual([quorum, restarted], [{ survives: false, voters: 3, voters_left: 1 }, []]);
   assert.deepEqual(stay_down, [{ name: 'a', reason: 'the cluster would have no quorum' }]);
 });
+
+test('the start checks of a target have an age, and an unknown result is a warning', async () => {
+  const state = stateWith(...three_nodes, instanceAdd('a'));
+  assert.deepEqual((await predict(state)).checks, [{ node: 'node2', age_s: 12 }]);
+  const { checks, restarted } = await predict(state, { age_ms: 0 });
+  assert.deepEqual(checks, [{ node: 'node2', age_s: null }]);
+  assert.match(restarted[0].warning, /not known whether node2 can start it/);
+});

@@ -1,8 +1,11 @@
 /** API methods about one instance that need no job: its console, a trial start, and why it is where it is. */
+
 import * as z from 'zod';
 import type { Instance, Node } from '../../../config/model.ts';
 import { findNamedInstance } from '../../../ops/engine/full-names.ts';
 import { diskProblems, stalledResyncs } from '../../../ops/opcodes/disk/disk-problems.ts';
+import { obstacleFinder, unmetRequirements } from '../../../ops/planning/obstacles.ts';
+import { obstacleText } from '../../../placement/model/obstacles.ts';
 import { mayRead, pinned } from '../../access/bearer.ts';
 import { checkLocalConsole, localConsoleLog, openLocalConsole } from '../../guests/console.ts';
 import { dryStartHere } from '../../guests/dry-start.ts';
@@ -113,10 +116,32 @@ export const instance_methods = {
         instance,
       );
       const held = [member.repairHeld()].filter((text) => text !== '');
-      return { lines: [first, ...troubles.map((text) => `it ${text}`), ...others, ...unknown, ...held], log };
+      return {
+        lines: [
+          first,
+          ...troubles.map((text) => `it ${text}`),
+          ...others,
+          ...obstacleLines(member, instance),
+          ...unknown,
+          ...held,
+        ],
+        log,
+      };
     },
   }),
 };
+
+const most_obstacles = 5;
+
+/** What the probes of nodes have found against running the instance there. */
+function obstacleLines(member: Member, instance: Instance): readonly string[] {
+  const { state } = member;
+  const live = member.liveNodes();
+  const unmet = unmetRequirements(state, (uuid) => live.get(uuid));
+  return Object.entries(obstacleFinder(state, unmet)(instance) ?? {})
+    .slice(0, most_obstacles)
+    .map(([uuid, obstacle]) => `node ${state.get('nodes', uuid)?.name} ${obstacleText(obstacle)}`);
+}
 
 /** Finds an instance by its name or UUID, with its primary node. */
 export async function withOwner(member: Member, name: string): Promise<{ instance: Instance; node: Node }> {
