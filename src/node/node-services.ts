@@ -133,6 +133,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     mayStart: leaseRefusal,
     isShuttingDown: () => activity.running > 0,
     probes: () => probes?.report(),
+    storageChanged: () => probes?.hostChanged(),
     mirrorProgress: () => [...mirrors, drbd].flatMap((loop) => loop.progress()),
   });
   const { lease, watchdog, disarm, releases, updateKeeperPeers, startGuard } = startNodeLease({

@@ -40,6 +40,7 @@ export interface NodeReportDeps {
   mayStart(): string | null;
   isShuttingDown(): boolean;
   probes(): ProbeReport | undefined;
+  storageChanged(): void;
   mirrorProgress(): ReturnType<MirrorLoop['progress']>;
 }
 
@@ -66,7 +67,10 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     env,
     probe: measures.storage,
     directories: () => storageDirsOf(state, node_uuid),
-    onChange: noteStorage,
+    onChange(text) {
+      noteStorage(text);
+      deps.storageChanged();
+    },
   });
   const markStalled = createStallWatch(env.now_ms);
   let pool_problem: string | undefined;

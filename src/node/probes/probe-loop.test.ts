@@ -8,7 +8,12 @@ const problem = (id) => ({ id, kind: 'path-failing', severity: 'warning', text: 
 function start(runs) {
   const env = createTestEnv();
   const host = { has_lease: true };
-  const probes = Object.entries(runs).map(([name, run]) => ({ name, every_ms: 60_000, run }));
+  const probes = Object.entries(runs).map(([name, run]) => ({
+    name,
+    every_ms: 60_000,
+    run,
+    follows_others: name === 'starts',
+  }));
   const loop = startProbeLoop(probes, {
     env,
     scale: () => 1,
@@ -62,4 +67,14 @@ test('a failed probe, a shortened list and a host without a lease give no good r
   host.has_lease = false;
   await env.advance(60_000);
   assert.equal(isKnown('good'), false);
+});
+
+test('the start checks are repeated as soon as another probe finds something', async () => {
+  let runs = 0;
+  const { env, ids } = start({
+    starts: async () => (++runs === 1 ? [] : [problem('disk')]),
+    share: async () => [problem('share')],
+  });
+  await env.advance(7_000);
+  assert.deepEqual(ids(), ['disk', 'share']);
 });

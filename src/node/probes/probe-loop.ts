@@ -23,6 +23,8 @@ export interface ProbeLoop {
   report(): ProbeReport;
   /** Runs all probes now. Those that take too long keep their last result. */
   refresh(): Promise<ProbeReport>;
+  /** Call when something other than a probe has found a change on this host. */
+  hostChanged(): void;
   /** Call when entries were applied. */
   wake(): void;
   stop(): void;
@@ -76,9 +78,10 @@ class RepeatedProbe {
     const runAgain = async (): Promise<void> => {
       // A run that is under way may have begun before the administrator's repair.
       await this.#running;
+      // A later request needs a later run.
+      this.#refreshing = null;
       await this.#run(true);
       if (this.#hasUnconfirmed()) await this.#run(true);
-      this.#refreshing = null;
     };
     this.#refreshing ??= runAgain();
     return this.#refreshing;
@@ -158,7 +161,17 @@ class RepeatedProbe {
 
 export function startProbeLoop(probes: readonly Probe[], deps: ProbeLoopDeps): ProbeLoop {
   const { env } = deps;
-  const repeated = probes.map((probe) => new RepeatedProbe(probe, deps));
+  function hostChanged(finder?: Probe): void {
+    for (const each of repeated) {
+      if (!each.probe.follows_others || each.probe === finder) continue;
+      each.checked_s = null;
+      void each.refresh();
+    }
+    deps.changed();
+  }
+  const repeated = probes.map(
+    (probe) => new RepeatedProbe(probe, { ...deps, changed: () => hostChanged(probe) }),
+  );
   let cancelWake: (() => void) | null = null;
   const report = (): ProbeReport => ({
     problems: repeated.flatMap(({ problems }) => problems),
@@ -166,6 +179,7 @@ export function startProbeLoop(probes: readonly Probe[], deps: ProbeLoopDeps): P
   });
   return {
     report,
+    hostChanged,
     refresh: () =>
       within(env.after, Promise.all(repeated.map((each) => each.refresh())), refresh_ms, 'probing').then(
         report,

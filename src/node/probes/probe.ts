@@ -23,6 +23,8 @@ export interface Probe {
   run(is_requested: boolean): Promise<readonly HostProblem[]>;
   /** Whether the configuration now needs something that the last run did not test. It is asked after changes. */
   isOutdated?(): boolean;
+  /** Its result is void as soon as anything else finds a change on this host, so that no two reports contradict each other. */
+  readonly follows_others?: true;
   stop?(): void;
 }
 

@@ -121,7 +121,7 @@ export function evacuationPlan(
       unwanted,
     );
     const found = nodes?.[0];
-    if (found === undefined) return refusalText(refused);
+    if (found === undefined) return refusalText(refused.filter((refusal) => refusal.node !== node));
     const target = cluster.nodes.findIndex(({ uuid }) => uuid === found.node);
     move(table, index, target);
     const warning = [

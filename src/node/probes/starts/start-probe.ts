@@ -161,5 +161,5 @@ export const startProbe: ProbeFactory = (world) => {
     return wanted.values().some((one) => one.requirement.type !== 'disk' && isNew(one));
   }
 
-  return { name: start_checks, every_ms: 60_000, run, isOutdated };
+  return { name: start_checks, every_ms: 60_000, follows_others: true, run, isOutdated };
 };
