@@ -130,6 +130,26 @@ export function placeElsewhere(
   group: number,
   unwanted: (node: number) => Refusal | null,
 ): PlacementAnswer {
+  const answer = placeOnUsable(view, table, index, group, unwanted);
+  const source_code = view.refusals[table.primary[index]!]?.code;
+  const is_down = source_code === 'not-well' || source_code === 'no-live-data' || source_code === 'offline';
+  const degraded = view.refusals.flatMap((refusal, node) => (refusal?.code === 'ailing' ? node : []));
+  if (answer.nodes !== null || !is_down || degraded.length === 0) return answer;
+  // A guest whose host has failed is better off on a degraded node than nowhere.
+  const refusals = view.refusals.map((refusal) => (refusal?.code === 'ailing' ? null : refusal));
+  for (const node of degraded) table.offline[node] = 0;
+  const last_resort = placeOnUsable({ ...view, refusals }, table, index, group, unwanted);
+  for (const node of degraded) table.offline[node] = 1;
+  return last_resort.nodes === null ? answer : last_resort;
+}
+
+function placeOnUsable(
+  view: PlacementView,
+  table: Table,
+  index: number,
+  group: number,
+  unwanted: (node: number) => Refusal | null,
+): PlacementAnswer {
   const { cluster } = view;
   const instance = cluster.instances[index]!;
   const start = mark(table);

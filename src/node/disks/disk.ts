@@ -116,7 +116,6 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
   };
   const found = await compareCopies(own, there, {
     size_bytes,
-    discards: mayDiscard(state, mirrored.instance),
     bytes_per_s: resyncRate(state, mirrored, world.node_uuid),
     now_ms: env.now_ms,
     pause: (delay_ms) => new Promise((resolve) => void env.after(delay_ms, resolve)),
@@ -125,7 +124,9 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
       ctx.progress({ text: 'comparing', done, total: size_bytes, unit: 'bytes', eta_s: null });
     },
   });
-  if (levelHasCommand(state.get('cluster', 'cluster')!.feature_level, 'mirror-compared')) {
+  // The administrator is shown every difference, but blocks that the guest has discarded must raise no alert.
+  const is_certain = found.differing.length === 0 || !mayDiscard(state, mirrored.instance);
+  if (is_certain && levelHasCommand(state.get('cluster', 'cluster')!.feature_level, 'mirror-compared')) {
     const outcome = { differs_at: found.differing[0]?.offset ?? null };
     await world
       .propose({

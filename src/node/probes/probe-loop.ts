@@ -139,7 +139,9 @@ class RepeatedProbe {
       this.#last_found = found.slice(0, most_problems).map(bounded);
       // A result from which problems are left out must not pass for a good one.
       const is_whole = found.length <= most_problems && found.every(({ id }) => earlier.has(id));
-      this.checked_s = is_whole ? Math.floor(env.wall_s()) : null;
+      // The time of a frequent probe is rounded, because every change makes the node send its whole report.
+      const step_s = probe.every_ms < 60_000 ? 60 : 1;
+      this.checked_s = is_whole ? Math.floor(env.wall_s() / step_s) * step_s : null;
       is_outdated = probe.isOutdated?.() === true;
     } catch (error) {
       this.#last_found = withFailure((error as Error).message);

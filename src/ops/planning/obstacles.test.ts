@@ -10,10 +10,10 @@ const unable = { unmet: { key: 'storage/sharedfile', reason: 'the share is missi
 const cut_off = { unmet: { key: 'uplink/br0', reason: 'the bridge is down' } };
 const avoided = { avoid: true };
 
-function judge(problems, changes = {}) {
+function judge(problems, changes = {}, nodes = {}) {
   const nics = [{ uuid: 'nic', network: null, nicparams: { mode: 'bridged', link: 'br0' } }];
   const state = sceneState({
-    nodes: ['n1', 'n2', 'n3'].map((name) => aNode(name)),
+    nodes: ['n1', 'n2', 'n3'].map((name) => aNode(name, nodes[name])),
     instances: [anInstance('vm', 'n1', { hypervisor: 'kvm', nics, ...changes })],
   });
   const live = (uuid) =>
@@ -64,4 +64,14 @@ test('neither does an HA-managed guest that its rules keep on one node', () => {
   const { failover, stranded } = judge({}, { tags });
   assert.deepEqual([failover, stranded[0].cause], [undefined, 'rules']);
   assert.deepEqual(judge({}, { tags, guarded: false }).stranded, []);
+});
+
+test('a degraded node takes a guest only if its host has failed and no other node is left', () => {
+  const n1 = { health: 'lost' };
+  const n2 = { ailing: { since: 1, text: 'its data directory is full' } };
+  const n3 = { drained: true };
+  assert.equal(judge({}, {}, { n1, n2 }).failover, 'n3');
+  assert.equal(judge({}, {}, { n2, n3 }).failover, undefined);
+  const { failover, plan } = judge({}, {}, { n1, n2, n3 });
+  assert.deepEqual([failover, plan.moves[0].to.name], ['n2', 'n2']);
 });

@@ -2,6 +2,7 @@
  * What a guest needs of a host, in parts that many guests share. Hosts check each part in the background and report the
  * keys of those that they lack, from which any node can tell which guests are affected. Pure.
  */
+
 import type { StateView } from '../../config/api.ts';
 import { hasDisks } from '../../config/disk-templates.ts';
 import { nicLink } from '../../config/firewall/nic-link.ts';
@@ -13,6 +14,7 @@ import { type Kept, keep } from '../../config/memoize.ts';
 import type { Instance, NodeGroup, Params } from '../../config/model.ts';
 import { ratesIn } from '../../config/networks/nic-rates.ts';
 import { fillHvParams } from '../../config/params.ts';
+import { communication_link } from '../../drivers/network/types.ts';
 import { argsHash } from '../engine/args-hash.ts';
 
 type Link = ReturnType<typeof nicLink>;
@@ -28,17 +30,21 @@ export type Requirement = {
   | { readonly type: 'program'; readonly program: string }
   | { readonly type: 'link'; readonly hypervisor: string; readonly nic: Link }
   | { readonly type: 'uplink'; readonly bridge: string }
-  | { readonly type: 'network' }
+  /** Another probe than the start checks reports it. */
+  | { readonly type: 'probed' }
   | { readonly type: 'storage'; readonly template: string }
   | { readonly type: 'disk'; readonly template: string; readonly disk: string }
 );
 
+export const run_directory_key = 'run-directory';
+export const hypervisorKey = (name: string): string => `hypervisor/${name}`;
+export const forwardingKey = (family: 4 | 6): string => `forwarding/${family}`;
 export const networkKey = (uuid: string): string => `network/${uuid}`;
 export const storageKey = (template: string): string => `storage/${template}`;
 
 const program = (name: string): Requirement => ({ type: 'program', key: `program/${name}`, program: name });
 
-function ofLink(hypervisor: string, { dhcp, ...nic }: Link): readonly Requirement[] {
+function ofLink(hypervisor: string, { dhcp, ...nic }: Link, ip: string | null): readonly Requirement[] {
   const { mode, link, vlan, filtered } = nic;
   const has_rates = ratesIn(nic) !== undefined;
   const features = [vlan && 'vlan', filtered && 'filter', ...Object.keys(ratesIn(nic) ?? {})].filter(Boolean);
@@ -48,6 +54,8 @@ function ofLink(hypervisor: string, { dhcp, ...nic }: Link): readonly Requiremen
   if (filtered) found.push(program('nft'), program('nsenter'));
   if (has_rates) found.push(program('tc'));
   if (dhcp) found.push({ ...program('dnsmasq'), is_for_traffic: true });
+  if (mode === 'routed' && ip && link !== communication_link)
+    found.push({ type: 'probed', key: forwardingKey(ip.includes(':') ? 6 : 4), is_for_traffic: true });
   if (mode === 'bridged')
     found.push({ type: 'uplink', key: `uplink/${link}`, bridge: link, is_for_traffic: true });
   return found;
@@ -69,12 +77,13 @@ function list(state: StateView, instance: Instance, group: NodeGroup | null): re
   // Defaults may differ between releases, so the key is made of what the instance itself says.
   const hash = argsHash(hypervisor, instance.os, instance.hvparams).slice(0, 16);
   return [
-    { type: 'hypervisor', key: `hypervisor/${hypervisor}`, hypervisor },
+    { type: 'probed', key: run_directory_key },
+    { type: 'hypervisor', key: hypervisorKey(hypervisor), hypervisor },
     { type: 'parameters', key: `parameters/${hash}`, hypervisor },
     ...startPrograms(instance, hvparams).map(program),
-    ...nics.flatMap((nic) => ofLink(hypervisor, nicLink(state, nic, group))),
+    ...nics.flatMap((nic) => ofLink(hypervisor, nicLink(state, nic, group), nic.ip)),
     ...nics.flatMap(({ network }): Requirement[] =>
-      network === null ? [] : [{ type: 'network', key: networkKey(network), is_for_traffic: true }],
+      network === null ? [] : [{ type: 'probed', key: networkKey(network), is_for_traffic: true }],
     ),
     ...(hasDisks(template) ? [{ type: 'storage', key: storageKey(template), template } as const] : []),
     ...disks.map((disk): Requirement => ({ type: 'disk', key: `disk/${disk}`, template, disk })),

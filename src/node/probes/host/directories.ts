@@ -1,7 +1,9 @@
 /** Watches the space, the inodes and the writability of Skein's own directories. Storage pools have their own watch. */
+
 import { join } from 'node:path';
 import type { DirectoryUsage, HostFacts } from '../../../drivers/host/host-facts.ts';
 import type { HostProblem } from '../../../ops/host-problems.ts';
+import { run_directory_key } from '../../../ops/planning/requirements.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { AgentOptions } from '../../agent-options.ts';
 import type { ProbeFactory } from '../probe.ts';
@@ -42,6 +44,13 @@ function weigh(
   return is_vital && severity === 'critical' ? { severity, avoid: true } : { severity: 'warning' };
 }
 
+/** Every start writes its record and its sockets to the run directory. */
+function preventsStarts(directory: Directory, why: string): Pick<HostProblem, 'unmet'> {
+  return directory.role === 'run'
+    ? { unmet: { key: run_directory_key, reason: `${labelOf(directory)} ${why}` } }
+    : {};
+}
+
 function shortage(directory: Directory, usage: DirectoryUsage): HostProblem | null {
   const { free_bytes, total_bytes, free_inodes, total_inodes } = usage;
   for (const { severity, share, bytes, inodes } of thresholds) {
@@ -55,6 +64,8 @@ function shortage(directory: Directory, usage: DirectoryUsage): HostProblem | nu
       id: `space/${directory.role}`,
       kind: 'directory-nearly-full',
       ...weigh(directory, severity),
+      ...((free_bytes === 0 || (total_inodes > 0 && free_inodes === 0)) &&
+        preventsStarts(directory, 'is full')),
       text: `has only ${left} free for ${labelOf(directory)}, whose file system is ${percent} % full`,
       remedy: "Enlarge that file system, or delete files on it that are not Skein's.",
     };
@@ -68,6 +79,7 @@ function unusable(directory: Directory, reason: string): HostProblem {
     id: `directory/${directory.role}`,
     kind: 'host-changed',
     ...weigh(directory, 'critical'),
+    ...preventsStarts(directory, 'cannot be written'),
     text: `cannot write to ${labelOf(directory)}: ${known[reason] ?? reason}`,
     remedy: 'Check that it exists and is mounted for writing, and read the kernel log.',
   };

@@ -1,9 +1,11 @@
 /** The devices, scripts and files that the cluster has recorded about this host or relies on. */
+
 import { join } from 'node:path';
 import { levelHasCommand } from '../../../config/commands.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import type { Node } from '../../../config/model.ts';
 import { sameData } from '../../../config/store/canonical.ts';
+import { hypervisorKey } from '../../../ops/planning/requirements.ts';
 import { lackedOobPrograms } from '../../admin/lacks.ts';
 import { hostAccelerator } from '../../guests/host-resources.ts';
 import type { Check, CheckWorld, Difference } from './check.ts';
@@ -35,7 +37,12 @@ function* accelerator({ state, drivers, cluster, node, facts }: CheckWorld): Ite
   const remedy = 'Load the KVM module, and check that virtualization is enabled in the firmware.';
   const common = { id: 'kvm', remedy, avoid: true } as const;
   if (known?.accel === 'kvm' && !facts.exists('/dev/kvm'))
-    yield { ...common, severity: 'critical', text: 'has lost /dev/kvm, which its guests need' };
+    yield {
+      ...common,
+      severity: 'critical',
+      text: 'has lost /dev/kvm, which its guests need',
+      unmet: { key: hypervisorKey(qemu), reason: '/dev/kvm does not exist' },
+    };
   const hasKvm = ({ group, cpu_support }: Node): boolean =>
     group === node.group && cpu_support?.[0]?.accel === 'kvm';
   if (known?.accel === 'tcg' && !known.emulation_allowed && state.list('nodes').some(hasKvm))

@@ -1,8 +1,10 @@
 /** The addresses, interfaces and kernel settings that the configuration expects of this host. */
+
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import { switchOfNode } from '../../../config/nodes/node-switch.ts';
 import { fillNicParams } from '../../../config/params.ts';
 import { communication_link } from '../../../drivers/network/types.ts';
+import { forwardingKey } from '../../../ops/planning/requirements.ts';
 import type { Check, CheckWorld, Difference } from './check.ts';
 
 async function* addresses(world: CheckWorld): AsyncIterable<Difference> {
@@ -82,6 +84,7 @@ function* forwarding(world: CheckWorld): Iterable<Difference> {
       severity: 'warning',
       text: `has IPv${family} forwarding turned off, so guests with routed NICs are unreachable there`,
       remedy: `Run "sysctl ${setting}=1" on that host, and add the setting to /etc/sysctl.d.`,
+      unmet: { key: forwardingKey(family), reason: `${setting} is turned off` },
       avoid: true,
     };
   }

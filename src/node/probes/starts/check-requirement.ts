@@ -35,8 +35,7 @@ export async function checkRequirement(
       return await checkLink(world, requirement.hypervisor, requirement.nic);
     case 'uplink':
       return checkUplink(bridges, requirement.bridge);
-    case 'network':
-      // The probe of tunnels reports this one.
+    case 'probed':
       return;
     case 'storage':
       return await checkStorage(world, requirement.template);

@@ -6,7 +6,7 @@ import { isShared, runsOnAnyNode, templateOf, volumeTemplate } from '../../../co
 import { type Kept, keep } from '../../../config/memoize.ts';
 import { DriverError } from '../../../drivers/types.ts';
 import { type HostProblem, start_checks } from '../../../ops/host-problems.ts';
-import { type Requirement, storageKey } from '../../../ops/planning/requirements.ts';
+import { hypervisorKey, type Requirement, storageKey } from '../../../ops/planning/requirements.ts';
 import { named } from '../../ha/held.ts';
 import type { ProbeFactory, ProbeWorld } from '../probe.ts';
 import { type BridgeSurvey, createBridgeSurvey } from './bridges.ts';
@@ -147,7 +147,7 @@ export const startProbe: ProbeFactory = (world) => {
     for (const [storage, its_disks] of Map.groupBy(disks, storageFor)) await checkDisks(storage, its_disks);
     const hasWiderCause = (one: Wanted): boolean =>
       one.requirement.type === 'parameters'
-        ? Boolean(results.get(`hypervisor/${one.requirement.hypervisor}`)?.error)
+        ? Boolean(results.get(hypervisorKey(one.requirement.hypervisor))?.error)
         : one.requirement.type === 'disk' && errorOf(storageFor(one)) !== null;
     reported = [...wanted.values()]
       .filter((one) => errorOf(one) !== null && !hasWiderCause(one))
