@@ -86,6 +86,6 @@ for (const [group, name] of largest.entries()) {
   );
 }
 await measureCpu('the start of a NIC with the most rules', 1, 2_000, () => {
-  host.addInstance(count, 1, { firewall: largest.join('+') });
+  host.addInstance(count, 1, { firewall: largest.toSorted().join('+') });
   return host.startGuest(count++);
 });

@@ -6,7 +6,7 @@ import { addressesOf, heldNics } from '../networks/pool.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { memberInstances } from './members.ts';
 import { nicFilter } from './nic-filter.ts';
-import { type Direction, type PortRange, parseRule, protocolNumbers } from './rule.ts';
+import { type Direction, type PortRange, parseRule, protocolNumbers, type Rule } from './rule.ts';
 
 type Reader = Pick<TableReader, 'get' | 'list' | 'find'>;
 
@@ -55,6 +55,15 @@ export function memberAddresses(state: Reader, group: string, scope: string): re
   );
 }
 
+const parsed_lists = new WeakMap<readonly string[], ReadonlyMap<string, Rule>>();
+
+/** A stored list never changes, and its rules are needed for every NIC at every update. */
+function parsedRules(texts: readonly string[]): ReadonlyMap<string, Rule> {
+  const parsed = parsed_lists.get(texts) ?? new Map(texts.map((text) => [text, parseRule(text)]));
+  parsed_lists.set(texts, parsed);
+  return parsed;
+}
+
 /**
  * Returns null if the NIC has no security group.
  * @param members lets a caller with many NICs remember the members of groups
@@ -70,8 +79,8 @@ export function policyOf(
   const rules: Record<Direction, ResolvedRule[]> = { in: [], out: [] };
   for (const action of ['drop', 'allow'] as const)
     for (const group of groups)
-      for (const text of state.get('security_groups', group)?.[action] ?? []) {
-        const { direction, protocol, ports, addresses, groups: peers } = parseRule(text);
+      for (const [text, parsed] of parsedRules(state.get('security_groups', group)?.[action] ?? [])) {
+        const { direction, protocol, ports, addresses, groups: peers } = parsed;
         const lists = peers.map((peer) => members(state, peer, addressScope(network)));
         if (addresses.length > 0) lists.unshift(addresses);
         const rule = { group, text, allows: action === 'allow', protocols: protocolNumbers(protocol), ports };

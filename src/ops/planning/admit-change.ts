@@ -6,7 +6,7 @@ import type { LossReport } from '../../placement/capacity/cluster-report.ts';
 import type { DiskTemplate } from '../../placement/model/cluster.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
-import { admissionOf, admissionRefusal } from './pick-node.ts';
+import { admissionOf, admissionRefusal, awaitCapacity } from './pick-node.ts';
 import { mainLocalTemplate } from './pool-space.ts';
 
 type Changeable = 'cluster' | 'groups' | 'nodes' | 'instances';
@@ -47,6 +47,7 @@ export async function admitChange<T extends Changeable>(
   const supposed = stateWithChanged(state, table, changed);
   const { admission, loss } = admissionOf(clusterOf(supposed));
   if (admission !== 'refuse') return;
+  await awaitCapacity(ctx);
   const template = mainLocalTemplate(clusterOf(state)) as DiskTemplate;
   const ask = { type: 'capacity', template, lost: [], losses: [loss], losses_only: true } as const;
   const fatalLosses = async (view: StateView): Promise<readonly LossReport[]> =>

@@ -216,14 +216,22 @@ export async function admitReservation(
   picked(ctx, await ctx.ports.placement.choose({ ...ask, ...(second && { second }) }, () => null));
 }
 
+/** To a new leader that has no reports yet, every group would seem to lack redundancy, and so would refuse nothing. */
+export function awaitCapacity(ctx: RunContext): Promise<void> {
+  return awaitNodeReports(ctx, () =>
+    ctx.state.list('nodes').flatMap((node) => (whyUnusable(node).length === 0 ? node.uuid : [])),
+  );
+}
+
 /** Whether an instance may run where it is. */
-function admitWhereItIs(
+async function admitWhereItIs(
   ctx: RunContext,
   instance: Instance,
   admission: Pick<AdmitAsk, 'admission' | 'loss'>,
   choice: Choice,
 ): Promise<PlacementAnswer> {
   const { state, ports } = ctx;
+  if (admission.admission === 'refuse') await awaitCapacity(ctx);
   const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
   const row = runningRow(ctx, instance, disks);
   return ports.placement.choose(

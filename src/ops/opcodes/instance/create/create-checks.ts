@@ -13,7 +13,6 @@ import { fitNewDisks } from '../../disk/whole-volumes.ts';
 import { withNetworkDefault, withoutNewerParams } from '../../image/cloud-init-params.ts';
 import { checkDiskImage, checkMedia } from '../../image/image-use.ts';
 import {
-  asProblem,
   cannotTake,
   isRefusal,
   most_targets,
@@ -127,23 +126,31 @@ export const runsScripts = ({ instance, disks }: Plan, given: CreateParams): boo
 /** Answers whether a helper guest has to install it now. */
 async function checkNode(ctx: RunContext, plan: CheckedPlan, given: CreateParams): Promise<boolean> {
   const { instance, node_name, memory_mib } = plan;
-  const { problems, os_problem, os_untrusted, free_memory_mib } = await ctx.step(
-    'check',
-    instance.primary_node,
-    'node.check',
-    {
-      hypervisor: instance.hypervisor,
-      disk_template: instance.disk_template,
-      os: given.data_source.kind === 'os' ? neededOs(instance.os, given.force_variant) : '',
-      memory_mib: given.start ? memory_mib : 0,
-      hvparams: { ...plan.hvparams },
-      nics: plan.nics,
-      ...(plan.checks_files && given.start && !given.forthcoming && { paths_of: plan.hvparams }),
-      ...(templateOf(instance.disk_template).check_new && { new_disks: placed(instance.name, plan.disks) }),
-    },
-  );
+  const question = {
+    hypervisor: instance.hypervisor,
+    disk_template: instance.disk_template,
+    os: given.data_source.kind === 'os' ? neededOs(instance.os, given.force_variant) : '',
+    memory_mib: given.start ? memory_mib : 0,
+    hvparams: { ...plan.hvparams },
+    nics: plan.nics,
+    ...(templateOf(instance.disk_template).check_new && { new_disks: placed(instance.name, plan.disks) }),
+  };
+  const restores = ['backup', 'import'].includes(given.data_source.kind);
+  const with_files = plan.checks_files && !given.forthcoming && (given.start || restores);
+  const node = instance.primary_node;
+  const first = await ctx.step('check', node, 'node.check', {
+    ...question,
+    ...(with_files && { paths_of: plan.hvparams }),
+  });
+  // A missing kernel or ISO must not keep anyone from their data.
+  const asks_again = with_files && !given.start && first.problems.length > 0;
+  const { problems, os_problem, os_untrusted, free_memory_mib } = asks_again
+    ? await ctx.step('check-without-files', node, 'node.check', question)
+    : first;
   if (os_problem) throw osRefused(node_name, os_problem);
   if (problems.length > 0) throw cannotTake(node_name, instance.name, problems);
+  if (asks_again)
+    await ctx.log(`the instance cannot start on its node: ${first.problems.join('; ')}`, 'warning');
   const by_helper = os_untrusted === true && runsScripts(plan, given) && !given.forthcoming;
   if ((given.start || by_helper) && free_memory_mib < memory_mib) {
     throw new OpError(
@@ -155,19 +162,15 @@ async function checkNode(ctx: RunContext, plan: CheckedPlan, given: CreateParams
   return by_helper;
 }
 
-/** A dry run ends before the start, so it asks the hypervisor. Data that is restored without a start only gets a warning. */
+/** A dry run ends before the start, so it asks the hypervisor. */
 async function foreseeStart(ctx: RunContext, plan: CheckedPlan, given: CreateParams): Promise<void> {
-  const asks = given.start ? isDryRun(ctx) : ['backup', 'import'].includes(given.data_source.kind);
-  if (!asks || !plan.checks_files || given.forthcoming) return;
+  if (!isDryRun(ctx) || !given.start || !plan.checks_files || given.forthcoming) return;
   const { osparams_private: _secret, ...instance } = plan.instance;
   const args = { instance: { ...instance, osparams: {} }, disks: plan.disks };
-  const problems = await ctx
-    .step('dry-start', instance.primary_node, 'takeover.dry-start', args)
-    .then(({ problem }) => (problem === null ? [] : [problem]), asProblem);
-  if (problems.length === 0) return;
-  const text = `node ${plan.node_name} could not start instance ${instance.name}: ${problems.join('; ')}`;
-  if (given.start) throw new OpError('OpPrereqError', text, 'environment_error');
-  await ctx.log(text, 'warning');
+  const { problem } = await ctx.step('dry-start', instance.primary_node, 'takeover.dry-start', args);
+  if (problem === null) return;
+  const text = `node ${plan.node_name} could not start instance ${instance.name}: ${problem}`;
+  throw new OpError('OpPrereqError', text, 'environment_error');
 }
 
 /** The secondary node must be able to store the replicas. */
