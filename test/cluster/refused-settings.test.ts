@@ -36,12 +36,12 @@ test('a setting that prevents a start is refused, and a dry run finds one that w
   await expect(0, 'instance modify -H boot_order=network vm', /cannot start on its node/);
   await expect(0, 'instance modify -H cpu_type=default vm');
 
-  await expect(0, 'instance modify --force -H cdrom_image_path=/nosuch vm');
+  await expect(0, 'instance modify --force -H kernel_path=/nosuch vm');
   mkdirSync(`${lab.dir}/backups`);
   await expect(0, `backup target add --shared vault ${lab.dir}/backups`);
   await expect(0, 'backup create vm');
   await expect(0, 'backup restore --as copy vm', /cannot start on its node.*nosuch/);
-  await expect(0, 'instance modify -H cdrom_image_path=default vm');
+  await expect(0, 'instance modify -H kernel_path= vm');
 
   await expect(0, 'instance startup vm');
   await expect(1, 'instance modify -H kvm_extra=-nosuch vm', /use --force/);
