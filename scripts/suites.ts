@@ -54,7 +54,9 @@ export const suites: Readonly<Record<string, Suite>> = {
   },
   package: { files: ['test/package/*.test.ts'], concurrency: 1, timeout_ms: 600_000 },
   hosts: {
-    files: ['test/{hosts,hosts/backup-files,hosts/backups,hosts/projects,hosts/sites,terraform}/*.test.ts'],
+    files: [
+      'test/{hosts,hosts/backup-files,hosts/backups,hosts/mistakes,hosts/projects,hosts/sites,terraform}/*.test.ts',
+    ],
     concurrency: 1,
     timeout_ms: 2_400_000,
   },
