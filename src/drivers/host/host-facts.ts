@@ -1,6 +1,9 @@
-/** Facts about this host that are cheap enough to read every minute. No program is started for them. */
+/** Facts about this host that are cheap enough to read every minute. Only the firewall's rules need a program. */
+
 import { accessSync, constants, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
+import { type HostFirewall, host_firewall } from '../network/forward-policy.ts';
+import { checkTun } from '../network/tap.ts';
 import { filesIn } from '../storage/storage-files.ts';
 import { lookups } from '../storage/storage-lookups.ts';
 
@@ -29,6 +32,11 @@ export interface HostFacts {
   /** False without root, where nobody expects cgroups. */
   lacksFreezer(): boolean;
   isWatchdogDisabled(): boolean;
+  /** The limits of the keeper, which guests inherit, that a guest can exceed. They have systemd's names. */
+  guestLimits(): readonly string[];
+  /** @throws DriverError if this host cannot create taps */
+  checkTun(): void;
+  readonly firewall: HostFirewall;
 }
 
 /** Unlike /sys/class/net, this always describes the network namespace of the reader. */
@@ -38,6 +46,13 @@ const freezer_files = [
   '/sys/fs/cgroup/unified/cgroup.procs',
   '/sys/fs/cgroup/freezer/cgroup.procs',
 ];
+
+const limit_names = {
+  LimitFSIZE: 'file size',
+  LimitAS: 'address space',
+  LimitDATA: 'data size',
+  LimitCPU: 'cpu time',
+};
 
 function isForwarding(family: 4 | 6, name: string): boolean {
   try {
@@ -86,4 +101,12 @@ export const host_facts: HostFacts = {
       )),
   lacksFreezer: () => process.getuid?.() === 0 && !freezer_files.some(isWritable),
   isWatchdogDisabled: () => process.env['SKEIN_WATCHDOG'] === 'none',
+  guestLimits() {
+    const limits = readFileSync(`/proc/${process.ppid}/limits`, 'latin1');
+    return Object.entries(limit_names).flatMap(([name, row]) =>
+      new RegExp(`^Max ${row} +\\d`, 'm').test(limits) ? name : [],
+    );
+  },
+  checkTun,
+  firewall: host_firewall,
 };

@@ -3,7 +3,7 @@
  * and removed. Its name follows from the NIC's uuid alone, so that it can be found and removed whoever made it.
  */
 import { createHash } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { closeSync, existsSync, openSync, statSync } from 'node:fs';
 import { findProgram } from '../process/program-path.ts';
 import { DriverError } from '../types.ts';
 import { parseVlans, type Vlans, vlan_grammar } from '../vlan.ts';
@@ -69,6 +69,20 @@ export async function makeTap(instance_name: string, nic: NicSpec): Promise<{ re
   // A guest on a switch must not reach the host through a link-local address on the tap.
   if (nic.mode !== 'routed') await run('ip', 'link', 'set', 'dev', tap, 'addrgenmode', 'none');
   return { ifname: tap };
+}
+
+/** The major number 10 and the minor number 200. */
+const tun_device = (10 << 8) | 200;
+
+/** @throws DriverError if this host cannot create taps */
+export function checkTun(): void {
+  try {
+    closeSync(openSync('/dev/net/tun', 'r+'));
+    if (statSync('/dev/net/tun').rdev !== tun_device) throw new Error('it is not the tun device');
+  } catch (error) {
+    const hint = 'run modprobe tun, and allow that device to skeind';
+    throw new DriverError('unsupported', `/dev/net/tun cannot be used: ${(error as Error).message}`, hint);
+  }
 }
 
 /** The driver of a mode. Needs root and /dev/net/tun. */

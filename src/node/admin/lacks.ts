@@ -18,13 +18,15 @@ import type { ActionWorld } from '../steps/types.ts';
 
 /** @throws DriverError when a NIC cannot be connected here */
 export async function checkLink(
-  { drivers }: ActionWorld,
+  { drivers, measures }: ActionWorld,
   hypervisor: string,
   nic: NicLink & RateParams,
 ): Promise<void> {
   // Ganeti checks bridges even for a hypervisor that connects no NICs.
   if (!hypervisorHas(hypervisor, 'network') && nic.mode !== 'bridged') return;
   const driver = drivers.network.get(nic.mode);
+  if (driver !== undefined && nic.mode !== 'user' && hypervisorHas(hypervisor, 'qemu'))
+    measures.facts?.checkTun();
   const rates = ratesIn(nic);
   // Such a hypervisor needs no filter or DHCP server either.
   const { filtered: _filtered, dhcp: _dhcp, ...plain } = nic;

@@ -6,7 +6,7 @@ import type { StateView } from '../../config/api.ts';
 import { lastResort } from '../../config/ha/last-resort.ts';
 import { outlivesItsHost } from '../../config/ha/protected.ts';
 import type { Instance, Node } from '../../config/model.ts';
-import { startChecksAge } from '../../ops/planning/obstacles.ts';
+import { currentProblems, startChecksAge } from '../../ops/planning/obstacles.ts';
 import { whyUnusable } from '../../ops/planning/pick-node.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import type { EvacuationPlan } from '../../placement/allocate/evacuation-plan.ts';
@@ -51,7 +51,15 @@ export async function whatIfNodeFails(input: WhatIfInput, node: Node): Promise<W
     quorum,
     restarted: plan.moves.map(({ instance, to, warning }) => {
       const unknown = ageOn(to.uuid) === null && `it is not known whether ${to.name} can start it`;
-      const warnings = [last_resorts.get(instance.uuid), warning, unknown].filter(Boolean);
+      const problem = currentProblems(state, input.live.get(to.uuid)).find(
+        ({ avoid, unmet, cuts_off }) => avoid && !unmet && !cuts_off,
+      );
+      const warnings = [
+        last_resorts.get(instance.uuid),
+        warning,
+        problem && `node ${to.name} ${problem.text}`,
+        unknown,
+      ].filter(Boolean);
       return { name: instance.name, to: to.name, warning: warnings.join('; ') || null };
     }),
     checks: [...new Map(plan.moves.map(({ to }) => [to.uuid, to.name]))].map(([uuid, name]) => ({

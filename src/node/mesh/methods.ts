@@ -133,6 +133,8 @@ export interface PeerMethods {
     params: { index: number };
     result: { nics: readonly EnforcedNic[]; problems: readonly string[] };
   };
+  /** Whether the node sees that marker file in a backup target; null if it has no such directory. */
+  'probe.target-marker': { params: { target: string; name: string }; result: boolean | null };
   /** What the node last saw of its bridges. */
   'probe.bridges': { params: Record<string, never>; result: Bridges };
   'instance.dry-start': { params: OfInstance; result: DryStart };

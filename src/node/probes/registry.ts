@@ -1,6 +1,7 @@
 /** All probes. */
 
 import { createDirectoryProbe } from './host/directories.ts';
+import { createFirewallProbe } from './host/firewall-probe.ts';
 import { createSettingsProbe } from './host/settings.ts';
 import { createPortProbe } from './paths/port-probe.ts';
 import { createShareProbe } from './paths/share-probe.ts';
@@ -13,6 +14,7 @@ import { startProbe } from './starts/start-probe.ts';
 export const probe_factories: readonly ProbeFactory[] = [
   createDirectoryProbe,
   createSettingsProbe,
+  createFirewallProbe,
   startProbe,
   createPortProbe,
   createTunnelProbe,

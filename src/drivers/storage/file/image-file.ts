@@ -104,7 +104,9 @@ async function capabilitiesOf(dirs: readonly string[], label: string): Promise<C
       const { bavail, bsize } = await filesIn(dir).statfs(dir);
       free_mib[dir] = Math.floor((bavail * bsize) / bytes_per_mib);
     } catch (error) {
-      const reason = `${label} "${dir}": ${(error as Error).message}${isHanging(error) ? '' : '; create or mount it'}`;
+      const is_read_only = (error as NodeJS.ErrnoException).code === 'EROFS';
+      const next = is_read_only ? '; mount it for writing' : '; create or mount it';
+      const reason = `${label} "${dir}": ${(error as Error).message}${isHanging(error) ? '' : next}`;
       return { available: false, reason, details: { free_mib } };
     }
   }

@@ -106,4 +106,16 @@ function* identity({ options, facts }: CheckWorld): Iterable<Difference> {
   };
 }
 
-export const machine_checks: readonly Check[] = [records, accelerator, fencing, outOfBand, identity];
+function* limits({ node, facts }: CheckWorld): Iterable<Difference> {
+  const names = node.vm_capable ? facts.guestLimits() : [];
+  if (names.length === 0) return;
+  yield {
+    id: 'limits',
+    severity: 'warning',
+    text: `runs skeind with ${names.join(' and ')}, so a guest that exceeds the limit fails there`,
+    remedy: 'Remove the limit from the service. Then drain the node and restart skeind.',
+    avoid: true,
+  };
+}
+
+export const machine_checks: readonly Check[] = [limits, records, accelerator, fencing, outOfBand, identity];

@@ -32,6 +32,7 @@ async function problemsOf(mistake: Mistake): Promise<readonly string[]> {
     hasInterface: (name: string) => name !== 'gone',
     forwards: () => false,
     lacksFreezer: () => false,
+    guestLimits: () => [],
     isWatchdogDisabled: () => false,
     ...mistake.facts,
   };
@@ -87,3 +88,7 @@ for (const [what, mistake, at_once, later = at_once] of cases)
   test(`${what} is reported as ${later || 'no problem'}`, async () => {
     assert.deepEqual(await problemsOf(mistake), [at_once, later]);
   });
+
+test('a resource limit that guests inherit is reported', async () => {
+  assert.deepEqual(await problemsOf({ facts: { guestLimits: () => ['LimitAS'] } }), ['limits', 'limits']);
+});

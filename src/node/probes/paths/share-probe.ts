@@ -40,7 +40,11 @@ async function askNeighbours(
   return { blind, is_seen: false };
 }
 
-async function compare(world: World, storage: StorageProbe): Promise<readonly HostProblem[]> {
+async function compare(
+  world: World,
+  storage: StorageProbe,
+  last: readonly HostProblem[],
+): Promise<readonly HostProblem[]> {
   const { state, node_uuid, drivers } = world;
   const self = state.get('nodes', node_uuid);
   const directory = state.get('cluster', cluster_key)?.shared_file_storage_dir ?? '';
@@ -48,7 +52,7 @@ async function compare(world: World, storage: StorageProbe): Promise<readonly Ho
   const instance = self && ring.length > 0 ? firstSharedInstance(world, [...ring, self]) : undefined;
   if (instance === undefined) return [];
   const { blind, is_seen } = await storage.withMarker(directory, (name) => askNeighbours(world, ring, name));
-  if (blind.length === 0) return [];
+  if (blind.length === 0) return is_seen ? [] : last;
   const { exists } = await storageOf(drivers, instance.disk_template).info(diskSpecs(state, instance)[0]!);
   // The neighbour is at fault, and reports that itself.
   if (exists && is_seen) return [];
@@ -60,7 +64,8 @@ async function compare(world: World, storage: StorageProbe): Promise<readonly Ho
       severity: 'critical',
       text: `has a shared storage directory ${directory} that is not shared with ${names}${exists ? '' : ', and the shared disks are missing in it'}`,
       remedy: `Mount the same share at ${directory} on ${exists ? 'all these nodes' : 'this node'}.`,
-      ...((!exists || blind.length > 1) && { avoid: true }),
+      // The death of one neighbour must not clear this node just when a failover chooses its target.
+      ...((!exists || blind.length > 1 || last[0]?.avoid) && { avoid: true }),
       has_verify_check: true,
     },
   ];
@@ -70,16 +75,20 @@ export function createShareProbe(world: World): Probe | null {
   const { storage } = world.measures;
   if (storage === undefined) return null;
   let is_busy = false;
+  let last: readonly HostProblem[] = [];
   return {
     name: 'shared directories',
     every_ms,
     async run() {
-      if (is_busy) return [];
+      if (is_busy) return last;
       is_busy = true;
-      const compared = compare(world, storage).finally(() => {
+      const compared = compare(world, storage, last).finally(() => {
         is_busy = false;
       });
-      return within(world.env.after, compared, timeout_ms, 'comparing the shared directory').catch(() => []);
+      last = await within(world.env.after, compared, timeout_ms, 'comparing the shared directory').catch(
+        () => last,
+      );
+      return last;
     },
   };
 }

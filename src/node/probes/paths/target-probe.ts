@@ -2,6 +2,7 @@
  * Probes the backup targets that this node uses directly. It never claims a target. Using one starts a program, so the
  * nodes take turns, and in between each only watches cheap signs: its mounts, its programs and the server's port.
  */
+
 import { join } from 'node:path';
 import { schedulesOf } from '../../../config/backups/backup-coverage.ts';
 import type { BackupTarget } from '../../../config/backups/backups.ts';
@@ -11,10 +12,11 @@ import type { HostProblem } from '../../../ops/host-problems.ts';
 import { marker_name, ownerFileName } from '../../backups/marker.ts';
 import { openStore, type StoreWorld } from '../../backups/stores.ts';
 import type { Probe, ProbeWorld } from '../probe.ts';
-import { every_ms } from './path-world.ts';
+import { ask_timeout_ms, every_ms } from './path-world.ts';
+import { groupRing } from './peers.ts';
 import { failure_texts, isFailure } from './port-problems.ts';
 
-type World = StoreWorld & Pick<ProbeWorld, 'env' | 'measures'>;
+type World = StoreWorld & Pick<ProbeWorld, 'env' | 'measures' | 'ask' | 'mesh'>;
 
 const timeout_s = 12;
 const connect_timeout_ms = 2_500;
@@ -69,6 +71,23 @@ async function use(world: World, target: BackupTarget): Promise<void> {
   if (claim === null && !isScheduled(world, target)) return;
   const problem = await world.measures.storage?.problemOf(location);
   if (problem) throw new Error(`${location} ${problem.text}`);
+  if (target.node === null) await checkShared(world, target);
+}
+
+/** A copy of the target has its files too, but no other node would find the backups that are written to it. */
+async function checkShared({ state, node_uuid, measures, ask }: World, target: BackupTarget): Promise<void> {
+  const peers = groupRing(state, state.get('nodes', node_uuid)!).slice(0, 2);
+  if (peers.length === 0) return;
+  const askAll = (name: string): Promise<(boolean | null)[]> =>
+    Promise.all(
+      peers.map(({ uuid }) =>
+        ask(uuid, 'probe.target-marker', { target: target.name, name }, ask_timeout_ms).catch(() => null),
+      ),
+    );
+  // A full target takes no marker, which says nothing about who shares it.
+  const answers = await measures.storage?.withMarker(target.location, askAll).catch(() => undefined);
+  if (answers?.every((is_seen) => is_seen === false))
+    throw new Error(`${target.location} is not shared with ${peers.map(({ name }) => name).join(' and ')}`);
 }
 
 function unusable(world: World, target: BackupTarget, { message }: Error): HostProblem {
@@ -89,6 +108,11 @@ export function createTargetProbe(world: World): Probe | null {
   const { state, node_uuid } = world;
   const { paths } = world.drivers;
   if (paths === undefined) return null;
+  world.mesh.handle('probe.target-marker', async (_from, { target, name }) => {
+    const found = state.get('backup_targets', target);
+    if (found === undefined || found.s3) return null;
+    return (await world.measures.storage?.hasMarker(found.location, name)) ?? null;
+  });
   /** The signs at the last successful use. A target whose settings have changed is another object. */
   const worked = new WeakMap<BackupTarget, string>();
 

@@ -3,7 +3,6 @@
  * run. Those that start a program, and those of single disks, take turns (docs/internals/probes.md).
  */
 import { isShared, runsOnAnyNode, templateOf, volumeTemplate } from '../../../config/disk-templates.ts';
-import { type Kept, keep } from '../../../config/memoize.ts';
 import { DriverError } from '../../../drivers/types.ts';
 import { type HostProblem, start_checks } from '../../../ops/host-problems.ts';
 import { hypervisorKey, type Requirement, storageKey } from '../../../ops/planning/requirements.ts';
@@ -77,20 +76,9 @@ export const startProbe: ProbeFactory = (world) => {
   if (world.measures.requireProgram === undefined) return null;
   const surveyBridges = createBridgeSurvey(world);
   const results: Results = new Map();
-  let kept: Kept<ReadonlyMap<string, Wanted>> | undefined;
   let runs = 0;
   let reported: readonly HostProblem[] = [];
   let bridges: BridgeSurvey = { own: {}, others: [] };
-
-  function wantedNow(): ReadonlyMap<string, Wanted> {
-    const tables = ['cluster', 'groups', 'nodes', 'networks', 'instances', 'disks'] as const;
-    kept = keep(
-      kept,
-      tables.map((table) => state.list(table)),
-      () => wantedOn(state, node_uuid),
-    );
-    return kept.value;
-  }
 
   function basisOf(requirement: Requirement): unknown {
     if (requirement.type === 'link') return JSON.stringify(bridges.own[requirement.nic.link]);
@@ -131,7 +119,7 @@ export const startProbe: ProbeFactory = (world) => {
 
   async function run(is_requested: boolean): Promise<readonly HostProblem[]> {
     runs += 1;
-    const wanted = wantedNow();
+    const wanted = wantedOn(state, node_uuid);
     for (const key of results.keys()) if (!wanted.has(key)) results.delete(key);
     const oldest_first = [...wanted.values()].sort((a, b) => lastRun(a) - lastRun(b));
     const { disk: disks = [], ...others } = Object.groupBy(
@@ -156,7 +144,7 @@ export const startProbe: ProbeFactory = (world) => {
   }
 
   function isOutdated(): boolean {
-    const wanted = wantedNow();
+    const wanted = wantedOn(state, node_uuid);
     if (reported.some(({ id }) => !wanted.has(id))) return true;
     return wanted.values().some((one) => one.requirement.type !== 'disk' && isNew(one));
   }

@@ -9,6 +9,7 @@ import { fillHvParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { leastMemory } from '../../planning/ballooning.ts';
 import { replanStep } from '../../planning/choices.ts';
+import { startPrograms } from '../../planning/requirements.ts';
 import { OpError } from '../../types.ts';
 import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 import { clusterOf, groupOfNode, type InstanceFacts, needInstance } from '../common/lookup.ts';
@@ -40,8 +41,18 @@ export function needsOn(state: StateView, instance_uuid: string, node: string, h
   const hvparams = fillHvParams(cluster, instance);
   const memory_mib = Math.max(0, leastMemory(state, instance, node) - held_mib);
   const nics = instance.nics.map((nic) => essentialLink(state, nic, groupOfNode(state, node)));
+  const programs = startPrograms(instance, hvparams);
   return {
-    check: { hypervisor, disk_template, os: '', memory_mib, hvparams, paths_of: hvparams, nics },
+    check: {
+      hypervisor,
+      disk_template,
+      os: '',
+      memory_mib,
+      hvparams,
+      paths_of: hvparams,
+      nics,
+      ...(programs.length > 0 && { programs }),
+    },
     disks,
   };
 }

@@ -3,6 +3,7 @@
  * says what the guest has, and a QEMU without disks that never runs says what the same guest would get here.
  */
 
+import { existsSync } from 'node:fs';
 import { extraOptions } from '../../../../config/hypervisors/kvm-extra.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestPlatform, GuestSpec } from '../../types.ts';
@@ -16,6 +17,7 @@ type Accel = GuestPlatform['accel'];
 type Params = GuestSpec['hvparams'];
 type Cpu = Pick<GuestPlatform, 'cpu_vendor' | 'cpu_flags'>;
 
+const debian_bios = '/usr/share/seabios/bios-256k.bin';
 const max_flags_named = 12;
 /** These follow from the number of virtual CPUs, not from the host. */
 const topology_flags: ReadonlySet<string> = new Set(['ht', 'cmp-legacy']);
@@ -86,6 +88,16 @@ export function createPlatformCheck(run_dir: string): PlatformCheck {
         `the guest runs under ${running.accel} and would run under ${accel} here, and a migration cannot change the accelerator`,
         'use a failover, which restarts the guest',
       );
+    // Another build of QEMU may keep its BIOS elsewhere, so only QEMU itself can say that it has none.
+    if (!hvparams['uefi'] && !hvparams['kvm_extra'] && !existsSync(debian_bios)) {
+      const bare = await cpuHere([qemu, ...acceleratorOption(accel)]);
+      if (typeof bare === 'string')
+        throw new DriverError(
+          'not-found',
+          `QEMU does not start: ${bare}`,
+          'apt-get install --reinstall seabios',
+        );
+    }
     // Every QEMU has its own default machine and CPU.
     if (running === undefined && str(hvparams, 'machine_version') === '' && str(hvparams, 'cpu_type') === '')
       return;
