@@ -336,6 +336,8 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/mistakes/directories.test.ts': { seconds: 200, covers: ['health'] },
   'test/hosts/mistakes/files.test.ts': { seconds: 235, covers: ['health'] },
   'test/hosts/mistakes/firmware.test.ts': { seconds: 235, covers: ['health'], needs: ['uefi'] },
+  'test/hosts/mistakes/copies.test.ts': { seconds: 80, covers: ['health'] },
+  'test/hosts/mistakes/hardening.test.ts': { seconds: 235, covers: ['health'] },
   'test/hosts/mistakes/hung-share.test.ts': { seconds: 135, covers: ['health'], needs: ['bindfs'] },
   'test/hosts/mistakes/interfaces.test.ts': { seconds: 235, covers: ['health'] },
   'test/hosts/mistakes/ports.test.ts': { seconds: 200, covers: ['health'] },

@@ -1,4 +1,5 @@
 /** NIC mode `bridged`: a tap on an existing bridge, in the VLANs that the NIC names. It never makes a bridge. */
+import { findProgram } from '../process/program-path.ts';
 import { DriverError } from '../types.ts';
 import { type Vlans, vlanIds } from '../vlan.ts';
 import { listed, mtuOf, run } from './host-commands.ts';
@@ -38,13 +39,15 @@ async function findBridge({ link, vlan = '' }: NicLink): Promise<Link> {
   return bridge;
 }
 
-async function bridges(): Promise<Bridges> {
+async function bridges({ script }: TapOptions): Promise<Bridges> {
+  const has_script = script !== undefined && (await findProgram(script)) !== null;
   const all = await listed<Link>('ip', '-d', 'link', 'show');
   const stateOf = (bridge: Link): BridgeState => {
     const uplinks = all.filter((port) => port.master === bridge.ifname && !isGuestInterface(port));
     return {
       is_up: bridge.flags.includes('UP'),
       filters_vlans: bridge.linkinfo?.info_data?.vlan_filtering === 1,
+      has_script,
       uplinks: uplinks.map(({ ifname }) => ifname),
       has_carrier: uplinks.some(({ flags }) => flags.includes('LOWER_UP')),
       mtu: Math.min(bridge.mtu, ...uplinks.map(({ mtu }) => mtu)),
@@ -85,5 +88,9 @@ async function attach(tap: string, nic: NicSpec): Promise<void> {
 
 /** Creates the driver of NIC mode `bridged`. */
 export function createBridgedNetworkDriver(options: TapOptions = {}): NetworkDriver {
-  return { ...createTapDriver({ mode: 'bridged', check: findBridge, attach }, options), mtuOf, bridges };
+  return {
+    ...createTapDriver({ mode: 'bridged', check: findBridge, attach }, options),
+    mtuOf,
+    bridges: () => bridges(options),
+  };
 }

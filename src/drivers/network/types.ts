@@ -116,6 +116,8 @@ export const communication_address = '169.254.169.254';
 export interface BridgeState {
   readonly is_up: boolean;
   readonly filters_vlans: boolean;
+  /** The administrator's `kvm-vif-bridge` connects the guests. */
+  readonly has_script: boolean;
   /** The ports that do not lead to a guest, and whether any of them has a carrier. */
   readonly uplinks: readonly string[];
   readonly has_carrier: boolean;

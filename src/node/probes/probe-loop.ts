@@ -141,7 +141,9 @@ class RepeatedProbe {
       const is_whole = found.length <= most_problems && found.every(({ id }) => earlier.has(id));
       // The time of a frequent probe is rounded, because every change makes the node send its whole report.
       const step_s = probe.every_ms < 60_000 ? 60 : 1;
-      this.checked_s = is_whole ? Math.floor(env.wall_s() / step_s) * step_s : null;
+      // A result that was declared void during this run stays void until the next one.
+      const is_void = this.checked_s === null && this.#refreshing !== null;
+      this.checked_s = is_whole && !is_void ? Math.floor(env.wall_s() / step_s) * step_s : null;
       is_outdated = probe.isOutdated?.() === true;
     } catch (error) {
       this.#last_found = withFailure((error as Error).message);

@@ -1,6 +1,7 @@
 /** Finds bridges on which a guest would start, but reach nothing. An isolated bridge may be intended, so other nodes are compared. */
 import type { BridgeState, Bridges } from '../../../drivers/network/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
+import type { HostProblem } from '../../../ops/host-problems.ts';
 import type { ProbeWorld } from '../probe.ts';
 
 export interface BridgeSurvey {
@@ -63,4 +64,23 @@ export function checkUplink({ own, others }: BridgeSurvey, name: string): void {
       `has an MTU of ${bridge.mtu}, but of ${larger.bridges[name]!.mtu} on ${larger.node}`,
       'give the bridge and its uplink the same MTU on all nodes',
     );
+}
+
+/** The script cannot be tried without a guest, but a host that alone has it or lacks it is most likely wrong. */
+export function scriptProblems({ own, others }: BridgeSurvey): readonly HostProblem[] {
+  const hasScript = (bridges: Bridges): boolean | undefined => Object.values(bridges)[0]?.has_script;
+  const has_script = hasScript(own);
+  const known = others.filter(({ bridges }) => hasScript(bridges) !== undefined);
+  if (has_script === undefined || known.length < (has_script ? 1 : nodes_compared)) return [];
+  if (known.some(({ bridges }) => hasScript(bridges) === has_script)) return [];
+  return [
+    {
+      id: 'vif-script',
+      kind: 'host-changed',
+      severity: 'warning',
+      text: `connects guests ${has_script ? 'with' : 'without'} the script kvm-vif-bridge, unlike ${known.map(({ node }) => node).join(' and ')}`,
+      remedy: 'Install the script on all nodes of the group, or remove it from all.',
+      avoid: true,
+    },
+  ];
 }

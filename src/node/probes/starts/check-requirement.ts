@@ -1,5 +1,5 @@
 /** Checks one requirement on this host, with the functions that a failover uses. It changes nothing. */
-import { usesProviders } from '../../../config/disk-templates.ts';
+import { isReplicated, usesProviders } from '../../../config/disk-templates.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import { DriverError } from '../../../drivers/types.ts';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
@@ -46,7 +46,11 @@ export async function checkRequirement(
       if (usesProviders(requirement.template)) return await storage.checkUsable?.(spec);
       const { exists, path } = await storage.info(spec);
       if (exists) return;
-      const hint = 'check that its storage is mounted on that host, and that nobody has moved the disk';
+      const is_secondary = isReplicated(requirement.template) && instance.owner.node !== world.node_uuid;
+      const or_else = is_secondary
+        ? `run "skein instance replace-disks -s ${instance.name}"`
+        : 'put the disk back';
+      const hint = `mount its storage, or ${or_else}`;
       throw new DriverError('not-found', `disk ${spec.index} of ${instance.name} is missing: ${path}`, hint);
     }
   }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { aDisk, aNode, anInstance, sceneState } from '../../../ops/testing/placement-state.ts';
-import { checkUplink } from './bridges.ts';
+import { checkUplink, scriptProblems } from './bridges.ts';
 import { startProbe } from './start-probe.ts';
 
 /** The probe of n2, for guests of n1 with one disk each. */
@@ -74,4 +74,14 @@ test('a bridge is compared with those of other nodes', () => {
   assert.throws(check({ ...good, has_carrier: false }, good), /has no carrier on eth0/);
   assert.throws(check({ ...good, is_up: false }, good), /is down/);
   assert.throws(check({ ...good, mtu: 1500 }, good), /MTU of 1500, but of 9000 on n1/);
+});
+
+test('the host that differs from both others in its kvm-vif-bridge is named', () => {
+  const count = (own, ...others) =>
+    scriptProblems({
+      own: { br0: { has_script: own } },
+      others: others.map((has_script) => ({ node: 'n1', bridges: { br0: { has_script } } })),
+    }).length;
+  assert.deepEqual([count(true, false, false), count(false, true, true)], [1, 1]);
+  assert.deepEqual([count(false, true, false), count(true, true, true), count(true)], [0, 0, 0]);
 });

@@ -8,7 +8,7 @@ import { type HostProblem, start_checks } from '../../../ops/host-problems.ts';
 import { hypervisorKey, type Requirement, storageKey } from '../../../ops/planning/requirements.ts';
 import { named } from '../../ha/held.ts';
 import type { ProbeFactory, ProbeWorld } from '../probe.ts';
-import { type BridgeSurvey, createBridgeSurvey } from './bridges.ts';
+import { type BridgeSurvey, createBridgeSurvey, scriptProblems } from './bridges.ts';
 import { checkRequirement } from './check-requirement.ts';
 import { type Wanted, wantedOn } from './wanted.ts';
 
@@ -140,7 +140,7 @@ export const startProbe: ProbeFactory = (world) => {
     reported = [...wanted.values()]
       .filter((one) => errorOf(one) !== null && !hasWiderCause(one))
       .map((one) => toProblem(node_uuid, one, errorOf(one)!));
-    return reported;
+    return [...reported, ...(others.uplink ? scriptProblems(bridges) : [])];
   }
 
   function isOutdated(): boolean {
