@@ -78,3 +78,17 @@ test('the start checks are repeated as soon as another probe finds something', a
   await env.advance(7_000);
   assert.deepEqual(ids(), ['disk', 'share']);
 });
+
+test('a result is unknown from the first report after a change that it does not cover', async () => {
+  const env = createTestEnv();
+  let is_outdated = false;
+  const probe = { name: 'starts', every_ms: 60_000, run: async () => [], isOutdated: () => is_outdated };
+  const loop = startProbeLoop([probe], { env, scale: () => 1, mayRun: () => true, changed: () => undefined });
+  await env.advance(2_000);
+  is_outdated = true;
+  loop.wake();
+  assert.equal(loop.report().checked.starts, null);
+  is_outdated = false;
+  await env.advance(0);
+  assert.notEqual(loop.report().checked.starts, null);
+});

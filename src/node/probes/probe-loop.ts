@@ -88,7 +88,13 @@ class RepeatedProbe {
   }
 
   followChanges(): void {
-    if (this.#running === null && this.#deps.mayRun() && this.probe.isOutdated?.()) void this.#run(false);
+    try {
+      if (!this.#deps.mayRun() || !this.probe.isOutdated?.()) return;
+    } catch {
+      // The run reports the error, which must not reach a lease renewal.
+    }
+    this.checked_s = null;
+    void this.#run(false);
   }
 
   stop(): void {
@@ -145,6 +151,7 @@ class RepeatedProbe {
       const is_void = this.checked_s === null && this.#refreshing !== null;
       this.checked_s = is_whole && !is_void ? Math.floor(env.wall_s() / step_s) * step_s : null;
       is_outdated = probe.isOutdated?.() === true;
+      if (is_outdated) this.checked_s = null;
     } catch (error) {
       this.#last_found = withFailure((error as Error).message);
     }
@@ -177,10 +184,14 @@ export function startProbeLoop(probes: readonly Probe[], deps: ProbeLoopDeps): P
     (probe) => new RepeatedProbe(probe, { ...deps, changed: () => hostChanged(probe) }),
   );
   let cancelWake: (() => void) | null = null;
-  const report = (): ProbeReport => ({
-    problems: repeated.flatMap(({ problems }) => problems),
-    checked: Object.fromEntries(repeated.map(({ probe, checked_s }) => [probe.name, checked_s])),
-  });
+  function report(): ProbeReport {
+    // A result says nothing about a guest that was added or changed since.
+    if (cancelWake !== null) for (const each of repeated) each.followChanges();
+    return {
+      problems: repeated.flatMap(({ problems }) => problems),
+      checked: Object.fromEntries(repeated.map(({ probe, checked_s }) => [probe.name, checked_s])),
+    };
+  }
   return {
     report,
     hostChanged,

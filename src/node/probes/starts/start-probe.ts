@@ -82,7 +82,9 @@ export const startProbe: ProbeFactory = (world) => {
 
   function basisOf(requirement: Requirement): unknown {
     if (requirement.type === 'link') return JSON.stringify(bridges.own[requirement.nic.link]);
-    return requirement.type === 'parameters' ? state.get('cluster', 'cluster') : undefined;
+    if (requirement.type !== 'parameters') return undefined;
+    const { hvparams, os_hvp } = state.get('cluster', 'cluster')!;
+    return JSON.stringify([hvparams, os_hvp]);
   }
 
   function isNew({ requirement }: Wanted): boolean {
