@@ -109,7 +109,8 @@ test('a host that refuses for ten minutes, since it cannot write, is said to kee
   const { env, world, loop } = fullSecond();
   world.refusal = 'no answer';
   await env.advance(30_000);
-  assert.deepEqual(loop.progress(), []);
+  // Silence is reported as a stall, which never makes repair replace the replica.
+  assert.deepEqual(loop.progress(), [{ disk, left_bytes: 4096, stalled: true, stall_cause: 'no answer' }]);
   world.refusal = '"/disk" cannot be written: EROFS: read-only file system';
   await env.advance(590_000);
   const told = { disk, left_bytes: 4096, problem: 'its file system is read-only' };

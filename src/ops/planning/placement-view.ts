@@ -236,6 +236,7 @@ function loadOf(
     const second = copies?.find((other) => other !== node);
     const where = {
       instance: grown.get(uuid) ?? instance,
+      stored: instance,
       disks,
       node,
       second,
@@ -261,6 +262,8 @@ function loadOf(
 
 interface Where extends Pick<NewChoice, 'instance' | 'disks' | 'node' | 'starts'> {
   readonly second?: string | undefined;
+  /** Absent if the instance is still being created. */
+  readonly stored?: Instance;
 }
 
 type Guest = LiveNode['guests'][number];
@@ -275,12 +278,11 @@ function promisedTo(guest: Guest | undefined, counted_mib: number): number {
 function placed(
   state: StateView,
   { cluster, node_at, obstaclesOf }: Frame,
-  { instance, disks, node, second, starts }: Where,
+  { instance, disks, node, second, starts, stored }: Where,
   guest: Guest | undefined,
   unmade_mib: number,
 ): Placed {
   const status = statusOf(instance, guest !== undefined, starts);
-  const stored = state.get('instances', instance.uuid);
   const obstacles = stored && obstaclesOf(stored);
   const row = {
     ...wantedInstance(cluster, instance, disks, status),
