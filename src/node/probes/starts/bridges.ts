@@ -2,6 +2,7 @@
 import type { BridgeState, Bridges } from '../../../drivers/network/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
 import type { HostProblem } from '../../../ops/host-problems.ts';
+import { groupRing } from '../paths/peers.ts';
 import type { ProbeWorld } from '../probe.ts';
 
 export interface BridgeSurvey {
@@ -24,12 +25,9 @@ export function createBridgeSurvey(world: ProbeWorld): () => Promise<BridgeSurve
         .get('bridged')
         ?.bridges?.()
         .catch(() => undefined)) ?? {};
-    const group = state.get('nodes', node_uuid)?.group;
-    const answers = state
-      .list('nodes')
-      .filter((node) => node.group === group && node.uuid !== node_uuid)
-      .filter(({ vm_capable, health }) => vm_capable && health === 'member')
-      .sort((a, b) => Number(mesh.isUp(b.member)) - Number(mesh.isUp(a.member)))
+    // Neighbours are asked, because the voters, to which all nodes are connected, would get every question.
+    const answers = groupRing(state, state.get('nodes', node_uuid)!)
+      .toSorted((a, b) => Number(mesh.isUp(b.member)) - Number(mesh.isUp(a.member)))
       .slice(0, nodes_compared)
       .map(async ({ uuid, name }) => ({
         node: name,
