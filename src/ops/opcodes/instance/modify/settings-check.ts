@@ -5,7 +5,6 @@ import type { Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
 import { inactiveReason } from '../../../../config/sites/standby.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
-import { wrongInput } from '../../../params.ts';
 import { leastMemory } from '../../../planning/ballooning.ts';
 import { OpError } from '../../../types.ts';
 import type { NodeVerbs } from '../../../verbs/node-verbs.ts';
@@ -124,7 +123,11 @@ export async function checkSettings(
       ));
   const introduced = [...(trial.too_large ? [trial.too_large] : []), ...found.introduced];
   if (introduced.length > 0 && !force && !trial.is_standby)
-    throw wrongInput(`${introduced.join('; ')}; use --force to set it anyway`);
+    throw new OpError(
+      'OpPrereqError',
+      `${introduced.join('; ')}; use --force to set it anyway`,
+      trial.too_large ? 'insufficient_resources' : 'wrong_input',
+    );
   const problems = [...introduced, ...found.earlier];
   if (problems.length === 0) return false;
   await ctx.log(`the instance cannot start on its node: ${problems.join('; ')}`, 'warning');
