@@ -349,7 +349,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/native-snapshots.test.ts': { seconds: 80, covers: ['snapshots', 'file', 'ext'], needs: ['xfs'] },
   'test/hosts/dhcp.test.ts': { seconds: 60, covers: ['networks'], needs: ['dhcp'] },
   'test/hosts/networks.test.ts': { seconds: 180, covers: ['networks'], needs: ['uml'], alone: true },
-  'test/hosts/private-network.test.ts': { seconds: 110, covers: ['networks'], alone: true },
+  'test/hosts/private-network.test.ts': { seconds: 170, covers: ['networks'], alone: true },
   'test/hosts/numa.test.ts': { seconds: 150, covers: ['memory'], needs: ['kernel'], alone: true },
   'test/hosts/overlay.test.ts': { seconds: 20, covers: ['networks'], needs: ['socat'] },
   'test/hosts/qemu-versions.test.ts': { seconds: 240, covers: ['kvm', 'capture'], needs: ['qemu10'], alone: true },

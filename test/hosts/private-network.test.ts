@@ -31,7 +31,8 @@ type Guest = keyof typeof guests;
 const { app, web } = guests;
 
 describe('guests on a private network', { skip, timeout: 600_000 }, () => {
-  const lab = suiteLab({ hypervisor: 'kvm' });
+  // On a slow machine a killed agent does not return within the scaled lease, and its keeper then kills the guests.
+  const lab = suiteLab({ hypervisor: 'kvm', lease: 'default' });
   const skein = (line: string, ...more: string[]): Promise<string> =>
     cliOk(lab(), 'n1', [...line.split(' '), ...more]);
   const sh = async (guest: Guest, command: string): Promise<string> =>
