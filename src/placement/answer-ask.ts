@@ -197,7 +197,9 @@ function placeOnUsable(
   };
   // A probe may be wrong or outdated, so the last search leaves no node out because of one.
   const answer =
-    (with_problem.size > with_obstacle.size ? preferring(with_problem.union(unlike), false) : null) ??
+    (with_problem.size > with_obstacle.size
+      ? (preferring(with_problem.union(unlike), false) ?? preferring(with_problem, true))
+      : null) ??
     (unlike.size > 0 ? preferring(with_obstacle.union(unlike), false) : null) ??
     preferring(with_obstacle, true) ??
     (unable.size < with_obstacle.size ? preferring(unable, true) : null) ??

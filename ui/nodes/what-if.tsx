@@ -69,7 +69,13 @@ function Summary({ answer }: { readonly answer: WhatIf }) {
       </Notice>
     );
   return (
-    <Notice tone={stay_down.length > 0 || unchecked.length > 0 ? 'warn' : 'ok'}>
+    <Notice
+      tone={
+        stay_down.length > 0 || unchecked.length > 0 || restarted.some(({ warning }) => warning)
+          ? 'warn'
+          : 'ok'
+      }
+    >
       <strong>
         {plural(restarted.length, 'guest')} would restart on other nodes, and {stay_down.length || 'none'}{' '}
         would stay down.

@@ -29,6 +29,7 @@ test('a forward chain is reported only if none of its rules could accept the tra
   assert.notEqual(judge('drop', 'iifname "sknat*" accept', 'br0'), null);
   assert.equal(judge('drop', 'iifname "sknat*" accept', 'sknat7'), null);
   assert.equal(judge('drop', 'ip saddr 10.0.0.0/8 accept', 'br0'), null);
-  assert.equal(judge('drop', 'ct state new,established accept', 'br0'), null);
+  for (const states of ['new,established', '{ established, new }', '!= invalid'])
+    assert.equal(judge('drop', `ct state ${states} accept`, 'br0'), null, states);
   assert.equal(judge('accept', 'return', 'br0'), null);
 });

@@ -3,10 +3,11 @@
  * some of it is taken for the administrator's intent. Rules of iptables are seen if it uses nftables, as on Debian.
  */
 import { readFile } from 'node:fs/promises';
+import { findProgram } from '../process/program-path.ts';
 import { run } from './host-commands.ts';
 
 /** Rules that are about replies or ICMP let no new connection through. */
-const opens_nothing = /ct state (?!\S*new)|icmp/;
+const opens_nothing = /ct state (?!!=|.*\bnew\b)|icmp/;
 
 function mayConcern(rule: string, device: string): boolean {
   const names = [...rule.matchAll(/\b[io]if(?:name)? "([^"]+)"/g)].map(([, name]) => name!);
@@ -47,7 +48,7 @@ export const host_firewall: HostFirewall = {
     (await readFile('/proc/sys/net/bridge/bridge-nf-call-iptables', 'latin1').catch(() => '')).trim() === '1',
   async read() {
     // The start checks report a missing nft where guests need it.
-    const ruleset = await run('nft', '--terse', 'list', 'ruleset').catch(() => '');
+    const ruleset = (await findProgram('nft')) ? await run('nft', '--terse', 'list', 'ruleset') : '';
     return (device) => droppingChain(ruleset, device);
   },
 };

@@ -32,14 +32,23 @@ export function isDiskFull(error: unknown): boolean {
   return false;
 }
 
-async function measure() {
+interface Usage {
+  readonly wanted_bytes: number;
+  readonly held_bytes: number;
+  /** What the reserve may take. It is negative on a full file system. */
+  readonly spare_bytes: number;
+  readonly free_inodes: number;
+  readonly held_inodes: readonly string[];
+}
+
+async function measure(): Promise<Usage> {
   const { blocks, bavail, bsize, files, ffree } = await statfs(data_dir!);
   const file = await stat(inReserve('space')).catch(() => null);
   const wanted_bytes = Math.min(most_bytes, Math.floor(blocks / 16) * bsize);
   return {
     wanted_bytes,
-    held_bytes: file?.size ?? 0,
-    /** What the reserve may take. It is negative on a full file system. */
+    // Two releases at the same time can leave a hole at the end of the file, which holds no space.
+    held_bytes: file ? Math.min(file.size, file.blocks * 512) : 0,
     spare_bytes: bavail * bsize - wanted_bytes / 4,
     free_inodes: files === 0 ? Number.POSITIVE_INFINITY : ffree,
     held_inodes: (await readdir(inReserve('')).catch(() => [])).filter((name) => inode_names.includes(name)),

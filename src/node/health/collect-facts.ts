@@ -71,12 +71,12 @@ function watchRedundancy(member: Member) {
     const must_wait =
       state.find('jobs', 'open').some(isRepair) ||
       state.list('nodes').some((node) => isReachable(facts, node) && !facts.live.has(node.uuid));
-    if (must_wait) return value.get(Number.POSITIVE_INFINITY);
     // The last result must not promise a failover against which a node has found something since.
     if (unmet !== unmetIn(facts.live)) {
-      const last = value.get(first_answer_ms);
+      const last = value.get(must_wait ? Number.POSITIVE_INFINITY : first_answer_ms);
       return last?.nodes.length ? last : null;
     }
+    if (must_wait) return value.get(Number.POSITIVE_INFINITY);
     const has_changed = inputsNow().some((list, at) => list !== inputs[at]);
     return value.get(
       (has_changed ? redundancy_age_ms : unchanged_redundancy_age_ms) * timeScale(facts.cluster),

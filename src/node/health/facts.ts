@@ -40,6 +40,8 @@ export interface Facts {
 export interface Finding extends Problem {
   /** Further sentences, which may name other nodes and instances; '' if there are none. */
   readonly detail: string;
+  /** Replaces an ID and a remedy that may name other objects, for readers who do not get the detail. */
+  readonly restricted?: Pick<Problem, 'id' | 'next'>;
   /** How long it must last before it is worth an alert, with the default lease. */
   readonly alert_after_s: number;
 }

@@ -42,8 +42,7 @@ export function findProblems(facts: Facts): readonly Finding[] {
 
 /** @param with_detail whether the reader may learn about every node and instance */
 export function toProblem(finding: Finding, with_detail: boolean): Problem {
-  const { detail, alert_after_s: _, ...problem } = finding;
-  return with_detail && detail !== ''
-    ? { ...problem, text: `${problem.text} ${redactSecrets(detail)}` }
-    : problem;
+  const { detail, restricted, alert_after_s: _, ...problem } = finding;
+  if (!with_detail) return { ...problem, ...restricted };
+  return detail !== '' ? { ...problem, text: `${problem.text} ${redactSecrets(detail)}` } : problem;
 }

@@ -12,7 +12,7 @@ export const probe_summaries: Readonly<Record<HostProblemKind, string>> = {
   'work-stalled': 'has work that makes no progress',
 };
 
-function toFinding({ name }: Node, { id, kind, severity, text, remedy }: HostProblem): Finding {
+function toFinding({ name }: Node, { id, kind, severity, text, remedy }: HostProblem, at: number): Finding {
   return {
     id: `${kind}/${name}/${id}`,
     kind,
@@ -22,6 +22,7 @@ function toFinding({ name }: Node, { id, kind, severity, text, remedy }: HostPro
     text: `Node ${name} ${probe_summaries[kind] ?? 'has a problem'}.`,
     detail: `It ${text}.`,
     next: remedy,
+    restricted: { id: `${kind}/${name}/${at}`, next: 'Ask an administrator of the cluster for the cause.' },
     command: 'skein cluster verify',
     since: null,
     alert_after_s: 30,
@@ -38,6 +39,6 @@ export function probeProblems(facts: Facts): readonly Finding[] {
     .flatMap((node) =>
       (reportOf(facts, node)?.probes?.problems ?? [])
         .filter(({ peer }) => peer === undefined || isUp(facts.state.get('nodes', peer)))
-        .map((problem) => toFinding(node, problem)),
+        .map((problem, at) => toFinding(node, problem, at)),
     );
 }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { start_checks } from '../../ops/host-problems.ts';
 import { anInstance, aReport } from '../../ops/testing/placement-state.ts';
+import { findProblems, toProblem } from './find-problems.ts';
 import { everything, summarize } from './summarize.ts';
 import { factsOf, now_s } from './testing/facts.ts';
 
@@ -29,4 +30,18 @@ test('a path to a node that shuts down is no problem', () => {
   ]);
   assert.deepEqual(healthOf({ n2 }), [true, 'path-failing']);
   assert.deepEqual(healthOf({ n2, nodes: { n3: { returns: 'undrained' } } }), [true]);
+});
+
+test('a reader of one node learns no other name from its problems', () => {
+  const found = {
+    id: 'port/other',
+    kind: 'path-failing',
+    severity: 'warning',
+    text: 'other',
+    remedy: 'other',
+  };
+  const facts = factsOf({ reports: { n2: aReport(probed(now_s, [found])) } });
+  const finding = findProblems(facts).find(({ kind }) => kind === 'path-failing');
+  assert.equal(toProblem(finding, true).next, 'other');
+  assert.doesNotMatch(JSON.stringify(toProblem(finding, false)), /other/);
 });

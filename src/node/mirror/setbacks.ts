@@ -1,4 +1,4 @@
-/** Notices a resync whose attempts keep failing. Each attempt is short, so stalls.ts would never see it stand still. Pure. */
+/** Notices a resync whose attempts keep failing. Each attempt is too short for stalls.ts to detect a stall. Pure. */
 
 export interface Setbacks {
   readonly first_ms: number;

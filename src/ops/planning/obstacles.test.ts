@@ -10,14 +10,17 @@ const unable = { unmet: { key: 'storage/sharedfile', reason: 'the share is missi
 const cut_off = { unmet: { key: 'uplink/br0', reason: 'the bridge is down' } };
 const avoided = { avoid: true };
 
-function judge(problems, changes = {}, nodes = {}) {
+function judge(problems, changes = {}, nodes = {}, reports = {}) {
   const nics = [{ uuid: 'nic', network: null, nicparams: { mode: 'bridged', link: 'br0' } }];
   const state = sceneState({
     nodes: ['n1', 'n2', 'n3'].map((name) => aNode(name, nodes[name])),
     instances: [anInstance('vm', 'n1', { hypervisor: 'kvm', nics, ...changes })],
   });
   const live = (uuid) =>
-    aReport({ probes: { problems: [problems[uuid.slice(2)] ?? []].flat(), checked: {} } });
+    aReport({
+      ...reports[uuid.slice(2)],
+      probes: { problems: [problems[uuid.slice(2)] ?? []].flat(), checked: {} },
+    });
   const view = createPlacementViewer(state).view(live, []);
   const drain = { type: 'evacuation', node: 'u-n1', to: null, mode: 'primary-only' };
   return {
@@ -74,4 +77,19 @@ test('a degraded node takes a guest only if its host has failed and no other nod
   assert.equal(judge({}, {}, { n2, n3 }).failover, undefined);
   const { failover, plan } = judge({}, {}, { n1, n2, n3 });
   assert.deepEqual([failover, plan.moves[0].to.name], ['n2', 'n2']);
+});
+
+test('a degraded node also takes the guest of a host that failed while it was drained', () => {
+  const others = { n2: { ailing: { since: 1, text: 'its data directory is full' } }, n3: { drained: true } };
+  assert.equal(judge({}, {}, { n1: { drained: true }, ...others }).failover, undefined);
+  assert.equal(judge({}, {}, { n1: { drained: true, health: 'lost' }, ...others }).failover, 'n2');
+});
+
+test('a node beyond its soft limits is preferred to a node with a problem', () => {
+  const large = { beparams: { vcpus: 8 } };
+  const reports = { n3: { cpus: 1 } };
+  assert.equal(judge({}, large, {}, reports).failover, 'n2');
+  const { failover, plan } = judge({ n2: avoided }, large, {}, reports);
+  assert.equal(failover, 'n3');
+  assert.match(plan.moves[0].warning, /exceed its soft limits/);
 });

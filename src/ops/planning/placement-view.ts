@@ -334,8 +334,10 @@ function standingRefusal(
 ): Refusal | null {
   if (!node.vm_capable) return { code: 'not-vm-capable', text: 'is not vm_capable' };
   if (node.offline) return { code: 'offline', text: 'is offline' };
-  if (node.drained) return { code: 'drained', text: 'is drained' };
-  if (node.returns !== undefined) return { code: 'drained', text: 'is shutting down' };
+  // A drained node can fail too, and its guests then need every node that is left.
+  const code = node.health === 'member' && report !== undefined ? 'drained' : 'not-well';
+  if (node.drained) return { code, text: 'is drained' };
+  if (node.returns !== undefined) return { code, text: 'is shutting down' };
   if (node.health !== 'member') return { code: 'not-well', text: `is ${node.health}` };
   if (ailing.has(node.uuid)) return { code: 'ailing', text: `is degraded (${node.ailing?.text})` };
   if (report === undefined || report.total_memory_mib <= 0 || report.age_ms > lease_ms) {

@@ -31,7 +31,9 @@ test('space is short only if both the share and the amount are low', async () =>
   }
 });
 
-test('each fault of a real file system is reported once', { skip: process.getuid?.() !== 0 }, async (t) => {
+test('each fault of a real file system is reported once', {
+  skip: process.getuid?.() !== 0 && 'needs root',
+}, async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'skein-directories-'));
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1m,nr_inodes=10', 'tmpfs', dir]);
   t.after(() => {

@@ -19,10 +19,12 @@ type World = Pick<ProbeWorld, 'env' | 'state' | 'node_uuid' | 'ask' | 'measures'
 
 const timeout_ms = 20_000;
 
-function firstSharedInstance({ state }: World, nodes: readonly Node[]): Instance | undefined {
+/** Failed nodes count too, because their guests are the ones that need the share here. */
+function firstSharedInstance({ state }: World, self: Node): Instance | undefined {
+  const others = state.list('nodes').filter(({ uuid, group }) => group === self.group && uuid !== self.uuid);
   const isShared = ({ disk_template, forthcoming, disks }: Instance): boolean =>
     !forthcoming && disks.length > 0 && templateOf(disk_template).pool === 'shared-dir';
-  return nodes.flatMap(({ uuid }) => state.find('instances', `owner ${uuid}`)).find(isShared);
+  return [...others, self].flatMap(({ uuid }) => state.find('instances', `owner ${uuid}`)).find(isShared);
 }
 
 /** The second neighbour is asked only if the first does not see the file. */
@@ -49,7 +51,7 @@ async function compare(
   const self = state.get('nodes', node_uuid);
   const directory = state.get('cluster', cluster_key)?.shared_file_storage_dir ?? '';
   const ring = self && directory !== '' ? groupRing(state, self) : [];
-  const instance = self && ring.length > 0 ? firstSharedInstance(world, [...ring, self]) : undefined;
+  const instance = self && ring.length > 0 ? firstSharedInstance(world, self) : undefined;
   if (instance === undefined) return [];
   const { blind, is_seen } = await storage.withMarker(directory, (name) => askNeighbours(world, ring, name));
   if (blind.length === 0) return is_seen ? [] : last;

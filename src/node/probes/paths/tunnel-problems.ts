@@ -4,6 +4,7 @@ import type { Network, Node } from '../../../config/model.ts';
 import { default_overlay_mtu } from '../../../config/networks/network-schemas.ts';
 import { tunnel_port } from '../../../drivers/network/overlay/names.ts';
 import type { HostProblem } from '../../../ops/host-problems.ts';
+import { named } from '../../ha/held.ts';
 
 /** Any working path carries packets of this size. */
 export const tiny_mtu = 64;
@@ -19,17 +20,12 @@ export interface Reception {
 export const mtuOf = ({ mtu = default_overlay_mtu }: Network): number => mtu;
 const overheadOf = ({ secondary_ip }: Node): number => (isIPv4(secondary_ip) ? 50 : 70);
 
-function names(objects: readonly { readonly name: string }[]): string {
-  const first = objects.slice(0, 3).map(({ name }) => name);
-  return `${first.join(', ')}${objects.length > first.length ? ' and others' : ''}`;
-}
-
 function cutOff(id: string, networks: readonly Network[], cause: string, remedy: string): HostProblem {
   return {
     id,
     kind: 'path-failing',
     severity: 'critical',
-    text: `${cause}, which cuts off guests in the private network${networks.length > 1 ? 's' : ''} ${names(networks)}`,
+    text: `${cause}, which cuts off guests in the private network${networks.length > 1 ? 's' : ''} ${named(networks)}`,
     remedy,
     cuts_off: networks.map(({ uuid }) => uuid),
   };
@@ -59,7 +55,7 @@ export function sendingProblem(
   peers: readonly Node[],
   code: string,
 ): HostProblem {
-  const cause = `cannot send tunnel packets to UDP port ${tunnel_port} of ${names(peers)} (${code})`;
+  const cause = `cannot send tunnel packets to UDP port ${tunnel_port} of ${named(peers)} (${code})`;
   const remedy = `Allow outgoing packets to UDP port ${tunnel_port} in this node's firewall, and check its routes.`;
   return { ...cutOff('tunnel-sending', networks, cause, remedy), avoid: true };
 }
@@ -71,7 +67,7 @@ function lossProblem(
   lost: readonly Reception[],
 ): HostProblem {
   const mtu = Math.max(...lost.map(({ lost_mtu }) => lost_mtu!));
-  const from = names(lost.map(({ peer }) => peer));
+  const from = named(lost.map(({ peer }) => peer));
   if (mtu === tiny_mtu) {
     const remedy = `Open UDP port ${tunnel_port} in the firewall of ${self.name} and on the way to ${self.secondary_ip}.`;
     return cutOff(id, networks, `receives no tunnel packets from ${from} on UDP port ${tunnel_port}`, remedy);

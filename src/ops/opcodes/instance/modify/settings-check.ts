@@ -104,7 +104,7 @@ async function findProblems(ctx: RunContext, start: NewSettings, trial: Trial): 
 
 /**
  * Resolves with whether the change goes ahead although the guest could not start.
- * @throws OpError `wrong_input`, which `force` makes a warning
+ * @throws OpError if the change would prevent a start; `force` makes that a warning
  */
 export async function checkSettings(
   ctx: RunContext,
