@@ -8,7 +8,8 @@ import { type Amounts, countUsage, resources } from './usage.ts';
 
 type StepEnd = Extract<Command, { type: 'step-end' }>;
 
-const never_refused = /FAILOVER|MIGRATE|REMAKE|ROLLBACK|REMOVE|REPAIR|REPLACE|RECREATE|STARTUP|SHUTDOWN/;
+const never_refused =
+  /FAILOVER|MIGRATE|REMAKE|ROLLBACK|REMOVE|REPAIR|REPLACE|RECREATE|STARTUP|SHUTDOWN|REPLICA_|SITE_/;
 
 function stepsIn(command: Command): readonly StepEnd[] {
   if (command.type === 'batch') return command.commands.flatMap(stepsIn);
@@ -52,12 +53,16 @@ export class QuotaOracle {
         return apply(index, command);
       this.#judged.set(generation, index);
       this.#noteLimits(state);
+      // A standby may grow beyond the quota.
+      const standbys = state
+        .list('site_replicas')
+        .flatMap(({ role, instance }) => (role === 'standby' ? instance : []));
       const before = state
         .list('projects')
-        .map((project) => [project, countUsage(state, project.name)] as const);
+        .map((project) => [project, countUsage(state, project.name, standbys)] as const);
       const result = apply(index, command);
       this.#noteLimits(state);
-      for (const [project, used] of before) this.#judgeRise(state, command, project, used);
+      for (const [project, used] of before) this.#judgeRise(state, command, project, used, standbys);
       if (!result.ok && result.error.code === 'over-quota')
         this.#judgeRefusal(state, command, result.error.message);
       return result;
@@ -73,10 +78,17 @@ export class QuotaOracle {
         }
   }
 
-  #judgeRise(state: State, command: Command, { name, quota }: Project, before: Amounts): void {
+  #judgeRise(
+    state: State,
+    command: Command,
+    { name, quota }: Project,
+    before: Amounts,
+    standbys: readonly string[],
+  ): void {
+    const without_standbys = countUsage(state, name, standbys);
     const after = countUsage(state, name);
     for (const resource of resources) {
-      if (after[resource] <= before[resource]) continue;
+      if (without_standbys[resource] <= before[resource]) continue;
       this.rises += 1;
       const earlier = stepsIn(command).map(({ job }) => this.#highest.get(`${job} ${name} ${resource}`) ?? 0);
       const limit = Math.max(quota[resource] ?? Infinity, ...earlier);

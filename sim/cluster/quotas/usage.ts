@@ -4,9 +4,11 @@ import type { StateView } from '../../../src/config/api.ts';
 export const resources = ['instances', 'vcpus', 'memory', 'disk', 'addresses'] as const;
 export type Amounts = Record<(typeof resources)[number], number>;
 
-export function countUsage(state: StateView, project: string): Amounts {
+/** @param without the UUIDs of instances that are left out */
+export function countUsage(state: StateView, project: string, without: readonly string[] = []): Amounts {
   const used = { instances: 0, vcpus: 0, memory: 0, disk: 0, addresses: 0 };
-  const isOwn = (instance: string): boolean => state.get('instances', instance)?.project === project;
+  const isOwn = (instance: string): boolean =>
+    !without.includes(instance) && state.get('instances', instance)?.project === project;
   for (const { uuid, beparams, nics, retired, running_size } of state.list('instances')) {
     if (!isOwn(uuid)) continue;
     const { vcpus, maxmem } = { vcpus: 1, maxmem: 128, ...state.list('cluster')[0]!.beparams, ...beparams };

@@ -2,6 +2,8 @@
 
 import { isActive } from '../jobs/job-status.ts';
 import { jobKey } from '../keys.ts';
+import { levelHas } from '../levels.ts';
+import { isStandby } from '../sites/standby.ts';
 import { sameData } from '../store/canonical.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
@@ -32,10 +34,17 @@ function touchedInstances(change: Transition): ReadonlySet<string> {
   return uuids;
 }
 
+/** A standby follows its original, which the quota of the other site limits. It still counts against other changes. */
+function followsOriginal({ after }: Transition, uuid: string): boolean {
+  return (
+    isStandby(after, uuid) && levelHas(after.cluster().feature_level, 'a standby or a restore beyond a quota')
+  );
+}
+
 /** By how much the usage of each project has risen. What has fallen is negative. */
 function usageChanges(change: Transition): ReadonlyMap<string, Usage> {
   const totals = new Map<string, Usage>();
-  const instances = touchedInstances(change);
+  const instances = [...touchedInstances(change)].filter((uuid) => !followsOriginal(change, uuid));
   for (const [draft, sign] of [
     [change.before, -1],
     [change.after, 1],
