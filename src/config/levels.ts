@@ -55,6 +55,8 @@ const since = {
   'filtering the traffic of a NIC': 4,
   'a network with filters, DHCP, an MTU or an overlay': 4,
   'the order of snapshots': 5,
+  'an expiry for the points of removed instances': 5,
+  'the removal of a replicated instance': 5,
   'a standby or a restore beyond a quota': 5,
   'a NIC whose security group is missing': 5,
   'steps that try new settings': 5,

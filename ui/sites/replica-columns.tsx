@@ -14,9 +14,10 @@ function Rehearsal({ standby }: Pick<ReplicaStatus, 'standby'>) {
   );
 }
 
-const notesOf = ({ conflict, error, standby }: ReplicaStatus): string =>
+const notesOf = ({ conflict, removed, error, standby }: ReplicaStatus): string =>
   [
-    conflict && 'both sites are primary',
+    conflict && 'it is in conflict with the other site',
+    removed && 'it is promoted only if you select it',
     error,
     standby?.obstacle,
     standby?.rehearsal?.error,
@@ -30,7 +31,8 @@ export const replicaColumns = (site: SiteStatus): readonly Column<ReplicaStatus>
   { title: 'Here', cell: ({ role }) => <SiteRoleBadge site_role={role} />, sort: ({ role }) => role },
   {
     title: `At ${site.name}${site.link === 'up' ? '' : ' (last known)'}`,
-    cell: ({ peer_role }) => (peer_role ? <SiteRoleBadge site_role={peer_role} /> : unknown_value),
+    cell: ({ peer_role, removed }) =>
+      removed ? 'Removed' : peer_role ? <SiteRoleBadge site_role={peer_role} /> : unknown_value,
   },
   {
     title: 'Age of standby',

@@ -46,15 +46,31 @@ function SiteSection({ site }: { readonly site: SiteStatus }) {
         <Stat label="Link" value={link_labels[link]} />
         <Stat
           label={`Site ${name}`}
-          value={link === 'up' ? roleCounts(replicas.map(({ peer_role }) => peer_role)) : 'Unknown'}
+          value={
+            link === 'up'
+              ? roleCounts(replicas.map(({ peer_role, removed }) => (removed ? null : peer_role)))
+              : 'Unknown'
+          }
           hint={roomText(site.room_there)}
         />
       </Grid>
       {link_error && <Notice tone="bad">The link is down: {sentence(link_error)}</Notice>}
+      {site.conflicts.map((conflict) => (
+        <Notice key={conflict.uuid} tone="bad">
+          {conflict.name} is in conflict: {conflict.reason}. Shut the guest down at one of the sites.
+        </Notice>
+      ))}
       <Card
         title={title}
         flush
-        actions={may_act && <SiteButtons site={site} replicas={selected.length > 0 ? selected : replicas} />}
+        actions={
+          may_act && (
+            <SiteButtons
+              site={site}
+              replicas={selected.length > 0 ? selected : replicas.filter(({ removed }) => !removed)}
+            />
+          )
+        }
       >
         <Table
           label={title}

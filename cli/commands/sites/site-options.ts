@@ -14,6 +14,7 @@ export interface SiteOptions {
   readonly bandwidth?: string;
   readonly startWait?: string;
   readonly minKeep?: string;
+  readonly keepRemoved?: string;
 }
 
 type Networks = Readonly<Record<string, string>>;
@@ -42,6 +43,10 @@ export const addSiteOptions = (command: Command): Command =>
     .option(
       '--min-keep <time>',
       'keep each new recovery point at least this long, whatever that site asks for',
+    )
+    .option(
+      '--keep-removed <time>',
+      'how long the recovery points of a removed instance are kept, or `forever` (initially); the newest always stays',
     );
 
 export const splitLists = (lists: readonly string[]): readonly string[] =>
@@ -69,7 +74,7 @@ export function settingsOf(
   options: SiteOptions,
   networks: Networks = {},
 ): Omit<ApiMethods['site.set']['params'], 'name'> {
-  const { address, target, diskTemplate, network, bandwidth, startWait, minKeep } = options;
+  const { address, target, diskTemplate, network, bandwidth, startWait, minKeep, keepRemoved } = options;
   return {
     ...(address && { addresses: splitLists(address) }),
     ...(target !== undefined && { target }),
@@ -78,5 +83,8 @@ export function settingsOf(
     ...(bandwidth !== undefined && { bandwidth_mbit: parseBandwidth(bandwidth) }),
     ...(startWait !== undefined && { start_wait_s: parseDuration(startWait, '--start-wait') }),
     ...(minKeep !== undefined && { min_keep_s: parseDuration(minKeep, '--min-keep') }),
+    ...(keepRemoved !== undefined && {
+      keep_removed_s: keepRemoved === 'forever' ? null : parseDuration(keepRemoved, '--keep-removed'),
+    }),
   };
 }

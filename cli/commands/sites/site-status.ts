@@ -50,7 +50,7 @@ function replicaRow(replica: Replica, now_s: number): string[] {
   return [
     name,
     role,
-    peer_role ?? '-',
+    replica.removed ? 'removed' : (peer_role ?? '-'),
     `${span(age_s)}${overdue ? ' (overdue)' : ''}`,
     span(every_s),
     String(standby?.point_count ?? '-'),
@@ -59,10 +59,12 @@ function replicaRow(replica: Replica, now_s: number): string[] {
   ];
 }
 
-function notesOf(site: string, { name, role, conflict, error, standby }: Replica): readonly string[] {
+function notesOf(site: string, { name, role, removed, error, standby }: Replica): readonly string[] {
   return [
-    conflict && 'both sites are primary; shut the guest down at one of them',
-    role === 'diverged' && `save what you need of its disks, and then run skein site release ${site} ${name}`,
+    removed && `it was removed at site ${site}; remove it here too, or promote it by name`,
+    role === 'diverged' &&
+      !removed &&
+      `save what you need of its disks, and then run skein site release ${site} ${name}`,
     error,
     standby?.obstacle,
     standby?.rehearsal?.error && `the rehearsal failed: ${standby.rehearsal.error}`,
@@ -70,20 +72,25 @@ function notesOf(site: string, { name, role, conflict, error, standby }: Replica
   ].flatMap((note) => (note ? `${name}: ${oneLine(note)}` : []));
 }
 
-const pointRows = ({ name, points }: Replica, now_s: number): string[][] =>
+const pointRows = ({ name, points, before_restores }: Replica, now_s: number): string[][] =>
   points.map(({ id, time, size_bytes, local }) => [
     name,
     id,
     // Its data is from when the guest last ran here, which may be long before it was saved.
     `${local ? 'at least ' : ''}${span(now_s - time)}`,
     `${(size_bytes / bytes_per_mib).toFixed(1)} MiB`,
-    local ? 'this site' : 'other site',
+    `${local ? 'this site' : 'other site'}${before_restores.includes(id) ? ', before a restore' : ''}`,
   ]);
 
 function siteLines(site: Site, now_s: number, with_points: boolean): readonly string[] {
   const { replicas, link } = site;
   const there = link === 'up' ? 'There' : 'There (last known)';
-  const notes = replicas.flatMap((replica) => notesOf(site.name, replica));
+  const notes = [
+    ...site.conflicts.map(
+      ({ name, reason }) => `${name}: conflict: ${reason}; shut the guest down at one of the sites`,
+    ),
+    ...replicas.flatMap((replica) => notesOf(site.name, replica)),
+  ];
   return [
     ...summary(site),
     ...table(

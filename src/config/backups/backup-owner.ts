@@ -1,7 +1,7 @@
 /** Which instance a backup belongs to. Backups are filed under a name, but several instances may have had that name. Pure. */
 
-import type { StateView } from '../api.ts';
 import type { Instance } from '../model.ts';
+import type { TableReader } from '../store/table-reader.ts';
 
 /** What a backup says about the instance that it was taken of. */
 export interface BackupOrigin {
@@ -26,7 +26,7 @@ export const ownerOf = ({ instance_uuid, original_uuid }: BackupOrigin): string 
 export const isOfAnother = (backup: BackupOrigin, identity: string | undefined): boolean =>
   identity !== undefined && backup.instance_uuid !== '' && ownerOf(backup) !== identity;
 
-export function findByIdentity(state: StateView, identity: string): Instance | undefined {
+export function findByIdentity(state: TableReader, identity: string): Instance | undefined {
   return (
     state.get('instances', identity) ??
     state.list('instances').find(({ original_uuid }) => original_uuid === identity)

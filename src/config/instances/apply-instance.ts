@@ -25,6 +25,7 @@ import { refuseUnreached, withGivenAddresses } from '../networks/apply-network.t
 import { dropLostForwards } from '../networks/forwards.ts';
 import { fillBeParams, withoutMemoryAlias } from '../params.ts';
 import { withRunningSize } from '../projects/running-size.ts';
+import { firstEpoch } from '../sites/removals.ts';
 import { needSnapshotsOn, removeSnapshotsOf } from '../snapshots/apply-snapshot.ts';
 import { command } from '../store/declare-command.ts';
 import { born, type Draft, touched } from '../store/draft.ts';
@@ -37,7 +38,7 @@ import * as schemas from './instance-schemas.ts';
 
 export const instance_commands = {
   /**
-   * Creates the instance, with epoch 1, and its disks. Refused if a name, MAC address, uuid or network address is in
+   * Creates the instance, usually with epoch 1, and its disks. Refused if a name, MAC address, uuid or network address is in
    * use. The addresses `pool`, `pool4` and `pool6` stand for the next free address of the NIC's network. Result: the
    * `Owner`.
    */
@@ -77,7 +78,7 @@ export const instance_commands = {
       const boot = instance.forthcoming ? draft.node(instance.primary_node).boot : command.boot;
       const node = ownerNode(draft, instance.primary_node, boot, instance);
       refuseIfShuttingDown(draft, null, node);
-      const owner: Owner = { node: node.uuid, boot: node.boot, epoch: 1 };
+      const owner: Owner = { node: node.uuid, boot: node.boot, epoch: firstEpoch(draft, instance.uuid) };
       const first: OwnerChange = {
         ...owner,
         time,

@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { checkEpoch } from '../instances/epoch.ts';
+import { checkLevel } from '../levels.ts';
 import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
@@ -81,6 +82,8 @@ export const role_commands = {
     level: 4,
     fields: { site: is.name, reports: z.array(replicaReport.strict()).max(2_000), missing: instances },
     apply(draft, { site, reports, missing, time }): void {
+      if (reports.some(({ life }) => life))
+        checkLevel('the removal of a replicated instance', draft.cluster().feature_level);
       for (const report of reports) {
         const before = draft.get('site_replicas', report.instance);
         if (before?.site !== site) continue;
@@ -90,7 +93,9 @@ export const role_commands = {
       }
       for (const uuid of missing) {
         const replica = draft.get('site_replicas', uuid);
-        if (replica?.site === site) put(draft, { ...replica, peer: null });
+        if (replica?.site !== site) continue;
+        const { absent } = replica;
+        put(draft, { ...replica, peer: null, ...(absent && { absent: { ...absent, unknown_there: true } }) });
       }
     },
   }),

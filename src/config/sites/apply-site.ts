@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
+import { checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
@@ -31,6 +32,11 @@ const replicasOf = (draft: Draft, name: string): readonly SiteReplica[] =>
 function checkTarget(draft: Draft, site: string, target: string): void {
   const why = whyUnfitTarget({ list: (table) => [...draft.values(table)] }, site, target);
   if (why !== null) refuse('invalid', why);
+}
+
+function checkExpiry(draft: Draft, { keep_removed_s }: Pick<Site, 'keep_removed_s'>): void {
+  if (keep_removed_s !== undefined)
+    checkLevel('an expiry for the points of removed instances', draft.cluster().feature_level);
 }
 
 /** The points stay in the old target, where they are ordinary backups. */
@@ -63,6 +69,7 @@ export const site_commands = {
       if (old?.cluster_uuid) refuse('exists', `site ${name} already exists`);
       if (old === undefined) draft.checkLimit('sites');
       checkTarget(draft, name, settings.target);
+      checkExpiry(draft, settings);
       const token = token_expires !== null && { token_expires };
       draft.put('sites', name, { ...settings, ...token, name, key, cluster_uuid: null, ctime: time });
     },
@@ -111,6 +118,7 @@ export const site_commands = {
       const old = needSite(draft, name);
       const given = Object.entries(changes).filter(([, value]) => value !== undefined);
       const site: Site = { ...old, ...Object.fromEntries(given) };
+      checkExpiry(draft, site);
       if (site.target !== old.target) {
         checkTarget(draft, name, site.target);
         leaveTarget(draft, name);

@@ -3,15 +3,21 @@
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { applyJobSubmit } from '../jobs/apply-job.ts';
+import { checkLevel } from '../levels.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
-import { newReplica, pointId, recoveryPoint, replicaReport, type SiteReplica } from './replica.ts';
+import { firstRecord } from './first-record.ts';
+import { followLife } from './life.ts';
+import { pointId, recoveryPoint, replicaReport, type SiteReplica } from './replica.ts';
+import { confirmDelivery } from './roles.ts';
 import { replicationSchedule, siteName } from './site.ts';
 
-/** The other site can add records and points, so both are limited. */
-const max_first_transfers = 200;
+/** The other site can add points, so they are limited. */
 const max_points = 1_000;
+
+/** Only a site at feature level 5 sends and records them. */
+export const identity_fields = { life: replicaReport.shape.life, identity: z.exactOptional(is.id) };
 
 const sender_fields = { site: siteName, instance: is.id, epoch: replicaReport.shape.epoch, id: pointId };
 
@@ -33,29 +39,6 @@ function needReceiving(replica: SiteReplica | undefined, sender: Sender): SiteRe
   return why === null ? replica! : refuse('stale', why);
 }
 
-function firstRecord(draft: Draft, { site, instance, epoch }: Sender, name: string): SiteReplica {
-  const taken = [instance, name.toLowerCase()];
-  if (
-    [...draft.values('instances')].some(
-      (each) => taken.includes(each.uuid) || taken.includes(each.name.toLowerCase()),
-    )
-  )
-    refuse('exists', `it has another instance with the name or the UUID of ${name}`);
-  const empty = [...draft.values('site_replicas')].filter(
-    (each) => each.site === site && each.role === 'standby' && each.points.length === 0,
-  );
-  if (empty.length >= max_first_transfers)
-    refuse('full', `the first transfers of ${max_first_transfers} other instances are not complete`);
-  draft.checkLimit('site_replicas');
-  return newReplica({ instance, site, folder: name, role: 'standby', epoch });
-}
-
-/** @param applied the point that the other site's standby has */
-export function confirmDelivery(replica: SiteReplica, applied: string | null): SiteReplica {
-  const { delivered } = replica;
-  return delivered?.id === applied ? { ...replica, sent: delivered, delivered: null } : replica;
-}
-
 /** The role may have changed during the transfer, whose outcome then means nothing. */
 function updatePrimary(draft: Draft, instance: string, change: (replica: SiteReplica) => SiteReplica): void {
   const replica = draft.get('site_replicas', instance);
@@ -66,14 +49,13 @@ export const transfer_commands = {
   /** It replaces a transfer that is not complete. */
   'replica-begin': command({
     level: 4,
-    fields: { ...sender_fields, name: is.instanceName },
+    fields: { ...sender_fields, ...identity_fields, name: is.instanceName },
     apply(draft, given): void {
       const { site, instance, id, time } = given;
+      if (given.life || given.identity)
+        checkLevel('the removal of a replicated instance', draft.cluster().feature_level);
       if (draft.get('sites', site)?.paused !== false) refuse('stale', 'it has paused replication');
-      const replica = needReceiving(
-        draft.get('site_replicas', instance) ?? firstRecord(draft, given, given.name),
-        given,
-      );
+      const replica = needReceiving(draft.get('site_replicas', instance) ?? firstRecord(draft, given), given);
       if (replica.seed === 'wanted') refuse('in-use', 'it is saving its own disks');
       if (replica.incoming?.complete) refuse('in-use', 'it is still applying the previous recovery point');
       if (replica.points.some((point) => point.id === id))
@@ -81,7 +63,7 @@ export const transfer_commands = {
       if (replica.points.length >= max_points)
         refuse('full', `it already keeps ${max_points} recovery points of this instance`);
       draft.put('site_replicas', instance, {
-        ...replica,
+        ...followLife(replica, given.life),
         error: null,
         incoming: { id, time, complete: false },
       });

@@ -19,7 +19,7 @@ export function enrolled(
   instance: Instance | undefined,
   replica: SiteReplica | undefined,
 ): SiteReplica | undefined {
-  if (replica?.role === 'standby') return replica;
+  if (replica?.role === 'standby' || replica?.absent) return replica;
   if (instance === undefined) return undefined;
   if (replica?.role === 'diverged') return replica;
   const covering = rules

@@ -5,6 +5,7 @@ import { changed, type Transition } from '../projects/changes.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { enforceRehearsals } from './rehearsal.ts';
+import { followInstance } from './removals.ts';
 import { inactiveReason } from './standby.ts';
 
 function forgetApplied(draft: Draft, uuid: string): void {
@@ -32,13 +33,14 @@ export function enforceSites(change: Transition): void {
   const { before, after } = change;
   enforceRehearsals(change);
   if (after.count('site_replicas') === 0) return;
+  for (const [was, is] of changed(change, 'instances')) if (!was || !is) followInstance(after, was, is);
   for (const [was, is] of changed(change, 'site_replicas')) {
     if (was === undefined || is === undefined || was.role === is.role) continue;
     const { seed: _seed, loading: _loading, ...rest } = is;
     after.put(
       'site_replicas',
       is.instance,
-      is.role === 'standby' ? { ...rest, applied: null, seed: 'wanted' } : rest,
+      is.role === 'standby' && !is.absent ? { ...rest, applied: null, seed: 'wanted' } : rest,
     );
     refuseRunning(after, is.instance);
   }

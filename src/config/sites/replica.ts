@@ -25,6 +25,11 @@ export type RecoveryPoint = Readonly<z.infer<typeof recoveryPoint>>;
 /** The former primary's guest has stopped for good, and this point has its last write. */
 export const handover = z.strictObject({ point: pointId, start: z.boolean() });
 
+/** The primary counts the removals and restores of its epoch. The other site repeats the last one that it knows of. */
+export const life = z.object({ serial: is.ordinal, removed: z.boolean() });
+
+export type Life = Readonly<z.infer<typeof life>>;
+
 /** What the sites tell each other about an instance. It is untrusted, and may arrive late or twice. */
 export const replicaReport = z.object({
   instance: is.id,
@@ -32,6 +37,7 @@ export const replicaReport = z.object({
   role: z.enum(['primary', 'standby', 'diverged']),
   /** It counts the changes of the primary site, so one site is primary in the odd epochs and the other in the even ones. */
   epoch: is.ordinal.max(1e9),
+  life: z.exactOptional(life),
   handover: z.nullable(handover),
   /** The point that its disks had when it last became primary. */
   promoted_from: z.nullable(pointId),
@@ -50,6 +56,14 @@ export interface SiteReplica extends ReplicaReport {
   readonly site: string;
   /** The instance's name when the record was created. Its points are filed under it. */
   readonly folder: string;
+  /** The identity that its backups have. By default it is the UUID. */
+  readonly identity?: string;
+  /** This site's instance was removed in that epoch of its owner. `unknown_there`: the other site has since answered without a record. */
+  readonly absent?: { readonly time: number; readonly last_epoch: number; readonly unknown_there?: true };
+  /** The last points from before the primary's restores. They do not expire. */
+  readonly before_restores?: readonly string[];
+  /** The time that counts toward the site's `keep_removed_s`. */
+  readonly removed_s?: number;
   /** The rule that covers it. Without one, a promoted instance keeps the schedule that it arrived with. */
   readonly rule: string | null;
   /** Null if it is no longer replicated. */
@@ -104,5 +118,6 @@ export function newReplica(
 
 export function reportOf(replica: SiteReplica): ReplicaReport {
   const { instance, role, epoch, handover, promoted_from, applied, starting, error } = replica;
-  return { instance, role, epoch, handover, promoted_from, applied, starting, error };
+  const { life } = replica;
+  return { instance, role, epoch, handover, promoted_from, applied, starting, error, ...(life && { life }) };
 }

@@ -1,14 +1,20 @@
 /** How the role of a replicated instance changes (docs/internals/sites.md). Pure. */
 
-import { confirmDelivery } from './apply-transfer.ts';
+import { isRemoved, lifeAfter } from './life.ts';
 import type { ReplicaReport, SiteReplica } from './replica.ts';
 
+const withoutOwnLife = ({ life: _life, removed_s: _counted, ...rest }: SiteReplica): SiteReplica => rest;
+
+/** A removal counts only in its own epoch, so a promotion overrules it. */
+function inEpoch(replica: SiteReplica, epoch: number): SiteReplica {
+  return epoch === replica.epoch ? replica : { ...withoutOwnLife(replica), epoch };
+}
+
 /** Nothing that was under way in the former role continues. */
-function inRole(replica: SiteReplica, role: SiteReplica['role'], epoch: number): SiteReplica {
+export function inRole(replica: SiteReplica, role: SiteReplica['role'], epoch: number): SiteReplica {
   return {
-    ...replica,
+    ...inEpoch(replica, epoch),
     role,
-    epoch,
     handover: null,
     switch_job: null,
     starting: false,
@@ -41,12 +47,16 @@ function primaryEpoch({ role, epoch, handover }: ReplicaReport): number {
 }
 
 function adopting(replica: SiteReplica, epoch: number): SiteReplica {
-  return epoch > replica.epoch ? { ...replica, epoch } : replica;
+  if (epoch <= replica.epoch) return replica;
+  return replica.role === 'primary' ? { ...replica, epoch } : inEpoch(replica, epoch);
 }
 
 function primaryAfter(replica: SiteReplica, report: ReplicaReport): SiteReplica {
   const theirs = primaryEpoch(report);
   if (theirs > replica.epoch) return inRole(replica, 'diverged', theirs);
+  // A person resolves a conflict by removing one of the two instances.
+  if (theirs === replica.epoch && replica.absent && !isRemoved(report))
+    return inRole(withoutOwnLife(replica), 'standby', theirs);
   // Only a site that has lost its record, or the end of its log, is behind its own standby.
   return theirs === 0 ? adopting(replica, report.epoch) : replica;
 }
@@ -64,12 +74,23 @@ function standbyAfter(replica: SiteReplica, report: ReplicaReport): SiteReplica 
   return adopting(replica, primaryEpoch(report));
 }
 
-/** The record after a report of the other site. A report that is repeated, or that arrives late, changes no role. */
-export function observed(before: SiteReplica, report: ReplicaReport): SiteReplica {
-  if (report.epoch < (before.peer?.epoch ?? 0)) return before;
-  const replica = confirmDelivery({ ...before, peer: report }, report.applied);
+/** @param applied the point that the other site's standby has */
+export function confirmDelivery(replica: SiteReplica, applied: string | null): SiteReplica {
+  const { delivered } = replica;
+  return delivered?.id === applied ? { ...replica, sent: delivered, delivered: null } : replica;
+}
+
+function roleAfter(replica: SiteReplica, report: ReplicaReport): SiteReplica {
   if (replica.role === 'primary') return primaryAfter(replica, report);
   if (replica.role === 'diverged') return adopting(replica, primaryEpoch(report));
   if (replica.handover !== null) return handoverAfter(replica, replica.handover.point, report);
   return standbyAfter(replica, report);
+}
+
+/** The record after a report of the other site. A report that is repeated, or that arrives late, changes no role. */
+export function observed(before: SiteReplica, report: ReplicaReport): SiteReplica {
+  if (report.epoch < (before.peer?.epoch ?? 0)) return before;
+  const replica = roleAfter(confirmDelivery({ ...before, peer: report }, report.applied), report);
+  // A removed instance has no disks that could diverge.
+  return lifeAfter(replica.role === 'diverged' && replica.absent ? released(replica) : replica, report);
 }

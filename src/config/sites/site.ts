@@ -25,6 +25,8 @@ export const siteSettings = z.strictObject({
   start_wait_s: is.count,
   /** Every recovery point is kept at least this long, whatever the other site asks for. */
   min_keep_s: is.count,
+  /** The points of a removed instance, except the newest, expire after this time. With null, they never do. */
+  keep_removed_s: z.exactOptional(z.nullable(is.count)),
   /** Nothing is sent to that site, and nothing is accepted from it. */
   paused: z.boolean(),
 });

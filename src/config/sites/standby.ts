@@ -2,6 +2,7 @@
 
 import type { Instance } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
+import { isRemoved } from './life.ts';
 import type { RecoveryPoint, SiteReplica } from './replica.ts';
 
 type Reader = Pick<TableReader, 'get'>;
@@ -10,10 +11,13 @@ type Reader = Pick<TableReader, 'get'>;
 export function needsReceive(state: Reader, replica: SiteReplica): boolean {
   if (replica.role !== 'standby' || replica.handover !== null) return false;
   if (replica.incoming?.complete || replica.seed === 'wanted') return true;
+  if (secondsToExpiry(state, replica) === 0) return true;
   const newest = replica.points.at(-1);
-  // A standby that the administrator has removed comes back only with a new point.
-  const exists = state.get('instances', replica.instance) !== undefined;
-  return exists && newest !== undefined && replica.seed === undefined && replica.applied !== newest.id;
+  // A standby that the administrator has removed comes back only with a new point, or to complete a switch.
+  const is_wanted =
+    state.get('instances', replica.instance) !== undefined ||
+    (replica.absent !== undefined && Boolean(replica.peer?.handover));
+  return is_wanted && newest !== undefined && replica.seed === undefined && replica.applied !== newest.id;
 }
 
 /** Why the instance may not run here, and what to do about it. Null if it may run. */
@@ -24,9 +28,11 @@ export function inactiveReason(
   const replica = state.get('site_replicas', uuid);
   if (replica === undefined || replica.role === 'primary') return null;
   const { site } = replica;
+  if (isRemoved(replica))
+    return `instance ${name} was removed at its primary site ${site}; to use this copy, run skein site promote ${site} ${name}`;
   return replica.role === 'standby'
     ? `instance ${name} is a standby for site ${site}; to use it here, run skein site switch at that site, or after a disaster skein site promote ${site} ${name}`
-    : `instance ${name} has diverged, because site ${site} has promoted it; clone, export or back up what you need of its disks, and then run skein site release ${site} ${name}`;
+    : `instance ${name} has diverged, because site ${site} has promoted it or it was restored here; clone, export or back up what you need of its disks, and then run skein site release ${site} ${name}`;
 }
 
 export const isStandby = (state: Reader, uuid: string): boolean =>
@@ -54,13 +60,27 @@ export function pointAges({ points, schedule }: SiteReplica, now_s: number): rea
 }
 
 export function expiredPoints(replica: SiteReplica, now_s: number): readonly RecoveryPoint[] {
-  const { points, applied, loading } = replica;
+  const { points, applied, loading, before_restores = [] } = replica;
+  if (isRemoved(replica)) return [];
   const ages = pointAges(replica, now_s);
-  const in_use = [applied, loading?.from, loading?.to];
+  const in_use = [applied, loading?.from, loading?.to, ...before_restores];
   return points.filter(
     ({ id, time, keep, keep_until }, at) =>
       keep_until - time <= ages[at]! && points.length - 1 - at >= keep && !in_use.includes(id),
   );
+}
+
+/** The points that may expire once the primary site has removed the instance. */
+export function olderPoints({ points, applied, loading }: SiteReplica): readonly RecoveryPoint[] {
+  return points.slice(0, -1).filter(({ id }) => ![applied, loading?.from, loading?.to].includes(id));
+}
+
+/** Until the older points of a removed instance expire. Null if none of them will. */
+export function secondsToExpiry(state: Reader, replica: SiteReplica): number | null {
+  if (replica.role !== 'standby' || !isRemoved(replica) || olderPoints(replica).length === 0) return null;
+  const { keep_removed_s = null, min_keep_s = 0 } = state.get('sites', replica.site) ?? {};
+  if (keep_removed_s === null) return null;
+  return Math.max(0, Math.max(keep_removed_s, min_keep_s) - (replica.removed_s ?? 0));
 }
 
 /** The part of a disk's UUID that a guest sees as its serial number. It is the same at both sites. */

@@ -63,7 +63,10 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'site.add': { objects: ['name'], details: ['expires_s', 'new_key'] },
   'site.join': { objects: ['name'] },
   'site.remove': { objects: ['name'] },
-  'site.set': { objects: ['name', 'target'], details: ['paused', 'addresses', 'min_keep_s'] },
+  'site.set': {
+    objects: ['name', 'target'],
+    details: ['paused', 'addresses', 'min_keep_s', 'keep_removed_s'],
+  },
   'test.crash': {},
   'test.propose': {},
   'token.create': { objects: ['group', 'replaces'], details: ['expires_s'] },

@@ -44,7 +44,7 @@ const cases: readonly (readonly [string, string, Partial<SiteReplica>, Partial<S
 for (const [what, expected, changes, survey] of cases)
   test(`${what} is reported as ${expected || 'no problem'}`, () => {
     const list = (table: string) => [table === 'sites' ? { name: 'dr' } : { ...primary, ...changes }];
-    const state = { list, get: () => undefined } as unknown as StateView;
+    const state = { list, get: () => undefined, find: () => [] } as unknown as StateView;
     const sites = new Map([['dr', { link_error: null, there: [], obstacles: null, ...survey }]]);
     assert.equal(
       siteProblems(factsOf({ facts: { state, sites } }))

@@ -3,27 +3,28 @@
 import { oneLine } from '../../text/escape.ts';
 import { counted } from '../../text/quantities.ts';
 import { siteStatuses } from '../sites/status/site-status.ts';
-import type { ReplicaStatus, SiteStatus } from '../sites/status/status-types.ts';
+import type { GuestConflict, ReplicaStatus, SiteStatus } from '../sites/status/status-types.ts';
 import { clusterSubject, type Facts, type Finding, sentence } from './facts.ts';
 
-interface Check extends Pick<Finding, 'kind' | 'next' | 'alert_after_s'> {
+interface Check<Row = ReplicaStatus> extends Pick<Finding, 'kind' | 'next' | 'alert_after_s'> {
   readonly severity?: 'critical';
   text(instances: string, site: string): string;
   /** A text gives the reason. */
-  affects(replica: ReplicaStatus): string | boolean | null | undefined;
+  affects(row: Row): string | boolean | null | undefined;
 }
 
 const max_names = 5;
 
+const conflict_check: Check<GuestConflict> = {
+  kind: 'site-conflict',
+  severity: 'critical',
+  affects: ({ reason }) => reason,
+  text: (instances, site) => `This site and site ${site} are in conflict over ${instances}.`,
+  next: 'Shut the guests down at one site. Then save what you need and remove them there, or give different guests different MAC addresses.',
+  alert_after_s: 0,
+};
+
 const checks: readonly Check[] = [
-  {
-    kind: 'site-conflict',
-    severity: 'critical',
-    affects: ({ conflict }) => conflict,
-    text: (instances, site) => `Both this site and site ${site} are the primary of ${instances}.`,
-    next: 'Shut the guests down at one site, save what you need of their disks, and remove those instances there.',
-    alert_after_s: 0,
-  },
   {
     kind: 'site-diverged',
     affects: ({ role, peer_role }) => role === 'diverged' || peer_role === 'diverged',
@@ -70,11 +71,12 @@ const checks: readonly Check[] = [
 
 type SiteFinding = Pick<Finding, 'text' | 'detail'> & Omit<Check, 'text' | 'affects'>;
 
-function ofReplicas(
-  { name, replicas }: SiteStatus,
-  { affects, text, ...check }: Check,
+function ofRows<Row extends { readonly name: string }>(
+  name: string,
+  rows: readonly Row[],
+  { affects, text, ...check }: Check<Row>,
 ): readonly SiteFinding[] {
-  const found = replicas.filter(affects);
+  const found = rows.filter(affects);
   if (found.length === 0) return [];
   const names = found.slice(0, max_names).map((replica) => replica.name);
   const reason = affects(found[0]!);
@@ -102,7 +104,17 @@ function ofLink({ name, link_error }: SiteStatus): readonly SiteFinding[] {
 
 export function siteProblems(facts: Facts): readonly Finding[] {
   return siteStatuses(facts.state, facts.sites ?? null, facts.wall_s).flatMap((site) =>
-    [...ofLink(site), ...checks.flatMap((check) => ofReplicas(site, check))].map(
+    [
+      ...ofLink(site),
+      ...ofRows(site.name, site.conflicts, conflict_check),
+      ...checks.flatMap((check) =>
+        ofRows(
+          site.name,
+          site.replicas.filter(({ removed, role }) => !removed || role === 'diverged'),
+          check,
+        ),
+      ),
+    ].map(
       (found): Finding => ({
         id: `${found.kind}/${site.name}`,
         severity: 'warning',

@@ -4,6 +4,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { type Command, levelHasCommand } from '../../config/commands.ts';
 import { isFinal } from '../../config/jobs/job-status.ts';
 import { cluster_key, jobKey } from '../../config/keys.ts';
+import { withoutLife } from '../../config/sites/life.ts';
+import { remembersRemovals } from '../../config/sites/removals.ts';
 import { type ReplicaReport, reportOf, type SiteReplica } from '../../config/sites/replica.ts';
 import { observed } from '../../config/sites/roles.ts';
 import type { TableReader } from '../../config/store/table-reader.ts';
@@ -35,12 +37,14 @@ export function observation(
   received: readonly ReplicaReport[],
   time: number,
 ): Command | null {
-  const by_instance = new Map(received.map((report) => [report.instance, report]));
+  const known = remembersRemovals(state) ? received : received.map(withoutLife);
+  const by_instance = new Map(known.map((report) => [report.instance, report]));
   const reports: ReplicaReport[] = [];
   const missing: string[] = [];
   for (const replica of replicasOf(state, site)) {
     const report = by_instance.get(replica.instance);
-    if (report === undefined && replica.peer !== null) missing.push(replica.instance);
+    const is_news = replica.peer !== null || (replica.absent && !replica.absent.unknown_there);
+    if (report === undefined && is_news) missing.push(replica.instance);
     if (report !== undefined && !isDeepStrictEqual(observed(replica, report), replica)) reports.push(report);
   }
   return reports.length + missing.length === 0

@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import * as is from '../../config/field-schemas.ts';
+import { identity_fields } from '../../config/sites/apply-transfer.ts';
 import { pointId, replicaReport } from '../../config/sites/replica.ts';
 import { replicationSchedule } from '../../config/sites/site.ts';
 import { siteAddresses } from './link/addresses.ts';
@@ -30,7 +31,7 @@ export const site_calls = {
   },
   /** The receiver names the new point, and the point that it may build on. `wait` says why it is not ready yet. */
   begin: {
-    params: sender.extend({ name: is.instanceName }),
+    params: sender.extend({ ...identity_fields, name: is.instanceName }),
     result: z.union([z.object({ id: pointId, base: z.nullable(pointId) }), z.object({ wait: is.text })]),
   },
   /** All files of the point are durable. The receiver starts the job that checks and applies them. */

@@ -31,6 +31,8 @@ export interface RunContext extends OpContext {
    * A replay returns what was recorded and does not call `make`.
    */
   commitNow(name: string, make: () => readonly Command[] | null): Promise<readonly unknown[] | null>;
+  /** The name of the recorded step that a replay asks for next; null if nothing is recorded from here on. */
+  upcoming(): string | null;
   /** Tells hooks, before the first act, what the opcode has decided that its parameters do not say. */
   foretell(told: Foretold): void;
   readonly promised: Session['promised'];
@@ -158,6 +160,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     verifyNode: (node) => session.wait(ports.verifyNode(node, session.signal)),
     filterProblems: (node) => session.wait(ports.filterProblems(node)),
     now_ms: () => ports.now_ms(),
+    upcoming: () => journal.upcoming()?.name ?? null,
     foretell: () => undefined,
     promised: session.promised,
     answerIfDry: () => undefined,
@@ -176,7 +179,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     settle: async () => {
       while (under_way.size > 0) await Promise.all([...under_way]);
     },
-    upcoming: () => journal.upcoming()?.name ?? null,
+    upcoming: context.upcoming,
     replayedAll: journal.replayedAll,
   };
 }

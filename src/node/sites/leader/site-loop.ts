@@ -8,6 +8,7 @@ import type { OpsPorts, SitePorts } from '../../../ops/types.ts';
 import { type Contact, type ContactDeps, createContact } from './contact.ts';
 import { type Attempt, dueTasks, hasFailed, longest_retry_ms, type Task } from './decide.ts';
 import { jobsToArchive, periodic_source, transfersInTheWay } from './make-way.ts';
+import { countRemovedAges } from './removed-ages.ts';
 
 export type SiteLoopDeps = ContactDeps & Pick<OpsPorts, 'after'>;
 
@@ -34,6 +35,7 @@ export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
   let is_acting = false;
   let rest_until_ms = deps.now_ms();
   let submitted = 0;
+  const dueAges = countRemovedAges(state, deps.now_ms);
 
   function lookIn(delay_ms: number): void {
     if (stopped.signal.aborted || state.count('sites') === 0 || (timer && timer.delay_ms <= delay_ms)) return;
@@ -81,6 +83,8 @@ export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
       yield { type: 'op-log', time, job, op: 0, kind: 'warning', text };
       yield { type: 'job-cancel', time, job, or_ended: true };
     }
+    const ages = dueAges(time);
+    if (ages !== null) yield ages;
     const jobs = jobsToArchive(state);
     if (jobs.length > 0) yield { type: 'job-archive', time, jobs };
   }

@@ -1,9 +1,12 @@
 /** The one definition of a site's status, for the CLI, the web interface, metrics and alerts. Pure. */
 
 import type { StateView } from '../../../config/api.ts';
+import { isRemoved } from '../../../config/sites/life.ts';
 import type { SiteReplica } from '../../../config/sites/replica.ts';
 import { isPaired, type Site } from '../../../config/sites/site.ts';
+import { replicaName } from '../../../config/sites/standby-name.ts';
 import {
+  type GuestConflict,
   max_note_chars,
   max_warnings,
   type ReplicaStatus,
@@ -46,19 +49,22 @@ function replicaStatusOf(
   state: StateView,
   replica: SiteReplica,
   standby: StandbyFacts | null,
+  conflicts: readonly GuestConflict[],
   wall_s: number,
 ): ReplicaStatus {
   const { instance, role, peer, rule, schedule } = replica;
   const is_paused = role === 'primary' && rule !== null && state.get('replication_rules', rule)?.paused;
-  const every_s = is_paused ? null : (schedule?.every_s ?? null);
+  const every_s = is_paused || isRemoved(replica) ? null : (schedule?.every_s ?? null);
   const time = newestTime(replica);
   const age_s = time === undefined ? null : Math.max(0, Math.round(wall_s - time));
   return {
-    name: state.get('instances', instance)?.name ?? replica.folder,
+    name: replicaName(state, replica),
     uuid: instance,
     role,
     peer_role: peer?.role ?? null,
-    conflict: role === 'primary' && peer?.role === 'primary' && peer.epoch === replica.epoch,
+    conflict: conflicts.some(({ uuid }) => uuid === instance),
+    removed: isRemoved(replica),
+    before_restores: [...(replica.before_restores ?? [])],
     every_s,
     age_s,
     // A point that is dated in the future must not hide that no further one arrives.
@@ -83,6 +89,17 @@ function hasRoom(replicas: readonly ReplicaStatus[], role: ReplicaStatus['role']
   return standbys.some(({ point_count }) => point_count > 0) ? true : null;
 }
 
+function conflictsOf(
+  state: StateView,
+  replicas: readonly SiteReplica[],
+  running: readonly GuestConflict[],
+): GuestConflict[] {
+  const primaries = replicas
+    .filter(({ role, epoch, peer }) => role === 'primary' && peer?.role === 'primary' && peer.epoch === epoch)
+    .map((one) => ({ uuid: one.instance, name: replicaName(state, one), reason: 'both sites are primary' }));
+  return [...primaries, ...running.filter(({ uuid }) => primaries.every((one) => one.uuid !== uuid))];
+}
+
 function siteStatusOf(
   state: StateView,
   site: Site,
@@ -94,10 +111,12 @@ function siteStatusOf(
     replica.role === 'standby'
       ? standbyFactsOf(replica, survey?.obstacles?.get(replica.instance))
       : (there.get(replica.instance) ?? null);
-  const replicas = state
+  const shown = state
     .list('site_replicas')
-    .filter((replica) => replica.site === site.name)
-    .map((replica) => replicaStatusOf(state, replica, standbyOf(replica), wall_s))
+    .filter((one) => one.site === site.name && (!isRemoved(one) || state.get('instances', one.instance)));
+  const conflicts = conflictsOf(state, shown, survey?.conflicts ?? []);
+  const replicas = shown
+    .map((replica) => replicaStatusOf(state, replica, standbyOf(replica), conflicts, wall_s))
     .sort((a, b) => a.name.localeCompare(b.name));
   const link = linkOf(site, survey);
   return {
@@ -107,6 +126,7 @@ function siteStatusOf(
     room_there: hasRoom(replicas, 'primary'),
     room_here: survey?.obstacles ? hasRoom(replicas, 'standby') : null,
     replicas,
+    conflicts,
   };
 }
 

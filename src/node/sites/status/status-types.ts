@@ -24,8 +24,16 @@ export type StandbyFacts = z.infer<typeof standbyFacts>;
 
 export const status_call = {
   params: z.object({}),
-  result: z.object({ standbys: z.array(standbyFacts).max(2_000) }),
+  result: z.object({
+    standbys: z.array(standbyFacts).max(2_000),
+    /** The identities and MAC addresses of all running guests. Older releases do not say. */
+    running: z.array(is.text).max(100_000).optional(),
+  }),
 };
+
+const guestConflict = z.object({ name: z.string(), uuid: z.string(), reason: z.string() });
+
+export type GuestConflict = z.infer<typeof guestConflict>;
 
 const replicaStatus = z.object({
   name: z.string(),
@@ -33,8 +41,12 @@ const replicaStatus = z.object({
   role: replicaReport.shape.role,
   /** As the other site last reported it. */
   peer_role: z.nullable(replicaReport.shape.role),
-  /** Both sites are primary, and neither has taken over from the other. */
+  /** It is among the site's `conflicts`. */
   conflict: z.boolean(),
+  /** Its primary site has removed it, so it is promoted only by name. */
+  removed: z.boolean(),
+  /** The IDs of the last points from before a restore, which do not expire. */
+  before_restores: z.array(z.string()),
   /** Null if its replication is paused or has ended. */
   every_s: z.nullable(z.number()),
   /** Of the standby's newest recovery point. */
@@ -57,6 +69,8 @@ export const siteStatus = z.object({
   room_there: z.nullable(z.boolean()),
   room_here: z.nullable(z.boolean()),
   replicas: z.array(replicaStatus),
+  /** The instances here that collide with one of that site, whether or not they are replicated. */
+  conflicts: z.array(guestConflict),
 });
 
 export type SiteStatus = z.infer<typeof siteStatus>;
@@ -65,6 +79,7 @@ export type SiteStatus = z.infer<typeof siteStatus>;
 export interface SiteSurvey {
   readonly link_error: string | null;
   readonly there: readonly StandbyFacts[];
+  readonly conflicts?: readonly GuestConflict[];
   /** Of the standbys here, by UUID. Null without the reports of the nodes. */
   readonly obstacles: ReadonlyMap<string, string> | null;
 }

@@ -1,11 +1,13 @@
 /** Asks the other sites about their standbys, and finds out whether the standbys here could all start. */
 
 import { startGroups } from '../../../config/ha/start-order.ts';
+import { isRemoved } from '../../../config/sites/life.ts';
 import type { Site } from '../../../config/sites/site.ts';
 import type { Choice } from '../../../ops/placement-types.ts';
 import { within } from '../../host/within.ts';
 import { startObstacle } from '../obstacles.ts';
 import type { SiteHandler, SiteWorld } from '../types.ts';
+import { findConflicts, runningInstances, runningMarks } from './conflicts.ts';
 import { standbyFactsOf, standbysOf } from './site-status.ts';
 import type { SiteSurvey, SiteSurveys } from './status-types.ts';
 
@@ -20,9 +22,9 @@ const instances_per_turn = 10;
 async function findObstacles(world: World, site: string): Promise<ReadonlyMap<string, string>> {
   const { state, env } = world;
   await world.readBarrier(leader_timeout_ms, true);
-  const wanted = standbysOf(state, site).flatMap(
-    ({ instance, was_running }) => (was_running && state.get('instances', instance)) || [],
-  );
+  const wanted = standbysOf(state, site)
+    .filter((one) => !isRemoved(one))
+    .flatMap(({ instance, was_running }) => (was_running && state.get('instances', instance)) || []);
   const started = new Map<string, readonly Choice[]>();
   const obstacles = new Map<string, string>();
   for (const [at, instance] of startGroups(wanted).flat().entries()) {
@@ -44,21 +46,24 @@ async function findObstacles(world: World, site: string): Promise<ReadonlyMap<st
 export const answerStatus: SiteHandler<'status'> = async (world, { name }) => {
   const obstacles = await findObstacles(world, name);
   return {
+    running: runningMarks(world),
     standbys: standbysOf(world.state, name).map((replica) =>
       standbyFactsOf(replica, obstacles.get(replica.instance)),
     ),
   };
 };
 
-async function askPeer({ env, sites }: World, { name }: Site): Promise<Omit<SiteSurvey, 'obstacles'>> {
+async function askPeer(world: World, { name }: Site): Promise<Omit<SiteSurvey, 'obstacles'>> {
+  const { env, sites } = world;
+  const before = runningInstances(world);
   try {
-    const { standbys } = await within(
+    const { standbys, running = [] } = await within(
       env.after,
       sites.ask(name, 'status', {}),
       answer_timeout_ms,
       `the answer of site ${name}`,
     );
-    return { link_error: null, there: standbys };
+    return { link_error: null, there: standbys, conflicts: findConflicts(world, before, running) };
   } catch (error) {
     return { link_error: (error as Error).message, there: [] };
   }

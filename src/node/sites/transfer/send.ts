@@ -46,14 +46,15 @@ async function pause(
 
 async function begin(
   world: ActionWorld,
-  { site, instance, epoch }: SiteReplica,
+  { site, instance, epoch, life }: SiteReplica,
   wait_s: number,
   ctx: ActionContext,
 ): Promise<CallResult<'begin'>> {
   const since_ms = world.env.now_ms();
-  const { name } = instanceOf(world, instance);
+  const { name, original_uuid: identity } = instanceOf(world, instance);
+  const known = { ...(life && { life }), ...(identity && { identity }) };
   for (;;) {
-    const answer = await world.sites.ask(site, 'begin', { instance, epoch, name }, ctx.signal);
+    const answer = await world.sites.ask(site, 'begin', { instance, epoch, name, ...known }, ctx.signal);
     if (!('wait' in answer) || world.env.now_ms() - since_ms >= wait_s * 1000) return answer;
     await pause(world, ctx, since_ms, `waiting for site ${site}: ${answer.wait}`);
   }

@@ -1,6 +1,7 @@
 /** The receiver's answers at the beginning and the end of a transfer. They use only the replicated state. */
 
 import { whyNotReceiving } from '../../../config/sites/apply-transfer.ts';
+import { remembersRemovals } from '../../../config/sites/removals.ts';
 import type { SiteReplica } from '../../../config/sites/replica.ts';
 import { newBackupId } from '../../backups/manifest.ts';
 import type { SiteHandlers } from '../types.ts';
@@ -16,13 +17,14 @@ function whyBusy(replica: SiteReplica, epoch: number): string | null {
 }
 
 export const transfer_handlers: Pick<SiteHandlers, 'begin' | 'complete' | 'outcome'> = {
-  async begin({ state, env, propose }, site, { instance, epoch, name }) {
+  async begin({ state, env, propose }, site, { instance, epoch, name, life, identity }) {
     const replica = state.get('site_replicas', instance);
     const wait = replica?.site === site.name ? whyBusy(replica, epoch) : null;
     if (wait !== null) return { wait };
     const time = env.wall_s();
     const id = newBackupId(time, env.uuid());
-    await propose({ type: 'replica-begin', time, site: site.name, instance, epoch, id, name });
+    const known = remembersRemovals(state) && { ...(life && { life }), ...(identity && { identity }) };
+    await propose({ type: 'replica-begin', time, site: site.name, instance, epoch, id, name, ...known });
     return { id, base: state.get('site_replicas', instance)?.points.at(-1)?.id ?? null };
   },
 

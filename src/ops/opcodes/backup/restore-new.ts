@@ -6,6 +6,8 @@ import { isReplicated, template_names } from '../../../config/disk-templates.ts'
 import { os_iso_params } from '../../../config/instances/os-parameters.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, OpInput } from '../../../config/model.ts';
+import { recordToContinue } from '../../../config/sites/removals.ts';
+import { diskSerial } from '../../../config/sites/standby.ts';
 import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { droppedTagWarnings, memberCopy } from '../../members/member-copy.ts';
@@ -107,6 +109,16 @@ function projectOfCopy(
   return request.project ?? (original ? original.project : projectByUuid(state, project)?.name);
 }
 
+/** A replicated instance gets back its UUID and the serial numbers of its disks, and with them its role and its standby. */
+function continuingReplica(ctx: RunContext, given: CreateSettings, saved: InstanceBackup): CreateSettings {
+  const replica = given.original_uuid && recordToContinue(ctx.state, given.original_uuid);
+  if (!replica) return given;
+  if (projectOfJob(ctx) && replica.role !== 'primary')
+    throw wrongInput('another site is the primary of this instance; restore it there, or under another name');
+  const disks = given.disks.map((disk, at) => ({ ...disk, serial: diskSerial(saved.disks[at]?.uuid ?? '') }));
+  return { ...given, disks, uuid: replica.instance, continues_replica: true };
+}
+
 function planRestore(
   ctx: RunContext,
   located: LocatedBackup,
@@ -156,7 +168,9 @@ export async function createFromBackup(
 ): Promise<string> {
   const { backup, settings, same_cluster } = located;
   const { osparams_private = {} } = settings;
-  const given = await ctx.learn('settings', () => planRestore(ctx, located, request, trust));
+  const given = await ctx.learn('settings', () =>
+    continuingReplica(ctx, planRestore(ctx, located, request, trust), settings),
+  );
   for (const [name, image] of mediaOf(settings))
     if (!given.hvparams[name] && !given.osparams[name])
       await ctx.log(
@@ -193,5 +207,11 @@ export async function createFromBackup(
   await createInstance(ctx, { ...given, data_source: { kind: 'backup', fill } });
   const unscheduled = given.original_uuid && unscheduledWarning(ctx.state, uuid, backup.target);
   if (unscheduled) await ctx.log(unscheduled, 'warning');
+  const replica = ctx.state.get('site_replicas', uuid);
+  if (replica?.role === 'diverged')
+    await ctx.log(
+      `site ${replica.site} is the primary of ${given.name}, so it cannot start here yet; to use the restored disks, run skein site promote ${replica.site} ${given.name}`,
+      'warning',
+    );
   return uuid;
 }

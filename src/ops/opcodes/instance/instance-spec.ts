@@ -273,7 +273,7 @@ export function planDisks(
 }
 
 /** A MAC address that no NIC has, and that is not among those `drawn` before; it is added to them. */
-function drawMac(state: StateView, prefix: string, drawn: Set<string>, random: () => number): string {
+export function drawMac(state: StateView, prefix: string, drawn: Set<string>, random: () => number): string {
   for (let attempt = 0; attempt < 1_000; attempt++) {
     const pairs = Array.from({ length: 3 }, () =>
       Math.floor(random() * 256)

@@ -2,9 +2,14 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
+import { jobKey } from '../../../config/keys.ts';
 import type { LockRequest } from '../../../config/model.ts';
+import { remembersRemovals } from '../../../config/sites/removals.ts';
 import type { SiteReplica } from '../../../config/sites/replica.ts';
+import { replicaName, spareName } from '../../../config/sites/standby-name.ts';
+import { lockedInstances } from '../../engine/guest-effects.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { commitIfAny, mayTakeStep } from '../../engine/optional-steps.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import type { BackupRef } from '../../verbs/backup-verbs.ts';
@@ -18,6 +23,7 @@ import {
   needInstance,
 } from '../common/lookup.ts';
 import { createInstance } from '../instance/create/instance-create.ts';
+import { claimNameAndAddresses, hasOpenClaims } from './standby/claims.ts';
 import { creationOf, standbyTemplate } from './standby/create.ts';
 import { changeDisks, type DiskPlan, keepsLayout, planStandbyDisks } from './standby/disks.ts';
 import { isHostDown, leaveDeadHost } from './standby/relocate.ts';
@@ -51,10 +57,13 @@ export interface BringOptions {
 /** The lock on the UUID also holds while the instance is created or renamed. */
 export function standbyLocks(state: StateView, uuid: string): readonly LockRequest[] {
   const instance = state.get('instances', uuid);
-  const name = instance?.name ?? state.get('site_replicas', uuid)?.folder ?? uuid;
+  const replica = state.get('site_replicas', uuid);
+  const name = replica ? replicaName(state, replica) : (instance?.name ?? uuid);
+  const spare = replica && !instance ? spareName(state, replica.folder, uuid) : name;
   const stays = instance !== undefined && !isHostDown(state, instance.owner.node);
   return [
     { name: `replica/${uuid}`, exclusive: true },
+    ...(spare === name ? [] : [{ name: `instance/${spare}`, exclusive: true }]),
     ...(stays ? diskLocks(state, name) : moveLocks(state, name, null)),
   ];
 }
@@ -84,8 +93,11 @@ async function createStandby(ctx: RunContext, uuid: string, point: Point): Promi
   const settings = await ctx.learn('creation', () => {
     const replica = needStandby(state, uuid);
     const wanted = standbySettings(state, replica, point);
-    // The job has the lock of the first name.
-    const name = findInstance(state, replica.folder) ? wanted.name : replica.folder;
+    // It needs a name that the job has locked, and is renamed at the end.
+    const free = lockedInstances(state.get('jobs', jobKey(ctx.job))!).filter(
+      (each) => !findInstance(state, each),
+    );
+    const name = free.includes(replica.folder) ? replica.folder : (free[0] ?? wanted.name);
     return creationOf(
       { ...wanted, name },
       point.settings,
@@ -121,6 +133,13 @@ function planUpdate(ctx: RunContext, uuid: string, point: Point, created: boolea
   };
 }
 
+function renaming(ctx: RunContext, { name, facts }: Update): readonly Command[] {
+  const { uuid, owner } = facts;
+  return name === facts.name
+    ? []
+    : [{ type: 'instance-rename', time: ctx.wall(), uuid, if_epoch: owner.epoch, name }];
+}
+
 async function write(ctx: RunContext, id: string, update: Update, created: boolean): Promise<void> {
   const { facts, from, name, warnings } = update;
   const { uuid, owner } = facts;
@@ -141,8 +160,33 @@ async function write(ctx: RunContext, id: string, update: Update, created: boole
   await ctx.commit('loaded', [
     { type: 'replica-load-end', time: ctx.wall(), instance: uuid, id, warnings },
     { type: 'instance-overwrite', ...subject(), by: null },
-    ...(name === facts.name ? [] : [{ type: 'instance-rename', ...subject(), name } as const]),
+    ...renaming(ctx, update),
   ]);
+}
+
+/** A name or an address may have become free since the point was written. A promotion does not depend on this. */
+async function claimAgain(ctx: RunContext, uuid: string, id: string): Promise<void> {
+  const { state } = ctx;
+  if (!mayTakeStep(ctx, 'claim-node')) return;
+  if (ctx.upcoming() === null && !(remembersRemovals(state) && hasOpenClaims(needStandby(state, uuid))))
+    return;
+  try {
+    const { node, backup } = await ctx.learn('claim-node', () => placePoint(ctx, uuid, id));
+    const point = await ctx.step('find', node, 'backup.find', backup);
+    await claimNameAndAddresses(ctx, uuid, point);
+    await commitIfAny(ctx, 'adjusted', () => {
+      const update = planUpdate(ctx, uuid, point, false);
+      const { changes, warnings } = update;
+      return [
+        { type: 'replica-adjusted', time: ctx.wall(), instance: uuid, warnings, yielded: false },
+        ...changes,
+        ...renaming(ctx, update),
+      ];
+    });
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    await ctx.log(`the standby's name and addresses were not updated: ${error.message}`, 'warning');
+  }
 }
 
 /** The job must hold `standbyLocks`. If the standby had to be created, the job is past its point of no return afterwards. */
@@ -163,8 +207,9 @@ export async function bringToPoint(
   const place = await ctx.learn('point', () =>
     needStandby(state, uuid).applied === id ? null : placePoint(ctx, uuid, id),
   );
-  if (place === null) return;
+  if (place === null) return claimAgain(ctx, uuid, id);
   const point = await ctx.step('find', place.node, 'backup.find', place.backup);
+  await claimNameAndAddresses(ctx, uuid, point);
   if (host === null) await createStandby(ctx, uuid, point);
   const update = await ctx.learn('update', () => planUpdate(ctx, uuid, point, host === null));
   if (update.is_whole && !(accepted && update.from !== null)) await verifyPoint(ctx, uuid, id);

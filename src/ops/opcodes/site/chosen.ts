@@ -3,7 +3,9 @@
 import type { StateView } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import { enrolled } from '../../../config/sites/coverage.ts';
+import { isRemoved } from '../../../config/sites/life.ts';
 import type { SiteReplica } from '../../../config/sites/replica.ts';
+import { replicaName } from '../../../config/sites/standby-name.ts';
 import { site_tables } from '../../../config/sites/tables.ts';
 import { lockedInstances } from '../../engine/guest-effects.ts';
 import { listOf, name, optional, shorten } from '../../params.ts';
@@ -32,9 +34,7 @@ export const wrongState = (message: string): OpError => new OpError('OpPrereqErr
 
 const unknown = (message: string): OpError => new OpError('OpPrereqError', message, 'unknown_entity');
 
-export function replicaName(state: StateView, { instance, folder }: SiteReplica): string {
-  return state.get('instances', instance)?.name ?? folder;
-}
+export { replicaName };
 
 /** @throws OpError if a named instance has none of the roles here, or if nothing is chosen */
 export function chooseReplicas(
@@ -45,7 +45,10 @@ export function chooseReplicas(
   if (site_name !== null && !state.get('sites', site_name))
     throw unknown(`there is no site ${shorten(site_name)}`);
   const where = site_name === null ? 'another site' : `site ${site_name}`;
-  const all = state.list('site_replicas').filter(({ site }) => site === (site_name ?? site));
+  const all = state
+    .list('site_replicas')
+    .filter(({ site, role, absent }) => site === (site_name ?? site) && !(role === 'primary' && absent))
+    .sort((a, b) => Number(isRemoved(a)) - Number(isRemoved(b)));
   const named = instances.map((ref) => {
     const found = all.find((one) => one.instance === ref || replicaName(state, one) === ref);
     if (found === undefined) throw unknown(`instance ${shorten(ref)} is not replicated to or from ${where}`);
@@ -55,13 +58,17 @@ export function chooseReplicas(
   const matches = ({ instance }: SiteReplica): boolean =>
     instances.length + tags.length === 0 ||
     tags.some((tag) => state.get('instances', instance)?.tags.includes(tag));
-  const isSuitable = ({ role, schedule }: SiteReplica): boolean =>
-    roles.includes(role) && (role !== 'primary' || schedule !== null);
+  // What the other site has removed is chosen only by name.
+  const isSuitable = (one: SiteReplica): boolean =>
+    roles.includes(one.role) && (one.role !== 'primary' || one.schedule !== null) && !isRemoved(one);
   const chosen = all.filter((one) => named.includes(one) || (isSuitable(one) && matches(one)));
   if (chosen.length === 0) {
     const which = tags.length > 0 ? ' with these tags' : '';
+    const hint = all.some((one) => roles.includes(one.role) && isRemoved(one))
+      ? '; an instance that was removed there must be named'
+      : '';
     throw wrongState(
-      `this site has no ${roles.join(' or ')} instance${which} that is replicated to or from ${where}`,
+      `this site has no ${roles.join(' or ')} instance${which} that is replicated to or from ${where}${hint}`,
     );
   }
   return chosen

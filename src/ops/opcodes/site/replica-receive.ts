@@ -2,7 +2,13 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { LockRequest } from '../../../config/model.ts';
-import { expiredPoints, needsReceive, pointAges } from '../../../config/sites/standby.ts';
+import {
+  expiredPoints,
+  needsReceive,
+  olderPoints,
+  pointAges,
+  secondsToExpiry,
+} from '../../../config/sites/standby.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -25,6 +31,8 @@ interface Work {
   readonly is_recorded: boolean;
   readonly standby: { readonly name: string; readonly node: string } | null;
   readonly may_rebuild: boolean;
+  /** The instance was removed, and all that is left to do is to delete these points. */
+  readonly expired?: readonly string[];
 }
 
 function findWork(ctx: RunContext, uuid: string): Work | null {
@@ -41,6 +49,10 @@ function findWork(ctx: RunContext, uuid: string): Work | null {
     is_recorded: points.some((point) => point.id === id),
     standby: instance ? { name: instance.name, node: instance.owner.node } : null,
     may_rebuild: (pointAges(replica, ctx.wall())[overdue] ?? 0) > rebuild_after_s,
+    ...(incoming === null &&
+      secondsToExpiry(ctx.state, replica) === 0 && {
+        expired: olderPoints(replica).map((point) => point.id),
+      }),
   };
 }
 
@@ -100,14 +112,31 @@ async function prune(ctx: RunContext, instance: string, id: string): Promise<voi
     return { node: placePoint(ctx, instance, id).node, ids: expired.map((point) => point.id) };
   });
   if (plan === null) return;
-  const args = { instance, ids: plan.ids };
-  const commit = () => [{ type: 'replica-points-remove', time: ctx.wall(), ...args } as const];
-  const step = ctx.step('prune', plan.node, 'replica.prune', args, { commit });
-  await orWarn(ctx, 'expired recovery points were not deleted', step);
+  await orWarn(
+    ctx,
+    'expired recovery points were not deleted',
+    deletePoints(ctx, plan.node, instance, plan.ids),
+  );
+}
+
+function deletePoints(
+  ctx: RunContext,
+  node: string,
+  instance: string,
+  ids: readonly string[],
+): Promise<null> {
+  const commit = () => [{ type: 'replica-points-remove', time: ctx.wall(), instance, ids } as const];
+  return ctx.step('prune', node, 'replica.prune', { instance, ids }, { commit });
+}
+
+async function expire(ctx: RunContext, instance: string, ids: readonly string[]): Promise<void> {
+  const { node } = await ctx.learn('expire-node', () => placePoint(ctx, instance, ids[0]!));
+  await deletePoints(ctx, node, instance, ids);
 }
 
 async function receive(ctx: RunContext, instance: string, work: Work): Promise<void> {
   const { id, incoming, is_recorded, standby, may_rebuild } = work;
+  if (work.expired) return expire(ctx, instance, work.expired);
   if (id === null) return seed(ctx, instance, work);
   const is_long = !is_recorded && (await accept(ctx, instance, id));
   // It comes first, so that the points of a standby that cannot be written expire too.

@@ -1,6 +1,7 @@
 /** A forced promotion after a disaster. It is always a person's decision. */
 
 import { jobKey } from '../../../config/keys.ts';
+import { isRemoved } from '../../../config/sites/life.ts';
 import { counted } from '../../../text/quantities.ts';
 import { hasEnded } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -56,7 +57,10 @@ async function choose(ctx: RunContext, given: Given): Promise<readonly Chosen[]>
     throw wrongInput(
       'a recovery point belongs to one instance; name that instance, or choose the points with --before',
     );
-  const theirs = chosen.filter(({ uuid }) => state.get('site_replicas', uuid)?.peer?.role === 'primary');
+  const theirs = chosen.filter(({ uuid }) => {
+    const peer = state.get('site_replicas', uuid)?.peer;
+    return peer?.role === 'primary' && !isRemoved(peer);
+  });
   if (answers && theirs.length > 0)
     throw wrongState(
       `site ${site} answers, and is the primary of ${namesOf(theirs)}; run skein site switch there, which loses nothing, or use --ignore-peer`,

@@ -125,6 +125,8 @@ export interface CreateSettings extends NameChecks, HelperTimeouts {
   readonly project?: string | null;
   /** A standby has the UUID of its original. */
   readonly uuid?: string;
+  /** It is restored under the UUID that another site knows it by. */
+  readonly continues_replica?: true;
   readonly rehearsal?: Instance['rehearsal'];
   /** It takes the place of a removed instance with this identity. */
   readonly original_uuid?: string;

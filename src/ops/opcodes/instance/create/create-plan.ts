@@ -7,6 +7,7 @@ import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
 import { levelHas } from '../../../../config/levels.ts';
 import type { Cluster, Disk, Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
+import { firstEpoch } from '../../../../config/sites/removals.ts';
 import type { NicLink } from '../../../../drivers/network/types.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { wrongInput } from '../../../params.ts';
@@ -40,6 +41,8 @@ export interface Plan {
   readonly disks: readonly Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>[];
   readonly node_name: string;
   readonly boot: number;
+  /** Its first epoch, unless that is 1. */
+  readonly epoch?: number;
   readonly memory_mib: number;
   /** What placement has to say of it; '' or, in an older log, absent: nothing. */
   readonly warning?: string;
@@ -176,6 +179,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
     disks,
     node_name: node.name,
     boot: node.boot,
+    ...(firstEpoch(state, uuid) > 1 && { epoch: firstEpoch(state, uuid) }),
     memory_mib: leastMemory(state, { ...own, tags }, node.uuid),
     warning,
     ...(added?.warning && { hypervisor_warning: added.warning }),

@@ -108,7 +108,7 @@ export async function createInstance(ctx: RunContext, asked: CreateParams): Prom
       : await ctx.learn('as-it-was', () => recordedSettings(withBackupDefaults(ctx, asked, found)));
   const given = { ...settings, data_source: source };
   const { plan, by_helper } = await planAndCheck(ctx, given, found);
-  const { instance, disks } = plan;
+  const { instance, disks, epoch = 1 } = plan;
   const node = instance.primary_node;
   const open_screen = openScreenWarning(fillHvParams(clusterOf(ctx.state), instance));
   if (open_screen) await ctx.log(open_screen, 'warning');
@@ -123,9 +123,12 @@ export async function createInstance(ctx: RunContext, asked: CreateParams): Prom
 
   const time = ctx.wall();
   const add = { type: 'instance-add', time, instance, disks, boot: plan.boot } as const;
-  const remove = { type: 'instance-remove', time, uuid: instance.uuid, if_epoch: 1 } as const;
+  const remove = { type: 'instance-remove', time, uuid: instance.uuid, if_epoch: epoch } as const;
+  const restored = given.continues_replica
+    ? [{ type: 'replica-restore', time, instance: instance.uuid } as const]
+    : [];
   if (plan.reserved) await ctx.commit('add', [remove, add], [remove, { ...add, ...plan.reserved }]);
-  else await ctx.commit('add', [add], [remove]);
+  else await ctx.commit('add', [add, ...restored], [remove]);
   if (given.forthcoming) return [plan.node_name];
   await createDisks(ctx, plan, given);
   if (isNewSystem(source)) await install(ctx, plan, source, given, helper);
@@ -140,7 +143,7 @@ export async function createInstance(ctx: RunContext, asked: CreateParams): Prom
       'start',
       node,
       'instance.start',
-      { instance: instance.uuid, epoch: 1, hvparams: {}, paused: false },
+      { instance: instance.uuid, epoch, hvparams: {}, paused: false },
       {
         undo: {
           verb: 'instance.cleanup',

@@ -10,6 +10,7 @@ import type { Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
 import type { GuestSettings } from '../../../../config/sites/guest-settings.ts';
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
+import { replicaName } from '../../../../config/sites/standby-name.ts';
 import { isControlTag, isPolicyTag } from '../../../members/setting-rules.ts';
 import { shorten, wrongInput } from '../../../params.ts';
 import type { StoredBackup } from '../../../verbs/backup-verbs.ts';
@@ -147,9 +148,10 @@ function nameOf({ state, uuid, warn }: NicScene, sent: string, present: string):
 /** Cloud-init knows a re-created instance by its first UUID. That also owns backups, so it must not be another instance's. */
 function identityFor(
   state: StateView,
-  uuid: string,
-  { owner = uuid }: Point,
+  { instance: uuid, identity }: SiteReplica,
+  point: Point,
 ): Pick<Instance, 'original_uuid'> {
+  const owner = identity ?? point.owner ?? uuid;
   return owner !== uuid && (findByIdentity(state, owner)?.uuid ?? uuid) === uuid
     ? { original_uuid: owner }
     : {};
@@ -178,16 +180,22 @@ export function standbySettings(state: StateView, replica: SiteReplica, point: P
   };
   const nics = settings.nics.map((saved, at) => {
     const nic = { ...saved, ...guest.nics[at]! };
+    if (state.find('instances', `mac ${nic.mac}`).some(({ uuid }) => uuid !== scene.uuid)) {
+      scene.warn(`it cannot keep the MAC address ${nic.mac}, because another instance has it`);
+      const spare = had?.nics[at];
+      const is_unused = spare !== undefined && settings.nics.every(({ mac }) => mac !== spare.mac);
+      return { ...mapNic(scene, nic, at, spare), mac: is_unused ? spare.mac : null };
+    }
     const present = had?.nics.find(({ mac }) => mac === nic.mac);
     return present && (original || is_local) ? keepNic(scene, nic, present) : mapNic(scene, nic, at, present);
   });
   return {
     ...paramsOf(scene, point, had),
-    name: original?.name ?? nameOf(scene, settings.name, had?.name ?? replica.folder),
+    name: original?.name ?? nameOf(scene, settings.name, replicaName(state, replica)),
     hypervisor: settings.hypervisor,
     description: settings.description ?? '',
     tags: original?.tags ?? tagsOf(scene, settings.tags, had?.tags ?? []),
-    ...identityFor(state, replica.instance, point),
+    ...identityFor(state, replica, point),
     project,
     nics,
     warnings,

@@ -1,0 +1,115 @@
+/** The record of a replicated instance outlives the instance, so that a restore continues in the same role. */
+
+import * as z from 'zod';
+import { identityOf } from '../backups/backup-owner.ts';
+import * as is from '../field-schemas.ts';
+import { cluster_key } from '../keys.ts';
+import { levelHas } from '../levels.ts';
+import type { Instance } from '../model.ts';
+import { command } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+import type { TableReader } from '../store/table-reader.ts';
+import { isAcknowledged, isRemoved, withNextLife } from './life.ts';
+import type { SiteReplica } from './replica.ts';
+import { inRole } from './roles.ts';
+
+type Reader = Pick<TableReader, 'get'>;
+
+/** This many records stay after both sites have removed their instances, since either site may still restore them. */
+const max_settled = 200;
+
+export const remembersRemovals = (state: Reader): boolean =>
+  levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'the removal of a replicated instance');
+
+/** A guest of the removed instance may still run on a lost node, so an instance with its UUID repeats none of its epochs. */
+export const firstEpoch = (state: Reader, uuid: string): number =>
+  (state.get('site_replicas', uuid)?.absent?.last_epoch ?? 0) + 1;
+
+/** The record that a re-created instance of this identity continues. */
+export function recordToContinue(state: TableReader, identity: string): SiteReplica | undefined {
+  if (!remembersRemovals(state)) return undefined;
+  const found = state
+    .list('site_replicas')
+    .filter(
+      (one) => [one.instance, one.identity].includes(identity) && !state.get('instances', one.instance),
+    );
+  return found.find(({ peer }) => peer !== null) ?? found[0];
+}
+
+function isSettled(draft: Draft, replica: SiteReplica): boolean {
+  const { instance, role, absent, peer, incoming } = replica;
+  if (!isRemoved(replica) || incoming?.complete || draft.get('instances', instance)) return false;
+  if (role !== 'primary') return true;
+  return peer === null ? absent?.unknown_there === true : isAcknowledged(replica) && peer.applied === null;
+}
+
+function forgetSettled(draft: Draft): void {
+  const settled = [...draft.values('site_replicas')]
+    .filter((replica) => isSettled(draft, replica))
+    .sort((a, b) => (a.absent?.time ?? 0) - (b.absent?.time ?? 0) || (a.instance < b.instance ? -1 : 1));
+  for (const { instance } of settled.slice(0, -max_settled)) draft.delete('site_replicas', instance);
+}
+
+function withoutInstance(replica: SiteReplica, was: Instance): SiteReplica {
+  const last_epoch = Math.max(was.owner.epoch, was.last_epoch ?? 0);
+  const { seed: _gone, ...rest } = replica;
+  const noted = { identity: identityOf(was), ...rest, absent: { time: was.mtime, last_epoch } };
+  if (replica.role === 'standby') return noted;
+  return replica.role === 'diverged'
+    ? inRole(noted, 'standby', replica.epoch)
+    : withNextLife(inRole(noted, 'primary', replica.epoch), true);
+}
+
+/** Call it for every instance that a command has added or removed. */
+export function followInstance(draft: Draft, was: Instance | undefined, is: Instance | undefined): void {
+  const replica = draft.get('site_replicas', (was ?? is)!.uuid);
+  if (replica === undefined || !remembersRemovals(draft)) return;
+  if (is === undefined) {
+    draft.put('site_replicas', replica.instance, withoutInstance(replica, was!));
+    forgetSettled(draft);
+  } else if (was === undefined && replica.absent) {
+    const { absent: _returned, ...rest } = replica;
+    const is_revived = rest.role === 'primary' && isRemoved(rest);
+    draft.put('site_replicas', replica.instance, is_revived ? withNextLife(rest, false) : rest);
+  }
+}
+
+export const removal_commands = {
+  /** A backup is about to be written to the instance. Unless this site is its primary, it may not run before a promotion. */
+  'replica-restore': command({
+    level: 5,
+    fields: { instance: is.id },
+    apply(draft, { instance }): void {
+      const replica = draft.get('site_replicas', draft.instance(instance).uuid);
+      if (replica === undefined) return;
+      const { role, epoch } = replica;
+      const after = role === 'primary' ? withNextLife(replica, false) : inRole(replica, 'diverged', epoch);
+      draft.put('site_replicas', instance, after);
+    },
+  }),
+  /** The settings of a standby have changed without a new point. With `yielded`, it has given up its name or addresses. */
+  'replica-adjusted': command({
+    level: 5,
+    fields: { instance: is.id, warnings: is.text.array().max(32), yielded: z.boolean() },
+    apply(draft, { instance, warnings, yielded }): void {
+      const replica = draft.get('site_replicas', instance);
+      if (replica?.role !== 'standby') refuse('stale', `instance ${instance} is no longer a standby`);
+      // Even an original must then take its name and NICs from later points.
+      draft.put('site_replicas', instance, { ...replica, warnings, ...(yielded && { created: true }) });
+    },
+  }),
+  /** The leader has counted this time on its own clock, so a wrong date makes no point expire. */
+  'replicas-age': command({
+    level: 5,
+    fields: { instances: is.id.array().max(2_000), seconds: is.count },
+    apply(draft, { instances, seconds }): void {
+      for (const replica of instances.flatMap((uuid) => draft.get('site_replicas', uuid) ?? []))
+        if (isRemoved(replica))
+          draft.put('site_replicas', replica.instance, {
+            ...replica,
+            removed_s: (replica.removed_s ?? 0) + seconds,
+          });
+    },
+  }),
+};

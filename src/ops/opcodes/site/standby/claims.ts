@@ -1,0 +1,81 @@
+/** Gives a standby the name and the addresses that an outdated standby still has. */
+
+import type { StateView } from '../../../../config/api.ts';
+import type { Command } from '../../../../config/commands.ts';
+import type { Instance, Nic } from '../../../../config/model.ts';
+import { addressesOf, withAddresses } from '../../../../config/networks/pool.ts';
+import { isRemoved } from '../../../../config/sites/life.ts';
+import { remembersRemovals } from '../../../../config/sites/removals.ts';
+import type { SiteReplica } from '../../../../config/sites/replica.ts';
+import { spareName } from '../../../../config/sites/standby-name.ts';
+import type { Term } from '../../../../config/store/index-keys.ts';
+import { lockedInstances } from '../../../engine/guest-effects.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import { commitIfAny } from '../../../engine/optional-steps.ts';
+import { clusterOf, findNetwork } from '../../common/lookup.ts';
+import { drawMac } from '../../instance/instance-spec.ts';
+import type { Point } from './settings.ts';
+
+/** Whether a standby lacks its name or one of its addresses. */
+export const hasOpenClaims = ({ warnings = [] }: SiteReplica): boolean =>
+  warnings.some((text) => /^it cannot (keep the|be renamed)/.test(text));
+
+const timeOf = ({ points }: SiteReplica, id: string | null): number =>
+  points.find((point) => point.id === id)?.time ?? 0;
+
+/** The keys of the index of instances, for the addresses of the point's NICs. */
+function addressKeys(state: StateView, site: string, { settings }: Point): readonly Term[] {
+  const map = new Map(Object.entries(state.get('sites', site)?.networks ?? {}));
+  return settings.nics.flatMap(({ mac, ips, network }): Term[] => {
+    const here = network === null ? undefined : findNetwork(state, map.get(network) ?? network);
+    return [`mac ${mac}`, ...(here ? ips.map((ip): Term => `address ${here.uuid} ${ip}`) : [])];
+  });
+}
+
+function withoutAddresses(ctx: RunContext, { nics }: Instance, keys: readonly string[]): readonly Nic[] {
+  const drawn = new Set<string>();
+  const newMac = (): string => drawMac(ctx.state, clusterOf(ctx.state).mac_prefix, drawn, ctx.draw.random);
+  return nics.map((nic) => {
+    const kept = addressesOf(nic).filter((ip) => !keys.includes(`address ${nic.network} ${ip}`));
+    return withAddresses(keys.includes(`mac ${nic.mac}`) ? { ...nic, mac: newMac() } : nic, kept);
+  });
+}
+
+function* yielding(ctx: RunContext, replica: SiteReplica, point: Point): Iterable<Command> {
+  const { state } = ctx;
+  const { name } = point.settings;
+  const keys = addressKeys(state, replica.site, point);
+  const with_address = keys.flatMap((key) => state.find('instances', key));
+  const others = state.find('jobs', 'open').filter(({ id }) => id !== ctx.job);
+  const locked = new Set(others.flatMap(lockedInstances));
+  for (const holder of new Set([...state.find('instances', `name ${name}`), ...with_address])) {
+    const { uuid, owner } = holder;
+    const held = state.get('site_replicas', uuid);
+    if (held?.site !== replica.site || held.role !== 'standby' || uuid === replica.instance) continue;
+    // Names are unique at the other site, so the later point says who has this one now.
+    const is_older = held.created && timeOf(held, held.applied) <= timeOf(replica, point.id);
+    // A job locks an instance by its name.
+    if (locked.has(holder.name) || !(isRemoved(held) || is_older)) continue;
+    const on = { time: ctx.wall(), uuid };
+    const lost: string[] = [];
+    if (with_address.includes(holder) && (isRemoved(held) || held.peer === null)) {
+      lost.push(`it cannot keep the addresses that ${name} has now`);
+      yield { type: 'instance-nics', ...on, nics: withoutAddresses(ctx, holder, keys) };
+    }
+    if (holder.name === name) {
+      lost.push(`it cannot keep the name ${name}, which another instance has now`);
+      yield { type: 'instance-rename', ...on, if_epoch: owner.epoch, name: spareName(state, name, uuid) };
+    }
+    const warnings = [...lost, ...(held.warnings ?? [])].slice(0, 32);
+    if (lost.length > 0)
+      yield { type: 'replica-adjusted', time: on.time, instance: uuid, warnings, yielded: true };
+  }
+}
+
+export async function claimNameAndAddresses(ctx: RunContext, uuid: string, point: Point): Promise<void> {
+  await commitIfAny(ctx, 'claim', () => {
+    const replica = ctx.state.get('site_replicas', uuid);
+    if (replica === undefined || isRemoved(replica) || !remembersRemovals(ctx.state)) return [];
+    return [...yielding(ctx, replica, point)];
+  });
+}
