@@ -99,7 +99,7 @@ export function formatCell({ name, kind }: FieldDefinition, cell: Cell, options:
   if (written_as_json.has(name)) return JSON.stringify(value);
   // Rules contain commas, and each NIC has a list of its own.
   if (name === 'allow' || name === 'drop') return (value as string[]).join('; ');
-  if (name === 'nic.firewalls' || name === 'nic.extra_sources')
+  if (name === 'nic.firewalls' || name === 'nic.missing_firewalls' || name === 'nic.extra_sources')
     return (value as string[][]).map((items) => items.join('+') || '-').join(',');
   if (name === 'group_list') return (value as unknown[][]).map(formatConnection).join(', ');
   return formatOther(value);

@@ -113,6 +113,26 @@ const toB = (protocol, port, allowed, family = 0) => ({
 const onlyWebPasses = () => host.probe([toB('udp', 22, false), toB('tcp', 22, false), toB('tcp', 80, true)]);
 const answered = (token) => waitFor(token, timeout_ms, async () => (await host.seen('answered')).has(token));
 
+async function blocksWithoutGroup() {
+  for (const params of [{}, { firewall: 'web' }]) {
+    await configure({ [b.name]: { ...params, missing_firewall: 'absent' } }, ['in any']);
+    const incoming = [0, 1].flatMap((family) => [
+      toB('tcp', 80, false, family),
+      toB('udp', 80, false, family),
+    ]);
+    const outgoing = a.addresses.map((address) => ({
+      from: b,
+      address,
+      protocol: 'udp',
+      port: 80,
+      allowed: false,
+    }));
+    await host.probe([...incoming, ...outgoing, { ...outgoing[0], from: r, allowed: true }]);
+  }
+  await configure({ [b.name]: { firewall: 'web' } });
+  await onlyWebPasses();
+}
+
 /** Most of these lists are loaded without sets, and the shortest ones decide the probes. */
 async function loadsLargestRules() {
   const groups = Array.from({ length: 15 }, (_, group) => `large${group}`);
@@ -310,6 +330,7 @@ await inNamespaces(import.meta.url, ['nft', 'conntrack', 'socat', 'ping'], () =>
     await t.test('connections survive a new agent and a move, until a rule forbids them', keepsConnections);
     await t.test('no flush, failed update or lost namespace leaves a guest unfiltered', survivesFailures);
     await t.test('a rule that changes while a guest starts is enforced', followsChangeDuringStart);
+    await t.test('a NIC whose security group is missing drops all traffic', blocksWithoutGroup);
     await t.test('a NIC with 16 full groups gets its rules', loadsLargestRules);
     await t.test('the tracked connections of a NIC are limited', limitsConnections);
     await t.test('rate limits stay when a filter is added or removed', limitsRates);

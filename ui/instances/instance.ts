@@ -30,6 +30,7 @@ export interface Instance extends InstanceRow {
   readonly hypervisor: string;
   readonly snodes: readonly string[];
   readonly mirror: string | null;
+  readonly site_replication?: string | null;
   readonly guest_addresses: readonly string[] | null;
   /** Null while its node does not report. */
   readonly oper_state: boolean | null;
@@ -66,6 +67,7 @@ export const instance_fields = [
     'hypervisor',
     'snodes',
     'mirror',
+    'site_replication',
     'guest_addresses',
     'oper_state',
     'oper_ram',

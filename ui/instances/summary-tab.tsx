@@ -11,6 +11,7 @@ import { Card, Facts, Grid } from '../components/page.tsx';
 import { Loaded } from '../components/states.tsx';
 import { ago, bytes, dateTime, duration, mib, percent, plural, rate } from '../format.ts';
 import { diskTotalMib, type Instance } from './instance.ts';
+import { SiteNotices } from './site-notices.tsx';
 import { whyParagraphs } from './why-text.ts';
 
 interface Why {
@@ -49,7 +50,7 @@ const graphs: readonly HistoryGraph[] = [
 const nodeLink = (name: string | null | undefined) => name && <NodeLink name={name} />;
 
 function Details({ instance }: { readonly instance: Instance }) {
-  const { mirror, snodes, tags, disk_template } = instance;
+  const { mirror, snodes, tags, disk_template, site_replication } = instance;
   const addresses = [...new Set([...(instance.addresses ?? []), ...(instance.guest_addresses ?? [])])];
   const disks =
     instance['disk.sizes'].length > 0 ? `${mib(diskTotalMib(instance))}, ${disk_template}` : 'None';
@@ -82,6 +83,14 @@ function Details({ instance }: { readonly instance: Instance }) {
           ['Project', instance.project || null],
           ['Node', nodeLink(instance.pnode)],
           ['Secondary replica', Boolean(mirror) && replica],
+          [
+            'Second site',
+            site_replication && (
+              <Badge tone={site_replication === 'current' ? 'ok' : 'warn'}>
+                Replication: {site_replication}
+              </Badge>
+            ),
+          ],
           ['Addresses', addresses.length > 0 && address_list],
           ['Size', `${plural(instance['be/vcpus'], 'vCPU')}, ${mib(instance['be/maxmem'])} of memory`],
           ['Disks', disks],
@@ -127,6 +136,7 @@ function Placement({ instance: { uuid, pnode, status } }: { readonly instance: I
 export function SummaryTab({ instance }: { readonly instance: Instance }) {
   return (
     <>
+      {instance.site_role && <SiteNotices name={instance.name} />}
       <Grid>
         <Details instance={instance} />
         {may('instance', 'read', instance.name) && <Placement instance={instance} />}

@@ -133,6 +133,7 @@ function nics(row: Row): readonly Fact[] {
       ['  Addresses', String(of('addresses') ?? '').replaceAll('+', ', ')],
       ['  Rate limits', joined([labelled('in', of('rates_in')), labelled('out', of('rates_out'))])],
       ['  Security groups', joined(list(of('firewalls')))],
+      ['  Missing groups', joined(list(of('missing_firewalls')))],
       ['  Source check', of('source_checks') ? 'yes' : null],
       ['  Extra sources', joined(list(of('extra_sources')))],
       ['  Connection limit', list(of('firewalls')).length > 0 ? of('max_connections') : null],

@@ -10,7 +10,7 @@ import { sameData } from '../store/canonical.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, refuseRangeError, shown } from '../store/refused.ts';
 import { isFilterName, namesFilters, onlyFilters, parseFilterParams } from './filter-params.ts';
-import { needsFilter, ownGroups } from './nic-filter.ts';
+import { isBlocked, needsFilter, ownGroups } from './nic-filter.ts';
 import { networkOfNic } from './policy.ts';
 
 /** A draft, or the state as an opcode sees it. */
@@ -92,6 +92,7 @@ export function checkNicFilters(view: FilterView, instance: Guest): void {
     refuseOverlayMode(nic.nicparams);
     if (namesFilters(nic.nicparams)) {
       checkLevel('filtering the traffic of a NIC', view.cluster().feature_level);
+      if (isBlocked(nic)) checkLevel('a NIC whose security group is missing', view.cluster().feature_level);
       const stored = refuseRangeError(() => parseFilterParams(nic.nicparams));
       if (!sameData(stored, onlyFilters(nic.nicparams)))
         refuse('invalid', `the filter parameters of NIC ${index} must be spelled ${shown(stored)}`);

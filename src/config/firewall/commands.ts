@@ -9,6 +9,7 @@ import { refuse, refuseRangeError, shown } from '../store/refused.ts';
 import { needSecurityGroups } from './check-filters.ts';
 import { namesFilters } from './filter-params.ts';
 import { groupsNaming, max_rules, storedRules } from './group-rules.ts';
+import { isBlocked } from './nic-filter.ts';
 import { checkGroupName, parseRule } from './rule.ts';
 import type { SecurityGroup } from './tables.ts';
 
@@ -75,6 +76,12 @@ function put(draft: Draft, group: SecurityGroup): void {
 }
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  for (const instance of level < 5 ? draft.values('instances') : [])
+    if (heldNics(instance).some(isBlocked))
+      yield [
+        7,
+        `a NIC whose security group is missing; create the groups of instance ${instance.name} first`,
+      ];
   if (level >= 4) return;
   for (const instance of draft.values('instances'))
     if (heldNics(instance).some(({ nicparams }) => namesFilters(nicparams)))

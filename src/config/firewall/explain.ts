@@ -5,7 +5,7 @@ import { contains, parseRange } from '../networks/addresses.ts';
 import { forwardText } from '../networks/forwards.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { addressEndpoint, type Endpoint } from './endpoints.ts';
-import { nicFilter } from './nic-filter.ts';
+import { isBlocked, nicFilter } from './nic-filter.ts';
 import { addressScope, type Connection, type Decision, decide, policyOf } from './policy.ts';
 import { type Direction, protocolNumbers } from './rule.ts';
 
@@ -53,6 +53,15 @@ function filterSteps(
 ): readonly CheckStep[] {
   if (guest === null) return [];
   const at = connection.direction;
+  if (isBlocked(guest.nic))
+    return [
+      {
+        at,
+        allowed: false,
+        rule: null,
+        reason: `${label} drops all traffic, because one of its security groups is missing`,
+      },
+    ];
   const { groups, source_check, extra_sources } = nicFilter(guest.nic, network);
   if (source_check && addresses.length + extra_sources.length === 0)
     return [{ at, allowed: false, rule: null, reason: `${label} has source checks but no recorded address` }];
@@ -135,7 +144,8 @@ function stepsOf(
   const { family, source, destination } = addresses;
   // Only `icmp` has two numbers, one for each family.
   const protocol = protocolNumbers(probe.protocol).at(family === 'IPv4' ? 0 : -1)!;
-  if (probe.port === 53 && destination !== null && name_servers.includes(destination))
+  const is_blocked = probe.from.guest !== null && isBlocked(probe.from.guest.nic);
+  if (!is_blocked && probe.port === 53 && destination !== null && name_servers.includes(destination))
     return [networkStep(true, 'the name server of a network with DHCP can always be reached')];
   const way = crossing(state, probe, addresses);
   const sent = filterSteps(state, probe.from, {

@@ -6,7 +6,14 @@ import { shown } from '../store/refused.ts';
 import type { Params } from '../value-types.ts';
 import { checkGroupName, parseAddresses } from './rule.ts';
 
-export const filter_names = ['firewall', 'source_check', 'extra_sources', 'max_connections'] as const;
+export const filter_names = [
+  'firewall',
+  'source_check',
+  'extra_sources',
+  'max_connections',
+  'missing_firewall',
+] as const;
+export const max_nic_groups = 16;
 export const connection_limits = { least: 256, most: 262_144 } as const;
 
 type FilterName = (typeof filter_names)[number];
@@ -52,7 +59,9 @@ function parseSource(typed: string): string {
 
 /** Each returns the stored value, or null if nothing is stored. */
 const parsers: Readonly<Record<FilterName, (text: string) => Params[string]>> = {
-  firewall: (text) => parseList(text, 16, parseGroup),
+  firewall: (text) => parseList(text, max_nic_groups, parseGroup),
+  // The groups of the original's network may be among them.
+  missing_firewall: (text) => parseList(text, 2 * max_nic_groups, parseGroup),
   extra_sources: (text) => parseList(text, 64, parseSource),
   source_check(text) {
     if (!/^(yes|true|no|false)$/i.test(text)) throw new RangeError('expected yes, no or default');

@@ -2,7 +2,7 @@
 
 import type { Instance } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
-import { nicFilter } from './nic-filter.ts';
+import { isBlocked, nicFilter } from './nic-filter.ts';
 
 /** Those with a NIC that has the group, by itself or through its network. */
 export function memberInstances(
@@ -18,6 +18,6 @@ export function memberInstances(
 export function hasFilters(state: Pick<TableReader, 'get'>, { nics }: Pick<Instance, 'nics'>): boolean {
   return nics.some((nic) => {
     const { groups, source_check } = nicFilter(nic, state.get('networks', nic.network ?? ''));
-    return groups.length > 0 || source_check;
+    return groups.length > 0 || source_check || isBlocked(nic);
   });
 }

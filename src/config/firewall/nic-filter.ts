@@ -5,6 +5,8 @@ import type { Network, Nic } from '../model.ts';
 export interface FilterParams {
   /** Names of security groups, joined by `+`. They apply in addition to those of the NIC's network. */
   readonly firewall?: string;
+  /** Groups that it must have too, but that this cluster lacks. Until they exist, it drops all traffic. Feature level 5. */
+  readonly missing_firewall?: string;
   /** If absent, the NIC's network decides. */
   readonly source_check?: boolean;
   /** Further MAC addresses, IP addresses and prefixes that the guest may send from, joined by `+`. */
@@ -28,6 +30,11 @@ const items = (list = ''): readonly string[] => (list === '' ? [] : list.split('
 export const ownGroups = ({ nicparams }: Pick<Nic, 'nicparams'>): readonly string[] =>
   items((nicparams as FilterParams).firewall);
 
+export const missingGroups = ({ nicparams }: Pick<Nic, 'nicparams'>): readonly string[] =>
+  items((nicparams as FilterParams).missing_firewall);
+
+export const isBlocked = (nic: Pick<Nic, 'nicparams'>): boolean => missingGroups(nic).length > 0;
+
 export function nicFilter(
   nic: Pick<Nic, 'nicparams'>,
   network: Pick<Network, 'firewall' | 'source_check'> | undefined,
@@ -44,5 +51,6 @@ export function nicFilter(
 /** Whether the NIC's traffic must pass through a filter on its host. */
 export function needsFilter(nic: Pick<Nic, 'nicparams'>, network: Network | undefined): boolean {
   const { groups, source_check } = nicFilter(nic, network);
+  if (isBlocked(nic)) return true;
   return groups.length > 0 || source_check || network?.dhcp === true || network?.vni !== undefined;
 }

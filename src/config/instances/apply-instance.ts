@@ -48,6 +48,8 @@ export const instance_commands = {
       instance: schemas.newInstance,
       disks: z.array(newDisk).max(limits.disks_per_instance),
       boot: is.count,
+      /** An administrator restores an instance of a lost cluster. */
+      beyond_quota: z.exactOptional(z.literal(true)),
       ...is.kept,
     },
     apply(draft, command): Owner {
@@ -70,6 +72,7 @@ export const instance_commands = {
         checkLevel('more than 12 kB of user data or 4 kB of SSH keys', cluster.feature_level);
       checkRateLevel(instance.nics, cluster.feature_level);
       checkNicFilters(draft, instance);
+      if (command.beyond_quota) checkLevel('a standby or a restore beyond a quota', cluster.feature_level);
       if (instance.description !== undefined)
         checkLevel('the description of an instance', cluster.feature_level);
       if (instance.original_uuid) checkLevel('the original UUID of an instance', cluster.feature_level);

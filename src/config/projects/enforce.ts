@@ -6,9 +6,10 @@ import type { Transition } from './changes.ts';
 import { checkQuotas } from './quota.ts';
 import { dropRemovedReferences } from './references.ts';
 
-/** It records disks that are converted, repaired or measured. Storage may have rounded their sizes up. */
+/** It restores what a lost cluster had, or records disks that are converted, repaired or measured, which storage may have rounded up. */
 function isExempt(command: Command): boolean {
   if (command.type === 'batch' || command.type === 'step-end') return command.commands.some(isExempt);
+  if (command.type === 'instance-add') return command.beyond_quota === true;
   return command.type === 'instance-disks' || (command.type === 'disk-grow' && command.measured === true);
 }
 

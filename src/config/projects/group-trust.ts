@@ -10,6 +10,19 @@ import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { needUsable } from './lookup.ts';
 
+/** Whether the group exists, and {@link checkJoining} lets an instance of this project have it. */
+export function mayJoin(
+  groups: readonly SecurityGroup[],
+  name: string,
+  project: string | undefined,
+): boolean {
+  const group = groups.find((each) => each.name === name);
+  if (group === undefined) return false;
+  return (
+    group.project === project || (group.project === undefined && groupsNaming(groups, name).length === 0)
+  );
+}
+
 export function checkJoining(draft: Draft, name: string, project: string | undefined): void {
   const group = draft.get('security_groups', name);
   needUsable('security group', group, project);

@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
-import { nicFilter } from '../firewall/nic-filter.ts';
+import { missingGroups, nicFilter } from '../firewall/nic-filter.ts';
 import { nic } from '../instances/instance-schemas.ts';
 import { cluster_key } from '../keys.ts';
 import type { Instance } from '../model.ts';
@@ -38,7 +38,12 @@ export function guestSettings(state: Pick<TableReader, 'get'>, instance: Instanc
     nics: instance.nics.map(({ slot, network, nicparams }) => {
       const { groups, source_check } = nicFilter({ nicparams }, state.get('networks', network ?? ''));
       const { link } = fillNicParams(cluster, { nicparams });
-      return { ...(slot !== undefined && { slot }), link, groups, source_check };
+      return {
+        ...(slot !== undefined && { slot }),
+        link,
+        groups: [...new Set([...groups, ...missingGroups({ nicparams })])],
+        source_check,
+      };
     }),
   };
 }

@@ -9,6 +9,7 @@
  */
 
 import { type Command, checkCommand, declarations } from '../commands.ts';
+import { attachMissingGroups } from '../firewall/missing-groups.ts';
 import { requireLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import { enforceProjects, hasSeparateParts } from '../projects/enforce.ts';
@@ -27,6 +28,7 @@ export function applyCommand(draft: Draft, command: Command, depth = 0): unknown
     return applyWith(applyCommand, draft, command, depth);
   const before = draft.copy();
   const value = applyWith(applyPart, draft, command, depth);
+  attachMissingGroups({ before, after: draft }, command.time);
   enforceProjects({ before, after: draft }, command);
   enforceSites({ before, after: draft });
   return value;

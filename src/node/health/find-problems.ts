@@ -9,6 +9,7 @@ import { comparisonProblems } from './comparison-problems.ts';
 import type { Facts, Finding } from './facts.ts';
 import type { Problem } from './health-types.ts';
 import { instanceProblems } from './instance-problems.ts';
+import { missingGroupProblems } from './missing-group-problems.ts';
 import { nodeProblems } from './node-problems.ts';
 import { probeProblems } from './probe-problems.ts';
 import { protectionProblems } from './protection-problems.ts';
@@ -26,6 +27,7 @@ const finders = [
   comparisonProblems,
   backupProblems,
   siteProblems,
+  missingGroupProblems,
   acmeProblems,
 ];
 

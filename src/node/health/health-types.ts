@@ -37,6 +37,8 @@ export type ProblemKind =
   | 'replication-overdue'
   | 'replication-pending'
   | 'rehearsal-failed'
+  | 'site-unprotected'
+  | 'security-group-missing'
   | 'certificate-expiring';
 
 export interface Subject {

@@ -7,6 +7,7 @@ import { essentialVoters } from './cluster-problems.ts';
 import { type Facts, instanceState, isReachable, neededVoters, reportOf } from './facts.ts';
 import { findProblems, toProblem } from './find-problems.ts';
 import type { Health, Readable, Subject } from './health-types.ts';
+import { memberSiteProblems } from './member-site-problems.ts';
 import { poolsOf } from './pools.ts';
 import { nodesWithoutFailover } from './protection-problems.ts';
 
@@ -81,7 +82,10 @@ export function summarize(facts: Facts, readable: Readable, stale_s: number | nu
       : isAmong(name, readable[type]) || (type === 'instance' && owned.has(name));
   const mayReadNode = (name: string): boolean => mayRead({ type: 'node', name });
   const reads_all = readable.node.includes('*') && readable.instance.includes('*');
-  const findings = findProblems(facts).filter(({ subject }) => mayRead(subject));
+  const findings = [
+    ...findProblems(facts).filter(({ subject }) => mayRead(subject)),
+    ...memberSiteProblems(facts, readable.projects ?? []),
+  ];
 
   const shown_nodes = state.list('nodes').filter(({ name }) => mayReadNode(name));
   const nodes = { total: shown_nodes.length, online: 0, drained: 0, offline: 0, unreachable: 0 };

@@ -1,6 +1,6 @@
 /** Computes from the state what this host must enforce and serve. Pure. */
 
-import { needsFilter, nicFilter } from '../../config/firewall/nic-filter.ts';
+import { isBlocked, needsFilter, nicFilter } from '../../config/firewall/nic-filter.ts';
 import { memberAddresses, networkOfNic, policyOf } from '../../config/firewall/policy.ts';
 import type { Instance, Network } from '../../config/model.ts';
 import { parseRange } from '../../config/networks/addresses.ts';
@@ -48,6 +48,7 @@ function filterPlan(
   };
   return {
     groups,
+    ...(isBlocked(nic) && { blocked: true }),
     policy: policyOf(state, nic, members),
     max_connections,
     sources: source_check ? sources : null,

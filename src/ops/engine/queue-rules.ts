@@ -39,6 +39,7 @@ interface Rule {
 }
 
 const rate_limit = /^rate-limit:(\d{1,9}):/;
+const all_projects = 'all projects';
 const passes: Passage = { type: 'passes' };
 
 /** In the order in which rules are looked at. */
@@ -50,7 +51,10 @@ export function byPriority(a: JobFilter, b: JobFilter): number {
 function ownLimits(state: StateView, { project, reason }: Job): readonly Limit[] {
   if (project !== undefined) {
     const slots = state.get('cluster', cluster_key)?.max_running_jobs ?? 1;
-    return [{ bucket: project, most: Math.ceil(slots / 4), what: 'its project' }];
+    const share = { bucket: project, most: Math.ceil(slots / 4), what: 'its project' };
+    // Four projects could otherwise leave no slot for a transfer or a promotion.
+    const together = { bucket: all_projects, most: Math.max(1, slots - share.most), what: all_projects };
+    return state.count('sites') > 0 ? [share, together] : [share];
   }
   return reason.flatMap(([, text]): readonly Limit[] => {
     const [, most] = rate_limit.exec(text) ?? [];
@@ -108,6 +112,7 @@ export function createQueueRules(state: StateView, isFree: (job: Job) => boolean
       for (const { bucket, most, what } of limits) {
         const inside = [...(buckets.get(bucket) ?? [])];
         if (inside.length < most) continue;
+        if (bucket === all_projects) return { type: 'held', why: 'waits for other jobs to end' };
         const shown = `${inside.slice(0, 5).join(', ')}${inside.length > 5 ? ', …' : ''}`;
         return {
           type: 'held',

@@ -10,6 +10,7 @@ import { findDetached } from '../opcodes/disk/detached-disks.ts';
 import { shorten } from '../params.ts';
 import { OpError } from '../types.ts';
 import { malformed, type Rule, reserved, type Scope, unavailable } from './scope.ts';
+import { checkSiteRole } from './site-rules.ts';
 
 const uuid_pattern = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i;
 
@@ -31,6 +32,7 @@ const findOwn = ({ state, project }: Scope, ref: unknown): Instance | undefined 
 export function needOwn(scope: Scope, ref: unknown = scope.op['instance_name']): Instance {
   const instance = findOwn(scope, ref);
   if (instance === undefined) throw unavailable('instance', ref);
+  checkSiteRole(scope, instance);
   return instance;
 }
 
@@ -71,8 +73,9 @@ export const newInstanceName: Rule = (typed, scope, what) => {
   const { state, project } = scope;
   if (typeof typed !== 'string' || typed.length > 255) throw malformed(what, 'the name of an instance');
   const name = normalizeName(typed);
-  // The copy that verifies a backup of NAME is called verify.NAME.
-  if (uuid_pattern.test(name) || name.startsWith('verify.')) throw reserved(`the name ${shorten(name)}`);
+  // The copy that verifies a backup of NAME is called verify.NAME, and that of a rehearsal rehearsal.NAME.
+  if (uuid_pattern.test(name) || /^(verify|rehearsal)\./.test(name))
+    throw reserved(`the name ${shorten(name)}`);
   const holders = [
     findInstance(state, name) ?? [],
     state.find('instances', `short ${name}`),

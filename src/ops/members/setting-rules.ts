@@ -118,6 +118,7 @@ const nicFields = fields('the NIC parameter', {
   network: usableNetwork,
   source_check: among(true, 'true', 'yes', 'default'),
   extra_sources: choice('none'),
+  missing_firewall: choice('none'),
   firewall(groups, scope, what) {
     if (!/^(none|default|)$/i.test(String(groups)))
       for (const group of String(groups).split('+')) usableSecurityGroup(group, scope, what);

@@ -29,6 +29,7 @@ import { wantedInstance } from './placement-view.ts';
 import { type PolicySubject, violationsIn } from './policy-check.ts';
 import type { SizedDisk } from './pool-space.ts';
 import { unlikeSectors } from './sector-sizes.ts';
+import { keepStandbyMemory, nodesKeptForStandbys } from './standby-memory.ts';
 
 /** A node, and what the job's log has to say of it; '' if nothing. */
 export interface Picked {
@@ -76,12 +77,13 @@ export async function pickNode(
 ): Promise<PickedNew> {
   const cluster = clusterOf(ctx.state);
   const mirrored = isReplicated(wanted.instance.disk_template);
+  const kept = wanted.starts ? await nodesKeptForStandbys(ctx, wanted.instance, rowOf(cluster, wanted)) : [];
   const ask: AllocateAsk = {
     type: 'allocate',
     instance: rowOf(cluster, wanted),
     node_count: mirrored ? 2 : 1,
     group,
-    exclude: [...(subject === null ? [] : againstPolicy(ctx, cluster, subject)), ...passed],
+    exclude: [...(subject === null ? [] : againstPolicy(ctx, cluster, subject)), ...passed, ...kept],
     ...admissionOf(cluster),
     // Done above, in words that say by how much.
     check_policy: false,
@@ -110,6 +112,14 @@ export async function pickNode(
       'temp_insufficient_resources',
     );
   }
+  const [first] = answer.nodes ?? [];
+  // Another job may have chosen the same node meanwhile.
+  if (first && wanted.starts)
+    await keepStandbyMemory(
+      ctx,
+      { ...ask.instance, memory_mib: leastMemory(ctx.state, wanted.instance, first.node) },
+      first.node,
+    );
   const second = mirrored ? answer.nodes?.[1] : undefined;
   return { ...picked(ctx, answer), second: second === undefined ? null : needNode(ctx.state, second.node) };
 }
@@ -234,10 +244,12 @@ async function admitWhereItIs(
   if (admission.admission === 'refuse') await awaitCapacity(ctx);
   const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
   const row = runningRow(ctx, instance, disks);
-  return ports.placement.choose(
+  const answer = await ports.placement.choose(
     { type: 'admit', instance: row, node: instance.owner.node, ...admission },
     () => choice,
   );
+  await keepStandbyMemory(ctx, row, instance.owner.node);
+  return answer;
 }
 
 /** Nodes of the groups whose policy an instance would break, and how. */

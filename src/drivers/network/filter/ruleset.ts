@@ -80,6 +80,7 @@ function bridgeChains(plan: FilterPlan): Chains {
     ...(sources && sourceChains(sources)),
     entry: [
       hook('prerouting', -300),
+      ...only(plan.blocked, 'drop'),
       ...only(sources !== null, `iifname "${guest}" jump sources`),
       ...only(hasServicePort(plan), ...steering),
     ],

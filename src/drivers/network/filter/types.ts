@@ -16,6 +16,8 @@ export interface Sources {
 export interface FilterPlan {
   /** The names of its security groups, for reports. */
   readonly groups: readonly string[];
+  /** No frame passes, because one of its security groups is missing. */
+  readonly blocked?: true;
   readonly policy: Policy | null;
   readonly max_connections: number;
   /** null without source checks. */

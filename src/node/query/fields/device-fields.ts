@@ -2,7 +2,7 @@
  * Fields of an instance's disks and network interfaces: each property as a list, and of each device by its number.
  */
 
-import { type NicFilter, nicFilter } from '../../../config/firewall/nic-filter.ts';
+import { missingGroups, type NicFilter, nicFilter } from '../../../config/firewall/nic-filter.ts';
 import { networkOfNic } from '../../../config/firewall/policy.ts';
 import { spindlesOf } from '../../../ops/planning/pool-space.ts';
 import { type Field, field } from '../field.ts';
@@ -116,6 +116,12 @@ const nic_properties: readonly Property[] = [
     kind: 'other',
     list: ['nic.firewalls', 'NIC_firewalls', `${each_nic} security groups`],
     all: ofFilters('groups'),
+  },
+  {
+    one: ['nic.missing_firewall', 'NicMissingFirewall', 'Missing security groups'],
+    kind: 'other',
+    list: ['nic.missing_firewalls', 'NIC_missing_firewalls', `${each_nic} missing security groups`],
+    all: ({ instance }) => instance.nics.map(missingGroups),
   },
   {
     one: ['nic.source_check', 'NicSourceCheck', 'Source check'],

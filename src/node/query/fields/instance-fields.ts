@@ -7,6 +7,7 @@ import { rolesInUse } from '../../../config/hypervisors/kvm-firmware.ts';
 import { redactedParams } from '../../../config/jobs/secrets.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
 import { fillOsParams, fillPrivateOsParams, paramsOfDisk } from '../../../config/params.ts';
+import { replicationStateOf } from '../../sites/status/replication-state.ts';
 import { silentSince } from '../condition.ts';
 import { alias, type Field, field, itemFields } from '../field.ts';
 import { guest_detail_fields } from '../guest-details.ts';
@@ -306,6 +307,13 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'text',
     'Role at this site, if it is replicated between sites: primary, standby or diverged',
     ({ context, instance }) => context.state.get('site_replicas', instance.uuid)?.role ?? null,
+  ),
+  field(
+    'site_replication',
+    'SiteReplication',
+    'text',
+    'State of its replication between sites: current, pending, overdue, failing, stopped or diverged',
+    ({ context, instance }) => replicationStateOf(context.state, instance.uuid, context.wall_s),
   ),
   field(
     'mirror',

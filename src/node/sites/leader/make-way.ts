@@ -1,7 +1,8 @@
-/** Keeps the periodic jobs of replication out of the administrator's way. Pure. */
+/** Keeps the periodic jobs of replication out of the administrator's way, and the jobs of members out of that of the sites. Pure. */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Job } from '../../../config/model.ts';
+import { parentSource } from '../../../ops/engine/child-jobs.ts';
 import { leavesGuestAlone } from '../../../ops/engine/guest-effects.ts';
 import { jobLocks } from '../../../ops/engine/job-gate.ts';
 import { opcodes } from '../../../ops/opcodes/registry.ts';
@@ -38,6 +39,30 @@ export function transfersInTheWay(
       const waiting = impatient.find((job) => holdsUp(state, transfer, job));
       return waiting ? [{ job: transfer.id, waiting: waiting.id }] : [];
     });
+}
+
+/** The update of a standby, or a part of a promotion, a switch or a rehearsal. */
+const outranksMembers = (job: Job): boolean =>
+  job.project === undefined &&
+  (opOf(job).OP_ID === 'OP_REPLICA_RECEIVE' || /^gnt:opcode:site_/.test(parentSource(job.reason) ?? ''));
+
+/** The running jobs of members whose locks such a job has been waiting for too long. */
+export function memberJobsInTheWay(state: StateView, wall_s: number): readonly Job[] {
+  const open = state.find('jobs', 'open');
+  const running = open.filter(({ project, status }) => project !== undefined && status === 'running');
+  if (running.length === 0) return [];
+  const wishes = open
+    .filter(
+      (job) =>
+        job.status === 'waiting' && wall_s - job.received_timestamp >= patience_s && outranksMembers(job),
+    )
+    .flatMap((job) => jobLocks(opcodes, job, state));
+  return running.filter(({ locks }) =>
+    wishes.some(
+      ({ name, exclusive, if_free }) =>
+        !if_free && locks.some((held) => held.name === name && (exclusive || held.exclusive)),
+    ),
+  );
 }
 
 const kept_per_status = 10;

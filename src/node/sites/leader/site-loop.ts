@@ -7,7 +7,7 @@ import { toEnroll } from '../../../ops/opcodes/site/chosen.ts';
 import type { OpsPorts, SitePorts } from '../../../ops/types.ts';
 import { type Contact, type ContactDeps, createContact } from './contact.ts';
 import { type Attempt, dueTasks, hasFailed, longest_retry_ms, type Task } from './decide.ts';
-import { jobsToArchive, periodic_source, transfersInTheWay } from './make-way.ts';
+import { jobsToArchive, memberJobsInTheWay, periodic_source, transfersInTheWay } from './make-way.ts';
 import { countRemovedAges } from './removed-ages.ts';
 
 export type SiteLoopDeps = ContactDeps & Pick<OpsPorts, 'after'>;
@@ -85,6 +85,12 @@ export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
     }
     const ages = dueAges(time);
     if (ages !== null) yield ages;
+    for (const { id: job, ops } of memberJobsInTheWay(state, time)) {
+      const op = ops.findIndex(({ status }) => status === 'running');
+      const text = 'this job is canceled, because a job of the replication between sites is waiting for it';
+      if (op >= 0) yield { type: 'op-log', time, job, op, kind: 'warning', text };
+      yield { type: 'job-cancel', time, job, or_ended: true };
+    }
     const jobs = jobsToArchive(state);
     if (jobs.length > 0) yield { type: 'job-archive', time, jobs };
   }

@@ -45,7 +45,7 @@ function newestTime({ role, sent, points }: SiteReplica): number | undefined {
   return role === 'standby' && !points.at(-1)?.local ? points.at(-1)?.time : undefined;
 }
 
-function replicaStatusOf(
+export function replicaStatusOf(
   state: StateView,
   replica: SiteReplica,
   standby: StandbyFacts | null,
@@ -89,7 +89,7 @@ function hasRoom(replicas: readonly ReplicaStatus[], role: ReplicaStatus['role']
   return standbys.some(({ point_count }) => point_count > 0) ? true : null;
 }
 
-function conflictsOf(
+export function conflictsOf(
   state: StateView,
   replicas: readonly SiteReplica[],
   running: readonly GuestConflict[],

@@ -3,9 +3,11 @@
 import type { StateView } from '../../../config/api.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, name, nullable, optional, parser } from '../../params.ts';
+import { runningRow } from '../../planning/pick-node.ts';
+import { keepStandbyMemory } from '../../planning/standby-memory.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
-import { instanceFacts } from '../common/lookup.ts';
+import { instanceFacts, needInstance } from '../common/lookup.ts';
 import type { CreateParams } from '../instance/create/create-params.ts';
 import { removeStopped } from '../instance/instance-remove.ts';
 import { setAdminState } from '../instance/instance-steps.ts';
@@ -66,7 +68,11 @@ async function bootCopy(
 ): Promise<string | null> {
   const { backup } = located;
   const instance = await createFromBackup(ctx, isolated(located), requestFor(given, backup.name), given);
-  const facts = await ctx.learn('copy', () => instanceFacts(ctx.state, instance));
+  const facts = await ctx.learn('copy', async () => {
+    const copy = needInstance(ctx.state, instance);
+    await keepStandbyMemory(ctx, runningRow(ctx, copy, []), copy.owner.node);
+    return instanceFacts(ctx.state, instance);
+  });
   const { node, epoch } = facts.owner;
   const guest = { instance, name: facts.name, hypervisor: facts.hypervisor };
   const undo = { verb: 'instance.cleanup', args: guest } as const;

@@ -3,6 +3,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { findByIdentity } from '../../../config/backups/backup-owner.ts';
 import { isReplicated, template_names } from '../../../config/disk-templates.ts';
+import { missingGroups } from '../../../config/firewall/nic-filter.ts';
 import { os_iso_params } from '../../../config/instances/os-parameters.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, OpInput } from '../../../config/model.ts';
@@ -27,6 +28,7 @@ import { hostSettings } from './restore-checks.ts';
 import { withoutLocalVnc } from './restore-console.ts';
 import { recreatedTags, unscheduledWarning } from './restore-coverage.ts';
 import { restoredDisks, type Trust } from './restore-disks.ts';
+import { asLostInstance } from './restore-lost.ts';
 import { mediaOf, withoutMedia } from './restore-media.ts';
 import type { LocatedBackup } from './target-lookup.ts';
 
@@ -169,8 +171,13 @@ export async function createFromBackup(
   const { backup, settings, same_cluster } = located;
   const { osparams_private = {} } = settings;
   const given = await ctx.learn('settings', () =>
-    continuingReplica(ctx, planRestore(ctx, located, request, trust), settings),
+    asLostInstance(ctx, located, continuingReplica(ctx, planRestore(ctx, located, request, trust), settings)),
   );
+  for (const group of given.nics.flatMap(missingGroups))
+    await ctx.log(
+      `a NIC drops all traffic unless there is a security group ${group} that it may use`,
+      'warning',
+    );
   for (const [name, image] of mediaOf(settings))
     if (!given.hvparams[name] && !given.osparams[name])
       await ctx.log(

@@ -3,7 +3,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { groupsNaming } from '../../../config/firewall/group-rules.ts';
 import { memberInstances } from '../../../config/firewall/members.ts';
-import { type NicFilter, nicFilter } from '../../../config/firewall/nic-filter.ts';
+import { isBlocked, type NicFilter, nicFilter } from '../../../config/firewall/nic-filter.ts';
 import { networkOfNic } from '../../../config/firewall/policy.ts';
 import type { Instance, Network, Nic } from '../../../config/model.ts';
 import { sameData } from '../../../config/store/canonical.ts';
@@ -46,7 +46,7 @@ function ofChange(
 
 export function nicEnforcers(state: StateView, before: Instance, after: readonly Nic[]): Enforcers {
   const filters = [before.nics, after].map((nics) =>
-    nics.map((nic) => nicFilter(nic, networkOfNic(state, nic))),
+    nics.map((nic) => ({ ...nicFilter(nic, networkOfNic(state, nic)), blocked: isBlocked(nic) })),
   );
   return ofChange(state, [before], filters);
 }

@@ -74,6 +74,7 @@ export const nic_fields = {
   rate_in: word('Limit of the traffic to the guest, such as 100mbit; none, or default'),
   rate_out: word('Limit of the traffic from the guest'),
   firewall: word('Security groups, separated by +, or none'),
+  missing_firewall: word('Security groups that the NIC waits for while it drops all traffic, or none'),
   source_check: {
     type: ['string', 'boolean', 'null'],
     description: 'Whether the guest may send only from its own addresses: yes, no or default',

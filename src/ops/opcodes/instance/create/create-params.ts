@@ -127,6 +127,8 @@ export interface CreateSettings extends NameChecks, HelperTimeouts {
   readonly uuid?: string;
   /** It is restored under the UUID that another site knows it by. */
   readonly continues_replica?: true;
+  /** No quota refuses it. */
+  readonly beyond_quota?: true;
   readonly rehearsal?: Instance['rehearsal'];
   /** It takes the place of a removed instance with this identity. */
   readonly original_uuid?: string;

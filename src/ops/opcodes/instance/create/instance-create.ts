@@ -122,7 +122,14 @@ export async function createInstance(ctx: RunContext, asked: CreateParams): Prom
   const offer = listens ? await expectDisks(ctx, instance, disks, source.sender) : null;
 
   const time = ctx.wall();
-  const add = { type: 'instance-add', time, instance, disks, boot: plan.boot } as const;
+  const add = {
+    type: 'instance-add',
+    time,
+    instance,
+    disks,
+    boot: plan.boot,
+    ...(given.beyond_quota && { beyond_quota: true as const }),
+  } as const;
   const remove = { type: 'instance-remove', time, uuid: instance.uuid, if_epoch: epoch } as const;
   const restored = given.continues_replica
     ? [{ type: 'replica-restore', time, instance: instance.uuid } as const]

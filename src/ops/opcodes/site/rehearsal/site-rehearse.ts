@@ -11,6 +11,7 @@ import { startInOrder } from '../../instance/start-order.ts';
 import { type Chosen, choice_params, chooseReplicas, namesOf, transferSlots, wrongState } from '../chosen.ts';
 import { promotion_params } from '../replica-promote.ts';
 import { cleanUp, copiesOf, submitCleanUp } from './clean-up.ts';
+import { freeCopyName } from './copy-name.ts';
 import { canIsolate } from './networks.ts';
 
 const parse = parser({
@@ -28,15 +29,18 @@ type Given = ReturnType<typeof parse>;
 
 interface Guest extends Chosen {
   readonly point: string | null;
+  /** A job of an earlier release has not recorded it. */
+  readonly copy_name?: string;
   /** The UUID of its copy. */
   copy?: string | undefined;
   error: string | null;
 }
 
-const copyName = (guest: Chosen): string => `rehearsal.${guest.name}`;
+const copyName = (guest: Guest): string => guest.copy_name ?? `rehearsal.${guest.name}`;
 const unfailed = (guests: readonly Guest[]): readonly Guest[] => guests.filter(({ error }) => error === null);
 
-function choose({ state }: RunContext, given: Given): readonly Guest[] {
+function choose(ctx: RunContext, given: Given): readonly Guest[] {
+  const { state } = ctx;
   const { point, before } = given;
   const chosen = chooseReplicas(state, given, ['standby']);
   if (point !== null && chosen.length > 1)
@@ -47,7 +51,8 @@ function choose({ state }: RunContext, given: Given): readonly Guest[] {
   const guests = chosen.map((one) => {
     const { points } = state.get('site_replicas', one.uuid)!;
     const found = points.findLast(({ id, time }) => id === (point ?? id) && time <= (before ?? time));
-    return { ...one, point: found?.id ?? null, error: found ? null : `it has ${lack}` };
+    const copy_name = freeCopyName(ctx, given.site_name, one.name);
+    return { ...one, copy_name, point: found?.id ?? null, error: found ? null : `it has ${lack}` };
   });
   if (unfailed(guests).length === 0)
     throw wrongState(`there is ${lack} of ${namesOf(guests)}; see skein site status --points`);
@@ -64,6 +69,9 @@ async function copyAll(ctx: RunContext, site_name: string, guests: readonly Gues
   }));
   const slots = await ctx.learn('slots', () => transferSlots(ctx.state));
   await ctx.log(`copying the recovery points of ${namesOf(guests)}`);
+  for (const one of guests)
+    if (copyName(one) !== `rehearsal.${one.name}`)
+      await ctx.log(`the copy of ${one.name} is named ${copyName(one)}`);
   const jobs = await submitChildren(ctx, 'copy', ops, `a rehearsal of site ${site_name}`, slots);
   for (const [at, guest] of guests.entries())
     guest.error = (await awaitChild(ctx, `copy-${at}`, jobs[at])).problem;

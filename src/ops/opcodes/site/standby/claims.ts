@@ -14,11 +14,12 @@ import type { RunContext } from '../../../engine/op-context.ts';
 import { commitIfAny } from '../../../engine/optional-steps.ts';
 import { clusterOf, findNetwork } from '../../common/lookup.ts';
 import { drawMac } from '../../instance/instance-spec.ts';
+import { isAboutLeftOutNic } from './project-nics.ts';
 import type { Point } from './settings.ts';
 
-/** Whether a standby lacks its name or one of its addresses. */
+/** Whether a standby lacks its name, a NIC or one of its addresses. */
 export const hasOpenClaims = ({ warnings = [] }: SiteReplica): boolean =>
-  warnings.some((text) => /^it cannot (keep the|be renamed)/.test(text));
+  warnings.some((text) => /^it cannot (keep the|be renamed)/.test(text) || isAboutLeftOutNic(text));
 
 const timeOf = ({ points }: SiteReplica, id: string | null): number =>
   points.find((point) => point.id === id)?.time ?? 0;

@@ -2,12 +2,21 @@
 
 import type { StateView } from '../../../../config/api.ts';
 import { onlyTraffic, parseFilterParams, withoutTraffic } from '../../../../config/firewall/filter-params.ts';
-import { nicFilter } from '../../../../config/firewall/nic-filter.ts';
+import { blockedText, withFoundGroups, withGroups } from '../../../../config/firewall/missing-groups.ts';
+import { missingGroups, nicFilter, ownGroups } from '../../../../config/firewall/nic-filter.ts';
+import { levelHas } from '../../../../config/levels.ts';
 import type { Network, Nic, Params } from '../../../../config/model.ts';
 import { contains, parseRange } from '../../../../config/networks/addresses.ts';
 import { onlyRates } from '../../../../config/networks/nic-rates.ts';
-import { addressesOf, isInNetwork, reservedRanges } from '../../../../config/networks/pool.ts';
+import {
+  addressesOf,
+  isInNetwork,
+  isWish,
+  nextFree,
+  reservedRanges,
+} from '../../../../config/networks/pool.ts';
 import { fillNicParams } from '../../../../config/params.ts';
+import { mayJoin } from '../../../../config/projects/group-trust.ts';
 import type { GuestSettings } from '../../../../config/sites/guest-settings.ts';
 import type { Site } from '../../../../config/sites/site.ts';
 import { shellWord } from '../../../../text/escape.ts';
@@ -25,7 +34,7 @@ export interface NicScene {
   readonly site: Pick<Site, 'name' | 'networks'>;
   /** Of the instance. */
   readonly uuid: string;
-  readonly in_project: boolean;
+  readonly project: string | null;
   warn(text: string): void;
 }
 
@@ -79,7 +88,13 @@ function addressesIn(
   if (lost.length > 0) scene.warn(`it cannot keep the address ${lost.join(', ')} in network ${network.name}`);
   if (kept.length > 0) return kept;
   if (had?.network === network.uuid && had.ip !== null) return addressesOf(had);
-  return ips.length > 0 ? eachFamily(network) : [];
+  return ips.length > 0 ? eachFamily(network).filter((wish) => hasFree(scene, network, wish)) : [];
+}
+
+/** Other instances may have emptied the pool. A guest without an address is better than none. */
+function hasFree({ state }: NicScene, network: Network, wish: string): boolean {
+  const isUsed = (ip: string): boolean => state.find('instances', `address ${network.uuid} ${ip}`).length > 0;
+  return isWish(wish) && nextFree(network, isUsed, wish) !== null;
 }
 
 /** A host routes the addresses of a routed NIC to its guest, so the other site could take over any of them. */
@@ -96,6 +111,38 @@ function addressesOnLink(
   );
 }
 
+/** A new group is entered as missing, and the same log entry attaches it if it can. Its removal meanwhile cannot fail the job. */
+function groupsOf(
+  { state, site, project, warn }: NicScene,
+  nic: SentNic,
+  network: Network | undefined,
+  had: Nic | undefined,
+): Params {
+  const wanted = nic.groups.filter((name) => !network?.firewall?.includes(name));
+  if (!levelHas(clusterOf(state).feature_level, 'a NIC whose security group is missing')) {
+    const missing = wanted.find((name) => state.get('security_groups', name) === undefined);
+    if (missing === undefined) return withGroups({}, wanted, []);
+    throw wrongInput(
+      `the standby's site has no security group ${shorten(missing)}; create it there with skein firewall add`,
+    );
+  }
+  const groups = state.list('security_groups');
+  const kept = (had ? ownGroups(had) : []).filter(
+    (name) => wanted.includes(name) && mayJoin(groups, name, project ?? undefined),
+  );
+  const nicparams = withGroups(
+    {},
+    kept,
+    wanted.filter((name) => !kept.includes(name)),
+  );
+  const missing = missingGroups(withFoundGroups(groups, project ?? undefined, { nicparams }));
+  if (missing.length > 0)
+    warn(
+      `${blockedText(nic.mac)}, because the standby's site has no security group ${shorten(missing.join(', '))} that it may use; see skein site compare ${site.name} there`,
+    );
+  return nicparams;
+}
+
 /** Protections travel. Exemptions do not, and those that this site's administrator has granted stay. */
 function trafficOf(
   scene: NicScene,
@@ -103,16 +150,11 @@ function trafficOf(
   network: Network | undefined,
   had: Nic | undefined,
 ): Params {
-  const missing = nic.groups.find((name) => scene.state.get('security_groups', name) === undefined);
-  if (missing !== undefined)
-    throw wrongInput(
-      `the standby's site has no security group ${shorten(missing)}; create it there with skein firewall add`,
-    );
-  const { firewall: _replaced, ...local } = onlyTraffic(had?.nicparams ?? {});
+  const local = withGroups(onlyTraffic(had?.nicparams ?? {}), [], []);
   const filters = {
-    firewall: nic.groups.filter((name) => !network?.firewall?.includes(name)).join('+'),
+    ...groupsOf(scene, nic, network, had),
     max_connections: nic.nicparams['max_connections'],
-    ...((nic.source_check || scene.in_project) && { source_check: true }),
+    ...((nic.source_check || scene.project !== null) && { source_check: true }),
   };
   const nicparams = {
     ...checkNicParams(onlyRates(nic.nicparams)),
@@ -145,7 +187,8 @@ export function mapNic(scene: NicScene, nic: SentNic, index: number, had: Nic | 
 export function keepNic({ state, warn }: NicScene, nic: SentNic, had: Nic): NicRequest {
   const { name, mac, network, nicparams, slot } = had;
   const { groups, source_check } = nicFilter(had, state.get('networks', network ?? ''));
-  if (nic.groups.some((group) => !groups.includes(group)) || (nic.source_check && !source_check))
+  const known = [...groups, ...missingGroups(had)];
+  if (nic.groups.some((group) => !known.includes(group)) || (nic.source_check && !source_check))
     warn(`NIC ${mac} lacks a security group or the source check that it has at the other site`);
   return { name, mac, network, nicparams, ips: addressesOf(had), ...(slot !== undefined && { slot }) };
 }

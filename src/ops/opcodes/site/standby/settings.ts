@@ -18,6 +18,7 @@ import { clusterOf } from '../../common/lookup.ts';
 import { checkBeParams, checkHvParams } from '../../common/param-check.ts';
 import { max_nics, type NicRequest } from '../../instance/instance-spec.ts';
 import { keepNic, mapNic, type NicScene } from './nics.ts';
+import { leavesOut } from './project-nics.ts';
 
 /** The virtual hardware. None of it names a file, device, port or user of the host. */
 const guest_hvparams: readonly string[] = [
@@ -175,19 +176,21 @@ export function standbySettings(state: StateView, replica: SiteReplica, point: P
     state,
     site: { name: replica.site, networks: state.get('sites', replica.site)?.networks ?? {} },
     uuid: replica.instance,
-    in_project: project !== null,
+    project,
     warn: (text) => void warnings.push(text),
   };
-  const nics = settings.nics.map((saved, at) => {
+  const nics = settings.nics.flatMap((saved, at) => {
     const nic = { ...saved, ...guest.nics[at]! };
     if (state.find('instances', `mac ${nic.mac}`).some(({ uuid }) => uuid !== scene.uuid)) {
       scene.warn(`it cannot keep the MAC address ${nic.mac}, because another instance has it`);
       const spare = had?.nics[at];
+      if (leavesOut(scene, nic, spare)) return [];
       const is_unused = spare !== undefined && settings.nics.every(({ mac }) => mac !== spare.mac);
       return { ...mapNic(scene, nic, at, spare), mac: is_unused ? spare.mac : null };
     }
     const present = had?.nics.find(({ mac }) => mac === nic.mac);
-    return present && (original || is_local) ? keepNic(scene, nic, present) : mapNic(scene, nic, at, present);
+    if (present && (original || is_local)) return keepNic(scene, nic, present);
+    return leavesOut(scene, nic, present) ? [] : mapNic(scene, nic, at, present);
   });
   return {
     ...paramsOf(scene, point, had),

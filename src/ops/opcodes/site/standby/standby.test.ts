@@ -117,6 +117,8 @@ test('a missing link, network, security group or project is reported, and costs 
     [{ nicparams: { firewall: 'web' } }, /no security group "web"/],
   ] as const;
   for (const [at, [nic, text]] of cases.entries()) {
+    // From level 5 a missing security group only blocks its NIC.
+    if (at === 3) w.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 4 } });
     deliver(w, at + 2, { nics: [{ ...sent_nic, ...nic }] });
     await refuses(w, receive, text);
     const { applied, incoming, points, error } = replicaOf(w);

@@ -1,0 +1,50 @@
+/** A member chooses the networks of an instance, so one that this site lacks costs only that NIC, and not the standby. Pure. */
+
+import type { StateView } from '../../../../config/api.ts';
+import type { Network, Nic } from '../../../../config/model.ts';
+import type { Site } from '../../../../config/sites/site.ts';
+import { shorten } from '../../../params.ts';
+import { findNetwork } from '../../common/lookup.ts';
+import type { NicScene, SentNic } from './nics.ts';
+
+/** This site's network for one of the other site. Undefined if it is missing, or is mapped to a link. */
+export function mappedNetwork(
+  state: StateView,
+  { networks }: Pick<Site, 'networks'>,
+  theirs: string,
+): Network | undefined {
+  return Object.hasOwn(networks, theirs)
+    ? findNetwork(state, networks[theirs]!)
+    : state.list('networks').find(({ name }) => name === theirs);
+}
+
+function isConnected(
+  { state, uuid }: NicScene,
+  network: Network,
+  allowed: readonly string[] | null,
+): boolean {
+  const node = state.get('nodes', state.get('instances', uuid)?.owner.node ?? '');
+  const candidates = node ? [node.group] : allowed;
+  return state
+    .list('groups')
+    .some(
+      (group) => (candidates?.includes(group.uuid) ?? true) && group.networks?.[network.uuid] !== undefined,
+    );
+}
+
+/** Warns if the standby must do without this NIC. */
+export function leavesOut(scene: NicScene, nic: SentNic, had: Nic | undefined): boolean {
+  const { state, site } = scene;
+  const project = state.get('projects', scene.project ?? '');
+  if (project === undefined || nic.network === null) return false;
+  const network = mappedNetwork(state, site, nic.network);
+  if (network && had?.network === network.uuid) return false;
+  if (network && project.networks.includes(network.uuid) && isConnected(scene, network, project.groups))
+    return false;
+  scene.warn(
+    `NIC ${nic.mac} is left out, because its project cannot use network ${shorten(nic.network)} at the standby's site; see skein site compare ${site.name} there`,
+  );
+  return true;
+}
+
+export const isAboutLeftOutNic = (warning: string): boolean => /^NIC \S+ is left out/.test(warning);
