@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import type { Register, Wrap } from '../../runtime/register.ts';
+import { addCompareCommand } from './site-compare.ts';
 import { addEditCommands } from './site-edit.ts';
 import { addPairCommands } from './site-pair.ts';
 import { addRehearseCommand } from './site-rehearse.ts';
@@ -12,6 +13,7 @@ const parts: readonly ((site: Command, wrap: Wrap) => void)[] = [
   addPairCommands,
   addEditCommands,
   addStatusCommand,
+  addCompareCommand,
   addRehearseCommand,
   addRoleCommands,
 ];

@@ -86,7 +86,7 @@ export const unrecorded_methods: ReadonlySet<string> = new Set(
   instance.dry-start instance.why job.watch job.why maintenance.plan metrics.node node.log node.report
   node.vouch-look placement.cluster query query.fields query2 queue.info raft.status recover.look status
   storage.pools test.flush token.list upload.append upload.get upload.list usage usage.history user.list
-  user.totp-offer realm.list config-backup.list site.list site.status`.split(/\s+/),
+  user.totp-offer realm.list config-backup.list site.list site.status site.compare`.split(/\s+/),
 );
 
 /** The rule for the parameters of all opcodes. */

@@ -1,5 +1,6 @@
 /** The handler of each call in protocol.ts. */
 
+import { answerCompare } from './compare/exchange-needs.ts';
 import { exchange } from './exchange.ts';
 import { obstacles, outOfSync } from './obstacles.ts';
 import { answerStatus } from './status/survey.ts';
@@ -9,6 +10,7 @@ import type { SiteHandlers } from './types.ts';
 
 export const site_handlers: SiteHandlers = {
   status: answerStatus,
+  compare: answerCompare,
   exchange,
   obstacles,
   'out-of-sync': outOfSync,

@@ -5,6 +5,7 @@ import * as is from '../../config/field-schemas.ts';
 import { identity_fields } from '../../config/sites/apply-transfer.ts';
 import { pointId, replicaReport } from '../../config/sites/replica.ts';
 import { replicationSchedule } from '../../config/sites/site.ts';
+import { compare_call } from './compare/compare-types.ts';
 import { siteAddresses } from './link/addresses.ts';
 import { status_call } from './status/status-types.ts';
 import { file_calls, transfer } from './transfer/file-calls.ts';
@@ -46,6 +47,8 @@ export const site_calls = {
   },
   /** The recovery points, rehearsals and room of the caller's standbys. */
   status: status_call,
+  /** Each side describes what its replicated instances use. The answer also says what the caller's standbys lack. */
+  compare: compare_call,
   ...file_calls,
 };
 

@@ -8,6 +8,8 @@ import { propose } from '../api/member-calls.ts';
 import { clusterMethod, no_params } from '../api/method.ts';
 import { readState } from '../api/read-state.ts';
 import type { Member } from '../member-types.ts';
+import type { SiteComparison } from './compare/compare-types.ts';
+import { compareWith } from './compare/exchange-needs.ts';
 import { ownSiteAddresses } from './link/addresses.ts';
 import { joinSite } from './pairing/join.ts';
 import {
@@ -79,6 +81,15 @@ export const site_methods = {
       const site = await readSite(member, name);
       await propose(member, { type: 'site-remove', time: member.env.wall_s(), name });
       return site;
+    },
+  }),
+  'site.compare': clusterMethod({
+    params: z.object({ name: z.string().optional() }),
+    access: needs(['cluster', 'network', 'instance'], 'read', 'the comparison of sites'),
+    async run(member, { name }, { signal }): Promise<readonly SiteComparison[]> {
+      await (name === undefined ? readState(member, false) : readSite(member, name));
+      const sites = member.state.list('sites').filter((site) => site.name === (name ?? site.name));
+      return Promise.all(sites.map((site) => compareWith(member, site, signal)));
     },
   }),
   'site.list': clusterMethod({
