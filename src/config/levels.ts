@@ -57,6 +57,7 @@ const since = {
   'the order of snapshots': 5,
   'an expiry for the points of removed instances': 5,
   'the removal of a replicated instance': 5,
+  'the comparison of standbys': 5,
   'a standby or a restore beyond a quota': 5,
   'a NIC whose security group is missing': 5,
   'steps that try new settings': 5,

@@ -50,6 +50,15 @@ export interface SitePorts {
   ): Promise<readonly (string | null)[]>;
   /** Those of the instances that run at that site with a secondary replica out of sync. */
   outOfSync(site: string, instances: string[]): Promise<readonly string[]>;
+  /** Begins or continues the comparison of the standbys at that site. Null if its feature level is too low. */
+  verify(site: string, instances: string[], since: number | null): Promise<StandbyChecks | null>;
+}
+
+export interface StandbyChecks {
+  readonly since: number;
+  /** How many standbys are still to be compared. */
+  readonly pending: number;
+  readonly findings: { instance: string; text: string; failed: boolean }[];
 }
 
 /** What the engine needs. `propose` rejects with ConsensusError-like errors (`code`, `outcome`). */

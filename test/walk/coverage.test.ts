@@ -25,7 +25,7 @@ const exemptions: Readonly<Record<string, string>> = {
   'It changes the set of hosts or their version, which is fixed for a walk.':
     'NODE_ADD NODE_REMOVE CLUSTER_DESTROY CLUSTER_UPGRADE',
   'The jobs of the operations on sites submit it.':
-    'REPLICA_SEND REPLICA_RECEIVE REPLICA_HANDOVER REPLICA_PROMOTE REPLICA_COPY SITE_START',
+    'REPLICA_SEND REPLICA_RECEIVE REPLICA_HANDOVER REPLICA_PROMOTE REPLICA_COPY REPLICA_VERIFY SITE_START',
   'It needs a second cluster or Ganeti.':
     'BACKUP_PREPARE BACKUP_TARGET_TAKE_OVER CLUSTER_IMPORT INSTANCE_TAKE_OVER INSTANCE_RELEASE',
   'It needs a host or a physical disk that is lost for good, and every host of the walk returns.':

@@ -108,6 +108,7 @@ export const op_titles: Readonly<Record<string, string>> = {
   PROJECT_REMOVE: 'Remove project',
   PROJECT_SET_PARAMS: 'Modify project',
   REPLICA_COPY: 'Copy recovery point',
+  REPLICA_VERIFY: 'Compare standby disks',
   REPLICA_SEND: 'Send recovery point',
   REPLICA_RECEIVE: 'Apply recovery point',
   REPLICA_HANDOVER: 'Hand over to other site',

@@ -1,5 +1,6 @@
 /** What the page of sites can do. The instances are always named, so that a job affects only those that the dialog showed. */
 
+import { uncomparedWarning } from '../../src/text/site-warnings.ts';
 import type { Action } from '../actions/action.ts';
 import { plural } from '../format.ts';
 
@@ -58,10 +59,13 @@ export const promoteAction = (
   ],
 });
 
-export const releaseAction = (site_name: string, instances: Names): Action => ({
+export const releaseAction = (site_name: string, instances: Names, uncompared: Names = []): Action => ({
   title: `Release ${subject(instances)}`,
   verb: 'Release',
-  text: `The diverged instances become standbys, and their disks are overwritten with the data of site ${site_name}.`,
+  text: [
+    `The diverged instances become standbys, and their disks are overwritten with the data of site ${site_name}.`,
+    ...(uncompared.length > 0 ? [uncomparedWarning(site_name, subject(uncompared))] : []),
+  ].join(' '),
   loses: [`Everything on these disks that site ${site_name} does not have`],
   confirm: site_name,
   commands: [['site', 'release', site_name, ...instances]],

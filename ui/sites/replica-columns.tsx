@@ -19,6 +19,8 @@ const notesOf = ({ conflict, removed, error, standby }: ReplicaStatus): string =
     conflict && 'it is in conflict with the other site',
     removed && 'it is promoted only if you select it',
     error,
+    standby?.comparison?.damage?.text,
+    standby?.comparison?.error,
     standby?.obstacle,
     standby?.rehearsal?.error,
     ...(standby?.warnings ?? []),

@@ -48,6 +48,7 @@ export function SiteButtons({ site, replicas }: Props) {
   const having = (wanted: ReplicaStatus['role']) => replicas.filter(({ role }) => role === wanted);
   const [standbys, diverged] = [having('standby'), having('diverged')];
   const primaries = having('primary').filter(({ every_s }) => every_s !== null);
+  const uncompared = diverged.filter(({ promoted_uncompared }) => promoted_uncompared);
   const promotable = standbys.length > 0 ? standbys : diverged;
   return (
     <>
@@ -62,7 +63,10 @@ export function SiteButtons({ site, replicas }: Props) {
         </Button>
       )}
       {diverged.length > 0 && (
-        <Button small onClick={() => confirmAction(releaseAction(site.name, namesOf(diverged)))}>
+        <Button
+          small
+          onClick={() => confirmAction(releaseAction(site.name, namesOf(diverged), namesOf(uncompared)))}
+        >
           Release
         </Button>
       )}

@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';
+import { uncomparedWarning } from '../../../src/text/site-warnings.ts';
 import { parseDuration } from '../../options/sizes.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -38,6 +39,8 @@ function roleCommand(site: Command, verb: string, ...examples: string[]): Comman
   return addChoice(command).option('-f, --force', 'do not ask for confirmation');
 }
 
+const showsDryRun = ({ terminal, globals }: Session): boolean => terminal.stdin_is_tty && !globals.json;
+
 /** A person who is asked first sees a dry run, which names the instances. */
 async function confirmAndSubmit(
   session: Session,
@@ -46,7 +49,7 @@ async function confirmAndSubmit(
   effect: string,
 ): Promise<ExitStatus> {
   const asks = !options.force && !options.dryRun;
-  if (asks && session.terminal.stdin_is_tty && !session.globals.json) {
+  if (asks && showsDryRun(session)) {
     const status = await submitJobs(session, [[{ ...op, dry_run: true }]], {});
     if (status !== exit_status.ok) return status;
   }
@@ -122,14 +125,31 @@ function addPromote(site: Command, wrap: Wrap): void {
     );
 }
 
+/** The job warns too, but a question that no dry run precedes must say it by itself. */
+async function releaseWarnings(
+  session: Session,
+  site: string,
+  instances: readonly string[],
+  options: Options,
+): Promise<readonly string[]> {
+  if (options.force || options.dryRun || showsDryRun(session)) return [];
+  const replicas = (await session.call('site.status', {})).find(({ name }) => name === site)?.replicas ?? [];
+  const is_named = instances.length > 0 && options.tags === undefined;
+  const names = replicas
+    .filter(({ name, uuid }) => !is_named || instances.includes(name) || instances.includes(uuid))
+    .flatMap(({ name, promoted_uncompared }) => (promoted_uncompared ? name : []));
+  return names.length === 0 ? [] : [uncomparedWarning(site, names.join(', '))];
+}
+
 function addRelease(site: Command, wrap: Wrap): void {
   roleCommand(site, 'release', 'skein site release dr')
     .description('give up the disks of diverged instances, so that they become standbys')
     .action(
-      wrap((session, site_name: string, instances: string[], options: Options) => {
+      wrap(async (session, site_name: string, instances: string[], options: Options) => {
         const op = { OP_ID: 'OP_SITE_RELEASE', site_name, ...choiceOf(instances, options) };
         const effect = `The diverged disks will be overwritten with the data of site ${site_name}.`;
-        return confirmAndSubmit(session, op, options, effect);
+        const warnings = await releaseWarnings(session, site_name, instances, options);
+        return confirmAndSubmit(session, op, options, [effect, ...warnings].join(' '));
       }),
     );
 }

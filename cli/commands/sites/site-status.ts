@@ -45,6 +45,12 @@ function rehearsalText({ standby }: Replica, now_s: number): string {
   return `${standby.rehearsal.error === null ? 'passed' : 'failed'} ${span(now_s - standby.rehearsal.time)} ago`;
 }
 
+function comparisonText({ standby }: Replica, now_s: number): string {
+  if (standby?.comparison?.damage?.repaired === false) return 'damaged';
+  if (standby?.comparison?.time) return `${span(now_s - standby.comparison.time)} ago`;
+  return standby ? 'never' : '-';
+}
+
 function replicaRow(replica: Replica, now_s: number): string[] {
   const { name, role, peer_role, age_s, overdue, every_s, standby } = replica;
   return [
@@ -56,6 +62,7 @@ function replicaRow(replica: Replica, now_s: number): string[] {
     String(standby?.point_count ?? '-'),
     span(standby?.oldest_point_time ? now_s - standby.oldest_point_time : null),
     rehearsalText(replica, now_s),
+    comparisonText(replica, now_s),
   ];
 }
 
@@ -66,6 +73,8 @@ function notesOf(site: string, { name, role, removed, error, standby }: Replica)
       !removed &&
       `save what you need of its disks, and then run skein site release ${site} ${name}`,
     error,
+    standby?.comparison?.damage?.text,
+    standby?.comparison?.error,
     standby?.obstacle,
     standby?.rehearsal?.error && `the rehearsal failed: ${standby.rehearsal.error}`,
     ...(standby?.warnings ?? []),
@@ -94,7 +103,7 @@ function siteLines(site: Site, now_s: number, with_points: boolean): readonly st
   return [
     ...summary(site),
     ...table(
-      ['Instance', 'Here', there, 'Age', 'Every', 'Points', 'Oldest', 'Rehearsal'],
+      ['Instance', 'Here', there, 'Age', 'Every', 'Points', 'Oldest', 'Rehearsal', 'Compared'],
       replicas.map((replica) => replicaRow(replica, now_s)),
     ),
     ...(notes.length > 0 ? ['', ...notes] : []),

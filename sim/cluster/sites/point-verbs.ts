@@ -28,6 +28,8 @@ export class PointStore {
   readonly points = new Map<string, SimPoint>();
   /** By volume: the increment that is partly written to it. */
   readonly unfinished = new Map<string, string>();
+  /** The points with which a disk has been compared. */
+  readonly compared = new Set<string>();
   /** How long one piece of work takes. A change also affects the work that is under way. */
   work_ms = 300;
 }
@@ -117,6 +119,15 @@ export function pointVerbs(others: Actions, deps: PointDeps): Partial<Actions> {
     },
     'replica.load': createLoad(deps),
     'replica.compact': (_node, _args, ctx) => work(deps, ctx).then(() => ({ intact: true })),
+    async 'replica.verify'(node, { instance, id, disk }, ctx) {
+      await work(deps, ctx);
+      const volume = deps.copyOf(node, instance).volumes[disk]!;
+      const is_equal = oracle.contentOf([volume]) === need(here.points, id).content;
+      // Some first reads fail, so that repairs meet the faults of the workload.
+      const is_unreadable = !here.compared.has(id) && knobs.chance(0.2);
+      here.compared.add(id);
+      return { differing_bytes: is_equal && !is_unreadable ? 0 : 1 };
+    },
     async 'replica.seed'(node, { instance }, ctx) {
       await needNoGuest(node, instanceOf(node, instance));
       const id = newBackupId(node.env.wall_s(), node.env.uuid());

@@ -85,6 +85,7 @@ export const role_commands = {
       if (reports.some(({ life }) => life))
         checkLevel('the removal of a replicated instance', draft.cluster().feature_level);
       for (const report of reports) {
+        if (report.compared) checkLevel('the comparison of standbys', draft.cluster().feature_level);
         const before = draft.get('site_replicas', report.instance);
         if (before?.site !== site) continue;
         const after = observed(before, report);

@@ -3,6 +3,7 @@
 import type { Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { mergeUnique } from '../store/merge-unique.ts';
+import { comparison_commands, forgetComparisons } from './apply-comparison.ts';
 import { point_commands } from './apply-points.ts';
 import { role_commands } from './apply-roles.ts';
 import { site_commands } from './apply-site.ts';
@@ -16,6 +17,7 @@ export const commands = mergeUnique([
   removal_commands,
   transfer_commands,
   point_commands,
+  comparison_commands,
 ]);
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
@@ -36,6 +38,7 @@ function forgetRemovals(draft: Draft): void {
 
 export function forgetAbove(draft: Draft, level: number): void {
   if (level < 5) forgetRemovals(draft);
+  if (level < 5) forgetComparisons(draft);
   for (const { announced, ...site } of [...draft.values('sites')])
     if (level < 5 && announced) draft.put('sites', site.name, site);
 }

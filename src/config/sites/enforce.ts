@@ -4,6 +4,7 @@ import type { Instance } from '../model.ts';
 import { changed, type Transition } from '../projects/changes.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
+import { followComparisons } from './apply-comparison.ts';
 import { enforceRehearsals } from './rehearsal.ts';
 import { followInstance } from './removals.ts';
 import { inactiveReason } from './standby.ts';
@@ -52,4 +53,5 @@ export function enforceSites(change: Transition): void {
   for (const [was, is] of changed(change, 'cluster'))
     if (was?.generation !== is?.generation)
       for (const { instance } of [...after.values('site_replicas')]) forgetApplied(after, instance);
+  followComparisons(change);
 }

@@ -41,6 +41,8 @@ export const replicaReport = z.object({
   handover: z.nullable(handover),
   /** The point that its disks had when it last became primary. */
   promoted_from: z.nullable(pointId),
+  /** A standby's disks were compared since they were last written. On a primary, that was so when it was promoted. */
+  compared: z.exactOptional(z.literal(true)),
   /** The point that a standby's disks are equal to. It is null while they are being written. */
   applied: z.nullable(pointId),
   /** It has become primary, and its guest has yet to be started. */
@@ -50,6 +52,20 @@ export const replicaReport = z.object({
 });
 
 export type ReplicaReport = Immutable<z.infer<typeof replicaReport>>;
+
+/** What comparing the disks of a standby has shown. Events are ordered by the IDs of their jobs, which no clock can disturb. */
+export interface Comparison {
+  /** The pass that is under way, with the job and the point at its beginning. It counts through all disks in their order. */
+  readonly pass: { readonly job: number; readonly point: string; readonly done_mib: number } | null;
+  /** The last complete pass, with the job that began it and the time of its end. */
+  readonly finished: { readonly job: number; readonly time: number } | null;
+  /** Why the last attempt has failed. */
+  readonly failure: { readonly time: number; readonly text: string } | null;
+  /** It stays until a later pass has found nothing. */
+  readonly damage: { readonly job: number; readonly text: string; readonly repaired: boolean } | null;
+  /** The other site is preparing a switch, and will not ask for a comparison. */
+  readonly before_switch: boolean;
+}
 
 /** Its key is the instance's UUID, which is the same at both sites. A standby's instance is created from its first point. */
 export interface SiteReplica extends ReplicaReport {
@@ -87,6 +103,7 @@ export interface SiteReplica extends ReplicaReport {
   /** On a primary: a later point whose files the other site has, but which it has not confirmed. */
   readonly delivered: SiteReplica['sent'];
   readonly rehearsal: { readonly time: number; readonly point: string; readonly error: string | null } | null;
+  readonly comparison?: Comparison;
   /** The job of a switch that has not announced this handover yet. */
   readonly switch_job: number | null;
   /** The other site's last report. */
@@ -118,6 +135,7 @@ export function newReplica(
 
 export function reportOf(replica: SiteReplica): ReplicaReport {
   const { instance, role, epoch, handover, promoted_from, applied, starting, error } = replica;
-  const { life } = replica;
-  return { instance, role, epoch, handover, promoted_from, applied, starting, error, ...(life && { life }) };
+  const { life, compared } = replica;
+  const optional = { ...(life && { life }), ...(compared && { compared }) };
+  return { instance, role, epoch, handover, promoted_from, applied, starting, error, ...optional };
 }

@@ -77,6 +77,15 @@ export const backup_store_driver: BackupStoreDriver = {
       runTransfer({ digest: { chain, size_bytes } }, task).then(String),
     ),
 
+  differences(series, layers, disk, part, task) {
+    const files = layers.map(({ checksums }) => checksums!);
+    return withServedDisk(disk, { writable: false, signal: task.signal }, (from) =>
+      withChecksumSources(series, files, (chain) =>
+        runTransfer({ differences: { from, chain, part } }, task).then(Number),
+      ),
+    );
+  },
+
   check: (from, chain, size_bytes, task, first) =>
     readChain(from, chain, { size_bytes, to: null, clear_bytes: 0 }, task, first),
 

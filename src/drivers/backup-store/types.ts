@@ -200,6 +200,14 @@ export interface BackupStoreDriver {
     size_bytes: number,
     task: TransferTask,
   ): Promise<string>;
+  /** How many bytes of a part of a disk differ from the chain's checksums, at least. Beyond the chain's end it expects zeros. */
+  differences(
+    from: Series,
+    chain: readonly Layer[],
+    disk: DiskAccess,
+    part: { readonly offset: number; readonly length: number },
+    task: TransferTask,
+  ): Promise<number>;
   /** Rejects unless each file from the index `first` on has its size and checksum, and is a qcow2 file of a disk with this size. */
   check(
     from: Series,

@@ -103,9 +103,15 @@ type DirectoryVerb =
   | 'backup.await-boot'
   | 'replica.seed'
   | 'replica.compact'
+  | 'replica.verify'
   | 'replica.load';
 
-const savers: readonly DirectoryVerb[] = ['backup.create', 'replica.seed', 'replica.compact'];
+const savers: readonly DirectoryVerb[] = [
+  'backup.create',
+  'replica.seed',
+  'replica.compact',
+  'replica.verify',
+];
 
 /** The verb whose open step allows a call. Every member may list and read, because browsing a backup is not a job. */
 const allowed_by: Readonly<Record<keyof RemoteDirectory, readonly DirectoryVerb[] | 'anybody'>> = {

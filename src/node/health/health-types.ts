@@ -39,6 +39,9 @@ export type ProblemKind =
   | 'rehearsal-failed'
   | 'site-unprotected'
   | 'security-group-missing'
+  | 'standby-damaged'
+  | 'standby-repaired'
+  | 'standby-not-compared'
   | 'certificate-expiring';
 
 export interface Subject {

@@ -24,6 +24,11 @@ const conflict_check: Check<GuestConflict> = {
   alert_after_s: 0,
 };
 
+function damageOf({ role, standby }: ReplicaStatus, repaired: boolean): string | false {
+  const damage = standby?.comparison?.damage;
+  return role === 'standby' && damage?.repaired === repaired && damage.text;
+}
+
 const checks: readonly Check[] = [
   {
     kind: 'site-diverged',
@@ -52,6 +57,29 @@ const checks: readonly Check[] = [
     text: (instances, site) => `Site ${site} has not yet confirmed a recovery point of ${instances}.`,
     next: 'Wait for the first transfer to finish.',
     alert_after_s: 6 * 3_600,
+  },
+  {
+    kind: 'standby-damaged',
+    severity: 'critical',
+    affects: (replica) => damageOf(replica, false),
+    text: (instances, site) => `The standby disks of ${instances} of site ${site} are damaged.`,
+    next: 'They are repaired automatically. If the recovery points are damaged too, run skein replication run at the other site.',
+    alert_after_s: 0,
+  },
+  {
+    kind: 'standby-repaired',
+    affects: (replica) => damageOf(replica, true),
+    text: (instances, site) => `The standby disks of ${instances} of site ${site} had to be repaired.`,
+    next: 'Check the storage, and then run skein site rehearse, which compares them again.',
+    alert_after_s: 0,
+  },
+  {
+    kind: 'standby-not-compared',
+    affects: ({ role, standby }) => role === 'standby' && standby?.comparison?.error,
+    text: (instances, site) =>
+      `The comparison of the standby disks has failed for ${instances} of site ${site}.`,
+    next: 'Remove the cause. The comparison is repeated every hour, and by skein site rehearse.',
+    alert_after_s: 300,
   },
   {
     kind: 'rehearsal-failed',

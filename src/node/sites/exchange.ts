@@ -37,7 +37,9 @@ export function observation(
   received: readonly ReplicaReport[],
   time: number,
 ): Command | null {
-  const known = remembersRemovals(state) ? received : received.map(withoutLife);
+  const known = remembersRemovals(state)
+    ? received
+    : received.map(({ compared: _compared, ...report }) => withoutLife(report));
   const by_instance = new Map(known.map((report) => [report.instance, report]));
   const reports: ReplicaReport[] = [];
   const missing: string[] = [];

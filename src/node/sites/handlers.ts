@@ -7,12 +7,14 @@ import { answerStatus } from './status/survey.ts';
 import { file_handlers } from './transfer/file-handlers.ts';
 import { transfer_handlers } from './transfer/transfer-handlers.ts';
 import type { SiteHandlers } from './types.ts';
+import { expectingSwitch, verifyStandbys } from './verify-standbys.ts';
 
 export const site_handlers: SiteHandlers = {
   status: answerStatus,
   compare: answerCompare,
   exchange,
-  obstacles,
+  obstacles: expectingSwitch(obstacles),
+  verify: verifyStandbys,
   'out-of-sync': outOfSync,
   ...transfer_handlers,
   ...file_handlers,

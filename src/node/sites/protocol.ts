@@ -22,8 +22,25 @@ export const site_calls = {
   exchange: { params: reports, result: reports },
   /** Before a planned switch: for each instance, why it could not be taken over and started. */
   obstacles: {
-    params: z.object({ instances: z.array(z.object({ instance: is.id, start: z.boolean() })).max(2_000) }),
+    params: z.object({
+      instances: z.array(z.object({ instance: is.id, start: z.boolean() })).max(2_000),
+      /** The caller will also call `verify`. */
+      verifies: z.boolean().optional(),
+    }),
     result: z.object({ problems: z.array(replicaReport.shape.error).max(2_000) }),
+  },
+  /** Before a planned switch: compares the standbys. The caller repeats it with the first answer's `since` until none is pending. */
+  verify: {
+    params: z.object({ instances: z.array(is.id).max(2_000), since: z.nullable(is.jobId) }),
+    result: z.nullable(
+      z.object({
+        since: is.jobId,
+        pending: is.count,
+        findings: z
+          .array(z.object({ instance: is.id, text: z.string().max(1_000), failed: z.boolean() }))
+          .max(2_000),
+      }),
+    ),
   },
   /** After a planned switch: which of the instances run with a secondary replica out of sync. */
   'out-of-sync': {

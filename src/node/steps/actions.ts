@@ -69,6 +69,7 @@ import { compactPoint } from '../sites/points/compact.ts';
 import { loadPoint } from '../sites/points/load.ts';
 import { prunePoints } from '../sites/points/prune.ts';
 import { seedPoint } from '../sites/points/seed.ts';
+import { verifyReplica } from '../sites/points/verify.ts';
 import { confirmPoint, createSend } from '../sites/transfer/send.ts';
 import { uploadPoint } from '../sites/transfer/upload.ts';
 import { cloneDisks, restoreSnapshot } from '../snapshots/restore.ts';
@@ -118,6 +119,7 @@ export const real_actions: Actions = {
   'replica.accept': acceptPoint,
   'replica.load': loadPoint,
   'replica.compact': compactPoint,
+  'replica.verify': verifyReplica,
   'replica.seed': seedPoint,
   'replica.prune': prunePoints,
   'export.discard': discardExport,

@@ -103,7 +103,7 @@ export function hasEnded(ctx: RunContext, job: number): boolean {
 }
 
 /** Null if it has succeeded. */
-export function problemOf(ctx: RunContext, job: number): string | null {
+export function problemOf(ctx: Pick<RunContext, 'state'>, job: number): string | null {
   const found = ctx.state.get('jobs', jobKey(job));
   if (found === undefined) return 'it was archived before its result was read';
   if (found.status === 'success') return null;

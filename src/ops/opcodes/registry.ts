@@ -119,6 +119,7 @@ import { sitePromote } from './site/site-promote.ts';
 import { siteRelease } from './site/site-release.ts';
 import { siteStart } from './site/site-start.ts';
 import { siteSwitch } from './site/site-switch.ts';
+import { replicaVerify } from './site/verify/replica-verify.ts';
 import { instanceClone } from './snapshot/instance-clone.ts';
 import { snapshotCreate } from './snapshot/snapshot-create.ts';
 import { snapshotRemove } from './snapshot/snapshot-remove.ts';
@@ -192,6 +193,7 @@ const all: readonly Opcode<unknown>[] = [
   instanceClone,
   replicaReceive,
   replicaCopy,
+  replicaVerify,
   siteRehearse,
   replicationAdd,
   replicationSet,

@@ -197,6 +197,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         contact: async () => null,
         obstacles: async () => [],
         outOfSync: async () => [],
+        verify: async () => ({ since: 1, pending: 0, findings: [] }),
         ...hooks.sites,
       },
       live: hooks.live ?? live,

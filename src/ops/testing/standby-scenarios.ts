@@ -166,6 +166,25 @@ export const standby_scenarios: readonly Scenario[] = [
     check: (w) => assert.equal(w.state.find('instances', 'name copy')[0]!.nics[0]!.mac, sent_nic.mac),
   },
   {
+    name: 'repair and compare a damaged standby',
+    op: { ...receive, OP_ID: 'OP_REPLICA_VERIFY', site_name: 'prod', since: 1 },
+    prepare(w) {
+      addStandby(w);
+      w.apply({
+        type: 'replica-damaged',
+        time: 1,
+        instance,
+        id: pointNumber(1),
+        job: 1,
+        text: 'it differed',
+      });
+    },
+    check(w) {
+      assertApplied(w, 1, null);
+      assert.equal(replicaOf(w).compared, true);
+    },
+  },
+  {
     name: 'rehearse',
     op: rehearse,
     prepare: addStandby,

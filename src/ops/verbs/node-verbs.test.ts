@@ -16,14 +16,14 @@ hasVerbs(
   `backup.create backup.load backup.restore disk.adopt disk.copy disk.create disk.extend
     disk.grow disk.make disk.mirror disk.reopen export.restore export.send helper.run instance.arrive
     instance.clone instance.receive instance.start os.create os.image os.rename
-    replica.compact replica.load replica.seed replica.send
+    replica.compact replica.load replica.seed replica.send replica.verify
     snapshot.restore snapshot.take takeover.clear-ends transfer.receive transfer.send`,
 );
 hasVerbs(
   'writes',
   true,
   `backup.create backup.load backup.restore disk.copy disk.extend export.restore helper.run
-    instance.clone os.create os.image os.rename replica.compact replica.load replica.seed replica.send
+    instance.clone os.create os.image os.rename replica.compact replica.load replica.seed replica.send replica.verify
     snapshot.restore snapshot.take transfer.receive transfer.send`,
 );
 hasVerbs(
@@ -33,7 +33,7 @@ hasVerbs(
     backup.write disk.compare disk.copy disk.make disk.mirror export.restore export.send
     helper.run image.copy image.fetch instance.await-ready instance.clone instance.send instance.unplug
     node.hooks os.create os.image os.rename replica.accept replica.compact replica.confirm
-    replica.load replica.prune replica.seed replica.send snapshot.copy snapshot.restore snapshot.take
+    replica.load replica.prune replica.seed replica.send replica.verify snapshot.copy snapshot.restore snapshot.take
     test.delay transfer.receive transfer.send`,
 );
 hasVerbs(
@@ -52,7 +52,7 @@ hasVerbs(
   60,
   `backup.await-boot backup.create backup.load backup.verify disk.copy helper.run
     image.copy image.fetch instance.await-ready instance.send instance.stop os.create os.image os.rename
-    replica.accept replica.compact replica.confirm replica.load replica.seed replica.send test.delay`,
+    replica.accept replica.compact replica.confirm replica.load replica.seed replica.send replica.verify test.delay`,
 );
 
 test('a verb without a row has no traits', () => {

@@ -10,6 +10,13 @@ export interface PointRef {
   readonly id: string;
 }
 
+export interface DiskPart {
+  /** Its index among the instance's disks, which include the state disks. */
+  readonly disk: number;
+  readonly offset_mib: number;
+  readonly length_mib: number;
+}
+
 export interface StoredPoint {
   readonly id: string;
   readonly time: number;
@@ -29,6 +36,8 @@ export interface AcceptedPoint {
   readonly settings: InstanceBackup;
   /** `replica.compact` should follow the load. */
   readonly compact: boolean;
+  /** The sender waits for the outcome, and its guest was in this state. */
+  readonly awaited?: 'running' | 'stopped';
 }
 
 const on_disks = { lease: true, writes: true, abortable: true, attempt_minutes: 60 } as const;
@@ -54,6 +63,8 @@ export const replica_verbs = {
   'replica.load': verb<PointRef & { from: string | null }>(on_disks),
   /** Shortens the chains of the applied point. If the disks turn out to differ from it, nothing changes and `intact` is false. */
   'replica.compact': verb<PointRef, { intact: boolean }>(on_disks),
+  /** Compares a part of the node's own replica with the checksums of the applied point. */
+  'replica.verify': verb<PointRef & DiskPart, { differing_bytes: number }>(on_disks),
   /** Saves the disks of a standby as a new point. */
   'replica.seed': verb<{ instance: string }, StoredPoint>(on_disks),
   /** Deletes these points, and the files of abandoned transfers. It refuses the applied and the newest point. */

@@ -6,6 +6,7 @@
 import { writeSync } from 'node:fs';
 import { json } from 'node:stream/consumers';
 import { type ChecksumSource, checkChecksums } from './checksum-file.ts';
+import { type DifferencesJob, differences } from './differences.ts';
 import { type DigestJob, digest } from './digest.ts';
 import { type LoadJob, load } from './load.ts';
 import { type SaveJob, save } from './save.ts';
@@ -13,6 +14,7 @@ import { type SaveJob, save } from './save.ts';
 export type TransferJob =
   | { readonly save: SaveJob }
   | { readonly digest: DigestJob }
+  | { readonly differences: DifferencesJob }
   | { readonly load: LoadJob }
   | { readonly checksums: ChecksumSource };
 
@@ -34,6 +36,7 @@ function report(done_bytes: number, total_bytes: number): void {
 
 function run(job: TransferJob): Promise<unknown> {
   if ('checksums' in job) return checkChecksums(job.checksums, () => report(0, 0));
+  if ('differences' in job) return differences(job.differences, () => report(0, 0));
   if ('digest' in job) return digest(job.digest, () => report(0, 0));
   return 'save' in job ? save(job.save, report) : load(job.load, report);
 }

@@ -8,6 +8,8 @@ import { needsReceive } from '../../../config/sites/standby.ts';
 import { lockedInstances } from '../../../ops/engine/guest-effects.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { transferSlots } from '../../../ops/opcodes/site/chosen.ts';
+import { verifyOp } from '../../../ops/opcodes/site/verify/replica-verify.ts';
+import { dueComparisons } from './comparisons.ts';
 
 /** The last job that this leader has submitted for a task. */
 export interface Attempt {
@@ -132,6 +134,20 @@ function receives(view: SitesView, locked: ReadonlySet<string>): readonly Task[]
     }));
 }
 
+/** One part of one standby at a time. The storage then rests for as long as that has taken. */
+function comparisons(view: SitesView, locked: ReadonlySet<string>): readonly Task[] {
+  const { state, attempts, now_ms } = view;
+  const key = 'compare';
+  const last = attempts.get(key);
+  if (!mayTry(view, key) || (last && now_ms - last.ended_ms! < last.ended_ms! - last.began_ms)) return [];
+  const next = dueComparisons(state, view.wall_s).find(
+    ({ instance }) => !locked.has(state.get('instances', instance)!.name),
+  );
+  if (next === undefined) return [];
+  const op = verifyOp(next.site, next.instance, (next.comparison?.finished?.job ?? 0) + 1);
+  return [{ key, op: { ...op, background: true }, priority: low_priority }];
+}
+
 /** A promotion starts its guests itself, unless it fails before that. */
 function starts(view: SitesView): readonly Task[] {
   const { state } = view;
@@ -143,5 +159,6 @@ function starts(view: SitesView): readonly Task[] {
 export function dueTasks(view: SitesView): readonly Task[] {
   const locked = new Set(view.state.find('jobs', 'open').flatMap(lockedInstances));
   const is_drained = view.state.get('meta', meta_key)?.queue_drained;
-  return [...starts(view), ...(is_drained ? [] : [...receives(view, locked), ...sends(view, locked)])];
+  if (is_drained) return starts(view);
+  return [...starts(view), ...receives(view, locked), ...sends(view, locked), ...comparisons(view, locked)];
 }

@@ -16,6 +16,9 @@ const patience_s = 60;
 const isPeriodicSend = (job: Job): boolean =>
   opOf(job).OP_ID === 'OP_REPLICA_SEND' && job.reason[0]?.[0] === periodic_source;
 
+const isPeriodicComparison = (job: Job): boolean =>
+  opOf(job).OP_ID === 'OP_REPLICA_VERIFY' && opOf(job)['background'] === true;
+
 function holdsUp(state: StateView, transfer: Job, waiting: Job): boolean {
   // A backup can wait. If it could not, a nightly one would keep a long first transfer from ever ending.
   if (leavesGuestAlone(opcodes, waiting, String(opOf(transfer)['instance_name']))) return false;
@@ -73,7 +76,9 @@ export function jobsToArchive(state: StateView): readonly number[] {
   const ended = state
     .list('jobs')
     .filter((job) => job.end_timestamp !== null && !needed.has(job.id))
-    .filter((job) => isPeriodicSend(job) || opOf(job).OP_ID === 'OP_REPLICA_RECEIVE');
+    .filter(
+      (job) => isPeriodicSend(job) || opOf(job).OP_ID === 'OP_REPLICA_RECEIVE' || isPeriodicComparison(job),
+    );
   const surplus = [...Map.groupBy(ended, ({ status }) => status).values()].flatMap((jobs) =>
     jobs.slice(0, -kept_per_status).map(({ id }) => id),
   );

@@ -3,8 +3,10 @@
 import type { Command } from '../../../config/commands.ts';
 import { isFinal } from '../../../config/jobs/job-status.ts';
 import { jobKey } from '../../../config/keys.ts';
+import { mayCompare } from '../../../config/sites/comparison.ts';
 import { toEnroll } from '../../../ops/opcodes/site/chosen.ts';
 import type { OpsPorts, SitePorts } from '../../../ops/types.ts';
+import { comparisonsInTheWay } from './comparisons.ts';
 import { type Contact, type ContactDeps, createContact } from './contact.ts';
 import { type Attempt, dueTasks, hasFailed, longest_retry_ms, type Task } from './decide.ts';
 import { jobsToArchive, memberJobsInTheWay, periodic_source, transfersInTheWay } from './make-way.ts';
@@ -96,6 +98,8 @@ export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
   }
 
   async function act(): Promise<void> {
+    for (const job of comparisonsInTheWay(state))
+      await deps.propose({ type: 'job-cancel', time: deps.wall_s(), job, or_ended: true });
     reviewAttempts();
     const answering = [...contacts].filter(([, one]) => one.answered_at !== null && one.problem === null);
     const reachable = new Set(answering.map(([site]) => site));
@@ -134,9 +138,11 @@ export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
     standing,
     contact: (site) => contactOf(site).exchange(),
     obstacles: async (site, instances) =>
-      (await deps.ask(site, 'obstacles', { instances }, stopped.signal)).problems,
+      (await deps.ask(site, 'obstacles', { instances, verifies: mayCompare(state) }, stopped.signal))
+        .problems,
     outOfSync: async (site, instances) =>
       (await deps.ask(site, 'out-of-sync', { instances }, stopped.signal)).instances,
+    verify: (site, instances, since) => deps.ask(site, 'verify', { instances, since }, stopped.signal),
     wake,
     stop() {
       stopped.abort();

@@ -18,7 +18,7 @@ import { publishPoint } from './publish-point.ts';
 const checksumsOf = (chain: readonly Layer[]): readonly HashedFile[] =>
   chain.map(({ checksums }) => checksums!);
 
-function needApplied(state: StateView, { instance, id }: PointRef): void {
+export function needApplied(state: StateView, { instance, id }: PointRef): void {
   if (needStandby(state, instance).applied !== id)
     throw new Error(`the standby's disks no longer have recovery point ${id}`);
 }

@@ -1,8 +1,9 @@
 /** The one definition of a site's status, for the CLI, the web interface, metrics and alerts. Pure. */
 
 import type { StateView } from '../../../config/api.ts';
+import { damageText, isPromotedUncompared } from '../../../config/sites/comparison.ts';
 import { isRemoved } from '../../../config/sites/life.ts';
-import type { SiteReplica } from '../../../config/sites/replica.ts';
+import type { Comparison, SiteReplica } from '../../../config/sites/replica.ts';
 import { isPaired, type Site } from '../../../config/sites/site.ts';
 import { replicaName } from '../../../config/sites/standby-name.ts';
 import {
@@ -25,13 +26,20 @@ const shortened = (text: string): string =>
 export const standbysOf = (state: StateView, site: string): readonly SiteReplica[] =>
   state.list('site_replicas').filter((replica) => replica.site === site && replica.role === 'standby');
 
+const comparisonFacts = ({ finished, failure, damage }: Comparison): StandbyFacts['comparison'] => ({
+  time: finished?.time ?? null,
+  error: failure && shortened(`the comparison has failed: ${failure.text}`),
+  damage: damage && { text: shortened(damageText(damage)), repaired: damage.repaired },
+});
+
 export function standbyFactsOf(
-  { instance, points, rehearsal, warnings = [] }: SiteReplica,
+  { instance, points, rehearsal, comparison, warnings = [] }: SiteReplica,
   obstacle: string | undefined,
 ): StandbyFacts {
   return {
     instance,
     point_count: points.length,
+    ...(comparison && { comparison: comparisonFacts(comparison) }),
     oldest_point_time: points[0]?.time ?? null,
     rehearsal: rehearsal && { time: rehearsal.time, error: rehearsal.error && shortened(rehearsal.error) },
     obstacle: obstacle === undefined ? null : shortened(obstacle),
@@ -72,6 +80,7 @@ export function replicaStatusOf(
       every_s !== null && time !== undefined && Math.abs(Math.round(wall_s - time)) > 2 * every_s + grace_s,
     error: replica.error ?? (peer?.error ? `site ${replica.site} reports: ${peer.error}` : null),
     points: [...replica.points],
+    ...(isPromotedUncompared(replica) && { promoted_uncompared: true }),
     standby,
   };
 }

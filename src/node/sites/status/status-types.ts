@@ -14,6 +14,15 @@ const standbyFacts = z.object({
   point_count: is.count,
   oldest_point_time: z.nullable(is.time),
   rehearsal: z.nullable(z.object({ time: is.time, error: z.nullable(note) })),
+  /** Of its disks with the stored checksums. It is absent until the first one. */
+  comparison: z.optional(
+    z.object({
+      /** When the last complete one ended. */
+      time: z.nullable(is.time),
+      error: z.nullable(note),
+      damage: z.nullable(z.object({ text: note, repaired: z.boolean() })),
+    }),
+  ),
   /** Why it could not start together with the other standbys. */
   obstacle: z.nullable(note),
   /** Settings of the original that it does not have. */
@@ -52,6 +61,8 @@ const replicaStatus = z.object({
   /** Of the standby's newest recovery point. */
   age_s: z.nullable(z.number()),
   overdue: z.boolean(),
+  /** It has diverged, and the other site has promoted disks that it had not compared. */
+  promoted_uncompared: z.optional(z.literal(true)),
   error: z.nullable(z.string()),
   /** Those that this site stores, oldest first. */
   points: z.array(recoveryPoint),

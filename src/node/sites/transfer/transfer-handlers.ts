@@ -45,6 +45,8 @@ export const transfer_handlers: Pick<SiteHandlers, 'begin' | 'complete' | 'outco
     if (why !== null) return { error: why };
     // Until its job has ended, the standby could take neither the next point nor the role of the primary.
     if (replica!.incoming?.id === id) return 'pending';
+    // The disks can have the point although the comparison before a switch has failed.
+    if (replica!.comparison?.before_switch && replica!.error) return { error: replica!.error };
     return replica!.applied === id ? 'applied' : { error: replica!.error ?? 'its job was interrupted' };
   },
 };

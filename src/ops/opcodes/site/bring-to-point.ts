@@ -4,6 +4,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import { jobKey } from '../../../config/keys.ts';
 import type { LockRequest } from '../../../config/model.ts';
+import { isDamaged } from '../../../config/sites/comparison.ts';
 import { remembersRemovals } from '../../../config/sites/removals.ts';
 import type { SiteReplica } from '../../../config/sites/replica.ts';
 import { replicaName, spareName } from '../../../config/sites/standby-name.ts';
@@ -85,7 +86,11 @@ export function placePoint(ctx: RunContext, uuid: string, id: string): PointPlac
 
 async function verifyPoint(ctx: RunContext, uuid: string, id: string): Promise<void> {
   const { node, backup } = await ctx.learn('verify-node', () => placePoint(ctx, uuid, id));
-  await ctx.step('verify', node, 'backup.verify', { ...backup, record: false });
+  await ctx.step('verify', node, 'backup.verify', { ...backup, record: false }).catch((error: unknown) => {
+    if (!(error instanceof OpError) || !isDamaged(ctx.state.get('site_replicas', uuid))) throw error;
+    const text = `the standby's disks are damaged, and recovery point ${id} cannot repair them, so a new transfer is needed`;
+    throw new OpError(error.kind, `${text}: ${error.message}`, error.ecode);
+  });
 }
 
 async function createStandby(ctx: RunContext, uuid: string, point: Point): Promise<void> {
@@ -129,7 +134,7 @@ function planUpdate(ctx: RunContext, uuid: string, point: Point, created: boolea
     changes: settingChanges(ctx, instance, wanted),
     disks,
     from: is_forward && keepsLayout(instance, disks) ? from : null,
-    is_whole: applied !== null || seed !== undefined,
+    is_whole: applied !== null || seed !== undefined || isDamaged(replica),
   };
 }
 

@@ -2,6 +2,8 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { LockRequest } from '../../../config/model.ts';
+import { comparisonOf, mayCompare } from '../../../config/sites/comparison.ts';
+import type { SiteReplica } from '../../../config/sites/replica.ts';
 import {
   expiredPoints,
   needsReceive,
@@ -13,8 +15,10 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
+import type { AcceptedPoint } from '../../verbs/replica-verbs.ts';
 import { seriesLocks } from '../backup/target-lookup.ts';
 import { bringToPoint, needStandby, placePoint, standbyLocks } from './bring-to-point.ts';
+import { compareDisks } from './verify/compare-disks.ts';
 
 const parse = parser({ instance_uuid: name });
 
@@ -33,6 +37,15 @@ interface Work {
   readonly may_rebuild: boolean;
   /** The instance was removed, and all that is left to do is to delete these points. */
   readonly expired?: readonly string[];
+  /** The disks are compared if the sender waits for the point with its guest in this state. It is absent below feature level 5. */
+  readonly compare_if?: AcceptedPoint['awaited'] | null;
+}
+
+/** A switch sends two points. Only the first is compared, because guests are down during the second. */
+function comparedIf(replica: SiteReplica): Work['compare_if'] {
+  if (!comparisonOf(replica).before_switch) return null;
+  if (replica.was_running) return 'running';
+  return replica.compared ? null : 'stopped';
 }
 
 function findWork(ctx: RunContext, uuid: string): Work | null {
@@ -53,6 +66,7 @@ function findWork(ctx: RunContext, uuid: string): Work | null {
       secondsToExpiry(ctx.state, replica) === 0 && {
         expired: olderPoints(replica).map((point) => point.id),
       }),
+    ...(mayCompare(ctx.state) && { compare_if: comparedIf(replica) }),
   };
 }
 
@@ -82,24 +96,34 @@ function isBeingCopied(state: StateView, uuid: string): boolean {
     );
 }
 
-/** Resolves to whether the point's chains should be compacted. */
-async function accept(ctx: RunContext, instance: string, id: string): Promise<boolean> {
+async function accept(ctx: RunContext, instance: string, id: string): Promise<AcceptedPoint> {
   const { node } = await ctx.learn('accept-node', () => placePoint(ctx, instance, id));
-  const { size_bytes, compact } = await ctx.step('accept', node, 'replica.accept', { instance, id });
+  const accepted = await ctx.step('accept', node, 'replica.accept', { instance, id });
+  const { size_bytes } = accepted;
   await ctx.commit('accepted', [{ type: 'replica-point-add', time: ctx.wall(), instance, id, size_bytes }]);
-  return compact;
+  return accepted;
 }
 
-async function compact(ctx: RunContext, instance: string, id: string, locked_name: string): Promise<void> {
+async function compact(ctx: RunContext, instance: string, id: string, work: Work): Promise<void> {
   const node = await ctx.learn('compact-node', () => {
     const standby = ctx.state.get('instances', instance);
-    return standby?.name === locked_name && !isBeingCopied(ctx.state, instance) ? standby.owner.node : null;
+    return standby && standby.name === work.standby?.name && !isBeingCopied(ctx.state, instance)
+      ? standby.owner.node
+      : null;
   });
   if (node === null) return;
   const step = ctx.step('compact', node, 'replica.compact', { instance, id });
   if ((await orWarn(ctx, 'the recovery points were not compacted', step))?.intact !== false) return;
+  const point = { time: ctx.wall(), instance, id };
   await ctx.commit('damaged', [
-    { type: 'replica-load-begin', time: ctx.wall(), instance, id, from: null, created: false },
+    work.compare_if === undefined
+      ? { type: 'replica-load-begin', ...point, from: null, created: false }
+      : {
+          type: 'replica-damaged',
+          ...point,
+          job: ctx.job,
+          text: `its disks differed from recovery point ${id}`,
+        },
   ]);
   await ctx.log(`the standby's disks differ from recovery point ${id}, so they are written again`, 'warning');
   await bringToPoint(ctx, instance, id);
@@ -138,14 +162,20 @@ async function receive(ctx: RunContext, instance: string, work: Work): Promise<v
   const { id, incoming, is_recorded, standby, may_rebuild } = work;
   if (work.expired) return expire(ctx, instance, work.expired);
   if (id === null) return seed(ctx, instance, work);
-  const is_long = !is_recorded && (await accept(ctx, instance, id));
+  const accepted = is_recorded ? null : await accept(ctx, instance, id);
   // It comes first, so that the points of a standby that cannot be written expire too.
   if (incoming !== null) await prune(ctx, instance, id);
   await bringToPoint(ctx, instance, id, { may_rebuild, accepted: incoming !== null });
-  if (is_long && standby !== null) await compact(ctx, instance, id, standby.name);
+  if (standby === null) return;
+  if (accepted?.compact) await compact(ctx, instance, id, work);
+  if (!accepted?.awaited || accepted.awaited !== work.compare_if) return;
+  await compareDisks(ctx, instance, ctx.job, () => true);
+  await ctx.commit('compared-unasked', [
+    { type: 'replicas-expect-switch', time: ctx.wall(), instances: [instance], expected: false },
+  ]);
 }
 
-function locks({ instance_uuid }: ReceiveParams, state: StateView): readonly LockRequest[] {
+export function receiveLocks({ instance_uuid }: ReceiveParams, state: StateView): readonly LockRequest[] {
   const replica = state.get('site_replicas', instance_uuid);
   const site = replica && state.get('sites', replica.site);
   return [
@@ -160,8 +190,8 @@ export const replicaReceive: Opcode<ReceiveParams> = {
   rights: 'internal',
   parse,
   summary: ({ instance_uuid }) => summary('OP_REPLICA_RECEIVE', instance_uuid),
-  locks,
-  locksLeft: locks,
+  locks: receiveLocks,
+  locksLeft: receiveLocks,
   effectOnGuest: () => 'none',
   async run(ctx: RunContext, { instance_uuid: instance }) {
     const work = await ctx.learn('work', () => findWork(ctx, instance));

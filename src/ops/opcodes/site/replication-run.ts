@@ -8,16 +8,20 @@ import type { Opcode } from '../../types.ts';
 import { type Choice, type Chosen, choice_params, chooseReplicas, namesOf, transferSlots } from './chosen.ts';
 import { awaitEach, type Failure, submitEach, throwFailures } from './each-instance.ts';
 
-export async function sendEach(ctx: RunContext, chosen: readonly Chosen[]): Promise<readonly Failure[]> {
+export async function sendEach(
+  ctx: RunContext,
+  chosen: readonly Chosen[],
+  step = 'send',
+): Promise<readonly Failure[]> {
   const slots = await ctx.learn('slots', () => transferSlots(ctx.state));
   const children = await submitEach(
     ctx,
-    'send',
+    step,
     chosen,
     () => ({ OP_ID: 'OP_REPLICA_SEND', wait: true }),
     slots,
   );
-  return awaitEach(ctx, 'send', children, `the transfers, beginning with job ${children[0]?.job}`);
+  return awaitEach(ctx, step, children, `the transfers, beginning with job ${children[0]?.job}`);
 }
 
 export const replicationRun: Opcode<Choice> = {

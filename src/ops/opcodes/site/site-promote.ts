@@ -15,6 +15,7 @@ import { warnOutOfSync } from './out-of-sync.ts';
 import { contactSite } from './replica-handover.ts';
 import { type ChosenPoint, choosePoint, promotion_params } from './replica-promote.ts';
 import { startPromoted } from './site-start.ts';
+import { warnOfDamage } from './verify/for-promotion.ts';
 
 const parse = parser({
   site_name: name,
@@ -122,6 +123,7 @@ export const sitePromote: Opcode<Given> = {
     const { point, before, start } = given;
     if (!given.ignore_peer) await ctx.log(`checking whether site ${given.site_name} answers`);
     const chosen = await ctx.learn('instances', () => choose(ctx, given));
+    await warnOfDamage(ctx, chosen);
     if (ctx.state.get('jobs', jobKey(ctx.job))?.ops[ctx.op]?.input['dry_run'])
       await preview(ctx, given, chosen);
     ctx.pointOfNoReturn();

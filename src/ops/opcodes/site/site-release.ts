@@ -1,5 +1,7 @@
 /** Turns diverged instances into standbys, so that the other site's data may replace their disks. */
 
+import { isPromotedUncompared } from '../../../config/sites/comparison.ts';
+import { uncomparedWarning } from '../../../text/site-warnings.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -20,6 +22,12 @@ export const siteRelease: Opcode<ReturnType<typeof parse>> = {
   async run(ctx: RunContext, given) {
     const chosen = await ctx.learn('instances', () => chooseReplicas(ctx.state, given, ['diverged']));
     await ctx.log(`instances to release: ${namesOf(chosen)}`);
+    const uncompared = chosen.filter(({ uuid }) => {
+      const replica = ctx.state.get('site_replicas', uuid);
+      return replica && isPromotedUncompared(replica);
+    });
+    if (uncompared.length > 0)
+      await ctx.log(uncomparedWarning(given.site_name, namesOf(uncompared)), 'warning');
     ctx.pointOfNoReturn();
     const instances = chosen.map(({ uuid }) => uuid);
     await ctx.commit('release', [{ type: 'replicas-release', time: ctx.wall(), instances }]);

@@ -13,6 +13,7 @@ import { awaitEach, type Failure, submitEach, throwFailures } from './each-insta
 import { warnOutOfSync } from './out-of-sync.ts';
 import { needAnswer, shutdown_timeout } from './replica-handover.ts';
 import { sendEach } from './replication-run.ts';
+import { compareForSwitch } from './verify/for-switch.ts';
 
 const parse = parser({ site_name: name, ...choice_params, shutdown_timeout });
 
@@ -134,6 +135,7 @@ export const siteSwitch: Opcode<Given> = {
     ctx.pointOfNoReturn();
     await ctx.log('sending their changes while they are still running');
     await throwFailures(ctx, await sendEach(ctx, chosen), 'could not be sent, so no guest was stopped');
+    await compareForSwitch(ctx, site, chosen);
     // The transfers may have taken long, and may have created or resized standbys.
     await preflight(ctx, 'check-again', site, chosen);
     const stop_failures = await handOver(ctx, given, chosen);

@@ -22,6 +22,7 @@ export const replica_verbs = {
   },
   'replica.load': answers(null),
   'replica.compact': answers({ intact: true }),
+  'replica.verify': answers({ differing_bytes: 0 }),
   'replica.seed': answers({ ...point, id: '20260301T021600Z-5eed00' }),
   'replica.prune': answers(null),
 } satisfies Partial<FakeVerbs>;

@@ -4,7 +4,7 @@ import type { StateView } from '../../../../config/api.ts';
 import type { Command } from '../../../../config/commands.ts';
 import type { Instance, Job } from '../../../../config/model.ts';
 import { isRehearsalNetwork } from '../../../../config/sites/rehearsal.ts';
-import { awaitChild, hasEnded, submitChildren } from '../../../engine/child-jobs.ts';
+import { awaitChild, hasEnded, parentSource, submitChildren } from '../../../engine/child-jobs.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 
 const removals_at_a_time = 8;
@@ -19,6 +19,10 @@ const openJobs = (state: StateView, id: string, site: string): readonly Job[] =>
     .filter(({ ops }) =>
       ops.some(({ input }) => input.OP_ID === id && input['site_name'] === site && !input['clean_up']),
     );
+
+/** Those of a switch and those in the background have no parent job. */
+const comparisonsOf = (state: StateView, site: string): readonly Job[] =>
+  openJobs(state, 'OP_REPLICA_VERIFY', site).filter(({ reason }) => parentSource(reason) !== null);
 
 const cancel = (ctx: RunContext, job: number): Command => ({
   type: 'job-cancel',
@@ -58,7 +62,7 @@ async function removeCopies(ctx: RunContext, step: string, site: string): Promis
 export async function cleanUp(ctx: RunContext, step: string, site: string): Promise<readonly string[]> {
   const { state } = ctx;
   const copying = await ctx.learn(`${step}-jobs`, () =>
-    openJobs(state, 'OP_REPLICA_COPY', site).map(({ id }) => id),
+    [...openJobs(state, 'OP_REPLICA_COPY', site), ...comparisonsOf(state, site)].map(({ id }) => id),
   );
   if (copying.length > 0)
     await ctx.commit(

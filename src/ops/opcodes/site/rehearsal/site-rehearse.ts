@@ -10,6 +10,7 @@ import { clusterOf } from '../../common/lookup.ts';
 import { startInOrder } from '../../instance/start-order.ts';
 import { type Chosen, choice_params, chooseReplicas, namesOf, transferSlots, wrongState } from '../chosen.ts';
 import { promotion_params } from '../replica-promote.ts';
+import { compareForRehearsal } from '../verify/for-rehearsal.ts';
 import { cleanUp, copiesOf, submitCleanUp } from './clean-up.ts';
 import { freeCopyName } from './copy-name.ts';
 import { canIsolate } from './networks.ts';
@@ -159,6 +160,8 @@ async function rehearse(ctx: RunContext, given: Given): Promise<unknown> {
   await removeAll(ctx, 'earlier', site);
   await copyAll(ctx, site, unfailed(guests));
   await bootAll(ctx, given, unfailed(guests));
+  const problems = await compareForRehearsal(ctx, site, guests);
+  for (const guest of guests) guest.error = problems.get(guest.uuid) ?? guest.error;
   ctx.pointOfNoReturn();
   await record(ctx, guests);
   if (given.keep)

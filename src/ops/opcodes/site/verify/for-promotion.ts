@@ -1,0 +1,18 @@
+/** A promotion compares nothing. The leader cancels the comparisons in its way (src/node/sites/leader/comparisons.ts). */
+
+import { comparisonOf } from '../../../../config/sites/comparison.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import type { Chosen } from '../chosen.ts';
+
+/** It records no step. */
+export async function warnOfDamage(ctx: RunContext, chosen: readonly Chosen[]): Promise<void> {
+  for (const { uuid, name } of chosen) {
+    const { damage, failure } = comparisonOf(ctx.state.get('site_replicas', uuid));
+    if (damage?.repaired === false)
+      await ctx.log(
+        `the disks of ${name} are damaged, so they must first be written again from an intact recovery point`,
+        'warning',
+      );
+    if (failure) await ctx.log(`the last comparison of ${name} has failed: ${failure.text}`, 'warning');
+  }
+}
