@@ -38,17 +38,19 @@ export function clusterParametersPage(): string {
 export function hypervisorParametersPage(): string {
   return page('Hypervisor parameters', [
     'Set them with `-H` of `skein instance add`, `skein instance modify`, `skein os modify` or `skein cluster modify`. ' +
-      '`skein instance list-parameters` prints the same list, and [KVM](kvm.md) and [Xen](../guide/xen.md) explain their effects.',
+      '`skein instance list-parameters` prints the same list, and [KVM](kvm.md) and [Xen](../guide/xen.md) explain their effects. ' +
+      'Only those that concern the guest are replicated to a [second site](../guide/second-site.md#standby-instances).',
     ...Object.entries(hypervisors).flatMap(([hypervisor, { params }]) => [
       `## ${hypervisor}`,
       table(
-        ['Parameter', 'Default', 'Values', 'Meaning'],
+        ['Parameter', 'Default', 'Values', 'Concerns', 'Meaning'],
         Object.entries(params)
           .sort(([a], [b]) => (a < b ? -1 : 1))
           .map(([name, row]) => [
             code(name),
             code(String(row.default ?? '')),
             prose(row.syntax),
+            row.concerns.replace('-', ' '),
             sentence(row.help),
           ]),
       ),

@@ -2,12 +2,14 @@
 import { bool, oneOf, parameter } from './parameter.ts';
 
 export const migration_mode = parameter(
+  'host',
   oneOf('live', 'non-live'),
   'live',
   'Whether the guest keeps running while it migrates, or is paused',
 );
 
 export const user_shutdown = parameter(
+  'guest',
   bool,
   false,
   "Leave the instance stopped if the guest powers itself off; needs the cluster's enabled_user_shutdown",

@@ -8,7 +8,7 @@ export const fake: HypervisorTraits = {
   params: {
     migration_mode,
     // Ganeti has no default for it, but every migration reads it.
-    migration_caps: parameter(text, null, 'Migration capabilities, as for kvm; for tests'),
+    migration_caps: parameter('host', text, null, 'Migration capabilities, as for kvm; for tests'),
     user_shutdown,
   },
   features: ['migration', 'disk-migration', 'capture', 'exclusive', 'auto-balloon'],

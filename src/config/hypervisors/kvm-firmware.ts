@@ -8,13 +8,14 @@ import type { Conflict } from './traits.ts';
 export type { DiskRole };
 
 export const firmware_parameters: ParameterTable = {
-  uefi: parameterSince(3, bool, 'Boot with UEFI instead of a BIOS'),
+  uefi: parameterSince(3, { concerns: 'guest', members: 'any' }, bool, 'Boot with UEFI instead of a BIOS'),
   secure_boot: parameterSince(
     3,
+    { concerns: 'guest', members: 'any' },
     bool,
     "Boot with UEFI and enforce Secure Boot with Microsoft's keys; implies the machine type q35",
   ),
-  tpm: parameterSince(3, bool, 'Add an emulated TPM 2.0'),
+  tpm: parameterSince(3, { concerns: 'guest', members: 'any' }, bool, 'Add an emulated TPM 2.0'),
 };
 
 /**

@@ -12,16 +12,19 @@ const most_memory_mib = 4 * 1024 * 1024;
 export const hotplug_parameters: ParameterTable = {
   max_vcpus: parameterSince(
     3,
+    'guest',
     integer(0, most_vcpus),
     'Number of vCPUs up to which the running guest can grow; 0 disables vCPU hotplug',
   ),
   max_memory: parameterSince(
     3,
+    'guest',
     size(most_memory_mib),
     'Memory up to which the running guest can grow; 0 disables memory hotplug',
   ),
   q35_hotplug: parameterSince(
     3,
+    'guest',
     bool,
     'On q35, put disks and NICs on a PCI bridge that supports hotplug; new q35 instances get true',
   ),

@@ -19,7 +19,24 @@ export interface ValueRule {
   readonly accepts: (value: Value) => boolean;
 }
 
-export interface HypervisorParameter extends ValueRule {
+/**
+ * - `guest`: virtual hardware, which names no file, device, port or user of the host. Only this is replicated to a standby.
+ * - `host`: how the host runs the guest. The guest works with another value too.
+ * - `host-resource`: something of the host that the guest may not work without.
+ * - `host-device`: a resource that can also connect the guest to a real device or network.
+ */
+export type Concern = 'guest' | 'host' | 'host-resource' | 'host-device';
+
+/** How far a parameter reaches into the host, and so who may set it (host-access.ts). */
+export interface HostAccess {
+  readonly concerns: Concern;
+  /** The values that the members of a project may choose, besides "" and the default. Without it, they may not set it. */
+  readonly members?: 'any' | readonly string[];
+  /** Whether a value from an untrusted source gives the guest nothing of the host. It replaces the rule of `isSafeValue`. */
+  readonly isSafe?: (value: Value) => boolean;
+}
+
+export interface HypervisorParameter extends ValueRule, HostAccess {
   /** null: the parameter is absent unless it is set. */
   readonly default: Value;
   /** One line of plain English, with units. */
@@ -30,16 +47,31 @@ export interface HypervisorParameter extends ValueRule {
 
 export type ParameterTable = Readonly<Record<string, HypervisorParameter>>;
 
-export function parameter(rule: ValueRule, default_value: Value, help: string): HypervisorParameter {
-  return { ...rule, default: default_value, help };
+export function parameter(
+  access: Concern | HostAccess,
+  rule: ValueRule,
+  default_value: Value,
+  help: string,
+): HypervisorParameter {
+  return {
+    ...rule,
+    ...(typeof access === 'string' ? { concerns: access } : access),
+    default: default_value,
+    help,
+  };
 }
 
 /**
  * A parameter that older releases refuse. It is absent unless it is set, so that other guests can still start on and
  * migrate to their hosts.
  */
-export function parameterSince(level: number, rule: ValueRule, help: string): HypervisorParameter {
-  return { ...parameter(rule, null, help), level };
+export function parameterSince(
+  level: number,
+  access: Concern | HostAccess,
+  rule: ValueRule,
+  help: string,
+): HypervisorParameter {
+  return { ...parameter(access, rule, null, help), level };
 }
 
 /** A rule for text that `accepts` approves. */

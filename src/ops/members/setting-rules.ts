@@ -2,6 +2,7 @@
 
 import type { StateView } from '../../config/api.ts';
 import { isTemplateName, templateOf, usesProviders } from '../../config/disk-templates.ts';
+import { member_values } from '../../config/hypervisors/host-access.ts';
 import {
   cloud_init_params,
   os_image_param,
@@ -62,15 +63,9 @@ export const be_rules: Rules = all(['memory', 'maxmem', 'minmem', 'vcpus']);
 
 const choice = (...values: readonly string[]): Rule => among('default', '', ...values);
 
-export const hv_rules: Rules = {
-  ...all(['uefi', 'secure_boot', 'tpm', 'hyperv', 'use_localtime', 'usb_mouse', 'boot_order']),
-  machine_version: choice('pc', 'q35'),
-  // Some other types pass SCSI commands on to the host's device.
-  ...all(['disk_type', 'cdrom_disk_type'], choice('paravirtual', 'sata', 'ide', 'scsi-hd', 'scsi-cd')),
-  nic_type: choice('paravirtual', 'e1000', 'e1000e'),
-  kernel_path: choice(),
-  vnc_bind_address: choice('127.0.0.1'),
-};
+export const hv_rules: Rules = Object.fromEntries(
+  [...member_values].map(([name, values]) => [name, values === 'any' ? harmless : choice(...values)]),
+);
 
 /** A new instance may inherit a boot loader, which reads the member's disk as root on the host. */
 export function refuseBootLoader(state: StateView, chosen: unknown, os = ''): void {

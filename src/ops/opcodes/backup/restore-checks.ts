@@ -1,6 +1,7 @@
 /** Whether a backup fits the disks that it is to be written to, and whether its settings can be trusted. Pure. */
 
 import type { DiskRole } from '../../../config/disks/state-disks.ts';
+import { isSafeValue } from '../../../config/hypervisors/host-access.ts';
 import { hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import type { Params } from '../../../config/model.ts';
 import { counted } from '../../../text/quantities.ts';
@@ -44,11 +45,6 @@ export function matchDisks(saved: Sized, present: Sized, pending: readonly strin
   });
 }
 
-/** Free text that only the guest sees. */
-const guest_texts =
-  /^(kernel_args|root_path|boot_order|cpu_type|cpu_mask|machine_version|keymap|soundhw|vga)$/;
-const unconfined = /^(sandbox=false|use_chroot=false|use_bootloader=true|security_model=.*)$/;
-
 /**
  * The hypervisor parameters of a backup that can give its guest files, devices or privileges of the host. Whoever can
  * write to the target can set them.
@@ -62,7 +58,6 @@ export function hostSettings(
   return Object.keys(hvparams).filter((name) => {
     const value = hvparams[name];
     if (value === trusted[name] || !Object.hasOwn(table, name)) return false;
-    const is_free_text = typeof value === 'string' && value !== '' && table[name]!.choices === undefined;
-    return unconfined.test(`${name}=${value}`) || (is_free_text && !guest_texts.test(name));
+    return !isSafeValue(table[name]!, value!);
   });
 }

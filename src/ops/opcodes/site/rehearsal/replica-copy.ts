@@ -2,6 +2,7 @@
 
 import type { StateView } from '../../../../config/api.ts';
 import { isLocal, isReplicated } from '../../../../config/disk-templates.ts';
+import { parametersConcerning } from '../../../../config/hypervisors/host-access.ts';
 import type { Instance, LockRequest, Params } from '../../../../config/model.ts';
 import { fillHvParams } from '../../../../config/params.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
@@ -34,7 +35,7 @@ function withoutHostDevices(
   guest: Pick<Instance, 'hypervisor' | 'os' | 'hvparams'>,
 ): Params {
   const filled = fillHvParams(clusterOf(state), guest);
-  const set = ['usb_devices', 'pci_pass', 'kvm_extra'].filter((each) => filled[each]);
+  const set = parametersConcerning(guest.hypervisor, 'host-device').filter((each) => filled[each]);
   return { ...guest.hvparams, ...Object.fromEntries(set.map((each) => [each, ''])) };
 }
 

@@ -1,8 +1,9 @@
-/** The settings that a standby takes from a recovery point. The point is untrusted, so only what is listed here travels. Pure. */
+/** The settings that a standby takes from a recovery point. The point is untrusted, so only what concerns the guest travels. Pure. */
 
 import type { StateView } from '../../../../config/api.ts';
 import { findByIdentity } from '../../../../config/backups/backup-owner.ts';
 import { nicFilter } from '../../../../config/firewall/nic-filter.ts';
+import { isSafeValue, parametersConcerning } from '../../../../config/hypervisors/host-access.ts';
 import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
 import { valueProblem } from '../../../../config/hypervisors/parameter.ts';
 import { cloud_init_params } from '../../../../config/instances/os-parameters.ts';
@@ -17,30 +18,10 @@ import type { StoredBackup } from '../../../verbs/backup-verbs.ts';
 import { clusterOf } from '../../common/lookup.ts';
 import { checkBeParams, checkHvParams } from '../../common/param-check.ts';
 import { max_nics, type NicRequest } from '../../instance/instance-spec.ts';
+import { hostParamWarnings, notes } from './differences.ts';
 import { keepNic, mapNic, type NicScene } from './nics.ts';
 import { leavesOut } from './project-nics.ts';
 
-/** The virtual hardware. None of it names a file, device, port or user of the host. */
-const guest_hvparams: readonly string[] = [
-  ...['acpi', 'boot_order', 'machine_version', 'uefi', 'secure_boot', 'tpm', 'use_localtime', 'pvh_mode'],
-  ...['cpu_type', 'cpu_cores', 'cpu_sockets', 'cpu_threads', 'hyperv', 'viridian', 'pae'],
-  ...['max_vcpus', 'max_memory', 'q35_hotplug', 'kvm_pci_reservations'],
-  ...['disk_type', 'cdrom_disk_type', 'scsi_controller_type', 'disk_discard', 'blockdev_prefix'],
-  ...['nic_type', 'vif_type', 'virtio_net_queues', 'virtio_net_vlan_filter'],
-  ...['vga', 'keymap', 'usb_mouse', 'soundhw', 'serial_console', 'serial_speed', 'use_guest_agent'],
-  ...['kernel_args', 'root_path', 'reboot_behavior', 'user_shutdown'],
-];
-
-/** These do not travel, although a guest may need them. */
-const missed_hvparams = [
-  'kernel_path',
-  'initrd_path',
-  'use_bootloader',
-  'kvm_extra',
-  'usb_devices',
-  'pci_pass',
-  'cpuid',
-];
 const guest_beparams = ['maxmem', 'minmem', 'vcpus', 'always_failover'];
 export const order_tag = /^skein:(priority|start-wait):/;
 
@@ -81,14 +62,13 @@ function merged(names: readonly string[], sent: Params, own: Params, filled: Par
 
 /** No node checks the parameters of a later point before the guest is started. */
 function checkValues(hypervisor: string, hvparams: Params): void {
+  const table = hypervisorTraits(hypervisor)?.params ?? {};
   for (const [name, value] of Object.entries(hvparams)) {
-    const problem = valueProblem(hypervisorTraits(hypervisor)?.params ?? {}, name, value);
+    const problem = valueProblem(table, name, value);
     if (problem !== null) throw wrongInput(problem);
+    if (!isSafeValue(table[name]!, value))
+      throw wrongInput(`hypervisor parameter ${name}=${shorten(value)} cannot be replicated`);
   }
-  // It becomes a list of QEMU's options, in which other characters could name a file.
-  const { cpu_type = '' } = hvparams;
-  if (!/^[\w.,=+-]*$/.test(String(cpu_type)))
-    throw wrongInput(`hypervisor parameter cpu_type=${shorten(cpu_type)} cannot be replicated`);
 }
 
 function paramsOf(
@@ -103,17 +83,17 @@ function paramsOf(
     throw wrongInput(`the standby cannot use the hypervisor ${shorten(hypervisor)}`);
   const own = had ?? { hypervisor, os: '', hvparams: {}, beparams: {}, osparams: {} };
   const filled = fillHvParams(cluster, own);
-  for (const name of missed_hvparams)
-    if (guest.hvparams[name] && !filled[name])
-      scene.warn(
-        `${name} concerns the host and is not replicated; if the guest needs it, set it with skein instance modify -H`,
-      );
+  const original = { own: point.settings.hvparams, filled: guest.hvparams };
+  for (const text of hostParamWarnings(hypervisor, original, { own: own.hvparams, filled })) scene.warn(text);
   if (Object.keys(osparams_private).length > 0 && !had?.osparams_private)
     scene.warn('private OS parameters, such as private user data, are not replicated');
-  const hv_names = guest_hvparams.filter((name) => hypervisorTraits(hypervisor)?.params[name]);
+  const hv_names = parametersConcerning(hypervisor, 'guest');
   const os_names = Object.values(cloud_init_params);
   // CD-ROM images do not travel.
-  const from_disk = guest.hvparams['boot_order'] === 'cdrom' && { boot_order: 'disk' };
+  const from_disk = guest.hvparams['boot_order'] === 'cdrom' &&
+    !filled['cdrom_image_path'] && { boot_order: 'disk' };
+  if (from_disk)
+    scene.warn('it has boot_order=disk instead of cdrom, because CD-ROM images are not replicated');
   const sent_hv = checkHvParams(hypervisor, only(hv_names, { ...guest.hvparams, ...from_disk }));
   checkValues(hypervisor, sent_hv);
   const sent_be = checkBeParams(only(guest_beparams, guest.beparams));
@@ -135,8 +115,7 @@ function tagsOf(
     ...own.filter((tag) => !order_tag.test(tag) && isControlTag(state, tag)),
   ]);
   const missing = sent.filter((tag) => !tags.has(tag));
-  if (missing.length > 0)
-    warn(`tags for placement and repair are not replicated: ${missing.slice(0, 5).join(', ')}`);
+  if (missing.length > 0) warn(`${notes.tags}: ${missing.slice(0, 5).join(', ')}`);
   return [...tags].sort();
 }
 

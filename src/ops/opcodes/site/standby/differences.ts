@@ -1,0 +1,44 @@
+/** How a standby differs from its original, and which of its warnings mean that the guest may not work. Pure. */
+
+import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
+import type { Params } from '../../../../config/model.ts';
+
+/** How the harmless warnings begin. They are stored, and other releases send them, so these texts must not change. */
+export const notes = {
+  tags: 'tags for placement and repair are not replicated',
+  host: 'it has the values of its own site for these host settings',
+  unchecked: 'its start was not checked',
+} as const;
+
+/** A warning holds up a switch unless it is known to be harmless. */
+export const isDifference = (warning: string): boolean =>
+  !Object.values(notes).some((note) => warning.startsWith(note));
+
+interface Layers {
+  readonly own: Params;
+  /** With what the instance inherits. */
+  readonly filled: Params;
+}
+
+/** Names the parameters that the original has, but that concern the host and so have not reached the standby. */
+export function hostParamWarnings(hypervisor: string, original: Layers, standby: Layers): readonly string[] {
+  const lacking: string[] = [];
+  const others: string[] = [];
+  for (const [name, row] of Object.entries(hypervisorTraits(hypervisor)?.params ?? {})) {
+    const [sent = null, here = null] = [original.filled[name], standby.filled[name]];
+    if (row.concerns === 'guest' || sent === null || sent === here) continue;
+    const is_needed = row.concerns !== 'host' && Boolean(sent);
+    // The administrator has said where this site has that resource.
+    if (is_needed && standby.own[name]) continue;
+    const is_chosen = name in original.own;
+    if (is_needed && (!here || is_chosen)) lacking.push(name);
+    else if (is_chosen || sent !== row.default) others.push(name);
+  }
+  return [
+    ...lacking.map(
+      (name) =>
+        `${name} concerns the host and is not replicated; if the guest needs it, set it on the standby with skein instance modify -H`,
+    ),
+    ...(others.length > 0 ? [`${notes.host}: ${others.join(', ')}`] : []),
+  ];
+}
