@@ -61,6 +61,7 @@ const since = {
   'a standby or a restore beyond a quota': 5,
   'a NIC whose security group is missing': 5,
   'steps that try new settings': 5,
+  'the start checks of standbys': 5,
   'a shutdown that ends with a boot': 5,
   'the skipped steps of one-time codes': 5,
   'a reinstalled host in its former place': 5,

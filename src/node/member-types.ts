@@ -20,6 +20,7 @@ import type { ReleaseRecord } from './lease/release-record.ts';
 import type { MemberFile } from './membership/member-file.ts';
 import type { Mesh } from './mesh/mesh-types.ts';
 import type { HostShutdown } from './shutdown/host-shutdown.ts';
+import type { InspectNode } from './sites/checks/types.ts';
 import type { SiteClient } from './sites/link/client.ts';
 import type { ChangesHandler } from './store/machine.ts';
 import type { SharedArchive } from './store/shared-archive.ts';
@@ -32,6 +33,8 @@ export interface Member {
   readonly replica: ReplicaApi;
   readonly leader: LeaderClient;
   readonly sites: Pick<SiteClient, 'ask'>;
+  /** Absent in simulations. */
+  readonly inspectStandbys?: InspectNode | undefined;
   readonly state: StateView;
   /** Writes the state image, as a compaction of the log does. */
   flush(): Promise<unknown>;

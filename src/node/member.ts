@@ -39,6 +39,8 @@ import { serveSurvey } from './recovery/recover-survey.ts';
 import { watchLog } from './recovery/recover-watch.ts';
 import { createHostShutdown } from './shutdown/host-shutdown.ts';
 import { serveShutdown } from './shutdown/peer-methods.ts';
+import { checkStandbys } from './sites/checks/check-standbys.ts';
+import { serveInspections } from './sites/checks/inspect.ts';
 import { site_handlers } from './sites/handlers.ts';
 import { startSiteServer } from './sites/link/server.ts';
 import { openJournal } from './steps/journal.ts';
@@ -227,16 +229,18 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     journal,
     isCurrent: () => node.lease.mayStart() === null,
   });
-  const site_server = startSiteServer(
-    { ...node.world, ...reads, leader, placement, seal: node.secrets.seal },
-    site_handlers,
+  const inspectStandbys = serveInspections({ ...node.world, mesh }, (index, timeout_ms) =>
+    replica.waitApplied(index, timeout_ms),
   );
+  const site_world = { ...node.world, ...reads, leader, placement, seal: node.secrets.seal, inspectStandbys };
+  const site_server = startSiteServer(site_world, site_handlers);
   onApplied(site_server.wake);
   const hook_deps = hookDeps(parts, onApplied);
   const event_hooks = createEventHooks(hook_deps);
   const leadership: Leadership = startLeadership({
     ...parts,
     askSite: node.world.sites.ask,
+    checkStandbys: (questions, max_age_ms) => checkStandbys(site_world, questions, max_age_ms),
     event_hooks,
     placement,
     mesh_since_ms,
@@ -301,6 +305,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     ...{ options, env, drivers, mesh, replica, leader, state, events, master, shutdown },
     flush: () => machine.flush(),
     sites: node.world.sites,
+    inspectStandbys,
     lease: node.lease,
     releases: node.releases,
     get file() {

@@ -8,6 +8,7 @@ import type { StateView } from '../config/api.ts';
 import type { Command } from '../config/commands.ts';
 import type { KnownLevels } from '../config/levels.ts';
 import type { LockRequest, OpInput, OpLogLine } from '../config/model.ts';
+import type { StandbyCheck, StandbyQuestion, SwitchQuestion } from '../config/sites/standby-check.ts';
 import type { LockWish } from './engine/locks.ts';
 import type { HookSpec } from './hooks/hook-spec.ts';
 import type { ProbeReport } from './host-problems.ts';
@@ -43,6 +44,12 @@ export type Question =
 export interface SitePorts {
   /** Exchanges the roles now. It resolves with null once the answer is applied, or with the problem. */
   contact(site: string): Promise<string | null>;
+  /** Whether these standbys of this site would work. */
+  checkHere(questions: readonly StandbyQuestion[]): Promise<readonly StandbyCheck[]>;
+  /** The same for that site. Null if it runs an earlier release, which answers only `warnings` and `obstacles`. */
+  checkThere(site: string, questions: SwitchQuestion[]): Promise<readonly StandbyCheck[] | null>;
+  /** Those of the standbys at that site, by UUID. */
+  warnings(site: string): Promise<ReadonlyMap<string, readonly string[]>>;
   /** For each instance, why that site could not take it over. */
   obstacles(
     site: string,

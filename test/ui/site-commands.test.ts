@@ -11,6 +11,7 @@ test('Rehearse', () => assertEquivalent(agent, rehearseAction('prod', ['web', 'd
 
 for (const action of [
   switchAction('dr', ['web']),
+  switchAction('dr', ['web', 'db'], true),
   promoteAction('prod', ['web', 'db'], '', false),
   promoteAction('prod', ['web'], '20260301T021500Z-4f9a1c', true),
   releaseAction('dr', ['web']),

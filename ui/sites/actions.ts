@@ -16,12 +16,16 @@ export const rehearseAction = (site_name: string, instances: Names): Action => (
   jobs: [[{ OP_ID: 'OP_SITE_REHEARSE', site_name, instances }]],
 });
 
-export const switchAction = (site_name: string, instances: Names): Action => ({
+export const switchAction = (site_name: string, instances: Names, accept_differences = false): Action => ({
   title: `Switch ${subject(instances)} to ${site_name}`,
   verb: 'Switch',
   text: `The guests are shut down here and started at site ${site_name}. No data is lost.`,
-  commands: [['site', 'switch', site_name, ...instances]],
-  jobs: [[{ OP_ID: 'OP_SITE_SWITCH', site_name, instances }]],
+  commands: [
+    ['site', 'switch', site_name, ...instances, ...(accept_differences ? ['--accept-differences'] : [])],
+  ],
+  jobs: [
+    [{ OP_ID: 'OP_SITE_SWITCH', site_name, instances, ...(accept_differences && { accept_differences }) }],
+  ],
 });
 
 /** @param point '' for the newest */

@@ -14,6 +14,29 @@ interface Props {
 
 const namesOf = (replicas: readonly ReplicaStatus[]): readonly string[] => replicas.map(({ name }) => name);
 
+function SwitchDialog({ site, replicas }: Props) {
+  const accepts = useSignal(false);
+  const warnings = replicas.flatMap(({ name, standby }) =>
+    (standby?.warnings ?? []).map((text) => `${name}: ${text}`),
+  );
+  return (
+    <ActionDialog action={switchAction(site.name, namesOf(replicas), accepts.value)}>
+      {warnings.length > 0 && (
+        <ul>
+          {warnings.map((text) => (
+            <li key={text}>{text}</li>
+          ))}
+        </ul>
+      )}
+      <CheckField
+        label="Accept differences"
+        hint="A guest whose standby lacks some of its settings may not work there."
+        value={accepts}
+      />
+    </ActionDialog>
+  );
+}
+
 function PromoteDialog({ site, replicas }: Props) {
   const point = useSignal('');
   const ignore_peer = useSignal(false);
@@ -58,7 +81,7 @@ export function SiteButtons({ site, replicas }: Props) {
         </Button>
       )}
       {primaries.length > 0 && (
-        <Button small onClick={() => confirmAction(switchAction(site.name, namesOf(primaries)))}>
+        <Button small onClick={() => openDialog(<SwitchDialog site={site} replicas={primaries} />)}>
           Switch to {site.name}
         </Button>
       )}

@@ -18,6 +18,7 @@ export interface ChoiceOptions extends SubmitOptions {
 interface Options extends ChoiceOptions {
   readonly force?: true;
   readonly shutdownTimeout?: string;
+  readonly acceptDifferences?: true;
   readonly point?: string;
   readonly before?: string;
   readonly start?: boolean;
@@ -78,6 +79,10 @@ function addSwitch(site: Command, wrap: Wrap): void {
       '--shutdown-timeout <duration>',
       'how long a guest may take to shut down before it is killed (default: 2m)',
     )
+    .option(
+      '--accept-differences',
+      'also move guests whose standbys lack some of their settings, which --dry-run names',
+    )
     .action(
       wrap((session, site_name: string, instances: string[], options: Options) => {
         const timeout = options.shutdownTimeout;
@@ -86,6 +91,7 @@ function addSwitch(site: Command, wrap: Wrap): void {
           site_name,
           ...choiceOf(instances, options),
           ...(timeout !== undefined && { shutdown_timeout: parseDuration(timeout, '--shutdown-timeout') }),
+          ...(options.acceptDifferences && { accept_differences: true }),
         };
         return confirmAndSubmit(
           session,

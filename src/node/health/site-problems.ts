@@ -92,7 +92,7 @@ const checks: readonly Check[] = [
     kind: 'site-no-room',
     affects: ({ role, standby }) => role === 'standby' && standby?.obstacle,
     text: (instances, site) => `This site could not start ${instances} of site ${site}.`,
-    next: 'Free some memory, or move standby instances to other nodes.',
+    next: 'Provide what is missing, free some memory, or move standby instances to other nodes.',
     alert_after_s: 300,
   },
 ];

@@ -27,7 +27,7 @@ import type { Env } from '../host/env.ts';
 import { createLeaseGranter, type LeaseGranter } from '../lease/lease-granter.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { holdsLeases } from '../recovery/recover-hold.ts';
-import { createSiteLoop, type SiteLoop } from '../sites/leader/site-loop.ts';
+import { createSiteLoop, type SiteLoop, type SiteLoopDeps } from '../sites/leader/site-loop.ts';
 import type { AskSite } from '../sites/protocol.ts';
 import type { Machine } from '../store/machine.ts';
 import { createVoterReconciler } from '../voters/reconciler.ts';
@@ -70,6 +70,7 @@ export interface LeaderDutiesDeps {
   readonly replica: ReplicaApi;
   readonly mesh: Mesh;
   readonly askSite: AskSite;
+  readonly checkStandbys: SiteLoopDeps['checkStandbys'];
   readonly self_member: number;
   readonly self_boot: number;
   /** {@link ColdStartDeps.is_cold} */
@@ -138,7 +139,10 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     return proposeCommand(replica, command);
   };
   const { now_ms, wall_s, after, log } = env;
-  const sites = createSiteLoop({ state, propose, ask: deps.askSite, now_ms, wall_s, after, log }, term);
+  const sites = createSiteLoop(
+    { state, propose, ask: deps.askSite, checkStandbys: deps.checkStandbys, now_ms, wall_s, after, log },
+    term,
+  );
   const ha: HaLoop = createHaLoop({
     env,
     machine,

@@ -33,7 +33,15 @@ const outage_ms = 30_000;
 export interface LeadershipDeps
   extends Pick<
     LeaderDutiesDeps,
-    'env' | 'machine' | 'replica' | 'mesh' | 'placement' | 'mesh_since_ms' | 'crash' | 'askSite'
+    | 'env'
+    | 'machine'
+    | 'replica'
+    | 'mesh'
+    | 'placement'
+    | 'mesh_since_ms'
+    | 'crash'
+    | 'askSite'
+    | 'checkStandbys'
   > {
   readonly options: Pick<AgentOptions, 'name' | 'timing' | 'master_ip_script'>;
   readonly file: Pick<MemberFile, 'member' | 'node_uuid' | 'pending_init'>;
@@ -151,6 +159,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
           replica,
           mesh,
           askSite: deps.askSite,
+          checkStandbys: deps.checkStandbys,
           self_member: file.member,
           self_boot: keeper.boot,
           is_cold: isColdStart(),

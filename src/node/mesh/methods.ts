@@ -29,6 +29,7 @@ import type { Grid } from '../monitor/history.ts';
 import type { InstanceUsage, LoadPart, NodeUsage, Series } from '../monitor/usage-types.ts';
 import type { QueryFilter } from '../query/types.ts';
 import type { PemPair } from '../rapi/tls/make-certificate.ts';
+import type { Inspection, InspectionRequest } from '../sites/checks/types.ts';
 
 type None = Record<string, never>;
 /** `instance` is a UUID. */
@@ -135,8 +136,9 @@ export interface PeerMethods {
   };
   /** Whether the node sees that marker file in a backup target; null if it has no such directory. */
   'probe.target-marker': { params: { target: string; name: string }; result: boolean | null };
-  /** What the node last saw of its bridges. */
-  'probe.bridges': { params: Record<string, never>; result: Bridges };
+  /** What the node last saw of its bridges. With `fresh`, it looks again. */
+  'probe.bridges': { params: { fresh?: boolean }; result: Bridges };
+  'standby.inspect': { params: InspectionRequest; result: readonly Inspection[] };
   'instance.dry-start': { params: OfInstance; result: DryStart };
   /** An older release returns null. */
   'console.check': { params: OfInstance; result: ConsoleCheck | null };

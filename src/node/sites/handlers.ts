@@ -2,7 +2,7 @@
 
 import { answerCompare } from './compare/exchange-needs.ts';
 import { exchange } from './exchange.ts';
-import { obstacles, outOfSync } from './obstacles.ts';
+import { check, obstacles, outOfSync } from './obstacles.ts';
 import { answerStatus } from './status/survey.ts';
 import { file_handlers } from './transfer/file-handlers.ts';
 import { transfer_handlers } from './transfer/transfer-handlers.ts';
@@ -13,7 +13,8 @@ export const site_handlers: SiteHandlers = {
   status: answerStatus,
   compare: answerCompare,
   exchange,
-  obstacles: expectingSwitch(obstacles),
+  check: expectingSwitch<'check'>(check),
+  obstacles: expectingSwitch<'obstacles'>(obstacles),
   verify: verifyStandbys,
   'out-of-sync': outOfSync,
   ...transfer_handlers,

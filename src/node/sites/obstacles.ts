@@ -1,54 +1,45 @@
 /** Tells the other site, around a planned switch, what would keep its instances from running or failing over here. */
 
-import type { Instance } from '../../config/model.ts';
-import { clusterOf, isLost, needNode } from '../../ops/opcodes/common/lookup.ts';
+import type { SiteReplica } from '../../config/sites/replica.ts';
 import { runsOutOfSync } from '../../ops/opcodes/site/out-of-sync.ts';
-import type { Choice } from '../../ops/placement-types.ts';
-import { leastMemory } from '../../ops/planning/ballooning.ts';
-import { createPlacementViewer, wantedInstance } from '../../ops/planning/placement-view.ts';
-import { answerAsk } from '../../placement/answer-ask.ts';
-import type { SiteHandler, SiteWorld } from './types.ts';
+import { notes } from '../../ops/opcodes/site/standby/differences.ts';
+import { checkStandbys } from './checks/check-standbys.ts';
+import type { SiteHandler } from './types.ts';
 
-type World = Pick<SiteWorld, 'state' | 'liveNodes'>;
+const role_obstacles = {
+  primary: 'it is primary there too',
+  diverged: 'it has diverged there; run skein site release at that site first',
+  standby: null,
+};
 
-/** The check of `instance startup`, after the `earlier` instances have started. */
-function fits({ state, liveNodes }: World, instance: Instance, earlier: readonly Choice[]): boolean {
-  const { node } = instance.owner;
-  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
-  const row = {
-    ...wantedInstance(clusterOf(state), instance, disks, 'running'),
-    memory_mib: leastMemory(state, instance, node),
+export const check: SiteHandler<'check'> = async (world, site, { instances, max_age_ms }) => {
+  const { state } = world;
+  const replicaOf = (uuid: string): SiteReplica | undefined => {
+    const replica = state.get('site_replicas', uuid);
+    return replica?.site === site.name && state.get('instances', uuid) ? replica : undefined;
   };
-  const live = liveNodes();
-  const view = createPlacementViewer(state).view((uuid) => live.get(uuid), earlier, new Set([node]));
-  return answerAsk(view, { type: 'admit', instance: row, node, admission: 'off' }).refused.length === 0;
-}
-
-export function startObstacle(world: World, instance: Instance, earlier: readonly Choice[]): string | null {
-  const node = needNode(world.state, instance.owner.node);
-  if (instance.admin_state === 'offline') return 'its standby is marked offline';
-  if (node.offline || isLost(node)) return `node ${node.name}, which has its standby, is down`;
-  return fits(world, instance, earlier) ? null : `its standby does not fit on node ${node.name}`;
-}
-
-export const obstacles: SiteHandler<'obstacles'> = async (world, site, { instances }) => {
-  await world.readBarrier(5_000, true);
-  const earlier: Choice[] = [];
-  const problems = instances.map(({ instance: uuid, start }) => {
-    const replica = world.state.get('site_replicas', uuid);
-    const instance = world.state.get('instances', uuid);
-    // The transfer creates the standby, or says why it cannot.
-    if (replica?.site !== site.name || instance === undefined) return null;
-    if (replica.role === 'primary') return 'it is primary there too';
-    if (replica.role === 'diverged')
-      return 'it has diverged there; run skein site release at that site first';
-    if (!start) return null;
-    const problem = startObstacle(world, instance, earlier);
-    if (problem === null)
-      earlier.push({ kind: 'making', job: 0, op: 0, instance: uuid, starts: true, disk_mib: 0 });
-    return problem;
+  const questions = instances.flatMap((one) => {
+    const replica = replicaOf(one.instance);
+    return replica?.role === 'standby'
+      ? { ...one, point: replica.points.at(-1)?.id ?? null, is_switch: true }
+      : [];
   });
-  return { problems };
+  const answers = await checkStandbys(world, questions, max_age_ms);
+  const found = new Map(questions.map(({ instance }, at) => [instance, answers[at]!]));
+  const checks = instances.map(({ instance }) => {
+    const obstacle = role_obstacles[replicaOf(instance)?.role ?? 'standby'];
+    if (obstacle !== null) return { obstacle, warnings: [], is_pending: false };
+    // The transfer creates the standby, or says why it cannot.
+    const warnings = [`${notes.unchecked}, because it has no standby yet`];
+    return found.get(instance) ?? { obstacle, warnings, is_pending: false };
+  });
+  return { checks };
+};
+
+/** It leaves the differences out, because an earlier release has no way to accept them. */
+export const obstacles: SiteHandler<'obstacles'> = async (world, site, { instances }) => {
+  const { checks } = await check(world, site, { instances, max_age_ms: 0, verifies: false });
+  return { problems: checks.map(({ obstacle }) => obstacle) };
 };
 
 export const outOfSync: SiteHandler<'out-of-sync'> = async (world, site, { instances }) => {

@@ -5,6 +5,7 @@ import * as is from '../../config/field-schemas.ts';
 import { identity_fields } from '../../config/sites/apply-transfer.ts';
 import { pointId, replicaReport } from '../../config/sites/replica.ts';
 import { replicationSchedule } from '../../config/sites/site.ts';
+import { standbyCheck, switchQuestion } from '../../config/sites/standby-check.ts';
 import { compare_call } from './compare/compare-types.ts';
 import { siteAddresses } from './link/addresses.ts';
 import { status_call } from './status/status-types.ts';
@@ -20,7 +21,16 @@ const sender = replicaReport.pick({ instance: true, epoch: true });
 export const site_calls = {
   /** Each side tells the other its roles. The answer follows a read barrier, so it is never stale. */
   exchange: { params: reports, result: reports },
-  /** Before a planned switch: for each instance, why it could not be taken over and started. */
+  /** Before a planned switch: whether each instance would work. Earlier releases lack this call. */
+  check: {
+    params: z.object({
+      instances: z.array(switchQuestion).max(2_000),
+      max_age_ms: is.count,
+      verifies: z.boolean(),
+    }),
+    result: z.object({ checks: z.array(standbyCheck).max(2_000) }),
+  },
+  /** What earlier releases ask instead: for each instance, why it could not be taken over and started. */
   obstacles: {
     params: z.object({
       instances: z.array(z.object({ instance: is.id, start: z.boolean() })).max(2_000),

@@ -7,7 +7,7 @@ import type { CallParams, CallResult, SiteCall } from './protocol.ts';
 
 export interface SiteWorld
   extends ActionWorld,
-    Pick<Member, 'leader' | 'placement' | 'liveNodes' | 'readBarrier' | 'seal'> {
+    Pick<Member, 'leader' | 'placement' | 'liveNodes' | 'readBarrier' | 'seal' | 'inspectStandbys'> {
   /** A read barrier with a short timeout. */
   catchUp(): Promise<void>;
 }

@@ -64,7 +64,7 @@ export const verifyStandbys: SiteHandler<'verify'> = async ({ state, env, propos
 };
 
 /** An earlier release never calls `verify`. Its question about obstacles is the only sign that a switch will follow. */
-export function expectingSwitch(answer: SiteHandler<'obstacles'>): SiteHandler<'obstacles'> {
+export function expectingSwitch<C extends 'check' | 'obstacles'>(answer: SiteHandler<C>): SiteHandler<C> {
   return async (world, site, asked) => {
     const { state, env } = world;
     const uuids = asked.verifies || !mayCompare(state) ? [] : asked.instances.map(({ instance }) => instance);

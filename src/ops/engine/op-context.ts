@@ -193,8 +193,11 @@ function sessionPorts(session: Session): OpContext['ports'] {
       forget: (id) => ports.placement.forget(id),
       report: (ask, supposed) => session.wait(ports.placement.report(ask, supposed)),
     },
-    // They are called only inside `learn`, which ends with the session.
-    sites: ports.sites,
+    // The others are called only inside `learn`, which ends with the session.
+    sites: ports.sites && {
+      ...ports.sites,
+      checkHere: (questions) => session.wait(ports.sites!.checkHere(questions)),
+    },
     query: (question) => session.wait(ports.query(question)),
     live: (node) => ports.live(node),
     evidence: (node, instance) => ports.evidence(node, instance),

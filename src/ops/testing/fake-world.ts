@@ -195,6 +195,9 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       query: async ({ form }) => [[form]],
       sites: {
         contact: async () => null,
+        checkHere: async () => [],
+        checkThere: async () => null,
+        warnings: async () => new Map(),
         obstacles: async () => [],
         outOfSync: async () => [],
         verify: async () => ({ since: 1, pending: 0, findings: [] }),

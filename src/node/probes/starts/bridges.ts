@@ -13,28 +13,46 @@ export interface BridgeSurvey {
 const nodes_compared = 2;
 const peer_timeout_ms = 2_000;
 
+type World = Pick<ProbeWorld, 'state' | 'mesh' | 'drivers' | 'node_uuid' | 'ask'>;
+
+/** Without `ip` the check of each link fails, and says so. */
+async function ownBridges({ drivers }: World): Promise<Bridges> {
+  return (
+    (await drivers.network
+      .get('bridged')
+      ?.bridges?.()
+      .catch(() => undefined)) ?? {}
+  );
+}
+
+/** Neighbours are asked, because the voters, to which all nodes are connected, would get every question. */
+function askNeighbours(
+  { state, mesh, node_uuid, ask }: World,
+  fresh: boolean,
+): Promise<BridgeSurvey['others']> {
+  const answers = groupRing(state, state.get('nodes', node_uuid)!)
+    .toSorted((a, b) => Number(mesh.isUp(b.member)) - Number(mesh.isUp(a.member)))
+    .slice(0, nodes_compared)
+    .map(async ({ uuid, name }) => ({
+      node: name,
+      bridges: await ask(uuid, 'probe.bridges', { fresh }, peer_timeout_ms).catch(() => ({})),
+    }));
+  return Promise.all(answers);
+}
+
 /** Returns a function that looks at this host's bridges, and asks other nodes what they last saw of theirs. */
 export function createBridgeSurvey(world: ProbeWorld): () => Promise<BridgeSurvey> {
-  const { state, mesh, drivers, node_uuid } = world;
   let own: Bridges = {};
-  mesh.handle('probe.bridges', async () => own);
+  world.mesh.handle('probe.bridges', async (_from, { fresh }) => (fresh ? ownBridges(world) : own));
   return async () => {
-    // Without `ip` the check of each link fails, and says so.
-    own =
-      (await drivers.network
-        .get('bridged')
-        ?.bridges?.()
-        .catch(() => undefined)) ?? {};
-    // Neighbours are asked, because the voters, to which all nodes are connected, would get every question.
-    const answers = groupRing(state, state.get('nodes', node_uuid)!)
-      .toSorted((a, b) => Number(mesh.isUp(b.member)) - Number(mesh.isUp(a.member)))
-      .slice(0, nodes_compared)
-      .map(async ({ uuid, name }) => ({
-        node: name,
-        bridges: await world.ask(uuid, 'probe.bridges', {}, peer_timeout_ms).catch(() => ({})),
-      }));
-    return { own, others: await Promise.all(answers) };
+    own = await ownBridges(world);
+    return { own, others: await askNeighbours(world, false) };
   };
+}
+
+/** Nodes that have only standbys never look at their bridges by themselves. */
+export async function surveyBridgesNow(world: World): Promise<BridgeSurvey> {
+  return { own: await ownBridges(world), others: await askNeighbours(world, true) };
 }
 
 /** @throws DriverError if guests on that bridge would be cut off. A missing bridge is left to the check of the link. */

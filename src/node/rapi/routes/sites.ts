@@ -7,6 +7,8 @@ import { type Resource, submits } from '../resource.ts';
 import { typedRoute } from '../typed-route.ts';
 
 const base = '/skein/v1/sites';
+/** Clients ask every few seconds, and a start check runs programs on the nodes. */
+const polled = { max_age_ms: 30_000 };
 
 const action = (verb: string, opcode: string, about: string): Resource =>
   submits('POST', `${base}/{name}/${verb}`, {
@@ -21,14 +23,16 @@ export const site_resources: readonly Resource[] = [
     `GET ${base}`,
     'Returns the status of the other sites and of the replicated instances',
     { result: z.array(siteStatus) },
-    ({ signal }, _body, cluster) => cluster.call('site.status', {}, signal),
+    ({ signal }, _body, cluster) => cluster.call('site.status', polled, signal),
   ),
   typedRoute(
     `GET ${base}/{name}`,
     'Returns the status of one site',
     { result: siteStatus },
     async ({ path, signal }, _body, cluster) => {
-      const found = (await cluster.call('site.status', {}, signal)).find(({ name }) => name === path['name']);
+      const found = (await cluster.call('site.status', polled, signal)).find(
+        ({ name }) => name === path['name'],
+      );
       if (found === undefined) throw new HttpError(404, 'Not Found');
       return found;
     },

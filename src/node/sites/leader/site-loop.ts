@@ -5,14 +5,15 @@ import { isFinal } from '../../../config/jobs/job-status.ts';
 import { jobKey } from '../../../config/keys.ts';
 import { mayCompare } from '../../../config/sites/comparison.ts';
 import { toEnroll } from '../../../ops/opcodes/site/chosen.ts';
-import type { OpsPorts, SitePorts } from '../../../ops/types.ts';
+import type { SitePorts } from '../../../ops/types.ts';
+import { type CheckDeps, checkPorts } from '../checks/check-ports.ts';
 import { comparisonsInTheWay } from './comparisons.ts';
 import { type Contact, type ContactDeps, createContact } from './contact.ts';
 import { type Attempt, dueTasks, hasFailed, longest_retry_ms, type Task } from './decide.ts';
 import { jobsToArchive, memberJobsInTheWay, periodic_source, transfersInTheWay } from './make-way.ts';
 import { countRemovedAges } from './removed-ages.ts';
 
-export type SiteLoopDeps = ContactDeps & Pick<OpsPorts, 'after'>;
+export type SiteLoopDeps = ContactDeps & CheckDeps;
 
 export interface SiteLoop extends SitePorts {
   /** Whether an answer to this leader's own exchange has been applied. */
@@ -136,6 +137,7 @@ export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
   return {
     answered: (site) => standing(site).answered_at !== null,
     standing,
+    ...checkPorts(deps, stopped.signal),
     contact: (site) => contactOf(site).exchange(),
     obstacles: async (site, instances) =>
       (await deps.ask(site, 'obstacles', { instances, verifies: mayCompare(state) }, stopped.signal))

@@ -6,6 +6,7 @@ import { isRemoved } from '../../../config/sites/life.ts';
 import type { Comparison, SiteReplica } from '../../../config/sites/replica.ts';
 import { isPaired, type Site } from '../../../config/sites/site.ts';
 import { replicaName } from '../../../config/sites/standby-name.ts';
+import { notes } from '../../../ops/opcodes/site/standby/differences.ts';
 import {
   type GuestConflict,
   max_note_chars,
@@ -33,8 +34,9 @@ const comparisonFacts = ({ finished, failure, damage }: Comparison): StandbyFact
 });
 
 export function standbyFactsOf(
-  { instance, points, rehearsal, comparison, warnings = [] }: SiteReplica,
+  { instance, points, rehearsal, comparison, warnings: stored = [] }: SiteReplica,
   obstacle: string | undefined,
+  warnings: readonly string[] = stored,
 ): StandbyFacts {
   return {
     instance,
@@ -95,6 +97,7 @@ function linkOf(site: Site, survey: SiteSurvey | undefined): SiteStatus['link'] 
 function hasRoom(replicas: readonly ReplicaStatus[], role: ReplicaStatus['role']): boolean | null {
   const standbys = replicas.flatMap((replica) => (replica.role === role && replica.standby) || []);
   if (standbys.some(({ obstacle }) => obstacle !== null)) return false;
+  if (standbys.some(({ warnings }) => warnings.some((text) => text.startsWith(notes.unchecked)))) return null;
   return standbys.some(({ point_count }) => point_count > 0) ? true : null;
 }
 
@@ -118,7 +121,11 @@ function siteStatusOf(
   const there = new Map(survey?.there.map((facts) => [facts.instance, facts]));
   const standbyOf = (replica: SiteReplica): StandbyFacts | null =>
     replica.role === 'standby'
-      ? standbyFactsOf(replica, survey?.obstacles?.get(replica.instance))
+      ? standbyFactsOf(
+          replica,
+          survey?.obstacles?.get(replica.instance),
+          survey?.warnings?.get(replica.instance),
+        )
       : (there.get(replica.instance) ?? null);
   const shown = state
     .list('site_replicas')

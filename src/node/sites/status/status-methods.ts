@@ -9,12 +9,12 @@ import type { SiteStatus } from './status-types.ts';
 import { surveySites } from './survey.ts';
 
 export const site_status_methods = {
-  /** With `cached`, it does not wait for the other sites, but uses their last answers. */
+  /** With `cached`, it does not wait for the other sites, but uses their last answers. `max_age_ms` is that of the start checks. */
   'site.status': clusterMethod({
-    params: z.object({ cached: z.boolean().default(false) }),
+    params: z.object({ cached: z.boolean().default(false), max_age_ms: z.int().min(0).default(0) }),
     access: needs(['cluster', 'node', 'instance'], 'read', 'the status of sites'),
-    async run({ member, collector }: HealthDeps, { cached }): Promise<readonly SiteStatus[]> {
-      const surveys = cached ? collector.sites() : await surveySites(member);
+    async run({ member, collector }: HealthDeps, { cached, max_age_ms }): Promise<readonly SiteStatus[]> {
+      const surveys = cached ? collector.sites() : await surveySites(member, max_age_ms);
       return siteStatuses(member.state, surveys, member.env.wall_s());
     },
   }),

@@ -32,7 +32,8 @@ const standbyFacts = z.object({
 export type StandbyFacts = z.infer<typeof standbyFacts>;
 
 export const status_call = {
-  params: z.object({}),
+  /** Start checks that have passed within that time are not repeated. */
+  params: z.object({ max_age_ms: is.count.optional() }),
   result: z.object({
     standbys: z.array(standbyFacts).max(2_000),
     /** The identities and MAC addresses of all running guests. Older releases do not say. */
@@ -93,6 +94,8 @@ export interface SiteSurvey {
   readonly conflicts?: readonly GuestConflict[];
   /** Of the standbys here, by UUID. Null without the reports of the nodes. */
   readonly obstacles: ReadonlyMap<string, string> | null;
+  /** They replace the stored ones, which may have been corrected. */
+  readonly warnings?: ReadonlyMap<string, readonly string[]>;
 }
 
 export type SiteSurveys = ReadonlyMap<string, SiteSurvey>;

@@ -1,65 +1,65 @@
 /** Asks the other sites about their standbys, and finds out whether the standbys here could all start. */
 
-import { startGroups } from '../../../config/ha/start-order.ts';
 import { isRemoved } from '../../../config/sites/life.ts';
 import type { Site } from '../../../config/sites/site.ts';
-import type { Choice } from '../../../ops/placement-types.ts';
 import { within } from '../../host/within.ts';
-import { startObstacle } from '../obstacles.ts';
+import { type CheckWorld, checkStandbys } from '../checks/check-standbys.ts';
 import type { SiteHandler, SiteWorld } from '../types.ts';
 import { findConflicts, runningInstances, runningMarks } from './conflicts.ts';
 import { standbyFactsOf, standbysOf } from './site-status.ts';
 import type { SiteSurvey, SiteSurveys } from './status-types.ts';
 
-type World = Pick<SiteWorld, 'env' | 'state' | 'sites' | 'liveNodes' | 'readBarrier'>;
+type World = CheckWorld & Pick<SiteWorld, 'sites'>;
 
-const leader_timeout_ms = 2_000;
 /** Long enough to notice a silent node and to ask the next one. */
 const answer_timeout_ms = 11_000;
-const instances_per_turn = 10;
+/** How often the checks that have passed are repeated while nobody asks. */
+const background_age_ms = 300_000;
 
-/** Counts the standbys that a promotion would start, in the order in which it would start them. */
-async function findObstacles(world: World, site: string): Promise<ReadonlyMap<string, string>> {
-  const { state, env } = world;
-  await world.readBarrier(leader_timeout_ms, true);
-  const wanted = standbysOf(state, site)
-    .filter((one) => !isRemoved(one))
-    .flatMap(({ instance, was_running }) => (was_running && state.get('instances', instance)) || []);
-  const started = new Map<string, readonly Choice[]>();
-  const obstacles = new Map<string, string>();
-  for (const [at, instance] of startGroups(wanted).flat().entries()) {
-    // Many standbys must not hold up leases and elections.
-    if ((at + 1) % instances_per_turn === 0) await new Promise<void>((resolve) => env.after(0, resolve));
-    const { uuid, owner } = instance;
-    const earlier = started.get(owner.node) ?? [];
-    const obstacle = startObstacle(world, instance, earlier);
-    if (obstacle !== null) obstacles.set(uuid, obstacle);
-    else
-      started.set(owner.node, [
-        ...earlier,
-        { kind: 'making', job: 0, op: 0, instance: uuid, starts: true, disk_mib: 0 },
-      ]);
-  }
-  return obstacles;
+/** Asks what a promotion of all standbys would ask. */
+async function checkAll(
+  world: World,
+  site: string,
+  max_age_ms: number,
+): Promise<Pick<SiteSurvey, 'obstacles' | 'warnings'>> {
+  const questions = standbysOf(world.state, site).map((replica) => ({
+    instance: replica.instance,
+    start: replica.was_running && !isRemoved(replica),
+    point: replica.points.at(-1)?.id ?? null,
+  }));
+  const checks = await checkStandbys(world, questions, max_age_ms);
+  const found = checks.map((check, at) => ({ ...check, uuid: questions[at]!.instance }));
+  return {
+    obstacles: new Map(found.flatMap(({ uuid, obstacle }) => (obstacle === null ? [] : [[uuid, obstacle]]))),
+    warnings: new Map(found.map(({ uuid, warnings }) => [uuid, warnings])),
+  };
 }
 
-export const answerStatus: SiteHandler<'status'> = async (world, { name }) => {
-  const obstacles = await findObstacles(world, name);
+export const answerStatus: SiteHandler<'status'> = async (
+  world,
+  { name },
+  { max_age_ms = background_age_ms },
+) => {
+  const { obstacles, warnings } = await checkAll(world, name, max_age_ms);
   return {
     running: runningMarks(world),
     standbys: standbysOf(world.state, name).map((replica) =>
-      standbyFactsOf(replica, obstacles.get(replica.instance)),
+      standbyFactsOf(replica, obstacles?.get(replica.instance), warnings?.get(replica.instance)),
     ),
   };
 };
 
-async function askPeer(world: World, { name }: Site): Promise<Omit<SiteSurvey, 'obstacles'>> {
+async function askPeer(
+  world: World,
+  { name }: Site,
+  max_age_ms: number,
+): Promise<Omit<SiteSurvey, 'obstacles'>> {
   const { env, sites } = world;
   const before = runningInstances(world);
   try {
     const { standbys, running = [] } = await within(
       env.after,
-      sites.ask(name, 'status', {}),
+      sites.ask(name, 'status', { max_age_ms }),
       answer_timeout_ms,
       `the answer of site ${name}`,
     );
@@ -69,15 +69,15 @@ async function askPeer(world: World, { name }: Site): Promise<Omit<SiteSurvey, '
   }
 }
 
-/** It needs neither a leader nor the other sites, and never rejects. */
-export async function surveySites(world: World): Promise<SiteSurveys> {
+/** It needs neither a leader nor the other sites, and never rejects. @param max_age_ms of the start checks */
+export async function surveySites(world: World, max_age_ms = background_age_ms): Promise<SiteSurveys> {
   const paired = world.state.list('sites').filter(({ cluster_uuid }) => cluster_uuid !== null);
   const surveys = paired.map(async (site) => {
-    const [peer, obstacles] = await Promise.all([
-      askPeer(world, site),
-      findObstacles(world, site.name).catch(() => null),
+    const [peer, own] = await Promise.all([
+      askPeer(world, site, max_age_ms),
+      checkAll(world, site.name, max_age_ms).catch(() => ({ obstacles: null })),
     ]);
-    return [site.name, { ...peer, obstacles }] as const;
+    return [site.name, { ...peer, ...own }] as const;
   });
   return new Map(await Promise.all(surveys));
 }

@@ -11,6 +11,7 @@ import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { type Chosen, choice_params, chooseReplicas, namesOf, wrongState } from './chosen.ts';
 import { awaitEach, type Child, cancelOpen, submitEach, throwFailures } from './each-instance.ts';
+import { checkHere } from './local-check.ts';
 import { warnOutOfSync } from './out-of-sync.ts';
 import { contactSite } from './replica-handover.ts';
 import { type ChosenPoint, choosePoint, promotion_params } from './replica-promote.ts';
@@ -83,6 +84,25 @@ async function preview(ctx: RunContext, given: Given, chosen: readonly Chosen[])
     if ('problem' in choice) await ctx.log(`${choice.name} cannot be promoted: ${choice.problem}`, 'warning');
     else await ctx.log(`${choice.name} can continue from ${pointText(ctx, choice.point)}`);
   }
+  const candidates = chosen.flatMap((one) => {
+    const replica = ctx.state.get('site_replicas', one.uuid);
+    const choice = replica && choosePoint(replica, given);
+    if (!choice || 'problem' in choice) return [];
+    return { ...one, point: choice.point?.id ?? null, start: given.start && replica.was_running };
+  });
+  const obstacles = await checkHere(ctx, candidates);
+  for (const one of candidates.filter(({ uuid }) => obstacles.has(uuid)))
+    await ctx.log(`${one.name} would not start: ${obstacles.get(one.uuid)}`, 'warning');
+}
+
+/** It comes after the starts, so that no check can delay one. A start that has failed names its own cause. */
+async function tellDifferences(ctx: RunContext, chosen: readonly Chosen[]): Promise<void> {
+  const promoted = chosen.flatMap((one) => {
+    const replica = ctx.state.get('site_replicas', one.uuid);
+    const start = ctx.state.get('instances', one.uuid)?.admin_state === 'up';
+    return replica?.role === 'primary' ? { ...one, point: replica.promoted_from, start } : [];
+  });
+  await checkHere(ctx, promoted);
 }
 
 /** A job that only checks, compacts or prunes must not hold up a standby whose disks are complete. */
@@ -147,6 +167,7 @@ export const sitePromote: Opcode<Given> = {
     ];
     await tellPoints(ctx, children);
     await warnOutOfSync(ctx, null, chosen);
+    await tellDifferences(ctx, chosen);
     await throwFailures(ctx, failures, 'did not complete the promotion');
     return null;
   },

@@ -3,46 +3,32 @@
 import { startGroups } from '../../../config/ha/start-order.ts';
 import { jobKey } from '../../../config/keys.ts';
 import { counted } from '../../../text/quantities.ts';
+import { isDryRun } from '../../engine/dry-run.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
-import { name, parser } from '../../params.ts';
+import { flag, name, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
-import { type Chosen, choice_params, chooseReplicas, namesOf, wrongState } from './chosen.ts';
+import { type Chosen, choice_params, chooseReplicas, namesOf } from './chosen.ts';
 import { awaitEach, type Failure, submitEach, throwFailures } from './each-instance.ts';
 import { warnOutOfSync } from './out-of-sync.ts';
-import { needAnswer, shutdown_timeout } from './replica-handover.ts';
+import { shutdown_timeout } from './replica-handover.ts';
 import { sendEach } from './replication-run.ts';
+import { preflight } from './switch-check.ts';
 import { compareForSwitch } from './verify/for-switch.ts';
 
-const parse = parser({ site_name: name, ...choice_params, shutdown_timeout });
+const parse = parser({
+  site_name: name,
+  ...choice_params,
+  shutdown_timeout,
+  accept_differences: optional(flag, false),
+});
 
 type Given = ReturnType<typeof parse>;
 
 const stops_at_a_time = 8;
 const takeover_timeout_ms = 120_000;
 const start_timeout_ms = 1_800_000;
-
-/** Asks the other site whether it could take over and start these instances. */
-async function preflight(
-  ctx: RunContext,
-  step: string,
-  site: string,
-  chosen: readonly Chosen[],
-): Promise<void> {
-  const failures = await ctx.learn(step, async () => {
-    await needAnswer(ctx, site);
-    const instances = chosen.map(({ uuid }) => ({
-      instance: uuid,
-      start: ctx.state.get('instances', uuid)?.admin_state === 'up',
-    }));
-    const problems = await ctx.ports.sites!.obstacles(site, instances).catch((error: Error) => {
-      throw wrongState(`a switch needs an answer from site ${site}: ${error.message}`);
-    });
-    return chosen.flatMap((one, at) => (problems[at] ? [{ name: one.name, problem: problems[at] }] : []));
-  });
-  await throwFailures(ctx, failures, `cannot move to site ${site}, so no guest was stopped`);
-}
 
 /** The cause may have been corrected since, which only a transfer can show. */
 async function warnOfErrors(ctx: RunContext, chosen: readonly Chosen[]): Promise<void> {
@@ -129,7 +115,8 @@ export const siteSwitch: Opcode<Given> = {
   async run(ctx: RunContext, given) {
     const site = given.site_name;
     const chosen = await ctx.learn('instances', () => chooseReplicas(ctx.state, given, ['primary']));
-    await preflight(ctx, 'check', site, chosen);
+    const on_differences = given.accept_differences ? 'accept' : 'refuse';
+    await preflight(ctx, 'check', site, chosen, isDryRun(ctx) ? on_differences : 'ignore');
     await ctx.log(`instances to move to site ${site}: ${namesOf(chosen)}`);
     await warnOfErrors(ctx, chosen);
     ctx.pointOfNoReturn();
@@ -137,7 +124,7 @@ export const siteSwitch: Opcode<Given> = {
     await throwFailures(ctx, await sendEach(ctx, chosen), 'could not be sent, so no guest was stopped');
     await compareForSwitch(ctx, site, chosen);
     // The transfers may have taken long, and may have created or resized standbys.
-    await preflight(ctx, 'check-again', site, chosen);
+    await preflight(ctx, 'check-again', site, chosen, on_differences);
     const stop_failures = await handOver(ctx, given, chosen);
     const handed = await ctx.learn('handed', () =>
       chosen.filter(({ uuid }) => ctx.state.get('site_replicas', uuid)?.role === 'standby'),

@@ -2,6 +2,7 @@
 
 import { fillHvParams } from '../../../../config/params.ts';
 import { awaitChild, submitChildren } from '../../../engine/child-jobs.ts';
+import { isDryRun } from '../../../engine/dry-run.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { flag, integer, name, optional, parser, shorten, wrongInput } from '../../../params.ts';
 import { summary } from '../../../summary.ts';
@@ -9,6 +10,8 @@ import { type Opcode, OpError } from '../../../types.ts';
 import { clusterOf } from '../../common/lookup.ts';
 import { startInOrder } from '../../instance/start-order.ts';
 import { type Chosen, choice_params, chooseReplicas, namesOf, transferSlots, wrongState } from '../chosen.ts';
+import { throwFailures } from '../each-instance.ts';
+import { checkHere } from '../local-check.ts';
 import { promotion_params } from '../replica-promote.ts';
 import { compareForRehearsal } from '../verify/for-rehearsal.ts';
 import { cleanUp, copiesOf, submitCleanUp } from './clean-up.ts';
@@ -60,7 +63,22 @@ function choose(ctx: RunContext, given: Given): readonly Guest[] {
   return guests;
 }
 
+/** A copy has other networks and disks than its standby, so its boot does not show that the standby could start. */
+async function withObstacles(ctx: RunContext, guests: readonly Guest[]): Promise<readonly Guest[]> {
+  const obstacles = await checkHere(
+    ctx,
+    unfailed(guests).map((guest) => ({ ...guest, start: true })),
+  );
+  const checked = guests.map((guest) => ({ ...guest, error: obstacles.get(guest.uuid) ?? guest.error }));
+  const failures = checked.flatMap((guest) =>
+    guest.error === null ? [] : { name: guest.name, problem: guest.error },
+  );
+  if (isDryRun(ctx)) await throwFailures(ctx, failures, 'would fail the rehearsal');
+  return checked;
+}
+
 async function copyAll(ctx: RunContext, site_name: string, guests: readonly Guest[]): Promise<void> {
+  if (guests.length === 0) return;
   const ops = guests.map((one) => ({
     OP_ID: 'OP_REPLICA_COPY',
     site_name,
@@ -135,8 +153,6 @@ async function record(ctx: RunContext, guests: readonly Guest[]): Promise<void> 
     const { uuid: instance, point } = guest;
     const error = guest.error?.slice(0, 1_000) ?? null;
     if (error !== null) await ctx.log(`${guest.name} has failed: ${error}`, 'warning');
-    for (const text of ctx.state.get('site_replicas', instance)?.warnings ?? [])
-      await ctx.log(`${guest.name}: ${text}`, 'warning');
     if (point !== null)
       await ctx.commit('record', [{ type: 'replica-rehearsed', time: ctx.wall(), instance, point, error }]);
   }
@@ -154,7 +170,9 @@ async function removeAll(ctx: RunContext, step: string, site: string): Promise<v
 
 async function rehearse(ctx: RunContext, given: Given): Promise<unknown> {
   const site = given.site_name;
-  const guests = (await ctx.learn('instances', () => choose(ctx, given))).map((guest) => ({ ...guest }));
+  const guests = (await ctx.learn('instances', () => withObstacles(ctx, choose(ctx, given)))).map(
+    (guest) => ({ ...guest }),
+  );
   // Whichever leader rolls this job back after a failure or a cancellation thereby submits the job that cleans up.
   await ctx.commit('begin', [], [submitCleanUp(ctx, 'undo', site)]);
   await removeAll(ctx, 'earlier', site);

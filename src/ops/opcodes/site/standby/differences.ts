@@ -14,6 +14,11 @@ export const notes = {
 export const isDifference = (warning: string): boolean =>
   !Object.values(notes).some((note) => warning.startsWith(note));
 
+const not_replicated = 'concerns the host and is not replicated';
+
+export const isAboutHostParam = (warning: string): boolean =>
+  warning.includes(not_replicated) || warning.startsWith(notes.host);
+
 interface Layers {
   readonly own: Params;
   /** With what the instance inherits. */
@@ -37,7 +42,7 @@ export function hostParamWarnings(hypervisor: string, original: Layers, standby:
   return [
     ...lacking.map(
       (name) =>
-        `${name} concerns the host and is not replicated; if the guest needs it, set it on the standby with skein instance modify -H`,
+        `${name} ${not_replicated}; if the guest needs it, set it on the standby with skein instance modify -H`,
     ),
     ...(others.length > 0 ? [`${notes.host}: ${others.join(', ')}`] : []),
   ];

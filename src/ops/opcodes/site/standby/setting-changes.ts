@@ -12,7 +12,7 @@ import type { StandbySettings } from './settings.ts';
 
 /** For use inside `learn`. The name is not among them, because the job's lock goes by it. */
 export function settingChanges(
-  ctx: RunContext,
+  ctx: Pick<RunContext, 'state' | 'draw' | 'wall'>,
   instance: Instance,
   wanted: StandbySettings,
 ): readonly Command[] {

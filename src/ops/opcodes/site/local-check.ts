@@ -1,0 +1,37 @@
+/** What a promotion and a rehearsal find out about the standbys of this site. It records no step. */
+
+import type { RunContext } from '../../engine/op-context.ts';
+import { EngineStopped } from '../../engine/op-result.ts';
+import type { Chosen } from './chosen.ts';
+import { notes } from './standby/differences.ts';
+import { isHostDown } from './standby/relocate.ts';
+
+export interface Candidate extends Chosen {
+  readonly point: string | null;
+  readonly start: boolean;
+}
+
+/** Warns of each difference, and resolves with why guests would not start, by UUID. A check that fails is only a warning. */
+export async function checkHere(
+  ctx: RunContext,
+  candidates: readonly Candidate[],
+): Promise<ReadonlyMap<string, string>> {
+  const questions = candidates.map(({ uuid, point, start }) => ({ instance: uuid, point, start }));
+  const checks = await ctx.ports.sites?.checkHere(questions).catch(async (error: Error) => {
+    if (error instanceof EngineStopped) throw error;
+    await ctx.log(`could not check the standbys: ${error.message}`, 'warning');
+    return [];
+  });
+  const obstacles = new Map<string, string>();
+  for (const [at, { uuid, name }] of candidates.entries()) {
+    const { obstacle = null, warnings = ctx.state.get('site_replicas', uuid)?.warnings ?? [] } =
+      checks?.[at] ?? {};
+    for (const text of warnings) await ctx.log(`${name}: ${text}`, 'warning');
+    if (obstacle === null) continue;
+    const node = ctx.state.get('instances', uuid)?.owner.node;
+    if (node !== undefined && isHostDown(ctx.state, node))
+      await ctx.log(`${name}: ${notes.unchecked}, because it needs another node: ${obstacle}`, 'warning');
+    else obstacles.set(uuid, obstacle);
+  }
+  return obstacles;
+}
