@@ -2,7 +2,7 @@
 
 import type { Context, Session } from './cluster/session.ts';
 import { applyChange } from './lifecycle/apply.ts';
-import { checkPlan, planChange, refuseIfProtected } from './lifecycle/plan.ts';
+import { checkPlan, planChange, refuseIfInactive, refuseIfProtected } from './lifecycle/plan.ts';
 import { lookUp, memoOf, refresh, type Stored } from './lifecycle/read.ts';
 import { type Attributes, complete, hasUnknown, mapValues, validate } from './model/attributes.ts';
 import { decode, encode, schemaOf } from './protocol/encoding.ts';
@@ -78,6 +78,7 @@ const handlers: Readonly<Record<string, Handler>> = {
     const [resource, prior, config] = [resourceOf(request), priorOf(request), decode(request.config)];
     const checks = call.session?.is_applying === false;
     if (config === null) {
+      refuseIfInactive(prior?.memo.inactive);
       if (prior) refuseIfProtected(prior.state);
       if (prior && checks) await resource.checkRemove(connected(call), prior.state);
       return { state: encode(null), memo: request.memo };

@@ -283,6 +283,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/alerts.test.ts': { seconds: 100, covers: ['alerts'], needs: ['smtp'] },
   'test/terraform/example.test.ts': { seconds: 110, covers: ['terraform'], needs: ['tofu'] },
   'test/terraform/instances.test.ts': { seconds: 90, covers: ['terraform', 'instances'], needs: ['tofu'] },
+  'test/terraform/sites.test.ts': { seconds: 60, covers: ['terraform', 'sites'], needs: ['tofu'] },
   'test/terraform/outages.test.ts': { seconds: 60, covers: ['terraform', 'remote'], needs: ['tofu'] },
   'test/terraform/resources.test.ts': { seconds: 75, covers: ['terraform', 'api'], needs: ['tofu'] },
   'test/hosts/ansible.test.ts': { seconds: 25, covers: ['remote'], needs: ['ansible'] },

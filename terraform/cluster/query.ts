@@ -12,6 +12,8 @@ interface Answer {
 }
 
 const unknown_field = 1;
+/** A release without projects or sites does not know these, and none of its objects has them. */
+const later_fields: readonly string[] = ['project', 'site_role'];
 
 export async function queryRows<Row>(
   session: Session,
@@ -21,8 +23,9 @@ export async function queryRows<Row>(
 ): Promise<Row[]> {
   const body = { fields, qfilter };
   const { data } = await session.request<Answer>('PUT', `/2/query/${kind}?native=1`, body);
-  // A release without projects does not know that field, and none of its objects has one.
-  const unknown = fields.find((name, at) => name !== 'project' && data[0]?.[at]?.[0] === unknown_field);
+  const unknown = fields.find(
+    (name, at) => !later_fields.includes(name) && data[0]?.[at]?.[0] === unknown_field,
+  );
   if (unknown) throw new Error(`the node does not know the ${kind} field ${unknown}; upgrade Skein on it`);
   return data.map((cells) => Object.fromEntries(fields.map((name, at) => [name, cells[at]![1]])) as Row);
 }

@@ -5,7 +5,7 @@ import { despiteLostNode, JobFailed } from '../cluster/jobs.ts';
 import type { Context } from '../cluster/session.ts';
 import { changedKeys, fillUnknown, isSame } from '../model/compare.ts';
 import type { Named, Resource } from '../resources/resource.ts';
-import { refuseIfProtected } from './plan.ts';
+import { refuseIfInactive, refuseIfProtected } from './plan.ts';
 import { lookUp, memoOf, refresh, type Stored } from './read.ts';
 
 function resultOf({ session }: Context, resource: Resource, planned: Named, found: Named): Stored {
@@ -29,8 +29,18 @@ async function create(context: Context, resource: Resource, planned: Named): Pro
 
 async function update(context: Context, resource: Resource, prior: Stored, planned: Named): Promise<Stored> {
   const { attributes } = resource;
-  const present = (await refresh(context.session, resource, prior))?.state;
+  const now = await refresh(context.session, resource, prior);
+  const present = now?.state;
   if (!present) throw new Error(`${prior.state.name} was deleted after the plan was made; plan again`);
+  if (Boolean(now.memo.inactive) !== Boolean(prior.memo.inactive))
+    throw new Error(
+      `the role of ${present.name} at this site has changed since it was last read; plan again`,
+    );
+  if (now.memo.inactive)
+    return {
+      state: fillUnknown(attributes, planned, present) as Named,
+      memo: { applied: present, ...now.memo },
+    };
   // Undoing somebody else's change is not what the user has approved.
   const wanted = fillUnknown(attributes, planned, present);
   const outdated = changedKeys(attributes, prior.state, present).find(
@@ -46,6 +56,7 @@ async function remove(context: Context, resource: Resource, prior: Stored): Prom
   // The plan cannot check this for -replace or for a tainted resource.
   refuseIfProtected(prior.state);
   const present = await refresh(context.session, resource, prior);
+  refuseIfInactive(present?.memo.inactive);
   if (present) await resource.remove(context, present.state);
   return null;
 }

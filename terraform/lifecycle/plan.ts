@@ -20,6 +20,14 @@ export function refuseIfProtected({ name, deletion_protection }: Named): void {
     );
 }
 
+/** A standby may be the only copy after a disaster, and a diverged instance has writes that exist nowhere else. */
+export function refuseIfInactive(inactive: string | null | undefined): void {
+  if (inactive)
+    throw new Error(
+      `${inactive}, so it is neither destroyed nor replaced; to stop managing it, use the command "state rm"`,
+    );
+}
+
 /** Decides between a change in place and a replacement, without asking the cluster. */
 export function planChange(
   { attributes }: Resource,
@@ -31,6 +39,11 @@ export function planChange(
   if (prior === null) return { planned, replace: [] };
   const { state, memo } = prior;
   const changed = changedKeys(attributes, state, planned);
+  if (memo.inactive) {
+    const recorded = changed.length > 0 ? '; the changes are only recorded until it is primary here' : '';
+    warn(`${memo.inactive}, and is left as it is${recorded}`);
+    return { planned, replace: [] };
+  }
   const replace = changed.filter(
     (key) => attributes[key]!.replaces && !(attributes[key]!.origin && memo.imported),
   );
@@ -63,6 +76,7 @@ async function checkLosses({ session }: Context, resource: Resource, config: Val
   if (!session.managed.has(`${resource.type}/${value}`)) return;
   const replaced = await resource.read(session, { field: 'name', value });
   if (!replaced) return;
+  refuseIfInactive(resource.whyInactive?.(replaced));
   refuseLostProject(session, replaced, config);
   resource.refuseLosses?.(replaced, config, true);
 }
@@ -78,6 +92,7 @@ export async function checkPlan(
   const { session } = context;
   const { type, attributes, checks_without = [] } = resource;
   if (prior) session.managed.add(`${type}/${prior.state.name}`);
+  if (prior?.memo.inactive) return;
   if (prior && changedKeys(attributes, prior.state, planned).length === 0) return;
   if (prior && replace.length > 0) refuseLostProject(session, prior.state, config);
   if (prior) resource.refuseLosses?.(prior.state, config, replace.length > 0);
@@ -98,5 +113,6 @@ export async function checkPlan(
   // Terraform plans the successor with a call of its own.
   if (replace.length > 0) return resource.checkRemove(context, prior.state);
   const present = await refresh(session, resource, prior);
-  if (present) await resource.checkUpdate(context, present.state, wanted).catch(unlessAwaited);
+  if (present && !present.memo.inactive)
+    await resource.checkUpdate(context, present.state, wanted).catch(unlessAwaited);
 }

@@ -12,6 +12,10 @@ export interface Memo {
   readonly reported?: Named;
   /** The object was imported, and no apply has changed it since. */
   readonly imported?: true;
+  /** Why the object is left alone. Its state then follows the configuration, and not the cluster. */
+  readonly inactive?: string;
+  /** The state before the changes that were only recorded while the object was inactive. */
+  readonly applied?: Named;
 }
 
 export interface Stored {
@@ -47,10 +51,15 @@ function confirmDeleted(session: Session, { filtered_by }: Resource, { state, me
 /** Resolves with null if the object was deleted. The state also has the further values that `read` returned. */
 export async function refresh(session: Session, resource: Resource, stored: Stored): Promise<Stored | null> {
   const found = await resource.read(session, { field: resource.id_field, value: stored.state.id });
-  if (found === null) return confirmDeleted(session, resource, stored);
+  const { inactive: was_inactive, applied, ...kept } = stored.memo;
+  // A removed standby returns with the next transfer, and a new instance in its place would run at both sites.
+  if (found === null) return was_inactive ? stored : confirmDeleted(session, resource, stored);
   session.managed.add(`${resource.type}/${found.name}`);
-  const memo = { ...stored.memo, ...memoOf(session, resource, found) };
-  const values = refreshValues(resource.attributes, stored.state, stored.memo.reported ?? {}, memo.reported!);
+  const inactive = resource.whyInactive?.(found);
+  if (inactive) return { state: stored.state, memo: { ...stored.memo, inactive } };
+  const memo = { ...kept, ...memoOf(session, resource, found) };
+  const state = { ...(applied ?? stored.state), deletion_protection: stored.state['deletion_protection'] };
+  const values = refreshValues(resource.attributes, state, kept.reported ?? {}, memo.reported!);
   return { state: { ...found, ...values }, memo };
 }
 

@@ -35,6 +35,8 @@ export interface Resource<T extends Named = Named> extends Actions<T> {
   readonly checks_without?: readonly string[];
   /** Throws if a setting that the configuration leaves out would be lost. It also runs while values are unknown. */
   refuseLosses?(present: Named, config: Values, is_replaced: boolean): void;
+  /** Why the provider must leave the object alone for now; null if it need not. */
+  whyInactive?(found: Named): string | null;
   /** Resolves with the readable attributes, and with anything else that `update` needs. */
   read(session: Session, key: Key, with_status?: boolean): Promise<Named | null>;
 }

@@ -138,5 +138,6 @@ export const attributes: Attributes = {
 export const status: Attributes = {
   node: text('The node that it is on now.'),
   status: text('Its status, as in `skein instance list`.'),
+  site_role: text('`primary`, `standby` or `diverged`, if it is replicated between sites.'),
   guest_addresses: list('The addresses that its guest agent reports.'),
 };

@@ -24,6 +24,10 @@ export const instance: Resource<Instance> = {
     remove: (present) => [removal(present)],
   }),
   remove,
+  whyInactive({ name, site_role }) {
+    if (site_role === 'standby') return `${name} is a standby at this site`;
+    return site_role === 'diverged' ? `${name} has diverged from the other site` : null;
+  },
   refuseLosses: refuseLostNicFilters,
   checkCreate,
   checkUpdate,

@@ -18,7 +18,7 @@ import { drain_tag, isRuleTag, rule_prefix, type Slot } from './attributes.ts';
 import { readFilter } from './filters.ts';
 
 const texts = ['uuid', 'name', 'description', 'os', 'admin_state', 'disk_template', 'hypervisor'] as const;
-const place = ['project', 'pnode', 'pnode.group', 'addresses'] as const;
+const place = ['project', 'pnode', 'pnode.group', 'addresses', 'site_role'] as const;
 /** The node has to fetch these from the leader. */
 const live = ['status', 'guest_addresses'] as const;
 const numbers = ['be/maxmem', 'be/minmem', 'be/vcpus'] as const;
