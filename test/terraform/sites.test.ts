@@ -56,8 +56,9 @@ test('plans work at both sites, and leave standbys alone', { timeout: 360_000 },
 
   await t.test('a diverged instance is left alone too', async () => {
     await skein(dr, 'site promote -f --ignore-peer prod');
-    await waitUntil('the instance to diverge', async () =>
-      /diverged/.test(await skein(prod, 'instance list -o site_role')),
+    await waitUntil(
+      async () => /diverged/.test(await skein(prod, 'instance list -o site_role')),
+      'the instance to diverge',
     );
     await assertNoChanges(here);
     await assert.rejects(here.tofu('destroy', '-auto-approve'), /vm has diverged/);

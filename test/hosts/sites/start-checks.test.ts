@@ -4,7 +4,7 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { default_nicparams } from '../../../src/config/defaults.ts';
-import { cliOk, type Lab } from '../../cluster/support.ts';
+import { cli, cliOk, type Lab } from '../../cluster/support.ts';
 import { withTwoSites } from '../support/two-sites.ts';
 
 const must = (lab: Lab, line: string): Promise<string> => cliOk(lab, 'n1', line.split(' '));
@@ -12,7 +12,7 @@ const to_dr = 'site switch -f --shutdown-timeout 1s dr';
 const promote = 'site promote -f --ignore-peer prod';
 
 async function says(lab: Lab, line: string, succeeds: boolean, ...expected: RegExp[]): Promise<string> {
-  const { code, stdout, stderr } = await lab.node('n1').cli(line.split(' '));
+  const { code, stdout, stderr } = await cli(lab, 'n1', line.split(' '));
   const output = `${line}: ${stdout}${stderr}`;
   assert.equal(code === 0, succeeds, output);
   for (const pattern of expected) assert.match(output, pattern);
