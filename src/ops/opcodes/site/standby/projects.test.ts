@@ -103,7 +103,7 @@ const create = (instance_name: string, more: object = {}): OpInput => ({
     no_install: true,
     start: false,
   },
-  ...{ instance_name, disks: [{ size: 8 }], nics: [], ...more },
+  ...{ instance_name, project: 'blog', disks: [{ size: 8 }], nics: [], ...more },
 });
 const addGroup = (w: FakeWorld, firewall_name: string, more: object = {}): Promise<unknown> =>
   runOp(w, { OP_ID: 'OP_FIREWALL_ADD', firewall_name, ...more });
@@ -157,7 +157,7 @@ test('a member can neither change, remove nor copy a standby', async (t) => {
 test('a rehearsal does not depend on the name of its copy, and members cannot reach the copy', async (t) => {
   const w = await withStandby(t);
   assert.match(await runAs(w, 'blog', create('rehearsal.web')), /only a cluster administrator/);
-  await runOp(w, create('rehearsal.web', { project: 'blog' }));
+  await runOp(w, create('rehearsal.web'));
   assert.partialDeepStrictEqual(await runOp(w, { ...rehearse, keep: true }), [{ name: 'web' }]);
   const copy = w.state.list('instances').find(({ rehearsal }) => rehearsal)!;
   assert.match(
