@@ -60,6 +60,7 @@ const since = {
   'the comparison of standbys': 5,
   'a standby or a restore beyond a quota': 5,
   'a NIC whose security group is missing': 5,
+  'continuing a transfer between sites': 5,
   'steps that try new settings': 5,
   'the start checks of standbys': 5,
   'a shutdown that ends with a boot': 5,

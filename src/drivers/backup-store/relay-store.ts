@@ -14,7 +14,7 @@ const pieces_in_flight = 3;
 const sync_bytes = 128 << 20;
 
 /** Runs `serve` for the one connection that the transfer process makes. An error of the target is the one reported. */
-async function withSocket<T>(
+export async function withSocket<T>(
   serve: (socket: Socket) => Promise<void>,
   use: (endpoint: Endpoint) => Promise<T>,
 ): Promise<T> {

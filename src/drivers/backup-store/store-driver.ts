@@ -1,16 +1,18 @@
 /** Copies disks to chains of qcow2 files in a target, and back. */
 
 import type { DiskExport } from '../nbd/disk-reader.ts';
+import type { DiskAccess } from '../storage/types.ts';
 import { checksumsName, completeChecksums, withChecksumSources } from './chain-checksums.ts';
 import { createDirectoryStore } from './directory-store.ts';
 import { createEncodedStore } from './encoding/encoded-store.ts';
-import { createRelayStore } from './relay-store.ts';
+import { createRelayStore, withSocket } from './relay-store.ts';
 import { runTransfer } from './run-transfer.ts';
 import { createS3Store } from './s3-store.ts';
 import { withServedDisk } from './serve-disk.ts';
+import { readBlocks } from './transfer/block-stream.ts';
 import type { LoadJob } from './transfer/load.ts';
 import type { Saved } from './transfer/save.ts';
-import type { BackupStoreDriver, Layer, Series, TransferTask } from './types.ts';
+import type { BackupStoreDriver, BlockConsumer, Endpoint, Layer, Series, TransferTask } from './types.ts';
 
 /** Reads the files from the oldest to the newest, so that later data replaces earlier data. */
 async function readChain(
@@ -47,6 +49,20 @@ async function readChain(
   }
 }
 
+function withExport<T>(
+  access: DiskAccess,
+  { signal }: TransferTask,
+  use: (from: DiskExport) => Promise<T>,
+): Promise<T> {
+  return access.kind === 'uri' && access.capture
+    ? use(access.capture)
+    : withServedDisk(access, { writable: false, signal }, use);
+}
+
+function withConsumer<T>(consume: BlockConsumer, use: (to: Endpoint) => Promise<T>): Promise<T> {
+  return withSocket((socket) => consume(readBlocks(socket.iterator({ destroyOnReturn: false }))), use);
+}
+
 export const backup_store_driver: BackupStoreDriver = {
   directory: createDirectoryStore,
   s3: createS3Store,
@@ -64,12 +80,40 @@ export const backup_store_driver: BackupStoreDriver = {
           ),
         ),
       );
-    const saved = await (access.kind === 'uri' && access.capture
-      ? saveFrom(access.capture)
-      : withServedDisk(access, { writable: false, signal: task.signal }, saveFrom));
+    const saved = await withExport(access, task, saveFrom);
     const { checksums, stored_bytes, ...file } = saved as Saved;
     const stored = store.suffix && { stored: { suffix: store.suffix, size_bytes: stored_bytes } };
     return { name, ...file, ...stored, checksums: { name: checksumsName(name), ...checksums } };
+  },
+
+  async saveBlocks({ access, size_bytes, changes = null }, series, name, { consume, end_cluster }, task) {
+    const saved = await withExport(access, task, (from) =>
+      withChecksumSources(series, changes?.checksums ?? [], (earlier) =>
+        series.store.withWriter(series.folder, name, (to) =>
+          withConsumer(consume, (blocks_to) => {
+            const blocks = { to: blocks_to, end_cluster };
+            return runTransfer(
+              { save: { from, size_bytes, changes, earlier, to, checksums_to: null, blocks } },
+              task,
+            );
+          }),
+        ),
+      ),
+    );
+    const { checksums, stored_bytes: _stored, ...file } = saved as Saved;
+    return { name, ...file, checksums: { name: checksumsName(name), ...checksums } };
+  },
+
+  async sendRest({ access, size_bytes, changes = null }, first_cluster, consume, task) {
+    await withExport(access, task, (from) =>
+      withConsumer(consume, (to) =>
+        runTransfer({ rest: { from, size_bytes, changes, to, first_cluster } }, task),
+      ),
+    );
+  },
+
+  async assemble(assemble, task) {
+    await runTransfer({ assemble }, task);
   },
 
   digest: (from, checksums, size_bytes, task) =>

@@ -1,5 +1,6 @@
 /** The driver interface for backup targets: directories and S3 buckets that hold chains of qcow2 files. */
 
+import type { BlockChecksum } from '../nbd/block-checksums.ts';
 import type { DiskAccess } from '../storage/types.ts';
 import type { Encoding, FileSuffix, Filters, StoredAs } from './encoding/types.ts';
 
@@ -172,6 +173,24 @@ export interface Series {
   readonly folder: string;
 }
 
+/** One cluster of a disk. */
+export interface Block extends BlockChecksum {
+  readonly bytes: Buffer;
+}
+
+/** Takes blocks in the order of the disk, and resolves when all are stored. */
+export type BlockConsumer = (blocks: AsyncIterable<Block>) => Promise<void>;
+
+/** How to make a file that was saved as blocks. */
+export interface Assembly {
+  readonly layer: Layer;
+  readonly backing: string | null;
+  /** Of the disk. */
+  readonly size_bytes: number;
+  /** On this host. `held` begins the paths of the files with the blocks (held-layout.ts). The last two are created. */
+  readonly paths: Readonly<Record<'metadata' | 'held' | 'file' | 'checksums', string>>;
+}
+
 export interface BackupStoreDriver {
   directory(path: string, timeout_s: number): DirectoryStore;
   /** @param until with it, every call outlasts an outage, and not only the transfers. The signal ends all calls. */
@@ -181,6 +200,26 @@ export interface BackupStoreDriver {
   /** Adds compression and encryption to a store. */
   encoded(store: BackupStore, encoding: Encoding): BackupStore;
   save(disk: DiskSource, to: Series, name: string, task: TransferTask): Promise<Layer>;
+  /**
+   * Describes the same files as `save`, but writes only the qcow2 metadata. The data goes to `consume`, except for that
+   * from `end_cluster` on.
+   */
+  saveBlocks(
+    disk: DiskSource,
+    to: Series,
+    name: string,
+    blocks: { readonly consume: BlockConsumer; readonly end_cluster: number | null },
+    task: TransferTask,
+  ): Promise<Layer>;
+  /** Passes on the data from a cluster on, without most of its zeros. It cannot find changes by checksums. */
+  sendRest(
+    disk: DiskSource,
+    first_cluster: number,
+    consume: BlockConsumer,
+    task: TransferTask,
+  ): Promise<void>;
+  /** Rejects unless the new files have the layer's checksums. Their data is durable afterwards. */
+  assemble(assembly: Assembly, task: TransferTask): Promise<void>;
   /**
    * Checks the chain's checksum files, and computes those that are missing or damaged from the data.
    * @param prefix begins the names of new files

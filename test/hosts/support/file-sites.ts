@@ -22,6 +22,7 @@ import { expiredPoints } from '../../../src/config/sites/standby.ts';
 import { accept, instanceAdd, now } from '../../../src/config/testing/fixtures.ts';
 import { level4With } from '../../../src/config/testing/guest-networks.ts';
 import { backup_store_driver } from '../../../src/drivers/backup-store/store-driver.ts';
+import { CallRefused } from '../../../src/drivers/site-link/types.ts';
 import type { DiskSpec } from '../../../src/drivers/storage/types.ts';
 import type { Manifest } from '../../../src/node/backups/manifest.ts';
 import { marker_name } from '../../../src/node/backups/marker.ts';
@@ -62,6 +63,11 @@ export class FileSites {
   sizes: Readonly<Record<string, number>> = {};
   /** Of the data that the sender has written over the link. */
   link_bytes = 0;
+  /** The link fails when a transfer has written more. */
+  link_limit_bytes = Number.POSITIVE_INFINITY;
+  /** Without it, each transfer is like the last one of a switch. */
+  patient = false;
+  readonly #answers: Promise<unknown>[] = [];
   readonly #dir = mkdtempSync(join(tmpdir(), 'skein-sites-'));
   readonly folder = join(this.#dir, 'prod', 'web');
   readonly #state = level4With(...['prod', 'third'].flatMap((name) => pairing(name, join(this.#dir, name))));
@@ -78,13 +84,21 @@ export class FileSites {
   /** @param site the caller, as the receiver knows it */
   readonly ask: AskSite = async (site, call, params) => {
     if ('bytes' in params) this.link_bytes += params.bytes.length;
+    if (this.link_bytes > this.link_limit_bytes) throw new CallRefused('the link has failed');
     const handler = site_handlers[call] as SiteHandler<typeof call>;
-    return handler(
+    const answer = handler(
       this.receiver,
       this.#state.get('sites', site)!,
       site_calls[call].params.parse(params) as typeof params,
     );
+    this.#answers.push(answer);
+    return answer;
   };
+
+  /** Waits for the calls that a failed transfer has left under way. */
+  async settle(): Promise<void> {
+    await Promise.allSettled(this.#answers.splice(0));
+  }
 
   #world(side: Side): SiteWorld {
     const state = this.#state;
@@ -154,7 +168,7 @@ export class FileSites {
     this.link_bytes = 0;
     const sent = await real_actions['replica.send'](
       this.sender,
-      { instance, wait_s: 0, urgent: false, patient: false },
+      { instance, wait_s: 0, urgent: false, patient: this.patient },
       ctx,
     );
     assert.ok('id' in sent);

@@ -14,14 +14,17 @@ export interface TwoSites extends Readonly<Record<SiteName, Lab>> {
 export interface SitesOptions extends Omit<LabOptions, 'dir' | 'namespaces'> {
   /** The recovery points are in a shared directory, and not on the node n1. */
   readonly shared_target?: boolean;
+  /** The program of the hosts of `prod`, if they run another version. */
+  readonly prod_daemon?: LabOptions['daemon'];
 }
 
 /** Each lab has one node and the fake hypervisor, unless the options say otherwise. */
 export async function withUnpairedSites(t: CleanUp, options: SitesOptions = {}): Promise<TwoSites> {
   const relay = new SiteRelay();
   t.after(async () => relay.close());
-  const start = (): Promise<Lab> => withLab(t, { nodes: 1, ...options, namespaces: false });
-  const starting = [start(), start()] as const;
+  const start = (daemon = options.daemon): Promise<Lab> =>
+    withLab(t, { nodes: 1, ...options, ...(daemon && { daemon }), namespaces: false });
+  const starting = [start(options.prod_daemon), start()] as const;
   // A lab must not be taken down while it is starting.
   await Promise.allSettled(starting);
   const [prod, dr] = await Promise.all(starting);

@@ -25,6 +25,7 @@ const header = Buffer.from('skein-checksums-1 sha256 65536\n');
 /** Checksums arrive slowly. They are sent in large parts, because S3 drops an upload that idles. */
 const buffer_bytes = 8 << 20;
 const records_per_read = 128;
+const nowhere: Sink = { write: async () => undefined, end: async () => null };
 
 export async function checksumsOfPieces(pieces: readonly Piece[]): Promise<BlockChecksum[]> {
   return (await Promise.all(pieces.map(({ bytes, offset }) => checksumsOf(bytes, offset)))).flat();
@@ -40,10 +41,11 @@ export class ChecksumWriter {
   #used = header.copy(this.#buffer);
   #sink: Sink | undefined;
 
-  constructor(to: Endpoint, map: ClusterMap, alive: () => void) {
+  /** @param to null: only the size and the checksum of the file are wanted */
+  constructor(to: Endpoint | null, map: ClusterMap, alive: () => void) {
     this.#map = map;
     this.#size_bytes = header.length + (map.clusters - map.count(cluster_states.absent)) * record_bytes;
-    this.#open = () => openSink(to, this.#size_bytes, alive);
+    this.#open = async () => (to === null ? nowhere : openSink(to, this.#size_bytes, alive));
   }
 
   async #flush(): Promise<Sink> {

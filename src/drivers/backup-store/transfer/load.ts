@@ -29,7 +29,10 @@ export interface LoadJob {
 
 const zeroing_bytes = 64 << 20;
 
-async function readMetadata(job: LoadJob, fill: (into: Buffer) => Promise<void>): Promise<ClusterMap> {
+export async function readMetadata(
+  job: Pick<LoadJob, 'layer' | 'backing' | 'size_bytes'>,
+  fill: (into: Buffer) => Promise<void>,
+): Promise<ClusterMap> {
   const found = createHash('sha256');
   const cluster = Buffer.allocUnsafe(cluster_bytes);
   const map = await readClusterMap(job.size_bytes, async () => {

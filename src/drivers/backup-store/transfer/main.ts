@@ -5,14 +5,19 @@
 
 import { writeSync } from 'node:fs';
 import { json } from 'node:stream/consumers';
+import type { Assembly } from '../types.ts';
+import { assemble } from './assemble.ts';
 import { type ChecksumSource, checkChecksums } from './checksum-file.ts';
 import { type DifferencesJob, differences } from './differences.ts';
 import { type DigestJob, digest } from './digest.ts';
 import { type LoadJob, load } from './load.ts';
 import { type SaveJob, save } from './save.ts';
+import { type RestJob, sendRest } from './send-rest.ts';
 
 export type TransferJob =
   | { readonly save: SaveJob }
+  | { readonly rest: RestJob }
+  | { readonly assemble: Assembly }
   | { readonly digest: DigestJob }
   | { readonly differences: DifferencesJob }
   | { readonly load: LoadJob }
@@ -38,6 +43,8 @@ function run(job: TransferJob): Promise<unknown> {
   if ('checksums' in job) return checkChecksums(job.checksums, () => report(0, 0));
   if ('differences' in job) return differences(job.differences, () => report(0, 0));
   if ('digest' in job) return digest(job.digest, () => report(0, 0));
+  if ('rest' in job) return sendRest(job.rest, report);
+  if ('assemble' in job) return assemble(job.assemble, report);
   return 'save' in job ? save(job.save, report) : load(job.load, report);
 }
 

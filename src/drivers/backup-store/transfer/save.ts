@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { type BlockChecksum, isZero } from '../../nbd/block-checksums.ts';
 import { type DiskExport, DiskReader } from '../../nbd/disk-reader.ts';
 import type { Changes, Endpoint } from '../types.ts';
+import { writeBlocks } from './block-stream.ts';
 import {
   type ChecksumSource,
   ChecksumWriter,
@@ -24,7 +25,9 @@ export interface SaveJob {
   /** The files that {@link Changes.checksums} names. */
   readonly earlier: readonly ChecksumSource[];
   readonly to: Endpoint;
-  readonly checksums_to: Endpoint;
+  readonly checksums_to: Endpoint | null;
+  /** With it, `to` gets only the metadata. The data before `end_cluster` goes here. */
+  readonly blocks?: { readonly to: Endpoint; readonly end_cluster: number | null };
 }
 
 export interface Saved extends Written {
@@ -38,9 +41,9 @@ export type Report = (done_bytes: number, total_bytes: number) => void;
 const samples = 64;
 const sample_bytes = 4_096;
 
-async function readMap(
+export async function readMap(
   disk: DiskReader,
-  { size_bytes, changes, earlier }: SaveJob,
+  { size_bytes, changes, earlier }: Pick<SaveJob, 'size_bytes' | 'changes' | 'earlier'>,
   report: Report,
 ): Promise<ClusterMap> {
   const map = new ClusterMap(size_bytes);
@@ -91,7 +94,7 @@ async function* newestFirst(chain: readonly ChecksumSource[]): AsyncGenerator<Bl
 }
 
 export async function save(job: SaveJob, report: Report): Promise<Saved> {
-  const { changes } = job;
+  const { changes, blocks } = job;
   const disk = await DiskReader.open(job.from, { changes: changes?.bitmap });
   if (disk.size_bytes < job.size_bytes)
     throw new Error(`the disk has ${disk.size_bytes} bytes, but the configuration says ${job.size_bytes}`);
@@ -105,8 +108,10 @@ export async function save(job: SaveJob, report: Report): Promise<Saved> {
   const hash = createHash('sha256');
   let done_bytes = 0;
   const sink = await openSink(job.to, size_bytes, () => report(done_bytes, size_bytes));
-  async function append(bytes: Buffer): Promise<void> {
-    const written = sink.write(bytes);
+  const block_sink = blocks && (await openSink(blocks.to, size_bytes, () => report(done_bytes, size_bytes)));
+  const isWanted = ({ cluster }: BlockChecksum): boolean => cluster < (blocks?.end_cluster ?? map.clusters);
+  async function append(bytes: Buffer, sums?: readonly BlockChecksum[]): Promise<void> {
+    const written = block_sink && sums ? writeBlocks(block_sink, bytes, sums, isWanted) : sink.write(bytes);
     hash.update(bytes);
     await written;
     done_bytes += bytes.length;
@@ -120,11 +125,12 @@ export async function save(job: SaveJob, report: Report): Promise<Saved> {
   await forEachBatch(map, (buffer, pieces) => {
     const sums = Promise.all(pieces.map(take)).then(() => checksumsOfPieces(pieces));
     return next(async () => {
-      await append(buffer);
+      await append(buffer, await sums);
       await checksums.add(await sums);
     }, sums);
   });
   disk.close();
+  await block_sink?.end();
   const stored_bytes = (await sink.end()) ?? size_bytes;
   return { size_bytes, stored_bytes, sha256: hash.digest('hex'), checksums: await checksums.end() };
 }

@@ -1,6 +1,7 @@
 /** Listens for other sites, but only while the cluster has one. */
 
 import type { LinkListener } from '../../../drivers/site-link/types.ts';
+import { startHeldExpiry } from '../transfer/held-expiry.ts';
 import type { SiteHandlers, SiteWorld } from '../types.ts';
 import { createLinkService } from './service.ts';
 
@@ -14,6 +15,7 @@ export interface SiteServer {
 
 export function startSiteServer(world: SiteWorld, handlers: Partial<SiteHandlers>): SiteServer {
   const { env, state, drivers } = world;
+  const stopExpiry = startHeldExpiry(world);
   let listener: LinkListener | null = null;
   let is_opening = false;
   let is_stopped = false;
@@ -44,6 +46,7 @@ export function startSiteServer(world: SiteWorld, handlers: Partial<SiteHandlers
     stop() {
       is_stopped = true;
       cancelRetry();
+      stopExpiry();
       wake();
     },
   };

@@ -20,15 +20,22 @@ import {
 import type { OpenSeries } from '../../backups/series.ts';
 import { openDirectory, storeDriver } from '../../backups/stores.ts';
 import type { Actions, ActionWorld } from '../../steps/types.ts';
+import { dropHeld } from '../transfer/held-blocks.ts';
+import { heldKey } from '../transfer/held-files.ts';
 import { partName } from '../transfer/part-files.ts';
+import { assembleFiles } from './assemble.ts';
 import { type Increment, joinChains, lineage } from './increment.ts';
 import { needPoint, needStandby, openPoints } from './point-store.ts';
 import { publishPoint } from './publish-point.ts';
 
-const offer = lineage.extend({ urgent: z.boolean(), manifest: z.looseObject({}) });
+const offer = lineage.extend({
+  urgent: z.boolean(),
+  blocks: z.exactOptional(z.boolean()),
+  manifest: z.looseObject({}),
+});
 
-/** What the sender uploads after the disks. */
-export type Offer = Increment & { readonly urgent: boolean };
+/** What the sender uploads after the disks. With `blocks`, its qcow2 files have only their metadata. */
+export type Offer = Increment & { readonly urgent: boolean; readonly blocks?: boolean };
 
 const invalid = (why: string): Error => new Error(`the transfer is not valid: ${why}`);
 
@@ -91,6 +98,8 @@ export const acceptPoint: Actions['replica.accept'] = async (world, args, ctx) =
     // A restore trusts the settings in the backups of its own cluster.
     cluster_uuid: world.state.get('sites', replica.site)!.cluster_uuid!,
   };
+  const held = { directory: openDirectory(world, series.target), key: heldKey(world.state, replica) };
+  if (offered.blocks) await assembleFiles(world, series, held, manifest);
   await takeFiles(world, series, offered.manifest);
   for (const [at, { chain, size_bytes }] of disksOf(manifest).entries())
     await storeDriver(world.drivers).check(
@@ -102,6 +111,8 @@ export const acceptPoint: Actions['replica.accept'] = async (world, args, ctx) =
     );
   needComplete(world.state, args);
   await publishPoint(world, series, manifest);
+  // If this fails, the next point or their expiry removes them.
+  await dropHeld(held).catch(() => undefined);
   const longest = offered.urgent ? 2 * max_incrementals : max_incrementals;
   return {
     size_bytes: ownBytes(manifest),

@@ -2,7 +2,7 @@
 
 import { cluster_key } from '../../../config/keys.ts';
 import { guestSettings } from '../../../config/sites/guest-settings.ts';
-import type { Layer } from '../../../drivers/backup-store/types.ts';
+import type { DiskSource, Layer } from '../../../drivers/backup-store/types.ts';
 import type { Tracking } from '../../../drivers/hypervisor/capture-types.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { changesOf } from '../../backups/changes.ts';
@@ -29,26 +29,33 @@ export interface PointRequest {
 export const hasBadChecksums = (error: Error): boolean =>
   /checksum file \S+ is damaged|ENOENT.*\.sums|checksums are of a larger disk/.test(error.message);
 
-async function saveLayers(
-  world: ActionWorld,
-  to: Destination,
-  { id, base }: PointRequest,
+/** Resolves to the new file of each disk. */
+export type SaveDisks = (disks: readonly DiskSource[]) => Promise<readonly Layer[]>;
+
+function saveAsFiles(world: ActionWorld, to: Destination, id: string): SaveDisks {
+  return async (disks) => {
+    const layers: Layer[] = [];
+    for (const [at, disk] of disks.entries())
+      layers.push(
+        await storeDriver(world.drivers).save(disk, to, diskFileName(id, at), to.task(`copying disk ${at}`)),
+      );
+    return layers;
+  };
+}
+
+function sourcesOf(
   { disks }: Capture,
+  base: Manifest | null,
   continues: Increment['continues'],
-): Promise<Layer[][]> {
-  const chains: Layer[][] = [];
-  for (const [at, captured] of disks.entries()) {
+): readonly DiskSource[] {
+  return disks.map((captured, at) => {
     const earlier = earlierChain(base, continues[at] ?? null, captured.spec.size);
-    const disk = {
+    return {
       access: captured.source,
       size_bytes: captured.spec.size * bytes_per_mib,
       ...(earlier.length > 0 && { changes: changesOf(captured, earlier) }),
     };
-    chains.push([
-      await storeDriver(world.drivers).save(disk, to, diskFileName(id, at), to.task(`copying disk ${at}`)),
-    ]);
-  }
-  return chains;
+  });
 }
 
 /** It resolves only if the capture was valid. The manifest is not written. */
@@ -56,6 +63,7 @@ export async function savePoint(
   world: ActionWorld,
   to: Destination,
   request: PointRequest,
+  saveDisks: SaveDisks = saveAsFiles(world, to, request.id),
 ): Promise<Increment & Pick<Capture, 'untracked'>> {
   const { state, env } = world;
   const { id, base, bitmaps } = request;
@@ -81,7 +89,7 @@ export async function savePoint(
       inherited_params: inheritedParams(world, instance),
       instance: settings,
       guest: guestSettings(state, instance),
-      chains: await saveLayers(world, to, request, captured, continues),
+      chains: (await saveDisks(sourcesOf(captured, base, continues))).map((layer) => [layer]),
     };
     const untracked = since === null ? 'a disk is new' : captured.untracked;
     return { manifest, base: base?.id ?? null, continues, untracked };

@@ -1,19 +1,23 @@
-/** What the other site may do to the target: write the provisional files of one transfer, and read its base's checksums. */
+/** What the other site may do to the target: write the provisional files and blocks of one transfer, and read its base's checksums. */
 
+import { cluster_key } from '../../../config/keys.ts';
+import { checkLevel, levelHas } from '../../../config/levels.ts';
 import { whyNotReceiving } from '../../../config/sites/apply-transfer.ts';
 import type { SiteReplica } from '../../../config/sites/replica.ts';
 import type { Site } from '../../../config/sites/site.ts';
+import { reserveOf } from '../../../drivers/backup-store/held-layout.ts';
+import { cluster_bytes } from '../../../drivers/backup-store/transfer/cluster-map.ts';
 import type { RemoteDirectory } from '../../../drivers/backup-store/types.ts';
+import { readRecords } from '../../../drivers/nbd/block-checksums.ts';
 import { needMounted } from '../../backups/marker.ts';
 import { needTarget, openDirectory, openStore } from '../../backups/stores.ts';
 import { needPoint, readBase } from '../points/point-store.ts';
 import type { SiteHandlers, SiteWorld } from '../types.ts';
 import type { file_calls, Transfer } from './file-calls.ts';
+import { beginAttempt, type Held, holdBlocks, lackingBlocks } from './held-blocks.ts';
+import { heldKey } from './held-files.ts';
 import { abandonedParts, idOfPart, partName } from './part-files.ts';
 import { unpackZeros } from './zero-runs.ts';
-
-/** Or a tenth of a smaller file system. The target may share it with this node's state and with guests' disks. */
-const reserve_bytes = 2 * 2 ** 30;
 
 async function needOpen(
   world: SiteWorld,
@@ -37,6 +41,21 @@ function needPart({ id, name }: Transfer & { readonly name: string }): string {
 const directoryOf = (world: SiteWorld, site: Site): RemoteDirectory =>
   openDirectory(world, needTarget(world.state, site.target));
 
+async function needSpace(world: SiteWorld, site: Site, bytes: number): Promise<void> {
+  const { free_bytes, total_bytes } = await directoryOf(world, site).space();
+  if (free_bytes - bytes < reserveOf(total_bytes))
+    throw new Error(`its backup target ${site.target} is almost full`);
+}
+
+const levelOf = ({ state }: SiteWorld): number => state.get('cluster', cluster_key)!.feature_level;
+
+/** Any node may get the next call or accept the point, so all of them must know blocks. */
+async function needHeld(world: SiteWorld, site: Site, transfer: Transfer): Promise<Held> {
+  const replica = await needOpen(world, site, transfer);
+  checkLevel('continuing a transfer between sites', levelOf(world));
+  return { directory: directoryOf(world, site), key: heldKey(world.state, replica) };
+}
+
 export const file_handlers: Pick<SiteHandlers, keyof typeof file_calls> = {
   async open(world, site, params) {
     const replica = await needOpen(world, site, params);
@@ -50,7 +69,25 @@ export const file_handlers: Pick<SiteHandlers, keyof typeof file_calls> = {
       await store.remove(folder, abandonedParts(world.state, names));
     }
     const base = await readBase({ store, folder }, replica);
-    return { base: base && JSON.stringify(base) };
+    const opened = { base: base && JSON.stringify(base) };
+    if (!params.blocks || !levelHas(levelOf(world), 'continuing a transfer between sites')) return opened;
+    return {
+      ...opened,
+      reached: await beginAttempt(await needHeld(world, site, params), world.env.wall_s()),
+    };
+  },
+
+  async lacking(world, site, params) {
+    const wanted = readRecords(Buffer.from(params.bytes));
+    return { clusters: await lackingBlocks(await needHeld(world, site, params), params.disk, wanted) };
+  },
+
+  async hold(world, site, params) {
+    const { disk, clusters } = params;
+    const bytes = unpackZeros(params.bytes, clusters.length * cluster_bytes);
+    await needSpace(world, site, bytes.length);
+    await holdBlocks(await needHeld(world, site, params), disk, clusters, bytes);
+    return null;
   },
 
   async read(world, site, params) {
@@ -65,12 +102,9 @@ export const file_handlers: Pick<SiteHandlers, keyof typeof file_calls> = {
 
   async write(world, site, params) {
     const { offset, length, bytes } = params;
-    const directory = directoryOf(world, site);
-    const { free_bytes, total_bytes } = await directory.space();
-    if (free_bytes - length < Math.min(reserve_bytes, total_bytes / 10))
-      throw new Error(`its backup target ${site.target} is almost full`);
+    await needSpace(world, site, length);
     const { folder } = await needOpen(world, site, params);
-    await directory.writePiece(folder, needPart(params), offset, unpackZeros(bytes, length));
+    await directoryOf(world, site).writePiece(folder, needPart(params), offset, unpackZeros(bytes, length));
     return null;
   },
 

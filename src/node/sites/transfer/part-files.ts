@@ -1,7 +1,9 @@
-/** The provisional files of a transfer, which are the only ones that the other site can write. Pure. */
+/** The provisional files of a transfer, which are the only ones in a standby's folder that the other site can write. Pure. */
 
 import type { StateView } from '../../../config/api.ts';
+import type { SiteReplica } from '../../../config/sites/replica.ts';
 import type { DirectoryCall } from '../../mesh/methods.ts';
+import { held_folder, heldKey, keyOfFile } from './held-files.ts';
 
 export const partName = (name: string): string => `${name}.part`;
 
@@ -27,14 +29,12 @@ export function isPartCall(
   { target, call, args: [folder, files] }: DirectoryCall,
 ): boolean {
   if (!['writePiece', 'sync', 'remove'].includes(call)) return false;
-  const open = state
+  const receiving = state
     .list('site_replicas')
-    .filter(
-      (each) =>
-        each.folder === folder &&
-        each.incoming?.complete === false &&
-        state.get('sites', each.site)?.target === target,
-    );
+    .filter((each) => each.incoming?.complete === false && state.get('sites', each.site)?.target === target);
+  const isHeldFor = (replica: SiteReplica): boolean => heldKey(state, replica) === keyOfFile(String(files));
+  if (folder === held_folder && call !== 'remove' && receiving.some(isHeldFor)) return true;
+  const open = receiving.filter((each) => each.folder === folder);
   if (call !== 'remove') return open.some(({ incoming }) => incoming!.id === idOfPart(String(files)));
   return open.length > 0 && Array.isArray(files) && abandonedParts(state, files).length === files.length;
 }

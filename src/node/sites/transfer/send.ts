@@ -15,6 +15,10 @@ export interface UploadRequest {
   readonly base: string | null;
   readonly urgent: boolean;
   readonly stop_token: string | undefined;
+  /** False while a stopped guest waits for the point, because the receiver needs longer for one that can be continued. */
+  readonly resumable: boolean;
+  /** Counts the data that the other site holds from earlier attempts. */
+  readonly reused: { bytes: number };
 }
 
 /** Captures the disks, and resolves when the other site has all files of the point durably. */
@@ -60,7 +64,7 @@ async function begin(
   }
 }
 
-/** A call that is repeated after a crash begins a new transfer. */
+/** A call that is repeated after a crash begins a new attempt, with a new id and a new capture. */
 export function createSend(upload: Upload): Actions['replica.send'] {
   return (world, { instance, wait_s, urgent, patient, stop_token }, ctx) => {
     async function attempt(use_base: boolean): ReturnType<Actions['replica.send']> {
@@ -69,10 +73,20 @@ export function createSend(upload: Upload): Actions['replica.send'] {
       const begun = await begin(world, replica, wait_s, ctx);
       if ('wait' in begun) return begun;
       const transfer = { instance, epoch, id: begun.id };
-      const ask = patient ? outlastOutages(world.sites.ask, world.env) : world.sites.ask;
+      const reused = { bytes: 0 };
+      const ask = patient ? outlastOutages(world.sites.ask, world.env, reused) : world.sites.ask;
       const sent = await upload(
         world,
-        { ask, site, transfer, base: use_base ? begun.base : null, urgent, stop_token },
+        {
+          ask,
+          site,
+          transfer,
+          base: use_base ? begun.base : null,
+          urgent,
+          stop_token,
+          resumable: patient,
+          reused,
+        },
         ctx,
       );
       const schedule = needPrimary(world, instance).schedule!;

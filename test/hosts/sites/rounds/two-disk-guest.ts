@@ -47,13 +47,18 @@ export async function writeAt(path: string, bytes: Buffer, offset: number): Prom
   await file.writev([bytes], offset).finally(() => file.close());
 }
 
-/** @param place its template and its nodes, as options */
-export async function addTwoDiskGuest(lab: Lab, name: string, place: string): Promise<void> {
+/**
+ * @param place its template and its nodes, as options
+ * @param unused the data of a third disk, which the guest leaves alone
+ */
+export async function addTwoDiskGuest(lab: Lab, name: string, place: string, unused?: Buffer): Promise<void> {
   const settings = '--disk 0:size=58 --disk 1:size=58 -B memory=16m -H kvm:disk_cache=writethrough';
-  await skein(lab, `instance add ${place} ${settings} --no-nics --no-install --no-start ${name}`);
-  const [first, second] = await diskPaths(lab, name);
+  const more = unused ? ` --disk 2:size=${unused.length >> 20}` : '';
+  await skein(lab, `instance add ${place} ${settings}${more} --no-nics --no-install --no-start ${name}`);
+  const [first, second, third] = await diskPaths(lab, name);
   await writeAt(first!, bootSector(), 0);
   await writeAt(second!, randomBytes(noise_bytes), noise_offset);
+  if (unused) await writeAt(third!, unused, 0);
   await skein(lab, `instance startup ${name}`);
 }
 

@@ -1,0 +1,32 @@
+/** Where the blocks of an unfinished transfer are held: in sparse files, each block at its offset on the disk. Pure. */
+
+import { cluster_bytes } from './transfer/cluster-map.ts';
+
+/** One file serves 1 TiB of a disk, because ext4 has no files as large as the largest disks. */
+export const clusters_per_file = 2 ** 24;
+
+/** Blocks that follow each other in one file. */
+export interface HeldRun {
+  /** It ends the file's name, after a dot. */
+  readonly file: number;
+  readonly offset: number;
+  readonly length: number;
+  /** Where it begins in a buffer that has all the given clusters. */
+  readonly at: number;
+}
+
+export function heldRuns(clusters: readonly number[]): readonly HeldRun[] {
+  const runs: HeldRun[] = [];
+  for (const [index, cluster] of clusters.entries()) {
+    const file = Math.floor(cluster / clusters_per_file);
+    const offset = (cluster % clusters_per_file) * cluster_bytes;
+    const last = runs.at(-1);
+    if (last?.file === file && last.offset + last.length === offset)
+      runs[runs.length - 1] = { ...last, length: last.length + cluster_bytes };
+    else runs.push({ file, offset, length: cluster_bytes, at: index * cluster_bytes });
+  }
+  return runs;
+}
+
+/** What a transfer leaves free. The target may share its file system with a node's state and with guests' disks. */
+export const reserveOf = (total_bytes: number): number => Math.min(2 * 2 ** 30, total_bytes / 10);
