@@ -17,7 +17,7 @@ const [first, count] = [Number(values.seed), Number(values.seeds)];
 if (!Number.isInteger(first) || !Number.isInteger(count))
   throw new Error('--seed and --seeds take whole numbers');
 
-const names = values.episodes?.split(',');
+const names = values.episodes?.split(',').filter(Boolean);
 if (names?.some((name) => !Object.hasOwn(episodes, name)))
   throw new Error(`--episodes takes some of: ${Object.keys(episodes).join()}`);
 

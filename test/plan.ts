@@ -300,6 +300,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/sites/rbd.test.ts': { seconds: 100, covers: ['sites', 'rbd'], needs: ['ceph'], alone: true },
   'test/hosts/sites/start-checks.test.ts': { seconds: 60, covers: ['sites'] },
   'test/hosts/sites/projects.test.ts': { seconds: 60, covers: ['sites'], needs: ['chromium'] },
+  'test/hosts/sites/identity.test.ts': { seconds: 60, covers: ['sites'] },
   'test/hosts/sites/pairing.test.ts': { seconds: 15, covers: ['sites'] },
   'test/hosts/sites/web-ui.test.ts': { seconds: 25, covers: ['sites'], needs: ['chromium'] },
   'test/hosts/sites/cycle.test.ts': { seconds: 80, covers: ['sites', 'capture'], needs: ['uefi'] },

@@ -100,4 +100,27 @@ export const site_mutants: readonly Mutant[] = [
     '...receives(view, locked), ',
     '',
   ),
+  // O29
+  mutant(
+    'site-removal-forgets-role',
+    'A guest that was promoted, removed and restored runs at both sites.',
+    'config/sites/enforce',
+    'followInstance(after, was, is);',
+    ';',
+  ),
+  mutant(
+    'site-restore-is-new-guest',
+    'A restored guest runs beside its promoted standby.',
+    'ops/opcodes/backup/restore-new',
+    'if (!replica) return given;',
+    'return given;',
+  ),
+  // O30
+  mutant(
+    'site-removal-not-reported',
+    'A promotion starts a guest that was removed.',
+    'config/sites/removals',
+    'replica.epoch), true);',
+    'replica.epoch), false);',
+  ),
 ];

@@ -9,14 +9,14 @@ import type { SimSite } from './site.ts';
 
 type Episode = (pair: Pair, site: SimSite) => Promise<void>;
 
-const toPeer = ({ peer }: SimSite, name: string, more: object = {}): OpInput =>
+export const toPeer = ({ peer }: SimSite, name: string, more: object = {}): OpInput =>
   op(name, { site_name: peer.name, ...more });
 
 function powerOffSite({ cluster, acts }: SimSite): void {
   for (const { name } of cluster.hosts) acts.perform({ do: 'power-off', host: name });
 }
 
-function cutLink({ link, sites }: Pair): void {
+export function cutLink({ link, sites }: Pair): void {
   for (const { name } of sites) link.muted.add(name);
 }
 

@@ -35,8 +35,18 @@ export class SiteOracle {
   readonly forced = new Set<string>();
   /** While it is set, no guest of a promoted instance may start at this site. */
   cold_site: string | null = null;
+  /** There are no more rehearsals, and any new instance may be restored or promoted by force. */
+  watches_all = false;
   /** How often each rule had something to judge. */
-  readonly counts = { switched: 0, promoted: 0, ran_twice: 0, loaded: 0, rehearsed: 0, pruned: 0 };
+  readonly counts = {
+    switched: 0,
+    promoted: 0,
+    ran_twice: 0,
+    loaded: 0,
+    rehearsed: 0,
+    pruned: 0,
+    restored: 0,
+  };
   readonly #contents = new Map<string, number>();
   readonly #histories = new Map<string, History>();
   /** By volume: the instance that has written it. */
@@ -61,7 +71,7 @@ export class SiteOracle {
   }
 
   sitesRunning(uuid: string): readonly string[] {
-    return [...this.#histories.get(uuid)!.running.keys()];
+    return [...this.#historyOf(uuid)!.running.keys()];
   }
 
   contentOf(volumes: readonly string[]): number {
@@ -70,7 +80,7 @@ export class SiteOracle {
   }
 
   guestRuns(copy: Copy, runs: boolean): void {
-    const history = this.#histories.get(copy.uuid);
+    const history = this.#historyOf(copy.uuid);
     if (history === undefined) {
       if (runs) this.counts.rehearsed += 1;
       this.writtenByOther(copy);
@@ -90,7 +100,7 @@ export class SiteOracle {
   }
 
   capture(copy: Copy): number {
-    const history = this.#histories.get(copy.uuid)!;
+    const history = this.#historyOf(copy.uuid)!;
     const content = this.contentOf(copy.volumes);
     if (content !== torn) history.captured.add(content);
     const running = history.running.get(copy.site);
@@ -100,7 +110,7 @@ export class SiteOracle {
 
   /** Replication is about to replace the content of a copy. */
   loadBegins({ site, uuid, name, volumes }: Copy, content: number): void {
-    const { written, dispensable } = this.#histories.get(uuid)!;
+    const { written, dispensable } = this.#historyOf(uuid)!;
     const present = this.contentOf(volumes);
     this.counts.loaded += 1;
     if (present === written.get(site) && present !== content && !dispensable.has(present))
@@ -117,13 +127,13 @@ export class SiteOracle {
   }
 
   released(site: string, uuid: string): void {
-    const { written, dispensable } = this.#histories.get(uuid)!;
+    const { written, dispensable } = this.#historyOf(uuid)!;
     dispensable.add(written.get(site) ?? blank);
   }
 
   /** The sites agree again, and from now on no write of this copy may be lost. */
   agreed({ uuid, volumes }: Copy): void {
-    if (this.forced.delete(uuid)) this.#histories.get(uuid)!.latest = this.contentOf(volumes);
+    if (this.forced.delete(uuid)) this.#historyOf(uuid)!.latest = this.contentOf(volumes);
   }
 
   pointDeleted(id: string, age_s: number, newer: number): void {
@@ -133,6 +143,20 @@ export class SiteOracle {
       this.#fail(
         `O24: recovery point ${id} is deleted after ${Math.round(age_s)} s, with ${newer} newer points`,
       );
+  }
+
+  /** A backup has been written to new disks, whose content counts as this site's own. */
+  restored(copy: Copy): void {
+    this.counts.restored += 1;
+    this.#write(copy, this.#historyOf(copy.uuid)!);
+  }
+
+  #historyOf(uuid: string): History | undefined {
+    if (this.watches_all && !this.#histories.has(uuid)) {
+      this.watch(uuid);
+      this.forced.add(uuid);
+    }
+    return this.#histories.get(uuid);
   }
 
   #judgeStart({ site, uuid, name, volumes }: Copy, history: History): void {

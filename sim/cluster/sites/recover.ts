@@ -13,7 +13,7 @@ const stop_ms = 30_000;
 
 type Problem = (site: SimSite) => string | null;
 
-async function awaitNone(
+export async function awaitNone(
   { sites, run }: Pair,
   rule: string,
   limit_ms: number,
@@ -90,14 +90,20 @@ export async function awaitSingleGuests(pair: Pair): Promise<void> {
   );
 }
 
-export async function recover(pair: Pair): Promise<void> {
-  const { sites, link, oracle, time } = pair;
+/** Ends all faults, and waits until every host has a lease. */
+export async function heal(pair: Pair): Promise<void> {
+  const { sites, link } = pair;
   link.heal();
   for (const { acts, store } of sites) {
     acts.healAll();
     store.work_ms = 300;
   }
   await awaitNone(pair, 'O8', convergence_ms, hostProblem);
+}
+
+export async function recover(pair: Pair): Promise<void> {
+  const { sites, oracle, time } = pair;
+  await heal(pair);
   await awaitSingleGuests(pair);
   await awaitNone(pair, 'O8', convergence_ms, (site) => openJob(site) ?? disagreement(site));
   await releaseDiverged(pair);

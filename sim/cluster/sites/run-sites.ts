@@ -1,10 +1,11 @@
-/** One run of two sites: every episode once, in an order that the seed decides. */
+/** One run of two sites: every episode once, in an order that the seed decides, and then the rounds of lives.ts. */
 
 import { Trace } from '../../kit/trace.ts';
 import { op } from '../recipes/recipe.ts';
 import { settle } from '../run-seed.ts';
 import type { Turn } from '../virtual-time.ts';
 import { episodes, injectFault } from './episodes.ts';
+import { runLives } from './lives.ts';
 import type { SiteOracle } from './oracle.ts';
 import { type Pair, rule, startPair, withRole } from './pair.ts';
 import { awaitCalm, recover } from './recover.ts';
@@ -43,5 +44,6 @@ export async function runSites(
     await recover(pair);
   }
   await windUp(pair);
+  await runLives(pair, 8);
   return pair.oracle.counts;
 }

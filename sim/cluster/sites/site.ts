@@ -23,6 +23,9 @@ export interface SharedParts {
   readonly oracle: SiteOracle;
 }
 
+/** The target of ordinary backups. All others hold recovery points. */
+export const backup_target = 'nas';
+
 export class SimSite {
   readonly name: string;
   readonly cluster: SimCluster;
@@ -101,7 +104,17 @@ export class SimSite {
           isCut: () => link.muted.size > 0,
           copyOf: (node, uuid) => this.copyOf(instanceOf(node, uuid)),
         });
-        return { ...others, ...own };
+        return {
+          ...others,
+          ...own,
+          'backup.find': (node, args, ctx) =>
+            (args.target === backup_target ? others : own)['backup.find']!(node, args, ctx),
+          'backup.load': (node, args, ctx) => {
+            if (args.target !== backup_target) return own['backup.load']!(node, args, ctx);
+            oracle.restored(this.copyOf(instanceOf(node, args.instance)));
+            return others['backup.load'](node, args, ctx);
+          },
+        };
       },
     };
   }

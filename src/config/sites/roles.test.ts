@@ -100,3 +100,29 @@ test('in every order of reports, only force gives two primaries, and fresh repor
   for (const may_force of [false, true])
     explore({ replica: primary(1), told: [] }, { replica: standby(1), told: [] }, may_force, 10);
 });
+
+const life = (serial, removed) => ({ life: { serial, removed } });
+const gone = { ...life(1, true), absent: { time: 1, last_epoch: 1 } };
+
+for (const [name, own, theirs, expected] of [
+  ['a standby learns of a removal', standby(1), [primary(1, gone), primary(1)], 'standby 1 1 true'],
+  [
+    'a late removal does not undo a restore',
+    standby(1),
+    [primary(1, life(2, false)), primary(1, gone)],
+    'standby 1 2 false',
+  ],
+  ['a promotion outlasts a removal at its own site', primary(1), [primary(2, gone)], 'diverged 2 1 true'],
+  ['a promotion overrules a removal at the other site', primary(1, gone), [primary(2)], 'standby 2'],
+  [
+    'a primary that has lost its log overrules its removal',
+    primary(1),
+    [standby(1, life(1, true))],
+    'primary 1 2 false',
+  ],
+  ['a removal ends the conflict of two primaries', primary(1, gone), [primary(1)], 'standby 1'],
+])
+  test(name, () => {
+    const after = theirs.map(reportOf).reduce(observed, own);
+    assert.equal([textOf(after), ...Object.values(after.life ?? {})].join(' '), expected);
+  });

@@ -1,10 +1,10 @@
 /** Instances move in and out of one project, so the other operations also run on instances of a project. */
 import type { Operation, Walk } from '../walk.ts';
 
-const project_name = 'shop';
+export const project_name = 'shop';
 const user = 'bob';
 
-async function addProject(walk: Walk): Promise<void> {
+export async function addProject(walk: Walk): Promise<void> {
   if (walk.view.project.length > 0) return;
   await walk.cluster.must({ OP_ID: 'OP_CLUSTER_SET_PARAMS', require_authentication: true });
   await walk.job(

@@ -1,4 +1,5 @@
 /** A second site. Every step ends with all instances primary at the first site, and between steps transfers run by themselves. */
+
 import assert from 'node:assert/strict';
 import type { OpInput } from '../../../src/config/model.ts';
 import { judgeNewCopy, sourceOf } from '../checks/copies.ts';
@@ -11,6 +12,7 @@ import { chooseFault } from '../faults.ts';
 import { diskWith, type Instance } from '../model.ts';
 import type { Operation, Walk } from '../walk.ts';
 import { start } from './power.ts';
+import { changeLives } from './site-lives.ts';
 
 const rule_name = 'all';
 
@@ -50,17 +52,14 @@ async function pauseRule(walk: Walk): Promise<void> {
   );
 }
 
-/** What the second site's administrator does: free the names that the walk uses again, and create the projects. */
+/** What the second site's administrator does: remove some standbys of removed instances, and create the projects. */
 async function prepare(walk: Walk, far: Walk): Promise<void> {
   await pauseRule(walk);
   for (const each of [walk, far]) await each.allHealthy();
   const originals = await instancesOf(walk);
-  for (const { name, uuid } of await instancesOf(far)) {
-    const original =
-      originals.find((each) => each.name === name) ?? originals.find((each) => each.uuid === uuid);
-    if (original?.uuid !== uuid)
+  for (const { name, uuid } of await instancesOf(far))
+    if (originals.every((each) => each.uuid !== uuid) && walk.dice.chance(0.2))
       await far.job({ OP_ID: 'OP_INSTANCE_REMOVE', instance_name: name }, { repeat: true });
-  }
   for (const { name } of walk.view.project)
     if (!far.view.project.some((each) => each.name === name))
       await far.job({ OP_ID: 'OP_PROJECT_ADD', project_name: name });
@@ -224,6 +223,7 @@ export const replication: readonly Operation[] = [
     },
     replicate,
   ),
+  operation({ name: 'site-lives', weight: 14, opcodes: [] }, changeLives),
   operation({ name: 'site-move-standby', weight: 8, opcodes: [] }, moveStandby),
   operation({ name: 'site-switch', weight: 14, opcodes: ['OP_SITE_SWITCH'] }, switchAndReturn),
   operation(
