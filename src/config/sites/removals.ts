@@ -99,6 +99,16 @@ export const removal_commands = {
       draft.put('site_replicas', instance, { ...replica, warnings, ...(yielded && { created: true }) });
     },
   }),
+  /** A site below feature level 5 reports no removals, but has dropped this record and given its MAC address to another instance. */
+  'replica-superseded': command({
+    level: 5,
+    fields: { instance: is.id },
+    apply(draft, { instance }): void {
+      const replica = draft.get('site_replicas', instance);
+      if (replica?.role === 'standby' && replica.peer === null)
+        draft.put('site_replicas', instance, withNextLife(replica, true));
+    },
+  }),
   /** The leader has counted this time on its own clock, so a wrong date makes no point expire. */
   'replicas-age': command({
     level: 5,

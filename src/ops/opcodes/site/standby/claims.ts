@@ -62,6 +62,8 @@ function* yielding(ctx: RunContext, replica: SiteReplica, point: Point): Iterabl
     if (with_address.includes(holder) && (isRemoved(held) || held.peer === null)) {
       lost.push(`it cannot keep the addresses that ${name} has now`);
       yield { type: 'instance-nics', ...on, nics: withoutAddresses(ctx, holder, keys) };
+      if (!isRemoved(held) && holder.nics.some(({ mac }) => keys.includes(`mac ${mac}`)))
+        yield { type: 'replica-superseded', time: on.time, instance: uuid };
     }
     if (holder.name === name) {
       lost.push(`it cannot keep the name ${name}, which another instance has now`);
