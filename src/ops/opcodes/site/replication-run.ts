@@ -5,7 +5,15 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { name, nullable, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
-import { type Choice, type Chosen, choice_params, chooseReplicas, namesOf, transferSlots } from './chosen.ts';
+import {
+  type Choice,
+  type Chosen,
+  choice_params,
+  chooseReplicas,
+  namesOf,
+  toEnroll,
+  transferSlots,
+} from './chosen.ts';
 import { awaitEach, type Failure, submitEach, throwFailures } from './each-instance.ts';
 
 export async function sendEach(
@@ -33,6 +41,8 @@ export const replicationRun: Opcode<Choice> = {
   summary: ({ site_name }) => summary('OP_REPLICATION_RUN', site_name),
   locks: () => [],
   async run(ctx: RunContext, given) {
+    // The leader's loop records a new or newly tagged instance a moment after its job has ended.
+    await ctx.until(() => toEnroll(ctx.state).length === 0, 5_000);
     const chosen = await ctx.learn('instances', () => chooseReplicas(ctx.state, given, ['primary']));
     await ctx.log(`instances to send: ${namesOf(chosen)}`);
     ctx.pointOfNoReturn();
