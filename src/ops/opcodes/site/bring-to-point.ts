@@ -170,7 +170,7 @@ async function write(ctx: RunContext, id: string, update: Update, created: boole
 }
 
 /** A name or an address may have become free since the point was written. A promotion does not depend on this. */
-async function claimAgain(ctx: RunContext, uuid: string, id: string): Promise<void> {
+export async function claimAgain(ctx: RunContext, uuid: string, id: string): Promise<void> {
   const { state } = ctx;
   if (!mayTakeStep(ctx, 'claim-node')) return;
   if (ctx.upcoming() === null && !(remembersRemovals(state) && hasOpenClaims(needStandby(state, uuid))))
@@ -212,7 +212,7 @@ export async function bringToPoint(
   const place = await ctx.learn('point', () =>
     needStandby(state, uuid).applied === id ? null : placePoint(ctx, uuid, id),
   );
-  if (place === null) return claimAgain(ctx, uuid, id);
+  if (place === null) return;
   const point = await ctx.step('find', place.node, 'backup.find', place.backup);
   await claimNameAndAddresses(ctx, uuid, point);
   if (host === null) await createStandby(ctx, uuid, point);

@@ -7,7 +7,7 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, number, optional, parser, shorten } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
-import { bringToPoint, standbyLocks } from './bring-to-point.ts';
+import { bringToPoint, claimAgain, standbyLocks } from './bring-to-point.ts';
 import { wrongState } from './chosen.ts';
 
 export const promotion_params = {
@@ -84,10 +84,12 @@ export const replicaPromote: Opcode<Given> = {
   async run(ctx: RunContext, given) {
     const instance = given.instance_uuid;
     const { point, start } = await ctx.learn('point', () => planPromotion(ctx.state, given));
-    if (point !== null && point.time !== null)
+    if (point !== null && point.time !== null) {
       await bringToPoint(ctx, instance, point.id).catch((error: unknown) => {
         throw withAlternative(ctx.state, given, point.id, error);
       });
+      await claimAgain(ctx, instance, point.id);
+    }
     await ctx.commit('promote', [
       { type: 'replica-promote', time: ctx.wall(), instance, point: point?.id ?? null, start },
     ]);

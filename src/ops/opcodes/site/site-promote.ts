@@ -9,7 +9,7 @@ import { cancelWanted } from '../../maintenance/hold.ts';
 import { flag, name, optional, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
-import { type Chosen, choice_params, chooseReplicas, namesOf, wrongState } from './chosen.ts';
+import { type Chosen, choice_params, chooseReplicas, namesOf, replicaName, wrongState } from './chosen.ts';
 import { awaitEach, type Child, cancelOpen, submitEach, throwFailures } from './each-instance.ts';
 import { checkHere } from './local-check.ts';
 import { warnOutOfSync } from './out-of-sync.ts';
@@ -118,6 +118,15 @@ function needlessReceives({ state }: RunContext, chosen: readonly Chosen[]): rea
     .map(({ id }) => id);
 }
 
+async function tellRemoved({ state, log }: RunContext, site: string): Promise<void> {
+  const removed = state
+    .list('site_replicas')
+    .filter((one) => one.site === site && isRemoved(one) && state.get('instances', one.instance))
+    .map((one) => ({ name: replicaName(state, one) }));
+  if (removed.length > 0)
+    await log(`instances that site ${site} has removed are promoted only by name: ${namesOf(removed)}`);
+}
+
 async function tellPoints(ctx: RunContext, children: readonly Child[]): Promise<void> {
   for (const child of children) {
     const op = ctx.state.get('jobs', jobKey(child.job))?.ops[0];
@@ -144,6 +153,7 @@ export const sitePromote: Opcode<Given> = {
     if (!given.ignore_peer) await ctx.log(`checking whether site ${given.site_name} answers`);
     const chosen = await ctx.learn('instances', () => choose(ctx, given));
     await warnOfDamage(ctx, chosen);
+    if (given.instances.length === 0) await tellRemoved(ctx, given.site_name);
     if (ctx.state.get('jobs', jobKey(ctx.job))?.ops[ctx.op]?.input['dry_run'])
       await preview(ctx, given, chosen);
     ctx.pointOfNoReturn();
