@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { hash, randomBytes } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { globSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { type Lab, rows, sleep, submitAndWait, waitForJob, waitUntil } from '../../cluster/support.ts';
@@ -88,6 +88,12 @@ test('transfers stay incremental beside backups, and after a migration, a new di
   const sums = await sumsOfDisks(prod, 'secure');
   assert.equal(sums.length, 3);
   assert.deepEqual(await sumsOfDisks(dr, 'secure'), sums);
+
+  const [data_disk] = await diskPaths(dr, 'secure');
+  for (const path of globSync(`${dirname(data_disk!)}/*`))
+    if (path !== data_disk) await writeAt(path, randomBytes(16), 0);
+  await skein(prod, 'site switch -f dr secure');
+  assert.deepEqual(await sumsOfDisks(dr, 'secure'), sums, 'the state disks were not repaired');
 });
 
 test('the last transfer of a switch uses bitmaps on storage that cannot prove that it is unchanged', async (t) => {

@@ -4,14 +4,18 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { globSync, readFileSync, statSync, truncateSync } from 'node:fs';
 import { test } from 'node:test';
+import { missingForNamespaces } from '../../../src/drivers/testing/in-namespace.ts';
 import { real_actions } from '../../../src/node/steps/actions.ts';
-import { cli, type Lab, rowOf, waitUntil } from '../../cluster/support.ts';
+import { cli, type Lab, rowOf, waitUntil, withLab } from '../../cluster/support.ts';
+import { imagesOf } from '../../long/add-record-guest.ts';
 import { ctx, FileSites, instance } from '../support/file-sites.ts';
+import { pairLabs } from '../support/namespace-sites.ts';
 import { skein } from '../support/record-backups.ts';
 import { withTwoSites } from '../support/two-sites.ts';
 import { diskPaths, writeAt } from './rounds/two-disk-guest.ts';
 import { replicasAt } from './rounds/world.ts';
 
+const skip = await missingForNamespaces();
 const data = randomBytes(4 << 20);
 const spoil = (path: string, offset = 1 << 20): Promise<void> => writeAt(path, randomBytes(16), offset);
 const diskAt = async (lab: Lab): Promise<string> => (await diskPaths(lab, 'web'))[0]!;
@@ -25,7 +29,10 @@ async function says(lab: Lab, line: string, text: RegExp, succeeds?: boolean): P
 }
 
 async function replicate(prod: Lab): Promise<void> {
-  await skein(prod, 'instance add -t file -s 4m -o noop --no-install --no-start --no-nics -B memory=16m web');
+  await skein(
+    prod,
+    'instance add -t sharedfile -s 4m -o noop --no-install --no-start --no-nics -B memory=16m web',
+  );
   await writeAt(await diskAt(prod), data, 0);
   await skein(prod, 'instance startup web');
   await skein(prod, 'replication add --to dr --all --every 1h');
@@ -86,8 +93,12 @@ test('damage is reported and repaired, and a release warns of disks that were no
   assertIntact(await diskAt(prod));
 });
 
-test('a secondary replica is compared, and so is a standby whose sender does not ask for it', async (t) => {
-  const { prod, dr } = await withTwoSites(t, { nodes: 2, lease: 'default' });
+test('a secondary replica is compared, and so is a standby whose sender does not ask for it', {
+  skip,
+}, async (t) => {
+  const prod = await withLab(t, { nodes: 1, lease: 'default' });
+  const dr = await withLab(t, { nodes: 2, lease: 'default' });
+  await pairLabs(prod, dr);
   await skein(prod, 'cluster upgrade --to 4');
   await skein(dr, 'site modify prod --disk-template mirror');
   await replicate(prod);
@@ -98,10 +109,8 @@ test('a secondary replica is compared, and so is a standby whose sender does not
       60_000,
     );
   await inSync();
-  const { pnode, snodes } = await rowOf(dr, 'n1', 'instance', 'web');
-  const [primary, secondary] = [pnode, snodes].map(
-    (node) => globSync(`${dr.dir}/${node}/**/web/*-*`).find((path) => statSync(path).size === data.length)!,
-  );
+  const { snodes } = await rowOf(dr, 'n1', 'instance', 'web');
+  const [primary, secondary] = await imagesOf(dr, 'n1', 'web');
   await spoil(secondary!);
   await says(dr, 'site rehearse prod', new RegExp(`on node ${snodes} differed`), true);
   await inSync();
