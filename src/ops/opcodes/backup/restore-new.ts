@@ -8,7 +8,7 @@ import { os_iso_params } from '../../../config/instances/os-parameters.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, OpInput } from '../../../config/model.ts';
 import { recordToContinue } from '../../../config/sites/removals.ts';
-import { diskSerial } from '../../../config/sites/standby.ts';
+import { diskSerial, inactiveReason } from '../../../config/sites/standby.ts';
 import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { droppedTagWarnings, memberCopy } from '../../members/member-copy.ts';
@@ -121,6 +121,19 @@ function continuingReplica(ctx: RunContext, given: CreateSettings, saved: Instan
   return { ...given, disks, uuid: replica.instance, continues_replica: true };
 }
 
+/** A removed standby returns by itself, at first perhaps under another name. The restore would then create a second guest. */
+function refuseBesideStandby(
+  state: StateView,
+  { backup, owner }: LocatedBackup,
+  { name }: CreateParams,
+): void {
+  const standby = findByIdentity(state, owner ?? '');
+  if (name === backup.name && standby && standby.name !== name && inactiveReason(state, standby))
+    throw wrongInput(
+      `another site is the primary of this guest, and this site has it under another name; restore a copy under a name other than ${name}, or see skein site status`,
+    );
+}
+
 function planRestore(
   ctx: RunContext,
   located: LocatedBackup,
@@ -141,6 +154,7 @@ function planRestore(
   refuseLoneReplica(state, template);
   const disks = restoredDisks(state, located, template, original, trust);
   const { osparams_private: _sealed, ...readable } = settings;
+  refuseBesideStandby(state, located, request);
   const is_recreation = isRecreation(state, located, request);
   const saved = {
     ...(same_cluster ? settings : readable),

@@ -32,7 +32,8 @@ export const contactSite = (ctx: RunContext, site: string): Promise<string | nul
 
 export async function needAnswer(ctx: RunContext, site: string): Promise<void> {
   if (ctx.state.get('sites', site)?.paused) throw wrongState(`replication with site ${site} is paused`);
-  const problem = await contactSite(ctx, site);
+  // The first exchange may share an attempt to connect that began while the link was still down.
+  const problem = (await contactSite(ctx, site)) && (await contactSite(ctx, site));
   if (problem !== null) throw wrongState(`a switch needs an answer from site ${site}: ${problem}`);
 }
 
