@@ -2,6 +2,7 @@
 
 import { blockedText } from '../../config/firewall/missing-groups.ts';
 import type { Instance } from '../../config/model.ts';
+import { isDifference } from '../../ops/opcodes/site/standby/differences.ts';
 import { isAboutLeftOutNic } from '../../ops/opcodes/site/standby/project-nics.ts';
 import { type ReplicationState, replicationState } from '../sites/status/replication-state.ts';
 import { siteStatuses } from '../sites/status/site-status.ts';
@@ -21,13 +22,14 @@ function whyUnprotected({ link }: SiteStatus, replica: ReplicaStatus, { nics }: 
   const state = replicationState(replica);
   if (state !== 'current') return reasons[state];
   if (link !== 'up' && link !== 'unknown') return 'The link between the sites is not up.';
-  const { obstacle, rehearsal, warnings = [] } = replica.standby ?? {};
+  const { obstacle, rehearsal, comparison, warnings = [] } = replica.standby ?? {};
+  if (comparison?.damage?.repaired === false) return 'The disks of its standby are damaged.';
   if (obstacle) return 'Its standby could not start.';
   if (nics.some(({ mac }) => warnings.some((text) => text.startsWith(blockedText(mac)))))
     return "The standby's site lacks one of its security groups, so that NIC would drop all traffic there.";
   if (warnings.some(isAboutLeftOutNic)) return "The standby's site lacks one of its networks.";
   if (rehearsal?.error) return 'Its last rehearsal has failed.';
-  return warnings.length > 0 ? 'Its standby lacks some of its settings.' : null;
+  return warnings.some(isDifference) ? 'Its standby lacks some of its settings.' : null;
 }
 
 /** They raise no alerts, because administrators are told once for the whole site. */
