@@ -11,9 +11,11 @@ import { addProject, project_name } from './projects.ts';
 const target = 'lives';
 const fields = ['name', 'uuid', 'tags', 'oper_state', 'site_role'];
 
-async function guestsAt({ cluster }: Walk) {
+type Guest = { name: string; tags: string[]; oper_state: boolean | null; site_role: string | null };
+
+async function guestsAt({ cluster }: Walk): Promise<Guest[]> {
   const { rows } = await cluster.call('query', { resource: 'instance', fields });
-  return rows.filter(({ tags }) => tags[0]?.startsWith('guest:'));
+  return (rows as unknown as Guest[]).filter(({ tags }) => tags[0]?.startsWith('guest:'));
 }
 
 /** The job may fail only because of the instance's role, or because a name is taken. */
@@ -21,7 +23,7 @@ async function attempt({ cluster, note }: Walk, name: string, params: object): P
   const job = await cluster.call('job.watch', {
     job: await cluster.submit({ OP_ID: `OP_${name}`, ...params }),
   });
-  const outcome = job.status === 'success' ? 'succeeded' : JSON.stringify(job.ops[0].result);
+  const outcome = job.status === 'success' ? 'succeeded' : JSON.stringify(job.ops[0]!.result);
   note(`OP_${name} ${JSON.stringify(params)}: ${outcome}`);
   assert.match(outcome, /^succeeded|OpPrereqError/);
 }
