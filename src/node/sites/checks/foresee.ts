@@ -1,8 +1,10 @@
 /** What a standby would be with the settings of a recovery point, by the code that applies them. */
 
 import type { Instance } from '../../../config/model.ts';
+import { remembersRemovals } from '../../../config/sites/removals.ts';
 import type { SiteReplica } from '../../../config/sites/replica.ts';
 import type { StandbyQuestion } from '../../../config/sites/standby-check.ts';
+import { hasOpenClaims } from '../../../ops/opcodes/site/standby/claims.ts';
 import { isAboutHostParam } from '../../../ops/opcodes/site/standby/differences.ts';
 import { settingChanges } from '../../../ops/opcodes/site/standby/setting-changes.ts';
 import { type Point, standbySettings } from '../../../ops/opcodes/site/standby/settings.ts';
@@ -48,8 +50,10 @@ export function foresee(world: World, question: StandbyQuestion, point: Point | 
   try {
     const guest = point.guest && { guest: { ...point.guest, ...question.guest } };
     const next = withPoint(world, replica, { ...point, ...guest });
-    if (!stays) return next;
-    // An address or a name that has become free reaches the standby only with the next point.
+    const claims_again =
+      replica.role === 'standby' && remembersRemovals(world.state) && hasOpenClaims(replica);
+    if (!stays || claims_again) return next;
+    // Other corrections of its NICs reach the standby only with the next point.
     const remaining = next.is_outdated ? stored.warnings.filter((text) => !isAboutHostParam(text)) : [];
     return { instance, warnings: [...new Set([...next.warnings, ...remaining])] };
   } catch (error) {

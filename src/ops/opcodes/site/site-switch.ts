@@ -2,9 +2,11 @@
 
 import { startGroups } from '../../../config/ha/start-order.ts';
 import { jobKey } from '../../../config/keys.ts';
+import { mayCompare } from '../../../config/sites/comparison.ts';
 import { counted } from '../../../text/quantities.ts';
 import { isDryRun } from '../../engine/dry-run.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { mayTakeStep } from '../../engine/optional-steps.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
 import { flag, name, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -115,16 +117,20 @@ export const siteSwitch: Opcode<Given> = {
   async run(ctx: RunContext, given) {
     const site = given.site_name;
     const chosen = await ctx.learn('instances', () => chooseReplicas(ctx.state, given, ['primary']));
-    const on_differences = given.accept_differences ? 'accept' : 'refuse';
-    await preflight(ctx, 'check', site, chosen, isDryRun(ctx) ? on_differences : 'ignore');
+    const [refuses, is_dry] = [!given.accept_differences, isDryRun(ctx)];
+    // The first transfer may end a difference.
+    await preflight(ctx, 'check', site, chosen, { refuses: refuses && is_dry, warns: is_dry });
     await ctx.log(`instances to move to site ${site}: ${namesOf(chosen)}`);
     await warnOfErrors(ctx, chosen);
     ctx.pointOfNoReturn();
     await ctx.log('sending their changes while they are still running');
     await throwFailures(ctx, await sendEach(ctx, chosen), 'could not be sent, so no guest was stopped');
+    // The comparison may take hours, so a refusal comes before it.
+    if (mayTakeStep(ctx, 'check-sent') && (ctx.upcoming() !== null || mayCompare(ctx.state)))
+      await preflight(ctx, 'check-sent', site, chosen, { refuses, warns: false });
     await compareForSwitch(ctx, site, chosen);
     // The transfers may have taken long, and may have created or resized standbys.
-    await preflight(ctx, 'check-again', site, chosen, on_differences);
+    await preflight(ctx, 'check-again', site, chosen, { refuses, warns: true });
     const stop_failures = await handOver(ctx, given, chosen);
     const handed = await ctx.learn('handed', () =>
       chosen.filter(({ uuid }) => ctx.state.get('site_replicas', uuid)?.role === 'standby'),

@@ -12,9 +12,9 @@ const accept = { accept_differences: true };
 const answers = (check: object): Partial<SitePorts> => ({
   checkThere: async () => [{ obstacle: null, warnings: [], is_pending: false, ...check }],
 });
-/** It gives one list of warnings for each question. */
+/** It gives one list of warnings for each question, and repeats the last. */
 const released = (...lists: string[][]): Partial<SitePorts> => ({
-  warnings: async () => new Map([['inst-web', lists.shift()!]]),
+  warnings: async () => new Map([['inst-web', lists.length > 1 ? lists.shift()! : lists[0]!]]),
 });
 
 for (const [title, sites, params, refusal] of [

@@ -11,8 +11,11 @@ import { type Failure, throwFailures } from './each-instance.ts';
 import { needAnswer } from './replica-handover.ts';
 import { isDifference } from './standby/differences.ts';
 
-/** They are ignored before the first transfer, which may end them. */
-export type OnDifferences = 'ignore' | 'accept' | 'refuse';
+export interface OnDifferences {
+  readonly refuses: boolean;
+  /** Logs the warnings of the instances that may move. */
+  readonly warns: boolean;
+}
 
 /** The parameters of all instances would not fit into one call. */
 const most_with_params = 200;
@@ -68,11 +71,11 @@ async function findFailures(
     const { obstacle, warnings, is_pending } = checks[at]!;
     const all = [...warnings, ...(is_pending ? ['its node there has not finished the start checks'] : [])];
     // A guest that is stopped already loses nothing.
-    const refused = on_differences === 'refuse' && questions[at]!.start ? all.filter(isDifference) : [];
+    const refused = on_differences.refuses && questions[at]!.start ? all.filter(isDifference) : [];
     if (obstacle) failures.push({ name, problem: oneLine([obstacle, ...refused].join('; ')) });
     else if (refused.length > 0)
       failures.push({ name, problem: oneLine(`${refused.join('; ')} (${advice})`) });
-    else if (on_differences !== 'ignore' && all.length > 0)
+    else if (on_differences.warns && all.length > 0)
       await ctx.log(oneLine(`${name} at site ${site}: ${all.join('; ')}`), 'warning');
   }
   return failures;
