@@ -83,7 +83,8 @@ const acts: Readonly<Record<string, Act>> = {
       ...[instance_name, new_name].map((name) => op('INSTANCE_STARTUP', { instance_name: name })),
     );
   },
-  switch: (pair, site, { name }) => attempt(pair, site, toPeer(site, 'SITE_SWITCH', { instances: [name] })),
+  switch: (pair, site, { name }) =>
+    attempt(pair, site, toPeer(site, 'SITE_SWITCH', { instances: [name], accept_differences: true })),
   fault: injectFault,
 };
 

@@ -101,6 +101,14 @@ async function rehearse(sites: MixedSites, from: SiteName, name: string): Promis
     assert.match(await sites.run(site, 'site status'), new RegExp(`^${name} .* passed`, 'm'));
 }
 
+/** The release cannot accept a difference, so it must be able to switch despite one. */
+async function differ(sites: MixedSites, from: SiteName, name: string): Promise<void> {
+  await sites.run(from, `instance modify -H usb_devices=tablet ${name}`);
+  if (from === 'prod') return;
+  await assert.rejects(sites.run(from, `site switch -f prod ${name}`), /no guest was stopped.*usb_devices/);
+  await sites.run('prod', `instance modify -H usb_devices=tablet ${name}`);
+}
+
 async function switchAndReturn(sites: MixedSites, home: SiteName, name: string): Promise<void> {
   for (const from of [home, other(home)]) {
     const acknowledged = await moreRecords(sites[from], name);
@@ -140,7 +148,7 @@ test('a site of the release and one of this version protect each other', {
   timeout: 580_000,
 }, async (t) => {
   const sites = await withMixedSites(t);
-  for (const step of [replicate, rehearse, switchAndReturn, promoteAndRelease])
+  for (const step of [replicate, rehearse, differ, switchAndReturn, promoteAndRelease])
     for (const [from, name] of [
       ['prod', 'old'],
       ['dr', 'new'],

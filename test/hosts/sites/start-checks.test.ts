@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { default_nicparams } from '../../../src/config/defaults.ts';
 import { cli, cliOk, type Lab } from '../../cluster/support.ts';
 import { withTwoSites } from '../support/two-sites.ts';
 
@@ -70,7 +69,8 @@ test('what is checked is what will run', { timeout: 360_000 }, async (t) => {
   });
 
   await t.test('a missing bridge fails the rehearsal, and a promotion starts the other guests', async () => {
-    await must(dr, `site modify prod --network ${default_nicparams.link}=nobridge`);
+    await must(dr, 'site modify prod --network lan=nobridge');
+    await must(prod, 'instance modify --no-hotplug --net 0:modify,link=lan web');
     await must(prod, 'replication run web');
     await allSay(/nobridge/);
     await says(dr, 'site rehearse prod web', false, /web has failed: .*nobridge/);

@@ -109,7 +109,14 @@ async function replicate(walk: Walk, far: Walk, instance: Instance): Promise<rea
 
 async function switchTo(from: Walk, to: Walk, site_name: string, instance: Instance): Promise<void> {
   const { name, is_running } = instance;
-  const op = { OP_ID: 'OP_SITE_SWITCH', site_name, instances: [name], shutdown_timeout: 0 };
+  // Earlier operations may have taken the standby's name, or given the guest settings that do not travel.
+  const op = {
+    OP_ID: 'OP_SITE_SWITCH',
+    site_name,
+    instances: [name],
+    shutdown_timeout: 0,
+    accept_differences: true,
+  };
   const happened = async (): Promise<boolean> => (await roleOf(from, instance)) === 'standby';
   await to.allHealthy();
   assert.ok(await from.job(op, { happened, repeat: true }));
