@@ -35,7 +35,7 @@ function mountsBelow(dir: string): readonly string[] {
 }
 
 /** An installation that was killed may have left its target mounted: deleting through a mount would go too far. */
-async function unmountBelow(dir: string): Promise<void> {
+export async function unmountBelow(dir: string): Promise<void> {
   for (const path of mountsBelow(dir)) await runTool(['umount', '--lazy', path]);
   const left = mountsBelow(dir);
   if (left.length > 0)

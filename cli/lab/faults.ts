@@ -2,9 +2,11 @@
  * Hurting a host of a lab: power, cable, freeze. Each act is recorded first, so that `up` and `down` know of it, and
  * can be repeated.
  */
+
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { CliError } from '../runtime/exit-status.ts';
+import { unmountBelow } from './down.ts';
 import {
   continueHost,
   killHosts,
@@ -36,6 +38,7 @@ export async function labPowerOffAll(lab: Lab, names: readonly string[]): Promis
     await resetHostNetwork(node);
     await removeGroups(node);
     // What a real host has in memory only.
+    await unmountBelow(node.run_dir);
     rmSync(node.run_dir, { recursive: true, force: true });
     newBootId(node);
     saveState(node, { ...loadState(node), power: 'off', keeper: null, frozen: false });

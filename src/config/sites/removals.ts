@@ -54,7 +54,11 @@ function forgetSettled(draft: Draft): void {
 function withoutInstance(replica: SiteReplica, was: Instance): SiteReplica {
   const last_epoch = Math.max(was.owner.epoch, was.last_epoch ?? 0);
   const { seed: _gone, ...rest } = replica;
-  const noted = { identity: identityOf(was), ...rest, absent: { time: was.mtime, last_epoch } };
+  const noted = {
+    identity: identityOf(was),
+    ...rest,
+    absent: { name: was.name, time: was.mtime, last_epoch },
+  };
   if (replica.role === 'standby') return noted;
   return replica.role === 'diverged'
     ? inRole(noted, 'standby', replica.epoch)

@@ -75,7 +75,12 @@ export interface SiteReplica extends ReplicaReport {
   /** The identity that its backups have. By default it is the UUID. */
   readonly identity?: string;
   /** This site's instance was removed in that epoch of its owner. `unknown_there`: the other site has since answered without a record. */
-  readonly absent?: { readonly time: number; readonly last_epoch: number; readonly unknown_there?: true };
+  readonly absent?: {
+    readonly name: string;
+    readonly time: number;
+    readonly last_epoch: number;
+    readonly unknown_there?: true;
+  };
   /** The last points from before the primary's restores. They do not expire. */
   readonly before_restores?: readonly string[];
   /** The time that counts toward the site's `keep_removed_s`. */

@@ -16,10 +16,14 @@ export function spareName(state: StateView, name: string, uuid: string): string 
   }
 }
 
+/** The name that it had when its instance was removed, or with which it arrived. */
+export const lastName = ({ absent, folder }: SiteReplica): string => absent?.name ?? folder;
+
 /** The name of its instance, or the one under which it would be created. */
-export function replicaName(state: StateView, { instance, folder }: SiteReplica): string {
+export function replicaName(state: StateView, replica: SiteReplica): string {
+  const name = lastName(replica);
   return (
-    state.get('instances', instance)?.name ??
-    (isFree(state, folder) ? folder : spareName(state, folder, instance))
+    state.get('instances', replica.instance)?.name ??
+    (isFree(state, name) ? name : spareName(state, name, replica.instance))
   );
 }

@@ -89,6 +89,11 @@ test('the identity of replicated instances', { timeout: 600_000 }, async (t) => 
     await prod(...['a', 'b'].map((name) => `${add} --no-start --tags copied ${name}`), 'replication run a b');
     await prod(rename('a c'), rename('b a'), rename('c b'), 'replication run a', 'replication run b');
     assert.equal(await field(dr, 'a b', 'name,uuid'), await field(prod, 'a b', 'name,uuid'));
+    const uuid = await field(dr, 'a', 'uuid');
+    await dr(remove('a'));
+    const { name, standby } = await row(dr, uuid);
+    assert.equal(name, 'a');
+    assert.match(standby.warnings.join(), /no standby instance/);
   });
 
   await t.test(

@@ -64,6 +64,21 @@ function withProbed(
   };
 }
 
+/** Adds what no node's inspection shows. */
+function withRecordWarnings({ state }: CheckWorld, uuid: string, found: Inspection): Inspection {
+  const replica = state.get('site_replicas', uuid);
+  if (replica?.role !== 'standby') return found;
+  const warnings = [...found.warnings];
+  const store = state.get('backup_targets', state.get('sites', replica.site)?.target ?? '')?.node;
+  if (store && isHostDown(state, store))
+    warnings.push(
+      `no recovery point can arrive or be read, because node ${state.get('nodes', store)?.name ?? store} stores them and is down`,
+    );
+  if (replica.points.length > 0 && !state.get('instances', uuid))
+    warnings.push(`${notes.unchecked}, because it has only recovery points and no standby instance`);
+  return { ...found, warnings };
+}
+
 function startObstacle(
   { state }: CheckWorld,
   instance: Instance,
@@ -110,7 +125,8 @@ export async function checkStandbys(
   await Promise.all(
     [...by_node].map(async ([node, its]) => {
       const answers = await inspect(world, node, its, max_age_ms);
-      for (const [at, { instance }] of its.entries()) found.set(instance, answers[at]!);
+      for (const [at, { instance }] of its.entries())
+        found.set(instance, withRecordWarnings(world, instance, answers[at]!));
     }),
   );
   const checks = new Map([...found].map(([uuid, one]) => [uuid, toCheck(one, one.obstacles[0] ?? null)]));

@@ -7,7 +7,7 @@ import type { LockRequest } from '../../../config/model.ts';
 import { isDamaged } from '../../../config/sites/comparison.ts';
 import { remembersRemovals } from '../../../config/sites/removals.ts';
 import type { SiteReplica } from '../../../config/sites/replica.ts';
-import { replicaName, spareName } from '../../../config/sites/standby-name.ts';
+import { lastName, replicaName, spareName } from '../../../config/sites/standby-name.ts';
 import { lockedInstances } from '../../engine/guest-effects.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { commitIfAny, mayTakeStep } from '../../engine/optional-steps.ts';
@@ -60,7 +60,7 @@ export function standbyLocks(state: StateView, uuid: string): readonly LockReque
   const instance = state.get('instances', uuid);
   const replica = state.get('site_replicas', uuid);
   const name = replica ? replicaName(state, replica) : (instance?.name ?? uuid);
-  const spare = replica && !instance ? spareName(state, replica.folder, uuid) : name;
+  const spare = replica && !instance ? spareName(state, lastName(replica), uuid) : name;
   const stays = instance !== undefined && !isHostDown(state, instance.owner.node);
   return [
     { name: `replica/${uuid}`, exclusive: true },
@@ -102,7 +102,7 @@ async function createStandby(ctx: RunContext, uuid: string, point: Point): Promi
     const free = lockedInstances(state.get('jobs', jobKey(ctx.job))!).filter(
       (each) => !findInstance(state, each),
     );
-    const name = free.includes(replica.folder) ? replica.folder : (free[0] ?? wanted.name);
+    const name = free.find((each) => each === lastName(replica)) ?? free[0] ?? wanted.name;
     return creationOf(
       { ...wanted, name },
       point.settings,

@@ -188,7 +188,13 @@ export function keepNic({ state, warn }: NicScene, nic: SentNic, had: Nic): NicR
   const { name, mac, network, nicparams, slot } = had;
   const { groups, source_check } = nicFilter(had, state.get('networks', network ?? ''));
   const known = [...groups, ...missingGroups(had)];
-  if (nic.groups.some((group) => !known.includes(group)) || (nic.source_check && !source_check))
-    warn(`NIC ${mac} lacks a security group or the source check that it has at the other site`);
+  const lacking = [
+    ...nic.groups.filter((group) => !known.includes(group)).map((group) => `the security group ${group}`),
+    ...(nic.source_check && !source_check ? ['the source check'] : []),
+  ];
+  if (lacking.length > 0)
+    warn(
+      `NIC ${mac} lacks ${lacking.join(' and ')}; add that on the standby with skein instance modify --net`,
+    );
   return { name, mac, network, nicparams, ips: addressesOf(had), ...(slot !== undefined && { slot }) };
 }

@@ -121,7 +121,7 @@ function tagsOf(
 
 function nameOf({ state, uuid, warn }: NicScene, sent: string, present: string): string {
   if (state.find('instances', `name ${sent}`).every((other) => other.uuid === uuid)) return sent;
-  warn(`it cannot be renamed to ${sent}, because another instance has that name`);
+  warn(`it cannot keep the name ${sent} of its recovery point, because another instance has it`);
   return present;
 }
 
