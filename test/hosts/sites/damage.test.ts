@@ -80,6 +80,8 @@ test('damage is reported and repaired, and a release warns of disks that were no
   assert.equal((await rowOf(prod, 'n1', 'instance', 'web'))['status'], 'running');
   await says(dr, 'site rehearse prod', /cannot repair them/, false);
   await says(dr, '--json alert list', /standby-damaged/);
+  await waitUntil(async () => (await replicasAt(dr))[0]!.error !== null, 'the next attempt to repair');
+  await says(dr, 'site promote --dry-run --ignore-peer prod', /cannot repair them/, false);
   await skein(prod, 'replication run');
   assertIntact(disk);
 

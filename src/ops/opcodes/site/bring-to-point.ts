@@ -84,11 +84,13 @@ export function placePoint(ctx: RunContext, uuid: string, id: string): PointPlac
   return { backup: { target, name: folder, id }, node };
 }
 
+export const cannotRepair = (id: string): string => `recovery point ${id} cannot repair them`;
+
 async function verifyPoint(ctx: RunContext, uuid: string, id: string): Promise<void> {
   const { node, backup } = await ctx.learn('verify-node', () => placePoint(ctx, uuid, id));
   await ctx.step('verify', node, 'backup.verify', { ...backup, record: false }).catch((error: unknown) => {
     if (!(error instanceof OpError) || !isDamaged(ctx.state.get('site_replicas', uuid))) throw error;
-    const text = `the standby's disks are damaged, and recovery point ${id} cannot repair them, so a new transfer is needed`;
+    const text = `the standby's disks are damaged, and ${cannotRepair(id)}, so a new transfer is needed`;
     throw new OpError(error.kind, `${text}: ${error.message}`, error.ecode);
   });
 }

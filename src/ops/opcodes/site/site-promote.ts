@@ -1,7 +1,9 @@
 /** A forced promotion after a disaster. It is always a person's decision. */
 
 import { jobKey } from '../../../config/keys.ts';
+import { isDamaged } from '../../../config/sites/comparison.ts';
 import { isRemoved } from '../../../config/sites/life.ts';
+import type { SiteReplica } from '../../../config/sites/replica.ts';
 import { counted } from '../../../text/quantities.ts';
 import { hasEnded } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -9,12 +11,13 @@ import { cancelWanted } from '../../maintenance/hold.ts';
 import { flag, name, optional, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
+import { cannotRepair } from './bring-to-point.ts';
 import { type Chosen, choice_params, chooseReplicas, namesOf, replicaName, wrongState } from './chosen.ts';
 import { awaitEach, type Child, cancelOpen, submitEach, throwFailures } from './each-instance.ts';
 import { checkHere } from './local-check.ts';
 import { warnOutOfSync } from './out-of-sync.ts';
 import { contactSite } from './replica-handover.ts';
-import { type ChosenPoint, choosePoint, promotion_params } from './replica-promote.ts';
+import { type ChosenPoint, choosePoint, type PointChoice, promotion_params } from './replica-promote.ts';
 import { startPromoted } from './site-start.ts';
 import { warnOfDamage } from './verify/for-promotion.ts';
 
@@ -70,12 +73,19 @@ async function choose(ctx: RunContext, given: Given): Promise<readonly Chosen[]>
   return chosen;
 }
 
+/** The promotion would try the repair again, but the last attempt shows how that ends. */
+function foreseePoint(replica: SiteReplica, given: Given): PointChoice {
+  const choice = choosePoint(replica, given);
+  if ('problem' in choice || choice.point === null || !isDamaged(replica)) return choice;
+  return replica.error?.includes(cannotRepair(choice.point.id)) ? { problem: replica.error } : choice;
+}
+
 /** Says what would be promoted, and fails if that is nothing. */
 async function preview(ctx: RunContext, given: Given, chosen: readonly Chosen[]): Promise<void> {
   const choices = await ctx.learn('points', () =>
     chosen.flatMap((one) => {
       const replica = ctx.state.get('site_replicas', one.uuid);
-      return replica ? [{ name: one.name, ...choosePoint(replica, given) }] : [];
+      return replica ? [{ name: one.name, ...foreseePoint(replica, given) }] : [];
     }),
   );
   const failures = choices.filter((choice) => 'problem' in choice);

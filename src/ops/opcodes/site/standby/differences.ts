@@ -7,6 +7,7 @@ import type { Params } from '../../../../config/model.ts';
 export const notes = {
   tags: 'tags for placement and repair are not replicated',
   host: 'it has the values of its own site for these host settings',
+  renamed: 'it keeps its own name, although the primary site calls it',
   unchecked: 'its start was not checked',
 } as const;
 

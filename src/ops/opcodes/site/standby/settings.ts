@@ -158,6 +158,8 @@ export function standbySettings(state: StateView, replica: SiteReplica, point: P
     project,
     warn: (text) => void warnings.push(text),
   };
+  if (original && !is_local && original.name !== settings.name)
+    scene.warn(`${notes.renamed} ${shorten(settings.name)}`);
   const nics = settings.nics.flatMap((saved, at) => {
     const nic = { ...saved, ...guest.nics[at]! };
     if (state.find('instances', `mac ${nic.mac}`).some(({ uuid }) => uuid !== scene.uuid)) {
