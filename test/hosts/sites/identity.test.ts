@@ -85,7 +85,7 @@ test('the identity of replicated instances', { timeout: 600_000 }, async (t) => 
   });
 
   await t.test('standbys follow two instances that exchange their names', async () => {
-    const rename = (names) => `instance rename --no-name-check --no-ip-check ${names}`;
+    const rename = (names) => `instance rename ${names}`;
     await prod(...['a', 'b'].map((name) => `${add} --no-start --tags copied ${name}`), 'replication run a b');
     await prod(rename('a c'), rename('b a'), rename('c b'), 'replication run a', 'replication run b');
     assert.equal(await field(dr, 'a b', 'name,uuid'), await field(prod, 'a b', 'name,uuid'));
