@@ -63,7 +63,6 @@ async function move(from: StorageSite, to: StorageSite, image: Buffer): Promise<
   assert.equal(await lastNumber(to, 'F'), last, 'the guest does not continue after its last record');
   await ok(to.skein('instance shutdown --timeout 0 web'));
   for (const replica of await to.replicas()) assertUnbroken(replica, continued, image);
-  await ok(to.skein('replication resume back'));
 }
 
 /** The stopped instance `web` at `prod` has `image`. Before each switch its standby is damaged, so that it is repaired too. */

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import type { CleanUp } from '../../cluster/support.ts';
+import { type CleanUp, waitUntil } from '../../cluster/support.ts';
 import { commandsOn } from './lvm-host.ts';
 import { static_offset } from './record-backups.ts';
 import {
@@ -27,8 +27,16 @@ async function foundSite(name: string, hosts: readonly UmlHost[], template: Temp
   await onAll(`vgcreate xenvg ${first.disks[0]}`);
   const storage = `--vg-name xenvg --enabled-disk-templates ${template}${template === 'drbd' ? ' --drbd-enabled yes' : ''}`;
   await skein(`cluster init ${name} --primary-ip ${first.address} --ha lease_ms=60s ${storage}`);
-  for (const host of hosts.slice(1))
-    await ok(host.skein('join', JSON.parse(await skein('--json node add')).token));
+  for (const host of hosts.slice(1)) {
+    const { token } = JSON.parse(await skein('--json node add'));
+    // With four kernels on few CPUs, the first handshake can take longer than a join allows.
+    const joins = async (): Promise<boolean> => {
+      const result = await host.skein('join', token);
+      assert.ok(result.code === 0 || result.stderr.includes('timed out'), result.stderr);
+      return result.code === 0;
+    };
+    await waitUntil(joins, `${host.name} to join`, 120_000);
+  }
   return {
     name,
     skein: (line) => first.skein(...line.split(' ')),
