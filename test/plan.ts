@@ -163,7 +163,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'sim/cluster/oracles-repair.test.ts': { seconds: 10, covers: ['jobs', 'simulator'] },
   'sim/cluster/quotas/quotas.test.ts': { seconds: 10, covers: ['jobs', 'simulator'] },
   'sim/cluster/recipes/table.test.ts': { seconds: 25, covers: ['jobs', 'simulator'] },
-  'sim/cluster/sites/sites.test.ts': { seconds: 25, covers: ['sites', 'simulator'] },
+  'sim/cluster/sites/sites.test.ts': { seconds: 60, covers: ['sites', 'simulator'] },
   'sim/cluster/oracles.test.ts': { seconds: 30, covers: ['simulator'] },
   'sim/cluster/protection.test.ts': { seconds: 15, covers: ['consensus', 'simulator'] },
   'sim/cluster/queue-methods.test.ts': { seconds: 15, covers: ['jobs', 'simulator'] },

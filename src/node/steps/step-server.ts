@@ -133,6 +133,7 @@ export function createStepServer(deps: StepServerDeps): StepServer {
       return { ok: true, value: (await actWhenCurrent(actions, world, call, ctx)) ?? null };
     } catch (error) {
       const hint = error instanceof DriverError && error.hint !== '' ? ` (${error.hint})` : '';
+      if (ctx.signal.aborted && error === ctx.signal.reason) return { ok: false, message: String(error) };
       const why = ctx.signal.aborted ? `${String(ctx.signal.reason)}: ` : '';
       return { ok: false, message: `${why}${(error as Error).message}${hint}` };
     } finally {
