@@ -172,3 +172,15 @@ test("other programs' descriptors give the values that their index lists", { ski
     );
   assert.ok(rows.length > 0);
 });
+
+test('a disk may name its file by its path, as virt-v2v does, but an id comes first', () => {
+  const fileOf = (...files: string[]) => {
+    const drive = diskItem('volume').replace(/(ovf:)?\/disk\//, 'image/');
+    const disks = ['o:diskId="volume" o:fileRef="image/volume" o:parentRef=""'];
+    return readDescriptor(envelope(files, disks, system('vm', memory(64), drive)))[0]!.disks[0]!.file?.href;
+  };
+  const by_path = 'o:id="volume" o:href="image/volume"';
+  assert.equal(fileOf(by_path), 'image/volume');
+  assert.equal(fileOf(by_path, 'o:id="image/volume" o:href="other"'), 'other');
+  assert.throws(() => fileOf('o:id="a" o:href="b"'), /does not describe the file/);
+});

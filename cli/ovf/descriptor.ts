@@ -247,9 +247,11 @@ class Descriptor {
   }
 
   #file(id: string | undefined): OvfFile {
-    const file = children(children(this.#envelope, 'References')[0], 'File').find(
-      (each) => attribute(each, 'id') === id,
-    );
+    const files = children(children(this.#envelope, 'References')[0], 'File');
+    // For oVirt, virt-v2v refers to a file by its path.
+    const file =
+      files.find((each) => attribute(each, 'id') === id) ??
+      files.find((each) => attribute(each, 'href') === id);
     const href = attribute(file, 'href');
     if (href === undefined) throw new OvfError(`it does not describe the file ${JSON.stringify(id)}`);
     return { href: insidePackage(href), chunked: attribute(file, 'chunkSize') !== undefined };
