@@ -45,8 +45,12 @@ function environmentOf(
       RCLONE_S3_FORCE_PATH_STYLE: 'false',
       RCLONE_S3_LIST_VERSION: '1',
       RCLONE_S3_LIST_URL_ENCODE: 'false',
-      RCLONE_S3_USE_MULTIPART_ETAG: 'false',
     }),
+    // In a bucket with SSE-KMS, an ETag is not an MD5 sum. The service still checks the sum that comes with each upload.
+    RCLONE_IGNORE_CHECKSUM: 'true',
+    RCLONE_S3_USE_MULTIPART_ETAG: 'false',
+    // Without sums, rclone would judge an upload by its modification time, which not every service keeps.
+    RCLONE_SIZE_ONLY: 'true',
     RCLONE_S3_ENDPOINT: endpoint,
     RCLONE_S3_REGION: region,
     // Otherwise rclone could look for credentials at a cloud's metadata service.
