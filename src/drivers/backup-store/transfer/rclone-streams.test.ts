@@ -31,3 +31,36 @@ test('the tunnel reports what is sent, and turns a reset into an end', { timeout
   assert.deepEqual(await once(client, 'close'), [false]);
   assert.match(tunnel.problem()!, /ECONNRESET|EPIPE/);
 });
+
+test('answers and silence count as progress only while the service joins the parts', {
+  timeout: 60_000,
+}, async (t) => {
+  t.mock.timers.enable({ apis: ['setInterval'] });
+  let now_ms = 1;
+  t.mock.method(performance, 'now', () => now_ms);
+  const service = createServer((socket) => socket.pipe(socket));
+  await once(service.listen(0, '127.0.0.1'), 'listening');
+  let reports = 0;
+  const tunnel = await openTunnel(
+    `http://127.0.0.1:${(service.address() as AddressInfo).port}`,
+    120,
+    () => reports++,
+  );
+  const client = connect(Number(new URL(tunnel.env['RCLONE_S3_ENDPOINT']!).port), '127.0.0.1');
+  t.after(() => [client.end(), service.close(), tunnel.close()]);
+  async function whatCounts() {
+    reports = 0;
+    t.mock.timers.tick(1_000);
+    const in_silence = reports;
+    client.write(' ');
+    await once(client, 'data');
+    return { silence: in_silence > 0, answer: reports > in_silence };
+  }
+  assert.deepEqual(await whatCounts(), { silence: false, answer: false });
+  tunnel.expectCompletion(600_000);
+  assert.deepEqual(await whatCounts(), { silence: true, answer: true });
+  now_ms += 600_000;
+  assert.deepEqual(await whatCounts(), { silence: false, answer: true });
+  now_ms += 7_200_000;
+  assert.deepEqual(await whatCounts(), { silence: false, answer: false });
+});

@@ -23,6 +23,8 @@ const most_parts_in_flight = 3;
 const buffer_mib = 256;
 /** rclone doubles its pause from 30 ms, and goes through the series twice. That lasts for at least a minute. */
 const upload_retries = 10;
+/** Some services copy the parts to join them, and send nothing meanwhile. */
+const slowest_join_mib_s = 128;
 /** If rclone cannot look a file up, it takes the name for an empty folder and succeeds. */
 const most_empty_downloads = 3;
 
@@ -49,7 +51,7 @@ export function partsFor(size_bytes: number): { readonly part_mib: number; reado
   };
 }
 
-/** @param alive is called while rclone is sending */
+/** @param alive is called while rclone is sending, and while the service joins the parts */
 export async function startUpload(
   to: RcloneEndpoint,
   size_bytes: number,
@@ -66,6 +68,9 @@ export async function startUpload(
     '--timeout=24h',
     to.remote,
   ]);
+  upload.input.once('finish', () =>
+    tunnel.expectCompletion((size_bytes / bytes_per_mib / slowest_join_mib_s) * 1000),
+  );
   const ended = upload.ended.then((error) => {
     tunnel.close();
     return error && tunnel.problem() ? new Error(`${error.message} (${tunnel.problem()})`) : error;

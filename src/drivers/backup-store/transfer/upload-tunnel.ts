@@ -15,11 +15,19 @@ export interface Tunnel {
   readonly env: Readonly<Record<string, string>>;
   /** Why a connection to the service last failed, which rclone cannot see. */
   problem(): string | undefined;
+  /**
+   * Says that rclone has all data, so the service will soon join the parts. What the service sends now counts as progress.
+   * @param silent_ms for how long it may also send nothing
+   */
+  expectCompletion(silent_ms: number): void;
   close(): void;
 }
 
 /** A smaller read may be no more than the headers of a request that fails. */
 const least_data_bytes = 8 << 10;
+/** A service that sends white space for ever must not hold a backup for ever. */
+const longest_completion_ms = 2 * 3_600_000;
+const waiting_report_ms = 500;
 /** A SOCKS 5 server's answers to the greeting and to the request. The tunnel has one destination, so it reads neither. */
 const socks_answers = [Buffer.from([5, 0]), Buffer.from([5, 0, 0, 1, 0, 0, 0, 0, 0, 0])];
 
@@ -39,7 +47,11 @@ export async function openTunnel(
   const upstream = site_proxy === undefined ? null : parseProxy(site_proxy, 'the proxy');
   // rclone uses no proxy for a loopback address, so it is given the tunnel's port instead.
   const is_proxy = !isLoopback(url);
+  const silence_ms = silenceLimitS(timeout_s) * 1000;
   let problem: string | undefined;
+  let [silent_until_ms, answers_until_ms] = [0, 0];
+  const mayBeSilent = (): boolean => performance.now() < silent_until_ms;
+  const waiting = setInterval(() => mayBeSilent() && alive(), waiting_report_ms).unref();
 
   async function carry(near: Socket): Promise<void> {
     near.on('error', () => undefined);
@@ -48,8 +60,11 @@ export async function openTunnel(
       near.write(answer);
     }
     const far = upstream === null ? connect(service) : await connectToProxy(upstream);
-    far.setTimeout(silenceLimitS(timeout_s) * 1000).setNoDelay();
-    far.on('timeout', () => far.destroy(new Error('the connection timed out')));
+    far.setTimeout(silence_ms).setNoDelay();
+    far.on('timeout', () =>
+      mayBeSilent() ? far.setTimeout(silence_ms) : far.destroy(new Error('the connection timed out')),
+    );
+    far.on('data', () => performance.now() < answers_until_ms && alive());
     far.on('error', (error: NodeJS.ErrnoException) => (problem = error.message || error.code));
     near.on('data', ({ length }) => length > least_data_bytes && far.writable && !far.pending && alive());
     // Closing a socket with unread data would reset it.
@@ -69,6 +84,13 @@ export async function openTunnel(
       ? { HTTP_PROXY: proxy, HTTPS_PROXY: proxy }
       : { RCLONE_S3_ENDPOINT: `${protocol}//${hostname}:${own_port}` },
     problem: () => problem,
-    close: () => void server.close(),
+    expectCompletion(silent_ms) {
+      silent_until_ms = performance.now() + Math.min(silent_ms, longest_completion_ms);
+      answers_until_ms = performance.now() + longest_completion_ms;
+    },
+    close() {
+      clearInterval(waiting);
+      server.close();
+    },
   };
 }
