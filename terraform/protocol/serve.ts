@@ -10,9 +10,11 @@ import { type handleUnaryCall, Server, ServerCredentials } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
 import { type Methods, proto, type Request } from './messages.ts';
 
-function makeCertificate(dir: string): { cert_chain: Buffer; private_key: Buffer } {
+export function makeCertificate(dir: string): { cert_chain: Buffer; private_key: Buffer } {
   const key_file = join(dir, 'key');
-  const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-keyout', key_file];
+  // The LibreSSL of macOS would write out the curve's parameters, which Go refuses.
+  const curve = ['-pkeyopt', 'ec_paramgen_curve:P-256', '-pkeyopt', 'ec_param_enc:named_curve'];
+  const key = ['-newkey', 'ec', ...curve, '-nodes', '-keyout', key_file];
   const name = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=DNS:localhost'];
   const options = { stdio: 'pipe', timeout: 30_000 } as const;
   try {
