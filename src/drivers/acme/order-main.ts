@@ -9,6 +9,7 @@ import { sendRequest } from '../outbound/request.ts';
 import { siteVariables } from '../outbound/site-settings.ts';
 import { default_path } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
+import { retryWhileBusy } from './busy-answers.ts';
 
 export interface Order extends AcmeSettings {
   readonly account_key: string;
@@ -21,34 +22,38 @@ const max_answer_chars = 1 << 20;
 
 /** Makes the library use the same proxy and CAs as all other outbound requests. */
 function useOutboundRequests(ca: string | undefined): void {
-  acme.axios.defaults.adapter = async (config) => {
-    const url = new URL(config.url ?? '');
-    const signal = AbortSignal.timeout(request_timeout_ms);
-    try {
-      if (url.protocol !== 'https:') throw new Error('ACME needs https');
-      const answer = await sendRequest(url, {
-        method: (config.method ?? 'get').toUpperCase(),
-        headers: config.data
-          ? { 'content-type': 'application/jose+json', 'content-length': `${Buffer.byteLength(config.data)}` }
-          : {},
-        body: config.data,
-        ca,
-        signal,
-      });
-      let data = '';
-      for await (const chunk of answer.setEncoding('utf8')) {
-        data += chunk;
-        if (data.length > max_answer_chars) throw new Error('the answer is too long');
+  acme.axios.defaults.adapter = (config) =>
+    retryWhileBusy(async () => {
+      const url = new URL(config.url ?? '');
+      const signal = AbortSignal.timeout(request_timeout_ms);
+      try {
+        if (url.protocol !== 'https:') throw new Error('ACME needs https');
+        const answer = await sendRequest(url, {
+          method: (config.method ?? 'get').toUpperCase(),
+          headers: config.data
+            ? {
+                'content-type': 'application/jose+json',
+                'content-length': `${Buffer.byteLength(config.data)}`,
+              }
+            : {},
+          body: config.data,
+          ca,
+          signal,
+        });
+        let data = '';
+        for await (const chunk of answer.setEncoding('utf8')) {
+          data += chunk;
+          if (data.length > max_answer_chars) throw new Error('the answer is too long');
+        }
+        const headers = answer.headers as Record<string, string>;
+        return { data, headers, config, status: answer.statusCode ?? 0, statusText: '' };
+      } catch (error) {
+        const reason = signal.aborted
+          ? `no answer within ${request_timeout_ms / 1000} s`
+          : (error as Error).message;
+        throw new Error(`the request to the CA at ${url.origin} failed: ${reason}`);
       }
-      const headers = answer.headers as Record<string, string>;
-      return { data, headers, config, status: answer.statusCode ?? 0, statusText: '' };
-    } catch (error) {
-      const reason = signal.aborted
-        ? `no answer within ${request_timeout_ms / 1000} s`
-        : (error as Error).message;
-      throw new Error(`the request to the CA at ${url.origin} failed: ${reason}`);
-    }
-  };
+    });
 }
 
 async function authorize(client: Client, order: Order, authorization: Authorization): Promise<void> {

@@ -1,0 +1,34 @@
+/** Repeats a request while the CA says that it is busy (RFC 8555, section 6.6). */
+import { setTimeout as sleep } from 'node:timers/promises';
+
+interface Answer {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, unknown>>;
+}
+
+const most_retries = 5;
+const least_pause_ms = 1_000;
+/** A rate limit can last for days. The order then fails at once, with the CA's explanation. */
+const most_waiting_ms = 5 * 60_000;
+
+/** `Retry-After` has either seconds or a date. */
+function pauseMs({ headers }: Answer, retries: number): number {
+  const text = String(headers['retry-after'] ?? '');
+  const asked_ms = /^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text) - Date.now();
+  return Number.isNaN(asked_ms) ? least_pause_ms * 2 ** retries : Math.max(least_pause_ms, asked_ms);
+}
+
+/** Returns the last answer. If the CA has used up the request's nonce, it says so, and acme-client signs the request again. */
+export async function retryWhileBusy<T extends Answer>(
+  send: () => Promise<T>,
+  pause: (ms: number) => Promise<unknown> = sleep,
+): Promise<T> {
+  for (let retries = 0, waited_ms = 0; ; retries++) {
+    const answer = await send();
+    if (![429, 503].includes(answer.status) || retries === most_retries) return answer;
+    const pause_ms = pauseMs(answer, retries);
+    waited_ms += pause_ms;
+    if (waited_ms > most_waiting_ms) return answer;
+    await pause(pause_ms);
+  }
+}
