@@ -27,6 +27,10 @@ export const needs = {
   curl: { packages: ['curl', 'jq'], seconds: 5 },
   slapd: { packages: ['slapd'], seconds: 10 },
   dhcp: { packages: ['isc-dhcp-client', 'bind9-dnsutils'], seconds: 10 },
+  directories: {
+    packages: ['389-ds-base', 'samba', 'samba-ad-provision', 'samba-dsdb-modules', 'samba-vfs-modules'],
+    seconds: 45,
+  },
   drbd: { packages: ['drbd-utils'], seconds: 5 },
   gluster: { packages: ['glusterfs-server'], seconds: 20 },
   guestfs: { packages: ['guestfish', 'libguestfs-xfs', 'ntfs-3g'], seconds: 45 },
@@ -374,6 +378,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/projects/isolation.test.ts': { seconds: 40, covers: ['api'], needs: ['curl'] },
   'test/hosts/secrets.test.ts': { seconds: 40, covers: ['api'] },
   'test/hosts/sessions.test.ts': { seconds: 80, covers: ['api', 'ui'], needs: ['chromium'] },
+  'test/hosts/sign-on-directories.test.ts': { seconds: 70, covers: ['api'], needs: ['directories', 'slapd'], alone: true },
   'test/hosts/sign-on.test.ts': { seconds: 100, covers: ['api', 'ui'], needs: ['chromium', 'slapd'], alone: true },
   'test/hosts/snapshots.test.ts': { seconds: 100, covers: ['snapshots', 'capture'] },
   'test/hosts/vcpu-removal.test.ts': { seconds: 70, covers: ['kvm'], needs: ['kernel'], alone: true },

@@ -12,7 +12,9 @@ import { App } from './shell/app.tsx';
 import { current_path, matchPath, navigate, startRouter } from './shell/router.ts';
 
 startRouter();
-if (current_path.value === '/sign-on')
+// `skein realm test` redeems the code of its own login, so the address must stay as it is.
+const is_realm_test = current_path.value === '/sign-on' && /[?&]state=test\./.test(location.search);
+if (current_path.value === '/sign-on' && !is_realm_test)
   void finishSignOn((url) => navigate(url, { replace: true })).then(loadSession);
 else void loadSession();
 // The page's code loads while the session is checked. If that fails, the page reports it when it is shown.
@@ -20,4 +22,9 @@ pages
   .find(({ path }) => matchPath(path, current_path.value))
   ?.load()
   .catch(() => undefined);
-render(<App />, document.getElementById('app')!);
+const test_notice = (
+  <main>
+    Copy the address of this page, and paste it into <code>skein realm test</code>.
+  </main>
+);
+render(is_realm_test ? test_notice : <App />, document.getElementById('app')!);

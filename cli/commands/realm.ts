@@ -1,5 +1,7 @@
 /** `skein realm`: single sign-on with OpenID Connect and LDAP (docs/guide/single-sign-on.md). */
+
 import { type Command, Option } from 'commander';
+import { type PresetName, preset_names } from '../../src/config/access/realm-presets.ts';
 import type { ApiMethods } from '../../src/node/api/api-types.ts';
 import { cleanPem } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
@@ -12,6 +14,7 @@ import { addExamples } from '../runtime/examples.ts';
 import { usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
+import { testRealm } from './realm-report.ts';
 
 type Options = Readonly<Record<string, string | undefined>>;
 
@@ -22,18 +25,32 @@ const setting_options = [
   ['--prompt <word>', 'OpenID Connect: what the provider must ask the user for, such as consent or login'],
   ['--name-claim <claim>', 'OpenID Connect: the claim with the user name (default: preferred_username)'],
   ['--groups-claim <claim>', 'OpenID Connect: the claim with the groups (default: groups)'],
+  [
+    '--client-auth <method>',
+    'OpenID Connect: send the secret by basic or post (default: basic, if it is offered)',
+  ],
+  [
+    '--auth-params <query>',
+    'OpenID Connect: further parameters of the login page, such as access_type=offline',
+  ],
   ['--url <url>', 'LDAP: ldaps://HOST[:PORT], or ldap://HOST[:PORT] for StartTLS'],
   ['--base-dn <dn>', 'LDAP: where to search for users and groups'],
   ['--bind-dn <dn>', 'LDAP: the account that searches (default: anonymous)'],
   ['--user-filter <filter>', 'LDAP: finds the user {name} (default: by uid)'],
   [
     '--group-filter <filter>',
-    'LDAP: finds the groups of the user {dn} (default: by member and uniqueMember)',
+    'LDAP: finds the groups of the user {dn} or {name} (default: by member and uniqueMember)',
   ],
+  ['--group-base-dn <dn>', 'LDAP: where to search for groups (default: the base DN)'],
+  ['--name-attribute <name>', 'LDAP: fills {name} in the group filter (default: uid or sAMAccountName)'],
+  ['--groups-attribute <name>', 'LDAP: an attribute of the user that lists further groups, such as memberOf'],
 ] as const;
 const group_help = 'a value of the groups claim, or the DN of an LDAP group';
 
 function addOptions(command: Command): Command {
+  command.addOption(
+    new Option('--preset <product>', 'use the settings that this product needs').choices(preset_names),
+  );
   for (const [flags, help] of setting_options) command.option(flags, help);
   return command
     .option(
@@ -60,7 +77,7 @@ async function changesOf(
   name: string,
   options: Options,
 ): Promise<ApiMethods['realm.add']['params']> {
-  const { secretFile, caFile, validFor } = options;
+  const { preset, secretFile, caFile, validFor } = options;
   if (validFor !== undefined && !/^\d+$/.test(validFor))
     throw usageError('--valid-for: expected a number of seconds', '--valid-for 900');
   const settings: Record<string, string> = {};
@@ -70,6 +87,7 @@ async function changesOf(
   }
   return {
     ...{ name, settings },
+    ...(preset && { preset: preset as PresetName }),
     ...(validFor && { valid_s: Number(validFor) }),
     ...(caFile !== undefined && { ca: readFile(caFile, (text) => text && cleanPem(text)) }),
     ...(secretFile !== undefined && {
@@ -151,6 +169,17 @@ export const register: Register = (program, wrap) => {
     .argument('<group>', group_help)
     .argument('<rights...>', 'a preset (admin, operator or read-only), or rights as for `skein token add`')
     .action(wrap(grant));
+  addExamples(
+    realm.command('test'),
+    'skein realm test staff --user alice',
+    'skein realm test corp --login https://skein.example.org:5080',
+  )
+    .description('show the steps of a login, and the resulting groups and rights')
+    .argument('<name>')
+    .option('--user <name>', 'LDAP: look up this user')
+    .option('--ask-password', "LDAP: also check the user's password")
+    .option('--login <url>', 'OpenID Connect: log in with a browser; give the address of the web interface')
+    .action(wrap(testRealm));
   addExamples(realm.command('revoke'), 'skein realm revoke corp vm-admins')
     .description('take rights from a group, and remove the tokens that depend on them')
     .argument('<realm>')

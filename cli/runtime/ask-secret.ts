@@ -50,8 +50,8 @@ export function askCode(terminal: Terminal): Promise<string> {
 }
 
 /** Reads a secret that another system has issued. */
-export function askSecret(terminal: Terminal): Promise<string> {
-  return ask(terminal, 'Secret: ', passwordLine);
+export function askSecret(terminal: Terminal, prompt = 'Secret: '): Promise<string> {
+  return ask(terminal, prompt, passwordLine);
 }
 
 /** On a terminal the password is asked for twice. Otherwise it is the first line of standard input. */

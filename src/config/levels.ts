@@ -65,6 +65,7 @@ const since = {
   'the start checks of standbys': 5,
   'a shutdown that ends with a boot': 5,
   'the skipped steps of one-time codes': 5,
+  'a user name in any alphabet': 5,
   'a reinstalled host in its former place': 5,
   'a failover to a replica that is out of sync': 5,
 };

@@ -1,6 +1,6 @@
 /** `skein_project`. */
 
-import { canonicalDn } from '../../src/config/access/external-users.ts';
+import { dnKey } from '../../src/config/access/distinguished-names.ts';
 import type { OpInput } from '../../src/config/model.ts';
 import type { Quota } from '../../src/config/projects/project-schemas.ts';
 import { JobFailed } from '../cluster/jobs.ts';
@@ -48,9 +48,7 @@ function grantChanges(present: Values, { name, grants = {} }: Project): OpInput[
       throw new Error(`write the member ${member} as user:NAME or group:REALM:NAME`);
     if (role === 'none') throw new Error(`to give ${member} no role, leave it out of grants`);
     // Revoking the old spelling of an LDAP group would also revoke the new one.
-    const old = Object.keys(present).find(
-      (each) => !(each in grants) && canonicalDn(each) === canonicalDn(member),
-    );
+    const old = Object.keys(present).find((each) => !(each in grants) && dnKey(each) === dnKey(member));
     if (old?.includes('=')) throw new Error(`write the member ${member} as ${old}`);
   }
   return Object.entries(changedEntries(present, grants, 'none'))

@@ -1,7 +1,7 @@
 /** `skein_realm`. */
 
 import { checkRights, expandPresets } from '../../src/config/access/api-token.ts';
-import { canonicalDn } from '../../src/config/access/external-users.ts';
+import { storedDn } from '../../src/config/access/distinguished-names.ts';
 import type { Realm as StoredRealm } from '../../src/config/access/realm-schemas.ts';
 import { deleteOnce, type Session } from '../cluster/session.ts';
 import { type Attributes, blocks, integer, mapValues, set, text } from '../model/attributes.ts';
@@ -38,11 +38,15 @@ function bodyOf(wanted: Realm): object {
   };
 }
 
-function validate({ url, group }: Realm): void {
+function validate({ url, group }: Realm, present: Grants = []): void {
+  const granted = present.map(({ name }) => name);
   for (const { name, rights } of group) {
     if (rights.length === 0) throw new Error(`the group ${name} needs at least one right`);
     checkRights(expandPresets(rights), Infinity);
-    if (url && name !== canonicalDn(name)) throw new Error(`write the group ${name} as ${canonicalDn(name)}`);
+    // Revoking the old spelling of an LDAP group would also revoke the new one.
+    const stored = url ? storedDn(granted, name) : name;
+    if (name !== stored) throw new Error(`write the group ${name} as ${stored}`);
+    granted.push(name);
   }
 }
 
@@ -87,7 +91,7 @@ export const realm: Resource<Realm> = {
     return { ...row, ...row.settings, id: row.uuid, group };
   },
   checkCreate: async (_context, wanted) => validate(wanted),
-  checkUpdate: async (_context, _present, wanted) => validate(wanted),
+  checkUpdate: async (_context, present, wanted) => validate(wanted, present.group),
   checkRemove: async ({ warn }, { name }) =>
     warn(`the users of the realm ${name} will lose their sessions, tokens and roles`),
   async create(context, wanted) {

@@ -1,9 +1,11 @@
 /** Single sign-on in Chromium, against oidc-provider and slapd. Each test builds on the earlier ones. */
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { promisify } from 'node:util';
 import type { Browser, Page } from 'playwright-core';
 import { labWeb } from '../../cli/lab/web.ts';
 import { Browser as ApiClient } from '../../src/node/rapi/testing/browser.ts';
@@ -155,6 +157,31 @@ describe('single sign-on', { skip }, () => {
     assert.notEqual((await whoIs(other))['name'], (await whoIs(of_oidc))['name']);
     provider.groups.delete('two');
     await ends(other);
+  });
+
+  test('realm test takes a login through the browser, and shows its claims and rights', async () => {
+    await assert.rejects(skein('realm modify corp --auth-params state=1'), /that Skein controls/);
+    await skein('realm modify corp --auth-params access_type=offline');
+    provider.subject = 'tester';
+    provider.groups.set('tester', { userinfo: ['readers'] });
+    const words = ['--socket', theLab().node('n1').socket, 'realm', 'test', 'corp', '--login', first];
+    const running = promisify(execFile)(join(import.meta.dirname, '../../bin/skein'), words, {
+      timeout: 90_000,
+    });
+    let asked = '';
+    running.child.stderr!.on('data', (text) => (asked += text));
+    const url = await waitUntil(() => /^(https:.*)\n/m.exec(asked)?.[1], 'the login page');
+    assert.match(url, /access_type=offline/);
+    const { page } = await newVisit(browser);
+    await page.goto(url);
+    await page.getByRole('button', { name: 'Allow' }).click();
+    await page.getByText('Copy the address of this page').waitFor();
+    running.child.stdin!.end(`${page.url()}\n`);
+    await page.context().close();
+    const { stdout } = await running;
+    assert.match(stdout, /UserInfo: .*"groups":\["readers"\].*confirmed the groups.*Rights: +\*:read/s);
+    for (const secret of [provider_secret, new URL(url).searchParams.get('nonce')!])
+      assert.ok(!stdout.includes(secret));
   });
 
   test('logs in to a directory, and refuses empty passwords, patterns and users without a group', async () => {

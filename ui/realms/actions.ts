@@ -7,14 +7,16 @@ import { optionsOf } from '../backups/command-options.ts';
 export const realms_url = '/skein/v1/realms';
 
 export interface RealmChanges {
+  readonly preset?: string;
   readonly settings: Readonly<Record<string, string>>;
   readonly secret?: string;
   readonly ca?: string;
   readonly valid_s?: number;
 }
 
-const realmOptions = ({ settings, secret, ca, valid_s }: RealmChanges): readonly string[] =>
+const realmOptions = ({ preset, settings, secret, ca, valid_s }: RealmChanges): readonly string[] =>
   optionsOf({
+    ...(preset && { preset }),
     ...settings,
     ...(secret && { secret_file: '-' }),
     ...(ca !== undefined && { ca_file: ca ? 'ca.pem' : '/dev/null' }),

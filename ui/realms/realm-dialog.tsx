@@ -1,5 +1,6 @@
 import { signal, useSignal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
+import { preset_names, realm_presets } from '../../src/config/access/realm-presets.ts';
 import type { Realm } from '../../src/config/access/realm-schemas.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
 import { PasswordField, SelectField, TextArea, TextField } from '../components/fields.tsx';
@@ -16,11 +17,16 @@ const setting_fields = [
   { type: 'oidc', key: 'prompt', label: 'Prompt', rare: true },
   { type: 'oidc', key: 'name_claim', label: 'Name claim', rare: true },
   { type: 'oidc', key: 'groups_claim', label: 'Groups claim', rare: true },
+  { type: 'oidc', key: 'client_auth', label: 'Client authentication', rare: true },
+  { type: 'oidc', key: 'auth_params', label: 'Login parameters', rare: true },
   { type: 'ldap', key: 'url', label: 'URL', required: true, placeholder: 'ldaps://ldap.example.org' },
   { type: 'ldap', key: 'base_dn', label: 'Base DN', required: true, placeholder: 'dc=example,dc=org' },
   { type: 'ldap', key: 'bind_dn', label: 'Bind DN', placeholder: 'Anonymous' },
   { type: 'ldap', key: 'user_filter', label: 'User filter', rare: true },
   { type: 'ldap', key: 'group_filter', label: 'Group filter', rare: true },
+  { type: 'ldap', key: 'group_base_dn', label: 'Group search base', rare: true },
+  { type: 'ldap', key: 'name_attribute', label: 'Login attribute', rare: true },
+  { type: 'ldap', key: 'groups_attribute', label: 'Membership attribute', rare: true },
 ];
 
 function useSettings(type: string, stored: Readonly<Record<string, string>> | undefined) {
@@ -39,7 +45,7 @@ function useSettings(type: string, stored: Readonly<Record<string, string>> | un
           key={key}
           {...{ label, required, placeholder }}
           value={text}
-          param={new RegExp(`^invalid --${key.replace('_', '-')}`)}
+          param={new RegExp(`^invalid --${key.replaceAll('_', '-')}`)}
         />
       ));
   return {
@@ -59,7 +65,10 @@ export function RealmDialog({ realm }: { readonly realm?: RealmRow }) {
     useSignal(String(realm?.valid_s ?? '')),
   ];
   const { settings, fields } = useSettings(type.value, realm?.settings);
+  const preset = useSignal('');
+  const presets: readonly string[] = preset_names.filter((each) => realm_presets[each].type === type.value);
   const changes: RealmChanges = {
+    ...(presets.includes(preset.value) && { preset: preset.value }),
     settings,
     ...(secret.value && { secret: secret.value }),
     ...(ca.value !== (realm?.ca ?? '') && { ca: ca.value }),
@@ -77,6 +86,13 @@ export function RealmDialog({ realm }: { readonly realm?: RealmRow }) {
           <TextField label="Name" value={name} param={['realm_name', /already exists/]} required />
           <SelectField label="Type" value={type} options={Object.entries(realm_types)} />
         </div>
+      )}
+      {!realm && (
+        <SelectField
+          label="Preset"
+          value={preset}
+          options={[['', 'None'], ...presets.map((each): [string, string] => [each, each])]}
+        />
       )}
       {is_oidc && (
         <p class="hint">

@@ -84,3 +84,22 @@ test('a realm blocks a downgrade, and its removal leaves nothing', () => {
     0,
   );
 });
+
+test('newer settings need level 5, and block a downgrade', () => {
+  for (const newer of [{ groups_attribute: 'memberOf' }, { group_filter: '(memberUid={name})' }]) {
+    const set = {
+      type: 'realm-set',
+      time: 2,
+      realm: { ...realm, settings: { ...settings, ...newer } },
+    } as const;
+    assert.throws(() => withRealm(set), /needs feature level 5/);
+    assert.throws(() => withRealm({ ...set, type: 'realm-add' }), /needs feature level 5/);
+    assert.throws(() => withRealm(toLevel(5), set, toLevel(4)), /change realm corp first/);
+  }
+});
+
+test('a name in another alphabet needs level 5, and a downgrade keeps its user', () => {
+  const named = { ...login, user: { ...user, shown_login: 'оля' } };
+  assert.throws(() => withRealm(named), /needs feature level 5/);
+  assert.deepEqual(withRealm(toLevel(5), named, toLevel(4)).get('external_users', user.id), user);
+});

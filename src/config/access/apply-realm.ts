@@ -1,6 +1,8 @@
 /** Commands on realms and their users. After each one, no token has a right that its owner lacks. */
+
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
+import { checkLevel, requireLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
@@ -16,6 +18,7 @@ import {
   max_groups,
   type Realm,
   realm,
+  settingOfLevel5,
 } from './realm-schemas.ts';
 import { apiToken } from './token-schemas.ts';
 
@@ -30,6 +33,15 @@ function needUnchanged(draft: Draft, name: string, { uuid, revision }: z.infer<t
   if (found.uuid !== uuid || found.revision !== revision)
     refuse('denied', `realm ${name} has just changed; try again`);
   return found;
+}
+
+function checkSettings(draft: Draft, settings: Realm['settings']): void {
+  const setting = settingOfLevel5(settings);
+  if (setting) requireLevel(`a realm with ${setting}`, 5, draft.cluster().feature_level);
+}
+
+function checkUser(draft: Draft, { shown_login }: ExternalUser): void {
+  if (shown_login !== undefined) checkLevel('a user name in any alphabet', draft.cluster().feature_level);
 }
 
 function usersOf(draft: Draft, name: string): readonly ExternalUser[] {
@@ -70,6 +82,7 @@ export const realm_commands = {
     fields: { realm },
     apply(draft, { realm }): void {
       draft.cluster();
+      checkSettings(draft, realm.settings);
       if (draft.get('realms', realm.name)) refuse('exists', `realm ${realm.name} already exists`);
       draft.checkLimit('realms');
       draft.put('realms', realm.name, { ...realm, grants: [] });
@@ -80,6 +93,7 @@ export const realm_commands = {
     level: 4,
     fields: { realm },
     apply(draft, { realm }): void {
+      checkSettings(draft, realm.settings);
       const { grants, settings } = needUnchanged(draft, realm.name, realm);
       const issuerOf = (of: Realm['settings']) => (of.type === 'oidc' ? of.issuer : null);
       if (issuerOf(settings) !== issuerOf(realm.settings))
@@ -128,6 +142,7 @@ export const realm_commands = {
     level: 4,
     fields: { version, user: externalUser, session: z.strictObject({ id: is.secretHash, expires: is.time }) },
     apply(draft, { version, user, session, time }): void {
+      checkUser(draft, user);
       needUnchanged(draft, user.realm, version);
       if (!mayLogIn(draft, user)) refuse('denied', 'none of the groups has rights');
       // Some providers issue a refresh token only at the first login.
@@ -143,6 +158,7 @@ export const realm_commands = {
     level: 4,
     fields: { version, user: externalUser, replaces: z.nullable(is.time) },
     apply(draft, { version, user, replaces }): void {
+      checkUser(draft, user);
       needUnchanged(draft, user.realm, version);
       if (draft.get('external_users', user.id)?.confirmed_at !== replaces) return;
       draft.put('external_users', user.id, user);

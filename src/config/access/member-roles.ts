@@ -25,6 +25,12 @@ export function externalRoles(
   return rolesOf(projects, new Set(groups.map((group) => `group:${realm}:${group}`)));
 }
 
+/** The groups of a realm that have a role in the project. */
+export function groupsWithRoles({ grants }: Project, realm: string): readonly string[] {
+  const prefix = `group:${realm}:`;
+  return grants.flatMap(({ member }) => (member.startsWith(prefix) ? [member.slice(prefix.length)] : []));
+}
+
 /** Whether these rights allow everything that the role would allow in any project. */
 export function rightsCoverRole(holder: Holder, role: Role): boolean {
   return missingRight(holder, { rights: [role === 'viewer' ? '*:read' : '*:*'], is_token: false }) === null;

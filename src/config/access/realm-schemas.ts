@@ -8,6 +8,9 @@ export const max_groups = 200;
 export const groupName = z.string().min(1).max(512);
 const filled = is.text.min(1);
 const longText = z.string().max(65_536);
+const attribute = filled.regex(/^[A-Za-z][A-Za-z0-9-]*$/, 'expected the name of an attribute');
+const own_parameter =
+  /(^|&)(client_id|redirect_uri|response_type|response_mode|scope|prompt|state|nonce|code_challenge\w*|request|request_uri)=/;
 
 export const oidcSettings = z.strictObject({
   type: z.literal('oidc'),
@@ -17,6 +20,12 @@ export const oidcSettings = z.strictObject({
   prompt: is.text,
   name_claim: filled,
   groups_claim: filled,
+  client_auth: z.enum(['basic', 'post']).exactOptional(),
+  /** Further parameters of the login page, as a query string. */
+  auth_params: filled
+    .regex(/^[\w.-]+=[^&]*(&[\w.-]+=[^&]*)*$/, 'expected NAME=VALUE, or several of them joined by &')
+    .refine((text) => !own_parameter.test(text), 'it names a parameter that Skein controls')
+    .exactOptional(),
 });
 
 export const ldapSettings = z.strictObject({
@@ -26,8 +35,33 @@ export const ldapSettings = z.strictObject({
   bind_dn: is.text,
   base_dn: filled,
   user_filter: filled.regex(/^\(.*\{name\}.*\)$/, 'expected a filter in parentheses that contains {name}'),
-  group_filter: filled.regex(/^\(.*\{dn\}.*\)$/, 'expected a filter in parentheses that contains {dn}'),
+  group_filter: filled.regex(
+    /^\(.*\{(dn|name)\}.*\)$/,
+    'expected a filter in parentheses that contains {dn} or {name}',
+  ),
+  group_base_dn: filled.exactOptional(),
+  /** The user's attribute that fills {name} in the group filter. */
+  name_attribute: attribute.exactOptional(),
+  /** The user's attribute that lists further groups. */
+  groups_attribute: attribute.exactOptional(),
 });
+
+/** These came with feature level 5. They are absent unless they are in use. */
+export const optional_settings: readonly string[] = [
+  'client_auth',
+  'auth_params',
+  'group_base_dn',
+  'name_attribute',
+  'groups_attribute',
+];
+
+/** Names a setting that feature level 4 does not have. */
+export function settingOfLevel5(settings: OidcSettings | LdapSettings): string | undefined {
+  if (settings.type === 'ldap' && !settings.group_filter.includes('{dn}'))
+    return 'a group filter without {dn}';
+  const key = optional_settings.find((each) => each in settings);
+  return key && `--${key.replaceAll('_', '-')}`;
+}
 
 export const realm = z.strictObject({
   name: apiToken.shape.name,
@@ -52,6 +86,8 @@ export const externalUser = z.strictObject({
   subject: filled,
   /** What the provider calls the user. It may change, and need not be unique. */
   login: is.name,
+  /** The login as it is shown, if it has letters beyond ASCII. The proposer decides, because Unicode tables differ. */
+  shown_login: is.name.exactOptional(),
   groups: z.array(groupName).max(max_groups),
   /** When the last successful check began. Null if the provider has withdrawn its confirmation. */
   confirmed_at: z.nullable(is.time),

@@ -1,11 +1,11 @@
 /** Finds a user and their groups in a directory, and checks the password by a bind. Nothing is sent without TLS. */
 import { connect, type Socket } from 'node:net';
-import { Client, type Entry, Filter, InvalidCredentialsError } from 'ldapts';
+import { Client, type Entry, Filter, ResultCodeError } from 'ldapts';
 import type { LdapSettings } from '../../config/access/realm-schemas.ts';
 import { hostOf } from '../outbound/proxy-choice.ts';
 import { tlsNames } from '../outbound/proxy-connection.ts';
 import { hostTrust } from '../outbound/site-settings.ts';
-import type { Answer, Provider, Question } from './types.ts';
+import type { Answer, NoteStep, Provider, Question } from './types.ts';
 
 async function open({ settings: { url, bind_dn }, secret, ca }: Provider<LdapSettings>): Promise<Client> {
   const tls = { ...tlsNames(hostOf(new URL(url))), ...(ca ? { ca } : { secureContext: await hostTrust() }) };
@@ -28,44 +28,114 @@ async function open({ settings: { url, bind_dn }, secret, ca }: Provider<LdapSet
   return client;
 }
 
-const fill = (filter: string, placeholder: string, value: string): string =>
-  filter.replaceAll(placeholder, () => Filter.escape(value));
+/** It takes one pass, because a value may itself contain a placeholder. */
+function fill(filter: string, values: Readonly<Record<string, string>>): string {
+  return filter.replace(/\{(dn|name)\}/g, (all, key: string) => Filter.escape(values[key] ?? all));
+}
 
-/** A DN will not do, because it may be given to another person later. */
-function subjectOf({ dn, entryUUID, objectGUID }: Entry): string {
-  if (typeof entryUUID === 'string') return entryUUID;
-  if (Buffer.isBuffer(objectGUID)) return objectGUID.toString('hex');
-  throw new Error(`cannot read the entryUUID or objectGUID of ${dn}`);
+/** The values of the first of these attributes that the entry has. A directory spells their names in its own case. */
+function valuesOf(entry: Entry, attributes: readonly string[]): readonly string[] {
+  for (const attribute of attributes) {
+    const values = Object.keys(entry)
+      .filter((key) => key.toLowerCase() === attribute.toLowerCase())
+      .flatMap((key) => [entry[key]!].flat());
+    if (values.length > 0)
+      return values.map((value) => (typeof value === 'string' ? value : value.toString('hex')));
+  }
+  return [];
+}
+
+/** A DN will not do, because it may be given to another person later. Another order would change the IDs of users. */
+const id_attributes = ['entryUUID', 'objectGUID', 'ipaUniqueID', 'nsUniqueId'];
+
+const nameAttributes = ({ name_attribute }: LdapSettings): readonly string[] =>
+  name_attribute ? [name_attribute] : ['uid', 'sAMAccountName'];
+
+function needValues(entry: Entry, attributes: readonly string[]): readonly string[] {
+  const values = valuesOf(entry, attributes);
+  if (values.length === 0) throw new Error(`cannot read the ${attributes.join(' or ')} of ${entry.dn}`);
+  return values;
+}
+
+/** The name comes from the entry. What the user has typed may differ in case, or be a mail address. */
+function groupFilter(settings: LdapSettings, entry: Entry): string {
+  const { group_filter } = settings;
+  const names = group_filter.includes('{name}') ? needValues(entry, nameAttributes(settings)) : [''];
+  const filters = names.map((name) => fill(group_filter, { dn: entry.dn, name }));
+  return filters.length === 1 ? filters[0]! : `(|${filters.join('')})`;
+}
+
+/** By the result code of a bind. 389 Directory Server and FreeIPA use 19 and 53. */
+const refusals: Readonly<Record<number, string>> = {
+  19: 'the account is locked after too many attempts',
+  49: 'the password is wrong',
+  53: 'the account is disabled',
+};
+
+/** The attribute 1.1 stands for none. */
+const no_attributes = ['1.1'];
+
+async function checkBases(
+  client: Client,
+  { base_dn, group_base_dn = base_dn }: LdapSettings,
+  note: NoteStep,
+): Promise<void> {
+  for (const dn of new Set([base_dn, group_base_dn])) {
+    const { searchEntries } = await client
+      .search(dn, { scope: 'base', attributes: no_attributes })
+      .catch((cause: Error) => {
+        throw new Error(`cannot read ${dn}`, { cause });
+      });
+    if (searchEntries.length === 0) throw new Error(`cannot read ${dn}`);
+    note('Base DN', dn);
+  }
 }
 
 /** The connection ends with the process. */
-export async function askDirectory(provider: Provider<LdapSettings>, question: Question): Promise<Answer> {
-  if (!('login' in question)) throw new Error('the realm does not use OpenID Connect');
+export async function askDirectory(
+  provider: Provider<LdapSettings>,
+  question: Question,
+  note: NoteStep,
+): Promise<Answer> {
+  if (question.type === 'code') throw new Error('the realm does not use OpenID Connect');
   // A directory may accept an empty password as an anonymous bind.
   if (question.type === 'password' && question.password === '')
     return { type: 'refused', reason: 'the password is empty' };
-  const { base_dn, user_filter, group_filter } = provider.settings;
+  const { settings } = provider;
+  const { url, base_dn, group_base_dn = base_dn, groups_attribute } = settings;
+  note('Directory', url);
   const client = await open(provider);
+  note('Bind', settings.bind_dn || 'anonymous');
+  if (question.type === 'discover') {
+    await checkBases(client, settings, note);
+    return { type: 'endpoint', url };
+  }
+  const group_attributes = groups_attribute ? [groups_attribute] : [];
+  const user_filter = fill(settings.user_filter, { name: question.login });
+  note('User search', `${user_filter} below ${base_dn}`);
   const { searchEntries: users } = await client.search(base_dn, {
-    filter: fill(user_filter, '{name}', question.login),
-    attributes: ['entryUUID', 'objectGUID'],
+    filter: user_filter,
+    attributes: [...id_attributes, ...nameAttributes(settings), ...group_attributes],
     explicitBufferAttributes: ['objectGUID'],
     sizeLimit: 2,
   });
+  for (const { dn } of users) note('Entry', dn);
   const [entry, another] = users;
   if (!entry || another)
     return { type: 'refused', reason: `${another ? 'more than one' : 'no'} entry matches the name` };
-  // The attribute 1.1 stands for none.
-  const found = await client.search(base_dn, {
-    filter: fill(group_filter, '{dn}', entry.dn),
-    attributes: ['1.1'],
-  });
+  const filter = groupFilter(settings, entry);
+  note('Group search', `${filter} below ${group_base_dn}`);
+  const found = await client.search(group_base_dn, { filter, attributes: no_attributes });
   try {
     if (question.type === 'password') await client.bind(entry.dn, question.password);
   } catch (error) {
-    if (error instanceof InvalidCredentialsError) return { type: 'refused', reason: 'the password is wrong' };
+    const reason = error instanceof ResultCodeError && refusals[error.code];
+    if (reason) return { type: 'refused', reason };
     throw error;
   }
-  const groups = found.searchEntries.map(({ dn }) => dn);
-  return { type: 'identity', subject: subjectOf(entry), login: question.login, groups, refresh_token: null };
+  note('Password', question.type === 'password' ? 'accepted' : 'not checked');
+  const subject = needValues(entry, id_attributes)[0]!;
+  note('Subject', subject);
+  const groups = [...found.searchEntries.map(({ dn }) => dn), ...valuesOf(entry, group_attributes)];
+  return { type: 'identity', subject, login: question.login, groups, refresh_token: null };
 }

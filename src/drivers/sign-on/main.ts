@@ -3,20 +3,31 @@ import { json } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { askDirectory } from './ldap.ts';
 import { askOpenId } from './oidc.ts';
-import { type Answer, type Provider, provider_timeout_ms, type Question, reasonOf } from './types.ts';
+import {
+  type Answer,
+  type NoteStep,
+  type Provider,
+  provider_timeout_ms,
+  type Question,
+  reasonOf,
+  type Step,
+} from './types.ts';
 
-function answer({ settings, ...rest }: Provider, question: Question): Promise<Answer> {
+async function answer({ settings, ...rest }: Provider, question: Question): Promise<Answer> {
+  const steps: Step[] = [];
+  const note: NoteStep = (name, detail) => void steps.push({ name, detail });
   const asked =
     settings.type === 'ldap'
-      ? askDirectory({ settings, ...rest }, question)
-      : askOpenId({ settings, ...rest }, question);
-  return Promise.race([
+      ? askDirectory({ settings, ...rest }, question, note)
+      : askOpenId({ settings, ...rest }, question, note);
+  const result = await Promise.race([
     asked.catch((error): Answer => ({ type: 'failed', reason: reasonOf(error) })),
     delay<Answer>(provider_timeout_ms, {
       type: 'failed',
       reason: `there was no answer within ${provider_timeout_ms / 1000} s`,
     }),
   ]);
+  return rest.reports_steps ? { ...result, steps } : result;
 }
 
 async function main(): Promise<void> {

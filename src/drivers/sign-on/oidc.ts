@@ -1,10 +1,19 @@
 /** Redeems a code or a refresh token at an OpenID provider, and reads the user's groups. */
+
 import * as oidc from 'openid-client';
 import type { OidcSettings } from '../../config/access/realm-schemas.ts';
 import { decodeStream } from '../../text/decode.ts';
 import { input_limits } from '../../text/input-limits.ts';
 import { sendRequest } from '../outbound/request.ts';
-import { type Answer, type Provider, provider_timeout_ms, type Question, reasonOf } from './types.ts';
+import { claimAt, groupsOf, shownClaims, stringsOf } from './claims.ts';
+import {
+  type Answer,
+  type NoteStep,
+  type Provider,
+  provider_timeout_ms,
+  type Question,
+  reasonOf,
+} from './types.ts';
 
 type Tokens = oidc.TokenEndpointResponse & oidc.TokenEndpointResponseHelpers;
 
@@ -26,12 +35,39 @@ function outboundFetch(ca: string): oidc.CustomFetch {
   };
 }
 
-function clientAuth(secret: string): oidc.ClientAuth {
+/** The library also encodes "-", "." and "_". That is never needed, and some providers do not decode them. */
+function basicAuth(secret: string): oidc.ClientAuth {
+  return (_server, { client_id }, _body, headers) =>
+    headers.set('authorization', `Basic ${btoa([client_id, secret].map(encodeURIComponent).join(':'))}`);
+}
+
+/** Basic comes first, because a provider that announces both methods may allow each client only that one. */
+function clientAuth({ client_auth }: OidcSettings, secret: string): oidc.ClientAuth {
   if (secret === '') return oidc.None();
   return (server, ...rest) => {
     const has_basic = server.token_endpoint_auth_methods_supported?.includes('client_secret_basic') ?? true;
-    return (has_basic ? oidc.ClientSecretBasic : oidc.ClientSecretPost)(secret)(server, ...rest);
+    const uses_basic = client_auth ? client_auth === 'basic' : has_basic;
+    return (uses_basic ? basicAuth : oidc.ClientSecretPost)(secret)(server, ...rest);
   };
+}
+
+/** Providers omit an empty claim, so a missing one means no groups, except in these cases. */
+function whyGroupsAreUnknown(claim: string, id_token?: object, info?: object): string | null {
+  const has = (path: string): boolean =>
+    [id_token, info].some((claims) => claimAt(claims, path) !== undefined);
+  if (has(claim)) return null;
+  if (has(`_claim_names.${claim}`))
+    return `the provider has withheld the claim ${claim}, probably because the user has too many groups`;
+  return id_token ? null : `the provider sent neither an ID token nor the claim ${claim}`;
+}
+
+function isRefusal(error: unknown): boolean {
+  if (error instanceof oidc.ResponseBodyError)
+    return ['invalid_grant', 'access_denied'].includes(error.error);
+  // Glewlwyd refuses a refresh token with an empty answer. The error page of a proxy has a body.
+  const { cause } = error as Error;
+  if (cause instanceof Response) return cause.status === 400 && cause.body === null;
+  return error instanceof oidc.AuthorizationResponseError;
 }
 
 async function identify(
@@ -39,15 +75,21 @@ async function identify(
   settings: OidcSettings,
   tokens: Tokens,
   subject: string,
+  note: NoteStep,
 ): Promise<Answer> {
   const refresh_token = tokens.refresh_token ?? null;
   try {
+    const id_token = tokens.claims();
+    note('ID token', shownClaims(id_token));
     const has_info = config.serverMetadata().userinfo_endpoint !== undefined;
     const info = has_info ? await oidc.fetchUserInfo(config, tokens.access_token, subject) : undefined;
-    const values = (claim: string): string[] =>
-      [tokens.claims()?.[claim], info?.[claim]].flat().filter((value) => typeof value === 'string');
-    const login = (values(settings.name_claim)[0] || subject).slice(0, 64).toWellFormed();
-    return { type: 'identity', subject, login, groups: values(settings.groups_claim), refresh_token };
+    note('UserInfo', shownClaims(info));
+    const reason = whyGroupsAreUnknown(settings.groups_claim, id_token, info);
+    if (reason) return { type: 'failed', reason, refresh_token, is_public: true };
+    const values = (claim: string): readonly unknown[] => [claimAt(id_token, claim), claimAt(info, claim)];
+    const login = (values(settings.name_claim).flatMap(stringsOf)[0] || subject).slice(0, 64).toWellFormed();
+    const groups = values(settings.groups_claim).flatMap(groupsOf);
+    return { type: 'identity', subject, login, groups, refresh_token };
   } catch (error) {
     return { type: 'failed', reason: reasonOf(error), refresh_token };
   }
@@ -56,28 +98,35 @@ async function identify(
 export async function askOpenId(
   { settings, secret, ca }: Provider<OidcSettings>,
   question: Question,
+  note: NoteStep,
 ): Promise<Answer> {
   if (question.type === 'password') throw new Error('the realm does not use passwords');
-  const config = await oidc.discovery(new URL(settings.issuer), settings.client_id, {}, clientAuth(secret), {
-    [oidc.customFetch]: outboundFetch(ca),
-  });
+  note('Issuer', settings.issuer);
+  const config = await oidc.discovery(
+    new URL(settings.issuer),
+    settings.client_id,
+    {},
+    clientAuth(settings, secret),
+    {
+      [oidc.customFetch]: outboundFetch(ca),
+    },
+  );
+  note('Discovery', `the login page is ${config.serverMetadata().authorization_endpoint}`);
   if (question.type === 'discover')
     return { type: 'endpoint', url: oidc.buildAuthorizationUrl(config, {}).href };
   try {
     if (question.type === 'renew') {
       const tokens = await oidc.refreshTokenGrant(config, question.refresh_token ?? '');
-      return await identify(config, settings, tokens, tokens.claims()?.sub ?? question.subject);
+      return await identify(config, settings, tokens, tokens.claims()?.sub ?? question.subject, note);
     }
     const tokens = await oidc.authorizationCodeGrant(config, new URL(question.url), {
       pkceCodeVerifier: question.verifier,
       expectedState: question.state,
       expectedNonce: question.nonce,
     });
-    return await identify(config, settings, tokens, tokens.claims()!.sub);
+    return await identify(config, settings, tokens, tokens.claims()!.sub, note);
   } catch (error) {
-    const is_invalid = error instanceof oidc.ResponseBodyError && error.error === 'invalid_grant';
-    if (is_invalid || error instanceof oidc.AuthorizationResponseError)
-      return { type: 'refused', reason: reasonOf(error) };
+    if (isRefusal(error)) return { type: 'refused', reason: reasonOf(error) };
     throw error;
   }
 }

@@ -5,7 +5,15 @@ export interface Provider<Settings = Realm['settings']> {
   readonly settings: Settings;
   readonly secret: string;
   readonly ca: string;
+  readonly reports_steps?: boolean;
 }
+
+/** What `skein realm test` shows. It never contains a secret. */
+export interface Step {
+  readonly name: string;
+  readonly detail: string;
+}
+export type NoteStep = (name: string, detail: string) => void;
 
 export interface Identity {
   readonly subject: string;
@@ -28,11 +36,18 @@ export type Question =
   | ({ readonly type: 'renew' } & Omit<Identity, 'groups'>);
 
 /** `refused` is the provider's decision. `failed` means that there is none, but the refresh token may have been replaced. */
-export type Answer =
+export type Answer = { readonly steps?: readonly Step[] } & (
   | { readonly type: 'endpoint'; readonly url: string }
   | ({ readonly type: 'identity' } & Identity)
   | { readonly type: 'refused'; readonly reason: string }
-  | { readonly type: 'failed'; readonly reason: string; readonly refresh_token?: string | null };
+  | {
+      readonly type: 'failed';
+      readonly reason: string;
+      readonly refresh_token?: string | null;
+      /** The reason is our own text, which the user may see. */
+      readonly is_public?: true;
+    }
+);
 
 export const provider_timeout_ms = 10_000;
 

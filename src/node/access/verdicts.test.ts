@@ -91,7 +91,7 @@ const methods: Verdicts = {
     instance.console instance.console-log instance.dry-start job.archive job.autoarchive job.priority
     node.command node.copy-file node.report node.vouch node.vouch-look placement.cluster queue.drain queue.info
     raft.status raft.transfer recover.look recover.word status test.crash test.flush test.propose
-    realm.add realm.grant realm.list realm.remove realm.revoke realm.set
+    realm.add realm.grant realm.list realm.remove realm.revoke realm.set realm.test
     config-backup.list config-backup.restore config-backup.set token.create user.totp-offer unknown constructor`,
   'admin*': 'api-token.add+reader',
   admin: 'api-token.remove+reader user.add+reader user.remove+reader user.set+reader',

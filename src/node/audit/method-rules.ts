@@ -59,6 +59,7 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'realm.remove': { objects: ['name'] },
   'realm.revoke': { objects: ['name', 'group'], details: ['rights'] },
   'realm.set': { objects: ['name'], details: ['valid_s'] },
+  'realm.test': { objects: ['name'], details: ['user'] },
   'recover.word': { objects: ['node'] },
   'site.add': { objects: ['name'], details: ['expires_s', 'new_key'] },
   'site.join': { objects: ['name'] },

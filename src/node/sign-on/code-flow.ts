@@ -9,19 +9,49 @@ import { hash } from 'node:crypto';
 import * as z from 'zod';
 import type { OidcSettings } from '../../config/access/realm-schemas.ts';
 import { clock_tolerance_s } from '../../config/lifetimes/lifetime.ts';
+import type { Challenge } from '../../drivers/sign-on/types.ts';
 import type { Login, Sessions } from '../access/sessions.ts';
 import { HttpError } from '../api/http-error.ts';
+import type { Env } from '../host/env.ts';
 
 export const flow_lifetime_s = 600;
+
+export const challenge_schema = z.strictObject({
+  state: z.string(),
+  nonce: z.string(),
+  verifier: z.string(),
+});
 
 const pendingLogin = z.strictObject({
   realm: z.string(),
   realm_uuid: z.string(),
   redirect_uri: z.url(),
   expires: z.number(),
-  challenge: z.strictObject({ state: z.string(), nonce: z.string(), verifier: z.string() }),
+  challenge: challenge_schema,
 });
 type PendingLogin = z.infer<typeof pendingLogin>;
+
+/** Adds the parameters of a new login to the provider's endpoint. */
+export function loginPage(
+  env: Pick<Env, 'secret'>,
+  { scopes, prompt, auth_params }: OidcSettings,
+  endpoint: string,
+  origin: string,
+  state_prefix = '',
+): { readonly url: string; readonly redirect_uri: string; readonly challenge: Challenge } {
+  const url = new URL(endpoint);
+  const random = (): string => Buffer.from(env.secret(32)).toString('base64url');
+  const [state, nonce, verifier] = [state_prefix + random(), random(), random()];
+  const redirect_uri = new URL('/ui/sign-on', origin).href;
+  const query = {
+    ...Object.fromEntries(new URLSearchParams(auth_params)),
+    ...{ redirect_uri, state, nonce, scope: scopes, ...(prompt && { prompt }) },
+    code_challenge: hash('sha256', verifier, 'base64url'),
+    code_challenge_method: 'S256',
+  };
+  for (const [key, value] of Object.entries(query)) url.searchParams.set(key, value);
+  return { url: url.href, redirect_uri, challenge: { state, nonce, verifier } };
+}
 
 /** Returns the provider's login page, and the value of the cookie. */
 export async function beginLogin(
@@ -30,23 +60,19 @@ export async function beginLogin(
   origin: string,
 ): Promise<{ readonly url: string; readonly sealed: string }> {
   const realm = await realms.find(name, 'oidc');
-  const { scopes, prompt } = realm.settings as OidcSettings;
-  const url = await realms.endpoint(realm);
-  const random = (): string => Buffer.from(deps.env.secret(32)).toString('base64url');
-  const [state, nonce, verifier] = [random(), random(), random()];
-  const redirect_uri = new URL('/ui/sign-on', origin).href;
-  const query = {
-    ...{ redirect_uri, state, nonce, scope: scopes, ...(prompt && { prompt }) },
-    code_challenge: hash('sha256', verifier, 'base64url'),
-    code_challenge_method: 'S256',
-  };
-  for (const [key, value] of Object.entries(query)) url.searchParams.set(key, value);
+  const endpoint = await realms.endpoint(realm);
+  const { url, redirect_uri, challenge } = loginPage(
+    deps.env,
+    realm.settings as OidcSettings,
+    endpoint.href,
+    origin,
+  );
   const pending: PendingLogin = {
     ...{ realm: name, realm_uuid: realm.uuid, redirect_uri },
     expires: deps.env.wall_s() + flow_lifetime_s,
-    challenge: { state, nonce, verifier },
+    challenge,
   };
-  return { url: url.href, sealed: await deps.seal(JSON.stringify(pending)) };
+  return { url, sealed: await deps.seal(JSON.stringify(pending)) };
 }
 
 function readCookie({ deps }: Sessions, sealed: string): PendingLogin | null {

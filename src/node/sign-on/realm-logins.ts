@@ -1,4 +1,5 @@
 /** Checks logins with the provider of a realm, within the limits on failed logins. */
+
 import { externalName } from '../../config/access/external-users.ts';
 import type { ExternalUser, Realm } from '../../config/access/realm-schemas.ts';
 import { askProvider } from '../../drivers/sign-on/ask-provider.ts';
@@ -7,13 +8,13 @@ import type { AccountDeps } from '../access/account-deps.ts';
 import { refuseIfWaiting } from '../access/credentials.ts';
 import { HttpError, shortened } from '../api/http-error.ts';
 import { hasAccess, providerOf, userOf, versionOf } from './identities.ts';
+import { LoginQueue } from './login-queue.ts';
 
-const max_calls_of_realm = 4;
 const discovery_lifetime_s = 10;
 
 export class RealmLogins {
   readonly #deps: AccountDeps;
-  readonly #calls = new Map<string, number>();
+  readonly #queues = new Map<string, LoginQueue>();
   readonly #discovered = new WeakMap<Realm, { readonly until_s: number; readonly answer: Promise<Answer> }>();
 
   constructor(deps: AccountDeps) {
@@ -38,7 +39,7 @@ export class RealmLogins {
     if (left_s <= 0 || left_s > discovery_lifetime_s + 1)
       this.#discovered.set(realm, {
         until_s: now_s + discovery_lifetime_s,
-        answer: this.#ask(realm, { type: 'discover' }),
+        answer: this.#queueOf(realm).run(() => this.#ask(realm, { type: 'discover' })),
       });
     const answer = await this.#discovered.get(realm)!.answer;
     if (answer.type !== 'endpoint') throw new Error('the provider has no login page');
@@ -46,7 +47,17 @@ export class RealmLogins {
   }
 
   /** @throws HttpError 401 if the provider refuses, 403 without a group that has rights, 429, 503 */
-  async verify(realm: Realm, question: Question, address: string): Promise<ExternalUser> {
+  verify(realm: Realm, question: Question, address: string): Promise<ExternalUser> {
+    // An attempt counts as a failure until it is decided, so it must not be counted while it waits.
+    return this.#queueOf(realm).run(() => this.#verify(realm, question, address));
+  }
+
+  #queueOf({ name }: Realm): LoginQueue {
+    if (!this.#queues.has(name)) this.#queues.set(name, new LoginQueue(name));
+    return this.#queues.get(name)!;
+  }
+
+  async #verify(realm: Realm, question: Question, address: string): Promise<ExternalUser> {
     const { env, state, noteLogin, propose } = this.#deps;
     const has_password = question.type === 'password';
     // Directories ignore case and extra spaces, so another spelling must not get more attempts.
@@ -94,14 +105,11 @@ export class RealmLogins {
   async #ask(realm: Realm, question: Question): Promise<Answer> {
     const { name } = realm;
     const provider = providerOf(this.#deps, realm);
-    const calls = this.#calls.get(name) ?? 0;
-    if (calls >= max_calls_of_realm)
-      throw new HttpError(503, `Too many logins are waiting for realm ${name}: try again`);
-    this.#calls.set(name, calls + 1);
     const answer = (await askProvider(provider, [question]))[0]!;
-    this.#calls.set(name, this.#calls.get(name)! - 1);
     if (answer.type !== 'failed') return answer;
     this.#deps.env.log('warn', 'cannot use the identity provider', { realm: name, error: answer.reason });
+    if (answer.is_public)
+      throw new HttpError(503, `Your groups are unknown: ${answer.reason}. Tell an administrator.`);
     throw new HttpError(
       503,
       `The identity provider of realm ${name} is not available. The log of this node has the reason.`,

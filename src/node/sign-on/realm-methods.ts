@@ -1,6 +1,14 @@
 /** API methods for realms. */
+
 import * as z from 'zod';
-import { type Realm, realm as realm_schema } from '../../config/access/realm-schemas.ts';
+import { storedDn } from '../../config/access/distinguished-names.ts';
+import {
+  ldap_defaults,
+  oidc_defaults,
+  preset_names,
+  realm_presets,
+} from '../../config/access/realm-presets.ts';
+import { optional_settings, type Realm, realm as realm_schema } from '../../config/access/realm-schemas.ts';
 import type { Command } from '../../config/commands.ts';
 import { managesRealms } from '../access/administration.ts';
 import { ApiFailure } from '../api/api-server.ts';
@@ -9,29 +17,18 @@ import { clusterMethod, no_params } from '../api/method.ts';
 import { readRights } from '../api/methods/user-methods.ts';
 import { readState } from '../api/read-state.ts';
 import type { Member } from '../member-types.ts';
+import { test_params, testRealm } from './realm-report.ts';
 
 export type RealmRow = Omit<Realm, 'secret' | 'revision'> & { readonly has_ca: boolean };
 type Definition = Omit<Realm, 'grants'>;
 
 const default_valid_s = 900;
-const oidc_defaults = {
-  type: 'oidc',
-  scopes: 'openid profile offline_access',
-  prompt: '',
-  name_claim: 'preferred_username',
-  groups_claim: 'groups',
-};
-const ldap_defaults = {
-  type: 'ldap',
-  bind_dn: '',
-  user_filter: '(uid={name})',
-  group_filter: '(|(member={dn})(uniqueMember={dn}))',
-};
 
 const named = z.object({ name: z.string() });
 const grant = named.extend({ group: z.string(), rights: z.array(z.string()) });
-/** An empty secret or CA removes the stored one. */
+/** An empty secret, CA or optional setting removes the stored one. `settings` take precedence over the preset. */
 const changes = named.extend({
+  preset: z.enum(preset_names).optional(),
   settings: z.record(z.string(), z.string()),
   secret: z.string().max(4096).optional(),
   ca: z.string().optional(),
@@ -52,13 +49,22 @@ function problemOf(issue: z.core.$ZodIssue): string {
 
 async function withChanges(
   member: Member,
-  old: Omit<Definition, 'name' | 'settings'> & { readonly settings: object },
-  { name, settings, secret, ca = old.ca, valid_s = old.valid_s }: z.output<typeof changes>,
+  old: Omit<Definition, 'name' | 'settings'> & { readonly settings: { readonly type: string } },
+  { name, preset, settings, secret, ca = old.ca, valid_s = old.valid_s }: z.output<typeof changes>,
 ): Promise<Definition> {
+  if (preset && realm_presets[preset].type !== old.settings.type)
+    throw invalid(`the preset ${preset} does not apply to this type of realm`);
+  const merged = Object.entries<string>({
+    ...old.settings,
+    ...(preset && realm_presets[preset]),
+    ...settings,
+  });
   const sealed = secret ? await member.seal(secret) : null;
   const { data: realm, error } = realm_schema.safeParse({
     ...{ name, uuid: old.uuid, revision: old.revision, ca, valid_s },
-    settings: { ...old.settings, ...settings },
+    settings: Object.fromEntries(
+      merged.filter(([key, value]) => value !== '' || !optional_settings.includes(key)),
+    ),
     secret: secret === undefined ? old.secret : sealed,
   });
   if (error) throw invalid(problemOf(error.issues[0]!));
@@ -82,6 +88,11 @@ function exposesSecret(old: Realm, { settings: { url }, secret }: z.output<typeo
   return moves && old.secret !== null && secret === undefined;
 }
 
+function storedGroup({ settings, grants }: Realm, group: string): string {
+  const granted = grants.map((each) => each.group);
+  return settings.type === 'ldap' ? storedDn(granted, group) : group;
+}
+
 const commit = (member: Member, command: Command): Promise<null> => propose(member, command).then(() => null);
 
 export const realm_methods = {
@@ -89,9 +100,10 @@ export const realm_methods = {
     params: changes,
     access: managesRealms,
     async run(member, given) {
-      if ('issuer' in given.settings === 'url' in given.settings)
+      const chosen = { ...(given.preset && realm_presets[given.preset]), ...given.settings };
+      if ('issuer' in chosen === 'url' in chosen)
         throw invalid('a realm needs either --issuer for OpenID Connect or --url for LDAP');
-      const settings = 'issuer' in given.settings ? oidc_defaults : ldap_defaults;
+      const settings = 'issuer' in chosen ? oidc_defaults : ldap_defaults;
       const blank = {
         uuid: member.env.uuid(),
         revision: 0,
@@ -124,7 +136,8 @@ export const realm_methods = {
     params: grant,
     access: managesRealms,
     async run(member, { name, group, rights }) {
-      if ((await needRealm(member, name)).settings.type === 'ldap' && !group.includes('='))
+      const realm = await needRealm(member, name);
+      if (realm.settings.type === 'ldap' && !group.includes('='))
         throw new ApiFailure(
           'invalid',
           'name an LDAP group by its DN, such as cn=ops,dc=example,dc=org',
@@ -134,7 +147,7 @@ export const realm_methods = {
         type: 'realm-grant',
         time: member.env.wall_s(),
         name,
-        group,
+        group: storedGroup(realm, group),
         rights: readRights(rights),
       });
     },
@@ -143,10 +156,17 @@ export const realm_methods = {
   'realm.revoke': clusterMethod({
     params: grant,
     access: managesRealms,
-    async run(member, { name, group, rights: words }) {
+    async run(member, { name, group: given, rights: words }) {
+      const group = storedGroup(await needRealm(member, name), given);
       const rights = words.length === 0 ? null : readRights(words);
       return commit(member, { type: 'realm-revoke', time: member.env.wall_s(), name, group, rights });
     },
+  }),
+  'realm.test': clusterMethod({
+    params: test_params,
+    // It checks passwords without the limits on failed logins.
+    access: 'root',
+    run: async (member, given) => testRealm(member, await needRealm(member, given.name), given),
   }),
   'realm.list': clusterMethod({
     params: no_params,

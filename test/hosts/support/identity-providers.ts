@@ -15,9 +15,9 @@ export const base_dn = 'dc=example,dc=org';
 export const bind_dn = `cn=skein,${base_dn}`;
 
 /** Writes `cert.pem` and `key.pem`, which both providers use. */
-export function writeCertificate(dir: string): void {
+export function writeCertificate(dir: string, address = '127.0.0.1'): void {
   const words = 'req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem -subj /CN=provider -addext';
-  execFileSync('openssl', [...words.split(' '), 'subjectAltName=IP:127.0.0.1,DNS:localhost'], {
+  execFileSync('openssl', [...words.split(' '), `subjectAltName=IP:${address},DNS:localhost`], {
     cwd: dir,
     stdio: 'pipe',
     timeout: patience_ms,
@@ -98,6 +98,7 @@ export async function startOpenIdProvider(dir: string, redirect_uris: string[]):
 export interface Directory {
   readonly ldaps: string;
   readonly starttls: string;
+  readonly client: Client;
   addUser(uid: string, password: string): Promise<void>;
   removeUser(uid: string): Promise<void>;
   setMembers(group: 'admins' | 'readers', uids: readonly string[]): Promise<void>;
@@ -115,6 +116,7 @@ export async function startDirectory(dir: string): Promise<Directory> {
     join(dir, 'slapd.conf'),
     `include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema
+include /etc/ldap/schema/nis.schema
 modulepath /usr/lib/ldap
 moduleload back_mdb
 TLSCertificateFile ${dir}/cert.pem
@@ -149,7 +151,7 @@ rootpw ${provider_secret}
     await client.add(`cn=${cn},${base_dn}`, { objectClass: 'groupOfNames', cn, member: bind_dn });
   const dnOf = (uid: string) => `uid=${uid},${base_dn}`;
   return {
-    ...{ ldaps, starttls },
+    ...{ ldaps, starttls, client },
     addUser: (uid, userPassword) =>
       client.add(dnOf(uid), { objectClass: ['account', 'simpleSecurityObject'], uid, userPassword }),
     removeUser: (uid) => client.del(dnOf(uid)),

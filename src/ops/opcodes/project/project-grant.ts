@@ -1,6 +1,7 @@
 /** Gives a user or a group a role in a project, or revokes it. */
 
-import { canonicalGroup } from '../../../config/access/external-users.ts';
+import { storedDn } from '../../../config/access/distinguished-names.ts';
+import { groupsWithRoles } from '../../../config/access/member-roles.ts';
 import type { StateView } from '../../../config/api.ts';
 import { parseMember } from '../../../config/projects/lookup.ts';
 import { role } from '../../../config/projects/project-schemas.ts';
@@ -26,13 +27,15 @@ function withRealm(state: StateView, member: string): string {
 }
 
 /** A directory's group has many spellings, and a revocation must find the grant in any of them. */
-function canonical(state: StateView, member: string): string {
+function canonical(state: StateView, project_name: string, member: string): string {
   const parsed = parseMember(member);
   if (parsed?.kind !== 'group') return member;
   const realm = state.get('realms', parsed.realm);
-  if (realm?.settings.type === 'ldap' && !parsed.name.includes('='))
+  if (realm?.settings.type !== 'ldap') return member;
+  if (!parsed.name.includes('='))
     throw wrongInput('name an LDAP group by its DN, such as group:cn=ops,dc=example,dc=org');
-  return realm === undefined ? member : `group:${realm.name}:${canonicalGroup(realm, parsed.name)}`;
+  const project = state.get('projects', project_name);
+  return `group:${realm.name}:${storedDn(project ? groupsWithRoles(project, realm.name) : [], parsed.name)}`;
 }
 
 export const projectGrant: Opcode<Parsed<typeof params>> = {
@@ -47,7 +50,7 @@ export const projectGrant: Opcode<Parsed<typeof params>> = {
       type: 'project-grant',
       time,
       name: given.project_name,
-      member: canonical(ctx.state, withRealm(ctx.state, given.member)),
+      member: canonical(ctx.state, given.project_name, withRealm(ctx.state, given.member)),
       role: given.role === 'none' ? null : given.role,
     })),
 };

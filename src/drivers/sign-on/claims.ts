@@ -1,0 +1,30 @@
+/** Reads the claims of an ID token or of UserInfo. Pure. */
+
+const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** A dot leads into a nested claim. Names may contain dots too, as URLs do, and the whole name comes first. */
+export function claimAt(claims: unknown, path: string): unknown {
+  if (!isObject(claims)) return undefined;
+  if (Object.hasOwn(claims, path)) return claims[path];
+  return Object.keys(claims)
+    .filter((key) => path.startsWith(`${key}.`))
+    .map((key) => claimAt(claims[key], path.slice(key.length + 1)))
+    .find((value) => value !== undefined);
+}
+
+export const stringsOf = (claim: unknown): readonly string[] =>
+  [claim].flat().filter((value) => typeof value === 'string');
+
+/** Zitadel sends roles as keys. A key with a value such as false is not a membership. */
+export function groupsOf(claim: unknown): readonly string[] {
+  if (!isObject(claim)) return stringsOf(claim);
+  return Object.keys(claim).filter((key) => claim[key] === true || isObject(claim[key]));
+}
+
+const secret_claim = /token|secret|password|_hash$|^(nonce|sid|jti|session_state|_claim_sources)$/i;
+
+export function shownClaims(claims: object | undefined): string {
+  if (claims === undefined) return 'none';
+  return JSON.stringify(claims, (key, value) => (secret_claim.test(key) ? '(hidden)' : value));
+}
