@@ -12,8 +12,17 @@ import { send } from './migration.ts';
 
 const defaults: MigrationLimits = { bandwidth_mib_s: 32, downtime_ms: 30, live: true, capabilities: [] };
 
-/** Each poll finds one more pass. @param needs_ms the downtime with which the rest would fit */
-async function migrate(t: TestContext, needs_ms: number, limits: Partial<MigrationLimits> = {}) {
+/**
+ * Each poll finds one more synchronization, and one more MiB sent.
+ * @param needs_ms the downtime with which the rest would fit
+ * @param leftAt the bytes that are left at a poll; the migration completes at 0
+ */
+async function migrate(
+  t: TestContext,
+  needs_ms: number,
+  limits: Partial<MigrationLimits> = {},
+  leftAt = (_poll: number): number => 1,
+) {
   const dir = await mkdtemp(join(tmpdir(), 'convergence-'));
   t.after(() => rm(dir, { recursive: true }));
   const files = guestFiles(dir, 'web1');
@@ -32,10 +41,11 @@ async function migrate(t: TestContext, needs_ms: number, limits: Partial<Migrati
     'query-migrate': () => {
       if (qemu.status === 'active' && qemu.downtimes.at(-1)! >= needs_ms) qemu.status = 'completed';
       if (qemu.status === 'active') qemu.pass += 1;
+      if (leftAt(qemu.pass) === 0) qemu.status = 'completed';
       const ram = {
         transferred: qemu.pass * 2 ** 20,
-        remaining: 1,
-        mbps: 268,
+        remaining: leftAt(qemu.pass),
+        mbps: 1e6,
         'dirty-sync-count': qemu.pass,
       };
       return { status: qemu.status, 'total-time': qemu.pass * 3_000, downtime: needs_ms, ram };
@@ -78,6 +88,17 @@ test("the administrator's downtime and capabilities are kept", { timeout: 60_000
   });
   assert.match(outcome, /did not converge .* up to 50 ms/);
   assert.deepEqual([downtimes, is_throttled], [[50], false]);
+});
+
+test('a migration that catches up keeps its downtime, however often QEMU synchronizes', async (t) => {
+  const afterBurst = (poll: number) => (poll < 3 ? 1 : (150 - poll) * 2 ** 20);
+  const { outcome, downtimes } = await migrate(t, 5_000, {}, afterBurst);
+  assert.deepEqual([outcome, downtimes], ['sent', [30]]);
+});
+
+test('a migration that keeps losing what it has gained is canceled', { timeout: 60_000 }, async (t) => {
+  const { outcome } = await migrate(t, 5_000, {}, (poll) => (3 - (poll % 3)) * 2 ** 20);
+  assert.match(outcome, /did not converge/);
 });
 
 test('many short passes are no reason to give up before the throttle has had its time', () => {

@@ -1,8 +1,11 @@
 /** How a live migration is made to end when the guest writes faster than it is sent (docs/reference/kvm.md). Pure. */
 import { default_downtime_ms } from '../../../../config/hypervisors/kvm-values.ts';
 import type { MigrationLimits } from '../../types.ts';
+import type { MigrationInfo } from './migration-info.ts';
 
-/** The downtime is first raised in this pass over the memory, and then in every third one. */
+/** A pass makes progress if it leaves less than this share of what was left before it. */
+const progress_share = 0.95;
+/** The downtime is first raised after this many passes without progress, and then after every third one. */
 const first_raising_pass = 5;
 const passes_per_step = 3;
 const most_downtime_ms = 2_000;
@@ -15,11 +18,44 @@ const most_disk_copies = 5;
 /** Small disks get this much in any case. */
 const least_disk_bytes = 2 ** 30;
 
+type Memory = NonNullable<MigrationInfo['ram']>;
+
+/**
+ * Counts the passes over the memory that made no progress. QEMU's own counter does not tell passes apart, because QEMU 10
+ * also raises it every five seconds. So a pass ends only once at least half of what was left has been sent, too.
+ * The count never falls, and what is left cannot shrink for ever, so every migration ends.
+ */
+export class PassCounter {
+  #start: Memory | undefined;
+  #last: Memory | undefined;
+  #sent_bytes = 0;
+  #without_progress = 0;
+
+  /** Takes the figures of a poll, and returns the count. */
+  update(now: Memory): number {
+    this.#start ??= now;
+    const last = this.#last ?? now;
+    this.#last = now;
+    // Empty and compressed pages take almost no bytes on the wire.
+    this.#sent_bytes += Math.max(now.transferred - last.transferred, last.remaining - now.remaining);
+    // Only a synchronization adds the guest's changes to what is left.
+    if (
+      now['dirty-sync-count'] !== last['dirty-sync-count'] &&
+      this.#sent_bytes >= this.#start.remaining / 2
+    ) {
+      if (now.remaining >= this.#start.remaining * progress_share) this.#without_progress += 1;
+      this.#start = now;
+      this.#sent_bytes = 0;
+    }
+    return this.#without_progress;
+  }
+}
+
 /** The guest is throttled unless the administrator has chosen the capabilities. */
 export const capabilitiesFor = ({ capabilities, live }: MigrationLimits): readonly string[] =>
   live && capabilities.length === 0 ? ['auto-converge'] : capabilities;
 
-/** A downtime that the administrator has set is never exceeded. */
+/** A downtime that the administrator has set is never exceeded. @param pass from {@link PassCounter} */
 export function downtimeAt({ downtime_ms }: MigrationLimits, pass: number): number {
   if (downtime_ms !== default_downtime_ms || pass < first_raising_pass) return downtime_ms;
   const steps = 1 + Math.floor((pass - first_raising_pass) / passes_per_step);

@@ -19,7 +19,7 @@ export interface MigrationInfo {
     readonly transferred: number;
     readonly remaining: number;
     readonly mbps: number;
-    /** How often it has looked which pages were written since they were sent; the first time is before any is. */
+    /** How often QEMU has looked for changed pages: before each pass and, in QEMU 10, every five seconds after the first. */
     readonly 'dirty-sync-count'?: number;
     readonly 'postcopy-bytes'?: number;
   };

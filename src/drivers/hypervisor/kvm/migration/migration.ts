@@ -22,7 +22,7 @@ import { exportTpmDisk, hasTpm, unexportTpmDisk } from '../firmware/tpm.ts';
 import type { GuestFiles } from '../guest-directory.ts';
 import { command_timeout_ms, pause, queryStatus, type Talk } from '../guest-monitor.ts';
 import type { QmpClient } from '../qmp.ts';
-import { capabilitiesFor, disksDiverge, downtimeAt, memoryDiverges } from './convergence.ts';
+import { capabilitiesFor, disksDiverge, downtimeAt, memoryDiverges, PassCounter } from './convergence.ts';
 import { dh_params } from './dh-params.ts';
 import { refuseHeldRequests, usesPvscsi } from './held-requests.ts';
 import {
@@ -314,6 +314,7 @@ async function sendAll(
   }
   const progress = new ProgressWatch('memory', onProgress);
   let ends_ahead_ms: number | null = null;
+  const passes = new PassCounter();
   let continued = false;
   let { downtime_ms } = limits;
   for (;;) {
@@ -357,7 +358,7 @@ async function sendAll(
       ends_ahead_ms = steadyMs();
     }
     if (now.info.status === 'active' && ends_ahead_ms === null) {
-      const pass = now.info.ram?.['dirty-sync-count'] ?? 0;
+      const pass = now.info.ram ? passes.update(now.info.ram) : 0;
       const problem = memoryDiverges(limits, pass, now.info['total-time'] ?? 0);
       if (problem !== null) {
         await abort(talk, files);
