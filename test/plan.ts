@@ -346,6 +346,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/lvm-groups.test.ts': { seconds: 90, covers: ['lvm'], needs: ['uml'], alone: true },
   'test/hosts/lvm-move.test.ts': { seconds: 150, covers: ['lvm'], needs: ['uml'], alone: true },
   'test/hosts/lvm-snapshots.test.ts': { seconds: 80, covers: ['lvm', 'snapshots'], needs: ['uml'], alone: true },
+  'test/hosts/lvm-thin-restore.test.ts': { seconds: 60, covers: ['lvm'], needs: ['uml'], alone: true },
   'test/hosts/mirror-lvm.test.ts': { seconds: 200, covers: ['lvm', 'mirror'], needs: ['uml'], alone: true },
   'test/hosts/mistakes/bridges.test.ts': { seconds: 235, covers: ['health'] },
   'test/hosts/mistakes/directories.test.ts': { seconds: 200, covers: ['health'] },

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -39,6 +39,17 @@ test('a disk is saved without its zeros, and replaces all that a larger disk had
   const used = diskWith('used', Buffer.alloc(20 * mib, 7));
   await driver.load(series, [layer], data.length, { ...used, is_new: false }, task);
   assert.ok(readFileSync(used.access.path).equals(Buffer.concat([data], 20 * mib)));
+});
+
+test('a thin volume is zeroed only where it has data', async () => {
+  const layer = await driver.save(source, series, 'thin.qcow2', task);
+  const before = Buffer.alloc(20 * mib + 512);
+  for (const at of [5 * mib, 7 * mib - 1, 7 * mib, 16 * mib, before.length - 1]) before[at] = 7;
+  const thin = diskWith('thin', before);
+  await driver.load(series, [layer], data.length, { ...thin, is_new: false, is_thin: true }, task);
+  assert.ok(readFileSync(thin.access.path).equals(Buffer.concat([data], before.length)));
+  // In a file, zeroing makes a hole. So what is still allocated was left alone.
+  assert.ok(statSync(thin.access.path).blocks * 512 > 19 * mib);
 });
 
 test('a directory of another node is written and read in pieces, and its errors are reported', async () => {

@@ -18,7 +18,7 @@ import type { BackupStoreDriver, BlockConsumer, Endpoint, Layer, Series, Transfe
 async function readChain(
   { store, folder }: Series,
   chain: readonly Layer[],
-  disk: Pick<LoadJob, 'size_bytes' | 'to' | 'clear_bytes'>,
+  disk: Pick<LoadJob, 'size_bytes' | 'to' | 'clear_bytes' | 'is_thin'>,
   task: TransferTask,
   first = 0,
 ): Promise<void> {
@@ -137,6 +137,7 @@ export const backup_store_driver: BackupStoreDriver = {
     withServedDisk(disk.access, { writable: true, signal: task.signal, admit: disk.admit }, async (to) => {
       await disk.opened?.();
       const clear_bytes = disk.is_new ? 0 : disk.size_bytes;
-      await readChain(from, chain, { size_bytes, to, clear_bytes }, task, disk.first);
+      const { is_thin = false } = disk;
+      await readChain(from, chain, { size_bytes, to, clear_bytes, is_thin }, task, disk.first);
     }),
 };

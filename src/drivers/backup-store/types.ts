@@ -159,6 +159,8 @@ export interface DiskDestination {
   readonly size_bytes: number;
   /** It was just created, and reads as zeros. */
   readonly is_new: boolean;
+  /** What `StorageDriver.isThin` says of it. */
+  readonly is_thin?: boolean;
   /** The index of the first file to write, if it has those before it already. */
   readonly first?: number;
   /** Fences the process that writes it. */

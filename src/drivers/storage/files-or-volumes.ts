@@ -34,6 +34,7 @@ export function filesOrVolumes(
     deactivate: (disk) => of(disk).deactivate(disk),
     fit: async (disks, round) =>
       (await (disks[0] && of(disks[0]).fit?.(disks, round))) ?? disks.map(({ size }) => size),
+    isThin: async (disk) => (await of(disk).isThin?.(disk)) ?? false,
     tag: async (disk) => await of(disk).tag?.(disk),
     snapshots: {
       isPossible: async (pair) => (await of(pair.disk).snapshots?.isPossible(pair)) ?? false,

@@ -141,6 +141,8 @@ export interface StorageDriver extends VolumeIo {
    * Resolves to their sizes in MiB, which are rounded up only with `round`. It changes nothing.
    */
   fit?(disks: readonly DiskSpec[], round: boolean): Promise<readonly number[]>;
+  /** Whether zeroing would allocate space, and whatever reads as zeros is certain to stay so until it is written. */
+  isThin?(disk: DiskSpec): Promise<boolean>;
   /** Writes the instance's name into the volume's tag. */
   tag?(disk: DiskSpec): Promise<void>;
   readonly volume_manager?: VolumeManager;

@@ -98,11 +98,14 @@ export async function writeDisks(
         access: await storage.activate(spec, 'exclusive'),
         size_bytes: spec.size * bytes_per_mib,
         is_new,
+        is_thin: storage.isThin !== undefined && (await storage.isThin(spec)),
         first,
         ...(!isLocal(template) && { admit: (pid: number) => fenceProgram(world, pid, task.signal) }),
         ...(opened && { opened }),
       };
       await storeDriver(world.drivers).load(series, chain, size_bytes, destination, task);
+      // An interrupted attempt may have left zeros that are not durable, and QEMU flushes only if it has written.
+      if (destination.is_thin) await storage.sync(spec);
     }
   });
 }

@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { NbdConnection, type NbdExport } from '../../nbd/nbd-connection.ts';
+import { type Extent, NbdConnection, type NbdExport } from '../../nbd/nbd-connection.ts';
 import type { Endpoint, Layer } from '../types.ts';
 import { ChecksumWriter, checksumsOfPieces, type Written } from './checksum-file.ts';
 import { type ClusterMap, cluster_bytes, cluster_states } from './cluster-map.ts';
@@ -12,6 +12,7 @@ import { openSource } from './endpoints.ts';
 import { Flusher, forEachBatch, inOrder } from './pipelining.ts';
 import { layoutOf, metadata, readClusterMap } from './qcow2.ts';
 import type { Report } from './save.ts';
+import { zeroData } from './zero-data.ts';
 
 export interface LoadJob {
   readonly from: Endpoint;
@@ -23,11 +24,14 @@ export interface LoadJob {
   readonly to: NbdExport | null;
   /** Everything below this offset for which the file has no data is zeroed. */
   readonly clear_bytes: number;
+  /** What reads as zeros already is not zeroed again. */
+  readonly is_thin?: boolean;
   /** Where to write the file's checksum file. */
   readonly checksums_to?: Endpoint;
 }
 
 const zeroing_bytes = 64 << 20;
+const thin_zeroing_bytes = 4 << 20;
 
 export async function readMetadata(
   job: Pick<LoadJob, 'layer' | 'backing' | 'size_bytes'>,
@@ -54,11 +58,14 @@ async function writeZeroes(
   job: LoadJob,
   alive: () => void,
 ): Promise<void> {
+  const buffer = job.is_thin ? Buffer.alloc(thin_zeroing_bytes) : null;
+  const step_bytes = buffer?.length ?? zeroing_bytes;
+  const zero = (extent: Extent): Promise<void> =>
+    (buffer ? zeroData(disk, extent, buffer) : disk.writeZeroes(extent)).then(alive);
   const states = [cluster_states.zero, ...(job.clear_bytes > 0 ? [cluster_states.absent] : [])];
-  for (const state of states)
-    for (const extent of map.extents(state, zeroing_bytes)) await disk.writeZeroes(extent).then(alive);
-  for (let offset = job.size_bytes; offset < job.clear_bytes; offset += zeroing_bytes)
-    await disk.writeZeroes({ offset, length: Math.min(zeroing_bytes, job.clear_bytes - offset) }).then(alive);
+  for (const state of states) for (const extent of map.extents(state, step_bytes)) await zero(extent);
+  for (let offset = job.size_bytes; offset < job.clear_bytes; offset += step_bytes)
+    await zero({ offset, length: Math.min(step_bytes, job.clear_bytes - offset) });
 }
 
 export async function load(job: LoadJob, report: Report): Promise<Written | null> {

@@ -232,6 +232,12 @@ export function createLogicalVolumeDriver(
       return { exists: found !== undefined, size: found?.usable_mib ?? 0, path: pathOf(volume) };
     },
 
+    async isThin(disk) {
+      const { group, name } = nameOf(disk);
+      const found = (await volumesOf(lvm, group)).get(name);
+      return found?.thin === true && found.zeroes;
+    },
+
     async fit(disks, round) {
       const groups = new Map<string, VolumeGroup>();
       const sizes: number[] = [];

@@ -19,6 +19,8 @@ interface Volume {
   readonly growing: boolean;
   readonly active: boolean;
   readonly thin: boolean;
+  /** Its thin pool zeroes a chunk before the volume gets it. */
+  readonly zeroes: boolean;
   readonly has_thick_snapshot: boolean;
   readonly tags: readonly string[];
 }
@@ -48,7 +50,12 @@ export async function volumesOf(lvm: Lvm, group: string): Promise<ReadonlyMap<st
       const tags = lv_tags.split(',');
       const tag = tags.find((each) => each.startsWith(growing_tag));
       const usable_mib = tag === undefined ? size_mib : Number(tag.slice(growing_tag.length));
-      const state = { growing: tag !== undefined, active: lv_attr[4] === 'a', thin: lv_attr[0] === 'V' };
+      const state = {
+        growing: tag !== undefined,
+        active: lv_attr[4] === 'a',
+        thin: lv_attr[0] === 'V',
+        zeroes: lv_attr[7] === 'z',
+      };
       return [lv_name, { size_mib, usable_mib, tags, has_thick_snapshot: lv_attr[0] === 'o', ...state }];
     }),
   );

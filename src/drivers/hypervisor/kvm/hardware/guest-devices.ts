@@ -46,6 +46,13 @@ export function bootIndex(
 
 const isBlockDevice = (path: string): boolean => /^\/dev\/(?!shm\/)/.test(path);
 
+/**
+ * Whether a migration that copies the disk keeps its holes. A block device reports none, and QEMU would zero all of the
+ * target before it copies. The guest may see only a part of a state disk's file.
+ */
+export const keepsHoles = ({ path, shared, role }: GuestDisk): boolean =>
+  role === undefined && shared !== true && !isBlockDevice(path) && !isDiskUri(path);
+
 /** What the block nodes of a disk have in common. */
 function cacheOptions(
   hvparams: GuestSpec['hvparams'],

@@ -24,6 +24,7 @@ import {
   diskParts,
   escaped,
   flag,
+  keepsHoles,
   likeGaneti,
   nicParts,
   scsiAddress,
@@ -94,10 +95,12 @@ function scsi({ hvparams, disks }: GuestSpec): readonly string[] {
 }
 
 /** @param positions of IDE or SATA disks, in order; QEMU places those that have none */
-function disks(guest: GuestSpec, positions: readonly IdePosition[] = []): readonly string[] {
-  return guest.disks.flatMap((_disk, index) => {
+function disks({ guest, incoming }: KvmArguments, positions: readonly IdePosition[] = []): readonly string[] {
+  return guest.disks.flatMap((disk, index) => {
     const { file, node, device } = diskParts(guest, index);
-    const nodes = [file, node].flatMap((each) => ['-blockdev', JSON.stringify(each)]);
+    // A migration writes to the file's node. The node above still decides whether the guest can discard.
+    const volume = incoming === true && keepsHoles(disk) ? { ...file, discard: 'unmap' } : file;
+    const nodes = [volume, node].flatMap((each) => ['-blockdev', JSON.stringify(each)]);
     return [...nodes, '-device', JSON.stringify({ ...device, ...positions[index] })];
   });
 }
@@ -213,7 +216,7 @@ function namedDevices(input: KvmArguments): readonly string[] {
     '-nodefaults',
     ...helperDisk(guest),
     ...scsi(guest),
-    ...disks(guest),
+    ...disks(input),
     ...cdromsOf(guest).flatMap((each) => cdrom(hvparams, each)),
     ...nics(input),
     ...display(hvparams),
@@ -268,7 +271,7 @@ function ganetiDevices(input: KvmArguments): readonly string[] {
     ...helperDisk(guest),
     ...hotplugBridge(hvparams),
     ...sataControllers(ports.length),
-    ...disks(guest, sata_disks > 0 ? ports : positions.slice(on_ide.length)),
+    ...disks(input, sata_disks > 0 ? ports : positions.slice(on_ide.length)),
     ...cdroms.flatMap((each, at) =>
       cdrom(hvparams, each, onScsi(each, at) ?? ports[sata_disks + at] ?? positions[on_ide.indexOf(each)]),
     ),

@@ -13,8 +13,9 @@ import { join } from 'node:path';
 import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { MigrationEndpoint, MigrationLimits } from '../../types.ts';
-import type { GuestFiles } from '../guest-directory.ts';
+import { type GuestFiles, readGuestRecord } from '../guest-directory.ts';
 import { command_timeout_ms, pause, type Talk } from '../guest-monitor.ts';
+import { diskName, fileName, keepsHoles } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 
 const connect_timeout_ms = 5_000;
@@ -61,6 +62,14 @@ export function freePort(host: string): Promise<number> {
   });
 }
 
+/** The block nodes of the files whose holes are kept, by the names of their disks' nodes. */
+async function sparseFiles(files: GuestFiles): Promise<ReadonlyMap<string, string>> {
+  const disks = (await readGuestRecord(files))?.guest.disks ?? [];
+  return new Map(
+    disks.flatMap((disk, at) => (keepsHoles(disk) ? [[diskName(disks, at), fileName(disk, at)]] : [])),
+  );
+}
+
 /**
  * Lets disks of a copy be written from outside. Once more: nothing.
  * @param disks names of their block nodes, which are the same on both hosts
@@ -90,8 +99,10 @@ export async function takeDisksIn(
       else if (!/in use/.test(message) || tried + 1 >= ports_tried) throw error;
     }
   }
-  for (const [at, node] of disks.entries()) {
-    const wanted = { type: 'nbd', id: `export${at}`, 'node-name': node, name: node, writable: true };
+  const sparse = await sparseFiles(files);
+  for (const [at, name] of disks.entries()) {
+    const node = sparse.get(name) ?? name;
+    const wanted = { type: 'nbd', id: `export${at}`, 'node-name': node, name, writable: true };
     await client.execute('block-export-add', wanted, command_timeout_ms);
   }
   await writeFile(portFile(files), String(port), { mode: 0o600 });
@@ -130,6 +141,7 @@ function reachable(host: string, port: number): Promise<void> {
 /** Begins to mirror those that are not mirrored yet. */
 export async function beginMirrors(
   talk: Talk,
+  files: GuestFiles,
   disks: readonly string[],
   endpoint: MigrationEndpoint,
   limits: MigrationLimits,
@@ -138,15 +150,17 @@ export async function beginMirrors(
   if (endpoint.disks_port === null) return;
   const { host, disks_port: port } = endpoint;
   await reachable(host, port);
+  const sparse = await sparseFiles(files);
   await talk(async (client) => {
     const begun = new Set((await jobsOf(client)).map(({ id }) => id));
     for (const [at, device] of disks.entries()) {
       const id = `mirror${at}`;
       if (begun.has(id)) continue;
       const server = { type: 'inet', host, port: String(port) };
+      const discard = sparse.has(device) ? 'unmap' : 'ignore';
       await client.execute(
         'blockdev-add',
-        { driver: 'nbd', 'node-name': id, server, export: device, 'tls-creds': credentials },
+        { driver: 'nbd', 'node-name': id, server, export: device, 'tls-creds': credentials, discard },
         command_timeout_ms,
       );
       const mirror = { 'job-id': id, device, target: id, sync: 'full', 'auto-dismiss': false };
@@ -198,7 +212,12 @@ export async function dropMirrors(client: QmpClient): Promise<void> {
   for (const { id, status } of jobs) {
     if (status === 'concluded') continue;
     await cut(client, id);
-    await client.execute('block-job-cancel', { device: id, force: true }, end_timeout_ms);
+    await client
+      .execute('block-job-cancel', { device: id, force: true }, end_timeout_ms)
+      .catch((error: Error) => {
+        // The cut itself ends a job that was waiting for the target.
+        if (!/cannot accept command verb/.test(error.message)) throw error;
+      });
   }
   await dismiss(client, await concluded(client));
 }

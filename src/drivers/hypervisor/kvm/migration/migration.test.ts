@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { mkdir, open, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, open, readFile, stat, truncate, writeFile } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
@@ -227,6 +227,20 @@ test('what is on the disks of its host goes along', { skip }, async (t) => {
   await source.driver.stop(guest.name, 0);
   for (const [own, other] of paths)
     assert.ok((await readFile(own)).equals(await readFile(other)), `${other} is as ${own}`);
+});
+
+test('the holes of a disk stay holes, and replace what the target had there', { skip }, async (t) => {
+  const { source, target, guest, copy, paths } = await setUpLocal(t);
+  const [own, other] = paths[1]!;
+  await truncate(own, 70_000);
+  await truncate(own, disk_bytes);
+  await writeFile(other, Buffer.alloc(disk_bytes, 7));
+  await target.driver.migration.receive(copy, true, loopback, 0);
+  const door = await target.driver.migration.endpoint(guest.name);
+  await source.driver.migration.send(guest.name, door, limits, nothing, never);
+  assert.ok((await readFile(own)).equals(await readFile(other)));
+  const used_bytes = (await stat(other)).blocks * 512;
+  assert.ok(used_bytes < disk_bytes / 4, `the copy takes ${used_bytes} bytes`);
 });
 
 test('when the other host goes away while disks are sent, the guest runs on and can be sent once more', {

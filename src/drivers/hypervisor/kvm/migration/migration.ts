@@ -252,7 +252,7 @@ async function sendDisks(
   signal: AbortSignal,
 ): Promise<void> {
   if (endpoint.disks_port === null) return;
-  await beginMirrors(talk, disks, endpoint, limits, credentials);
+  await beginMirrors(talk, files, disks, endpoint, limits, credentials);
   const progress = new ProgressWatch('disks', onProgress);
   // An agent that died may have begun the copy, and what it has sent does not count.
   let first_bytes: number | null = null;
