@@ -106,3 +106,22 @@ test('compressed, a range is sent shorter, or as it is where that gains nothing'
   const [one, two] = await Promise.all([from, to].map(({ disk }) => readFile(String(disk.logical_id[1]))));
   assert.ok(one!.equals(two!));
 });
+
+test('a large copy is flushed as it goes, so that no flush has much to write', async (t) => {
+  const to = await side(t);
+  const unflushed_mib = [0];
+  const storage: StorageDriver = {
+    ...to.storage,
+    hash: async () => [''],
+    write: async () => void unflushed_mib.push(unflushed_mib.pop()! + 1),
+    sync: async () => void unflushed_mib.push(0),
+  };
+  const chunk = new Uint8Array(chunk_bytes);
+  await copyDiskHere(
+    storage,
+    { ...to.disk, size: 1_000 },
+    { ...optionsFor(to, [], () => null), ask: async () => chunk },
+  );
+  assert.ok(Math.max(...unflushed_mib) < 256, String(unflushed_mib));
+  assert.equal(unflushed_mib.at(-1), 0);
+});

@@ -19,6 +19,8 @@ export const read_method = 'disk.read';
 export const chunk_bytes = 1 << 20;
 /** Ranges on their way at a time. */
 const ahead = 4;
+/** A flush has a time limit, so the page cache must never hold much of the copy. */
+const flush_bytes = 128 << 20;
 /** A host whose agent is restarted is back by then. */
 const patience_ms = 120_000;
 
@@ -45,6 +47,7 @@ export async function copyDiskHere(
   let next = 0;
   let done_bytes = 0;
   let copied_bytes = 0;
+  let unflushed_bytes = 0;
   let failed = false;
   async function work(): Promise<void> {
     while (next < size_bytes && !failed) {
@@ -76,6 +79,11 @@ export async function copyDiskHere(
           throw new Error(`the other host did not return ${length} bytes at offset ${offset}`);
         await storage.write(disk, offset, bytes);
         copied_bytes += length;
+        unflushed_bytes += length;
+      }
+      if (unflushed_bytes >= flush_bytes) {
+        unflushed_bytes = 0;
+        await storage.sync(disk);
       }
       done_bytes += length;
       options.progress(done_bytes);

@@ -25,6 +25,8 @@ const job_poll_ms = 20;
 /** For the last of it, while the guest stands still. */
 const finish_timeout_ms = 10_000;
 const end_timeout_ms = 20_000;
+/** What the guest wrote during a long flush must not be left for the time when it is paused. */
+const most_backlog_bytes = 64 << 20;
 const job_name = /^mirror(\d+)$/;
 
 interface Job {
@@ -38,6 +40,12 @@ interface Job {
 export interface Copied {
   readonly done_bytes: number;
   readonly total_bytes: number;
+}
+
+export interface MirrorsState extends Copied {
+  readonly ready: boolean;
+  /** QEMU reports no progress while it zeroes a target before the copy, or flushes it afterwards. */
+  readonly awaits_storage: boolean;
 }
 
 const portFile = (files: GuestFiles): string => join(files.migration_key, 'disks-port');
@@ -121,7 +129,7 @@ const jobsOf = async (client: QmpClient): Promise<readonly Job[]> =>
   );
 
 /** QEMU would stand still while it tries to reach a host that is not there. */
-function reachable(host: string, port: number): Promise<void> {
+export function reachable(host: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host, port });
     socket.setTimeout(connect_timeout_ms);
@@ -170,8 +178,10 @@ export async function beginMirrors(
   });
 }
 
+const leftBytes = (job: Job): number => job['total-progress'] - job['current-progress'];
+
 /** How far they are, and whether nothing is left but what the guest writes. @throws DriverError when one has ended */
-export async function pollMirrors(client: QmpClient, disks: number): Promise<Copied & { ready: boolean }> {
+export async function pollMirrors(client: QmpClient, disks: number): Promise<MirrorsState> {
   const jobs = await jobsOf(client);
   const ended = jobs.find(({ status }) => status === 'concluded' || status === 'aborting');
   if (ended !== undefined || jobs.length < disks)
@@ -179,7 +189,8 @@ export async function pollMirrors(client: QmpClient, disks: number): Promise<Cop
   return {
     done_bytes: jobs.reduce((sum, job) => sum + job['current-progress'], 0),
     total_bytes: jobs.reduce((sum, job) => sum + job['total-progress'], 0),
-    ready: jobs.every(({ status }) => status === 'ready'),
+    ready: jobs.every((job) => job.status === 'ready' && leftBytes(job) <= most_backlog_bytes),
+    awaits_storage: jobs.some((job) => job.status === 'running' && leftBytes(job) === 0),
   };
 }
 

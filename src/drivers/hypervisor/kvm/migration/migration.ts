@@ -32,6 +32,7 @@ import {
   finishMirrors,
   pollMirrors,
   ports_tried,
+  reachable,
   takeDisksIn,
 } from './migration-disks.ts';
 import {
@@ -50,6 +51,7 @@ import {
   unknownStatus,
   uriHost,
 } from './migration-info.ts';
+import { MirrorWatch } from './mirror-watch.ts';
 import { isHandedOver, isPostcopy, isTimeForPostcopy, postcopyRefusal, preparePostcopy } from './postcopy.ts';
 
 const credentials = 'migration-tls';
@@ -60,8 +62,6 @@ const most_poll_ms = 250;
 const least_poll_ms = 5;
 /** Without a byte of memory sent for so long it is given up: the other host is gone. The guest may stand still for it. */
 const stalled_ms = 10_000;
-/** The same for disks, of which QEMU sends up to 16 MiB at a time. The guest runs meanwhile. */
-const stalled_disks_ms = 30_000;
 const end_timeout_ms = 30_000;
 /** For QEMU to end a migration by itself; then its connections are cut. */
 const cancel_timeout_ms = 1_000;
@@ -251,24 +251,24 @@ async function sendDisks(
   onProgress: (progress: MigrationProgress) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  if (endpoint.disks_port === null) return;
+  const { host, disks_port } = endpoint;
+  if (disks_port === null) return;
+  const watch = new MirrorWatch(() => reachable(host, disks_port));
   await beginMirrors(talk, files, disks, endpoint, limits, credentials);
   const progress = new ProgressWatch('disks', onProgress);
   // An agent that died may have begun the copy, and what it has sent does not count.
   let first_bytes: number | null = null;
   let most_left_bytes = 0;
   for (;;) {
-    const { ready, done_bytes, total_bytes } = await talk((client) => pollMirrors(client, disks.length));
+    const state = await talk((client) => pollMirrors(client, disks.length));
+    const { ready, done_bytes, total_bytes } = state;
     if (ready) return;
     first_bytes ??= done_bytes;
     most_left_bytes = Math.max(most_left_bytes, total_bytes - done_bytes);
     progress.update(done_bytes, total_bytes - done_bytes);
-    const problem =
-      progress.stalled_ms > stalled_disks_ms
-        ? `no disk data could be sent for ${stalled_disks_ms / 1000} s`
-        : signal.aborted
-          ? 'the migration was canceled'
-          : disksDiverge(done_bytes - first_bytes, most_left_bytes);
+    const problem = signal.aborted
+      ? 'the migration was canceled'
+      : ((await watch.problem(state)) ?? disksDiverge(done_bytes - first_bytes, most_left_bytes));
     if (problem !== null) {
       await abort(talk, files);
       throw new DriverError('failed', problem);
