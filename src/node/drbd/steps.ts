@@ -20,7 +20,8 @@ export interface DeviceMemory {
 }
 
 const late_resume_ms = 60_000;
-const kill_timeout_ms = 60_000;
+/** Longer than the hypervisor waits for the memory of a large guest to be freed. */
+const kill_timeout_ms = 360_000;
 
 /** Changes whenever the device needs other parameters or another size. */
 export function settingsOf({ state, node_uuid, template }: ReplicaDeps, { spec }: LocalReplica): string {

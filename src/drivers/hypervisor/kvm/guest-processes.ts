@@ -2,6 +2,7 @@
  * The QEMU processes of this host. The keeper's list decides which guests exist; the record beside a process only
  * tells what it was started with. Operations on one guest take turns, because its monitor serves one client at a time.
  */
+import { isBlocked } from '../../process/is-blocked.ts';
 import { createTurns, type Turns } from '../../process/turns.ts';
 import type { KeptProcess, ProcessKeeper, ProcessSpec } from '../../process/types.ts';
 import { notRunning } from '../errors.ts';
@@ -11,6 +12,8 @@ import type { QmpClient } from './qmp.ts';
 
 const name_prefix = 'guest/';
 const kill_timeout_ms = 10_000;
+/** A killed process ends only when its memory is freed, which can take minutes for hundreds of GiB. */
+const most_kill_waits = 27;
 
 export const guestName = (process: KeptProcess): string => process.name.slice(name_prefix.length);
 
@@ -62,8 +65,20 @@ export class GuestProcesses {
   }
 
   /** Resolves when the keeper has proven the process gone. It does not wait for the guest's turn. */
-  kill(name: string): Promise<void> {
-    return this.#keeper.kill(`${name_prefix}${name}`, kill_timeout_ms);
+  async kill(name: string): Promise<void> {
+    let pid: number | undefined;
+    for (let waits = 1; ; waits += 1) {
+      try {
+        return await this.#keeper.kill(`${name_prefix}${name}`, kill_timeout_ms);
+      } catch (error) {
+        if (waits >= most_kill_waits || !(error as Error).message.includes('after SIGKILL')) throw error;
+        pid ??= (await this.find(name))?.pid;
+        if (pid === undefined) return;
+        if (await isBlocked(pid)) throw error;
+        // It may have ended meanwhile, and a new guest of that name must not be killed.
+        if ((await this.find(name))?.pid !== pid) return;
+      }
+    }
   }
 
   /** Runs `act` on the monitor of a guest, in its turn. @throws DriverError `not-found` */
