@@ -26,7 +26,7 @@ export const needs = {
   containers: { packages: ['mmdebstrap', 'systemd-container', 'openssh-client'], seconds: 15 },
   curl: { packages: ['curl', 'jq'], seconds: 5 },
   slapd: { packages: ['slapd'], seconds: 10 },
-  dhcp: { packages: ['isc-dhcp-client', 'bind9-dnsutils'], seconds: 10 },
+  dhcp: { packages: ['isc-dhcp-client', 'bind9-dnsutils', 'python3'], seconds: 10 },
   directories: {
     packages: ['389-ds-base', 'samba', 'samba-ad-provision', 'samba-dsdb-modules', 'samba-vfs-modules'],
     seconds: 45,
@@ -364,6 +364,8 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/monitoring.test.ts': { seconds: 70, covers: ['monitoring'], needs: ['prometheus', 'htools'] },
   'test/hosts/native-snapshots.test.ts': { seconds: 80, covers: ['snapshots', 'file', 'ext'], needs: ['xfs'] },
   'test/hosts/dhcp.test.ts': { seconds: 60, covers: ['networks'], needs: ['dhcp'] },
+  'test/hosts/guest-ipv4.test.ts': { seconds: 15, covers: ['networks'], needs: ['dhcp'] },
+  'test/hosts/without-ipv6.test.ts': { seconds: 120, covers: ['networks'], needs: ['uml', 'dhcp'], alone: true },
   'test/hosts/networks.test.ts': { seconds: 180, covers: ['networks'], needs: ['uml'], alone: true },
   'test/hosts/private-network.test.ts': { seconds: 170, covers: ['networks'], alone: true },
   'test/hosts/numa.test.ts': { seconds: 150, covers: ['memory'], needs: ['kernel'], alone: true },

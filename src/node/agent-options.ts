@@ -1,6 +1,7 @@
 /**
  * What an agent is told on its command line. Everything else is in its data directory or in the replicated state.
  */
+
 import { mkdirSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
@@ -9,6 +10,7 @@ import { parseArgs } from 'node:util';
 import type { Timing } from '../consensus/api.ts';
 import { default_timing } from '../consensus/api.ts';
 import type { ReplicaLimits } from '../consensus/index.ts';
+import { hasIpv6, wildcardAddress } from '../drivers/network/ipv6.ts';
 
 export interface AgentOptions {
   readonly name: string;
@@ -124,7 +126,7 @@ export function parseAgentOptions(argv: readonly string[], env: NodeJS.ProcessEn
   }
   const listen = (values['listen'] as string[] | undefined)?.map(listenMultiaddr) ?? [
     `/ip4/0.0.0.0/tcp/${default_port}`,
-    `/ip6/::/tcp/${default_port}`,
+    ...(hasIpv6() ? [`/ip6/::/tcp/${default_port}`] : []),
   ];
   let timing = default_timing;
   const election = values['election-ms'] as string | undefined;
@@ -210,7 +212,7 @@ function rapiOptions(
 ): RapiOptions {
   const ssl = values['rapi-no-ssl'] !== true;
   const wanted = (values['rapi-listen'] as string | undefined) ?? '';
-  const fallback = { host: ownLoopback(listen) ?? (ssl ? '::' : '127.0.0.1'), port: rapi_port };
+  const fallback = { host: ownLoopback(listen) ?? (ssl ? wildcardAddress() : '127.0.0.1'), port: rapi_port };
   const { host, port } = listenAddress('--rapi-listen', wanted, fallback);
   if (!ssl && !/^(127\.|::1$)/.test(host))
     throw new UsageError(`--rapi-no-ssl with --rapi-listen ${wanted}: expected a loopback address`);

@@ -21,11 +21,11 @@ function isInSubnet(other: string, ip: string, prefix: number): boolean {
   return isIP(other) === isIP(ip) && subnet.check(other, familyOf(ip));
 }
 
-/** Leaves out loopback and link-local addresses. */
+/** Leaves out loopback and link-local addresses, and those of the links for guests' DNS queries. */
 export function hostAddresses(interfaces: Interfaces = networkInterfaces()): readonly HostAddress[] {
   return Object.entries(interfaces).flatMap(([device, addresses = []]) =>
     addresses
-      .filter(({ address, internal }) => !internal && !/^(169\.254\.|fe[89ab].:)/i.test(address))
+      .filter(({ address, internal }) => !internal && !/^(169\.254\.|24[4-7]\.|fe[89ab].:)/i.test(address))
       .map(({ address: ip, cidr }): HostAddress => {
         const bits = isIP(ip) === 6 ? 128 : 32;
         const prefix = Number(cidr?.split('/')[1] ?? bits);
@@ -43,7 +43,9 @@ export function hostAddresses(interfaces: Interfaces = networkInterfaces()): rea
 export function hasAddress(ip: string): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer((socket) => socket.destroy());
-    server.once('error', ({ code }: NodeJS.ErrnoException) => resolve(code !== 'EADDRNOTAVAIL'));
+    server.once('error', ({ code }: NodeJS.ErrnoException) =>
+      resolve(code !== 'EADDRNOTAVAIL' && code !== 'EAFNOSUPPORT'),
+    );
     server.listen(0, ip, () => server.close(() => resolve(true)));
   });
 }

@@ -5,9 +5,11 @@
  * The interface itself only gets a `clsact` qdisc. Open vSwitch leaves that kind alone, whereas it deletes root qdiscs and
  * `ingress` qdiscs from its ports when it restarts. Without a limit, the qdiscs of an operator's script are not touched.
  */
+
 import { createHash } from 'node:crypto';
 import { DriverError } from '../types.ts';
 import { interfaceExists, listed, removeInterface, run } from './host-commands.ts';
+import { noLinkLocal } from './ipv6.ts';
 import type { NetworkCommands } from './namespace.ts';
 import type { NicRates } from './types.ts';
 
@@ -54,8 +56,7 @@ async function limit(ifname: string, direction: Direction, bit_s: number): Promi
     'set',
     'dev',
     ifb,
-    'addrgenmode',
-    'none',
+    ...noLinkLocal(),
     'alias',
     `skein rate_${direction} of ${ifname}`,
   );

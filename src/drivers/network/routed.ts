@@ -7,6 +7,7 @@ import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { DriverError } from '../types.ts';
 import { listed, run } from './host-commands.ts';
+import { hasIpv6 } from './ipv6.ts';
 import { createTapDriver, type TapOptions } from './tap.ts';
 import {
   communication_address,
@@ -68,9 +69,16 @@ async function answerAsGateway6(tap: string, { network }: NicSpec): Promise<void
 }
 
 async function attach(tap: string, nic: NicSpec): Promise<void> {
-  const addresses = [nic.ip ?? [], nic.more_ips ?? []].flat();
-  if (addresses.length === 0)
+  const all = [nic.ip ?? [], nic.more_ips ?? []].flat();
+  if (all.length === 0)
     throw new DriverError('invalid', `NIC ${nic.index} is routed, so it needs an IP address`);
+  const addresses = all.filter((address) => hasIpv6() || !address.includes(':'));
+  if (addresses.length === 0)
+    throw new DriverError(
+      'unsupported',
+      `NIC ${nic.index} has only IPv6 addresses, but this host has no IPv6`,
+      'boot it without ipv6.disable=1',
+    );
   await forget(tap);
   if (nic.link === communication_link) return attachToHost(tap, addresses);
   for (const { flag, conf, proxy } of families()) {

@@ -1,7 +1,9 @@
 /** Creates this host's Open vSwitch bridge and its uplink. switch-plan.ts decides what is safe. */
+
 import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
 import { DriverError } from '../types.ts';
 import { listed, run } from './host-commands.ts';
+import { hasIpv6 } from './ipv6.ts';
 import { type HostInterface, planSwitch, type SwitchPort, uplink_mark } from './switch-plan.ts';
 import { isGuestInterface } from './tap.ts';
 import type { SwitchDriver } from './types.ts';
@@ -53,7 +55,7 @@ async function readSwitches() {
 
 /** A routed host may have its address on the loopback device, and only routes on its uplinks. */
 async function hasRoutes(ifname: string): Promise<boolean> {
-  for (const family of ['-4', '-6']) {
+  for (const family of hasIpv6() ? ['-4', '-6'] : ['-4']) {
     const routes = await listed<{ protocol?: string }>(
       'ip',
       family,

@@ -2,12 +2,14 @@
  * What all NIC modes with a tap have in common: it is made, handed to the mode's {@link Wiring} or to the operator's script,
  * and removed. Its name follows from the NIC's uuid alone, so that it can be found and removed whoever made it.
  */
+
 import { createHash } from 'node:crypto';
 import { closeSync, existsSync, openSync, statSync } from 'node:fs';
 import { findProgram } from '../process/program-path.ts';
 import { DriverError } from '../types.ts';
 import { parseVlans, type Vlans, vlan_grammar } from '../vlan.ts';
 import { interfaceExists, removeInterface, run } from './host-commands.ts';
+import { noLinkLocal } from './ipv6.ts';
 import { checkCanLimit, forgetLimits, limitInterface } from './rate-limit.ts';
 import type { NetworkDriver, NicLink, NicSpec } from './types.ts';
 import { runVifScript } from './vif-script.ts';
@@ -67,7 +69,7 @@ export async function makeTap(instance_name: string, nic: NicSpec): Promise<{ re
   const alias = `skein ${instance_name} nic ${nic.index}`;
   await run('ip', 'link', 'set', 'dev', tap, 'address', tapMac(nic.uuid), 'alias', alias);
   // A guest on a switch must not reach the host through a link-local address on the tap.
-  if (nic.mode !== 'routed') await run('ip', 'link', 'set', 'dev', tap, 'addrgenmode', 'none');
+  if (nic.mode !== 'routed') await run('ip', 'link', 'set', 'dev', tap, ...noLinkLocal());
   return { ifname: tap };
 }
 

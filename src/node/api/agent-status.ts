@@ -1,9 +1,11 @@
 /** What an agent says about itself without a quorum: `status`, the status page, and the notice on API answers. */
+
 import { disarmedLeft_s, timeOnlyReason } from '../../config/ha/fencing.ts';
 import { isDisarmedForShutdown } from '../../config/ha/planned-shutdown.ts';
 import { tooFewHosts } from '../../config/ha/protected.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { Node } from '../../config/model.ts';
+import { wildcardAddress } from '../../drivers/network/ipv6.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import type { Env } from '../host/env.ts';
 import type { Host } from '../host/host.ts';
@@ -119,7 +121,7 @@ export async function startStatusPage(
   try {
     return await startWhoServer(
       who_port,
-      loopback?.split('/')[2] ?? '::',
+      loopback?.split('/')[2] ?? wildcardAddress(),
       () => {
         const member = current();
         const raft = member?.replica.status();

@@ -61,7 +61,14 @@ export async function ok(running: Promise<CliResult>): Promise<string> {
   return stdout;
 }
 
-function initScript(dir: string, n: number, program: string): string {
+interface BootOptions {
+  readonly kernel?: readonly string[];
+  /** They replace the agent's usual options. */
+  readonly agent?: readonly string[];
+}
+
+function initScript(dir: string, n: number, program: string, options: BootOptions): string {
+  const { agent = ['--listen', `10.99.0.${n}:1820`, '--rapi-listen', 'none'] } = options;
   return `#!/bin/sh -e
 export PATH=${root}/node_modules/.bin:/usr/sbin:/usr/bin HOME=/root SKEIN_WATCHDOG=none SKEIN_ALLOW_EMULATION=yes
 cd ${shellWord(dir)}
@@ -97,7 +104,7 @@ END
 listen=bind=10.98.0.${n},reuseaddr,fork,backlog=64
 LVM_SUPPRESS_FD_WARNINGS=1 socat -t 600 TCP-LISTEN:7000,$listen EXEC:/bin/sh,stderr &
 socat TCP-LISTEN:7001,$listen UNIX-CONNECT:/run/skein/api.sock 2>/dev/null &
-${shellWord(program)} --listen 10.99.0.${n}:1820 --rapi-listen none &
+${shellWord(program)} ${agent.join(' ')} &
 # As process 1, this shell must never exit, and it reaps orphans while it waits.
 while :; do sleep 3600; done
 `;
@@ -142,6 +149,7 @@ export async function withUmlHosts(
   t: CleanUp,
   count: number,
   program = join(root, 'bin/skeind'),
+  options: BootOptions = {},
 ): Promise<readonly UmlHost[]> {
   const scratch = fs.mkdtempSync(join(tmpdir(), 'skein-uml-'));
   const namespace = basename(scratch);
@@ -187,7 +195,7 @@ export async function withUmlHosts(
     const dir = join(scratch, `h${n}`);
     const at = (name: string) => join(dir, name);
     for (const name of ['disk', 'new']) fs.mkdirSync(at(name), { recursive: true });
-    fs.writeFileSync(at('init'), initScript(dir, n, program), { mode: 0o755 });
+    fs.writeFileSync(at('init'), initScript(dir, n, program, options), { mode: 0o755 });
     execFileSync('truncate', ['-s', '1G', at('0.img'), at('1.img'), at('2.img')]);
     execFileSync('mkfs.ext4', ['-q', at('0.img'), '4G']);
     for (const net of [98, 99]) {
@@ -227,6 +235,7 @@ export async function withUmlHosts(
           ...['taskset', '--cpu-list', String(index % availableParallelism())],
           ...['linux.uml', 'mem=1024M', `uml_dir=${fs.mkdtempSync(at('run-'))}`, 'quiet'],
           ...['con=null', 'con0=null,fd:1', 'ssl=null', 'rootfstype=hostfs', 'ro', `init=${at('init')}`],
+          ...(options.kernel ?? []),
           ...[0, 1, 2].map((disk) => `ubd${disk}=${at(`${disk}.img`)}`),
           ...[98, 99].map(
             (net, i) => `vec${i}:transport=tap,ifname=h${n}-${net},mac=52:54:00:${net}:00:0${n}`,

@@ -1,5 +1,7 @@
 /** Connects the interfaces that Xen creates for a domain's NICs, through the network driver of each NIC's mode. */
+
 import { emulatesNics } from '../../../config/hypervisors/xen.ts';
+import { noLinkLocal } from '../../network/ipv6.ts';
 import { tapName } from '../../network/tap.ts';
 import type { NetworkDriver, NicSpec } from '../../network/types.ts';
 import type { GuestSpec } from '../types.ts';
@@ -33,7 +35,7 @@ export async function connectNic(
       // A bridge takes the lowest address of its ports.
       ...['address', 'fe:ff:ff:ff:ff:ff', 'alias', `skein ${guest.name} nic ${nic.index}`],
       // A guest on a switch must not reach the host through a link-local address.
-      ...(nic.mode === 'routed' ? [] : ['addrgenmode', 'none']),
+      ...(nic.mode === 'routed' ? [] : noLinkLocal()),
     ]);
     await networks.get(nic.mode)?.connect?.(name, guest.name, nic, guest.tags);
     // The backend gives the guest no link before this.

@@ -1,9 +1,11 @@
 /** Serves a network's addresses and names to the guests of this host. It needs nothing but the plan, so it works without a quorum. */
+
 import { chmod, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readJson } from '../../process/durable-file.ts';
 import type { ProcessKeeper } from '../../process/types.ts';
 import { mtuOf, removeInterface } from '../host-commands.ts';
+import { servedPart } from '../ipv6.ts';
 import { lan_bridge, type NetworkPlan, type NetworkService, type NetworkSite } from '../services/types.ts';
 import { Dnsmasq, filesDirOf } from './dnsmasq.ts';
 import { configureLan } from './lan.ts';
@@ -35,12 +37,13 @@ export class DhcpService implements NetworkService {
     this.#keeper = keeper;
   }
 
-  async apply(site: NetworkSite, plan: NetworkPlan, previous: NetworkPlan | null): Promise<void> {
+  async apply(site: NetworkSite, whole: NetworkPlan, previous: NetworkPlan | null): Promise<void> {
+    const plan = servedPart(whole);
     if (!plan.dhcp) {
       if (previous === null || previous.dhcp) await this.remove(site);
       return;
     }
-    if (previous === null || setupKey(previous) !== setupKey(plan)) await this.#setUp(site, plan);
+    if (previous === null || setupKey(previous) !== setupKey(whole)) await this.#setUp(site, plan);
     await this.#forgetStaleLeases(site, plan);
     // An earlier agent may have died between writing the files and reloading them.
     let needs_reload = previous === null;

@@ -1,5 +1,7 @@
 /** The options of a network's two dnsmasq processes. A change of them needs a restart. */
+
 import { DriverError } from '../../types.ts';
+import { hasIpv6 } from '../ipv6.ts';
 import {
   type DhcpPlan,
   lan_bridge,
@@ -11,7 +13,7 @@ import {
 import { files_mount } from './dnsmasq.ts';
 import { serverAddresses, subnetOf } from './lan.ts';
 import { dhcpClients, isPlainName } from './member-files.ts';
-import { forwarder_port, forwarder_server } from './upstream-link.ts';
+import { forwarder_port, forwarderServer } from './upstream-link.ts';
 
 const lease_time = '1h';
 const advertisement_interval_s = 60;
@@ -87,7 +89,7 @@ export function serverSettings(
   return [
     `interface=${lan_bridge}`,
     'no-resolv',
-    resolvesOtherNames(plan) ? `server=${forwarder_server}` : 'local=/#/',
+    resolvesOtherNames(plan) ? `server=${forwarderServer(plan.uuid)}` : 'local=/#/',
     `domain=${dns_domain}`,
     `local=/${dns_domain}/`,
     'domain-needed',
@@ -115,7 +117,8 @@ export function serverSettings(
 export function forwarderSettings({ dns_servers, isolated }: DhcpPlan, device: string): readonly string[] {
   return [
     `interface=${device}`,
-    'bind-interfaces',
+    // An IPv4 address can be reached through any interface, and only bind-dynamic checks where a query arrived.
+    hasIpv6() ? 'bind-interfaces' : 'bind-dynamic',
     `port=${forwarder_port}`,
     'cache-size=0',
     ...(dns_servers.length > 0 || isolated ? ['no-resolv'] : []),

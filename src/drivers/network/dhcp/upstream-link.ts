@@ -1,29 +1,40 @@
 /**
  * The link over which a network's dnsmasq passes queries to a second dnsmasq in the host's namespace, which can reach the
  * host's name servers. It has only link-local addresses, so nothing is routed over it and it cannot clash with any network.
+ * On a host without IPv6, it has two addresses from a reserved IPv4 range instead.
  */
+
 import { createHash } from 'node:crypto';
 import { removeInterface } from '../host-commands.ts';
+import { hasIpv6 } from '../ipv6.ts';
 import { host_network } from '../namespace.ts';
 import type { NetworkSite } from '../services/types.ts';
 
 const site_end = 'dns';
-const host_address = 'fe80::53:1';
-const site_address = 'fe80::53:2';
 /** The host may have a name server of its own on port 53 of all addresses. */
 export const forwarder_port = 1853;
+
+function addressesOf(uuid: string): { host_address: string; site_address: string; length: number } {
+  if (hasIpv6()) return { host_address: 'fe80::53:1', site_address: 'fe80::53:2', length: 64 };
+  // An IPv4 address is not tied to its link, so each network has its own pair in 244.0.0.0/6.
+  const [a = 0, b = 0, c = 0, d = 0] = createHash('sha256').update(uuid).digest();
+  const start = `${244 + (a % 4)}.${b}.${c}`;
+  return { host_address: `${start}.${d & ~1}`, site_address: `${start}.${d | 1}`, length: 31 };
+}
+
 /** The forwarder as dnsmasq's `server` option names it. */
-export const forwarder_server = `${host_address}%${site_end}#${forwarder_port}`;
+export const forwarderServer = (uuid: string): string =>
+  `${addressesOf(uuid).host_address}${hasIpv6() ? `%${site_end}` : ''}#${forwarder_port}`;
 
 /** The rate limits what guests can add to the host's connection table. */
-const only_queries = `table inet dns
+const onlyQueries = (site_address: string): string => `table inet dns
 delete table inet dns
 table inet dns {
   chain postrouting {
     type filter hook postrouting priority filter;
     oifname != "${site_end}" accept
     icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept
-    ip6 saddr ${site_address} meta l4proto { tcp, udp } th dport ${forwarder_port} limit rate 200/second burst 1000 packets accept
+    ${hasIpv6() ? 'ip6' : 'ip'} saddr ${site_address} meta l4proto { tcp, udp } th dport ${forwarder_port} limit rate 200/second burst 1000 packets accept
     drop
   }
 }
@@ -40,7 +51,8 @@ export async function hasUpstreamLink({ namespace }: NetworkSite): Promise<boole
 /** It may be repeated. */
 export async function createUpstreamLink(site: NetworkSite): Promise<void> {
   const host_end = hostEndOf(site);
-  await site.namespace.nft(only_queries);
+  const { host_address, site_address, length } = addressesOf(site.uuid);
+  await site.namespace.nft(onlyQueries(site_address));
   if (!(await hasUpstreamLink(site))) {
     await removeInterface(host_end);
     const peer = ['peer', 'name', site_end, 'netns', site.namespace.path];
@@ -55,9 +67,10 @@ export async function createUpstreamLink(site: NetworkSite): Promise<void> {
       [`${settings}/addr_gen_mode`]: 1,
       [`${settings}/accept_ra`]: 0,
       [`${settings}/disable_ipv6`]: 0,
+      [`net/ipv4/conf/${device}/forwarding`]: 0,
     });
     await side.batch('ip', [
-      `address replace ${address}/64 dev ${device} nodad`,
+      `address replace ${address}/${length} dev ${device} ${hasIpv6() ? 'nodad' : 'scope link'}`,
       `link set dev ${device} up`,
     ]);
   }

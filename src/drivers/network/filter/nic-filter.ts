@@ -5,10 +5,12 @@
  *
  * The tap is connected to nothing else, so a filter that is missing or half built passes nothing.
  */
+
 import { existsSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { listed, removeInterface, run } from '../host-commands.ts';
+import { noLinkLocal } from '../ipv6.ts';
 import { host_network, NetworkNamespace } from '../namespace.ts';
 import { limitSending } from '../rate-limit.ts';
 import { lan_bridge, service_mac } from '../services/types.ts';
@@ -118,7 +120,7 @@ export class NicFilter {
   /** Creates {@link port} in the host's namespace, where it is still down. */
   async openToHost(alias: string): Promise<void> {
     await this.#addPort(outside, [this.port, 'address', tapMac(this.#uuid)]);
-    await run('ip', 'link', 'set', 'dev', this.port, 'addrgenmode', 'none', 'alias', alias);
+    await run('ip', 'link', 'set', 'dev', this.port, ...noLinkLocal(), 'alias', alias);
   }
 
   async openToPrivateNetwork(network: NetworkNamespace): Promise<void> {
@@ -181,7 +183,7 @@ export class NicFilter {
 
 /** The host must have no link-local address on a device that leads to a guest. */
 const silentAndUp = (name: string): readonly string[] => [
-  `link set dev ${name} addrgenmode none`,
+  `link set dev ${name} ${noLinkLocal().join(' ')}`,
   `link set dev ${name} up`,
 ];
 

@@ -1,5 +1,7 @@
 /** The gateway of a private network. It has the same addresses on every host, so it must talk to local guests only. */
+
 import { addressValue, canonical } from '../../../config/networks/addresses.ts';
+import { servedPart } from '../ipv6.ts';
 import type { NetworkNamespace } from '../namespace.ts';
 import { lan_bridge, service_ipv4, service_ipv6, service_mac } from '../services/types.ts';
 import { list } from './listing.ts';
@@ -71,8 +73,9 @@ function gatewayAddresses({ network, gateway, network6, gateway6 }: PrivateNetwo
 }
 
 /** It must run before the tunnel is created. */
-export async function configureGateway(namespace: NetworkNamespace, plan: PrivateNetwork): Promise<void> {
-  await namespace.nft(bridgeRules(plan));
+export async function configureGateway(namespace: NetworkNamespace, whole: PrivateNetwork): Promise<void> {
+  await namespace.nft(bridgeRules(whole));
+  const plan = servedPart(whole);
   // Guests forget an IPv6 router whose neighbour advertisements say that it does not forward.
   await namespace.sysctl({ [`net/ipv6/conf/${lan_bridge}/forwarding`]: 1 });
   type Link = { addr_info: { local: string; prefixlen: number }[] };

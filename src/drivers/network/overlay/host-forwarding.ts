@@ -20,7 +20,7 @@ interface Rule {
 }
 
 const isUplink = (device: string): boolean =>
-  !/^(lo$|sk[\da-f]{12}|vif)/.test(device) && !device.startsWith(host_transit_prefix);
+  !/^(lo$|sk[\da-f]{12}|skdns|vif)/.test(device) && !device.startsWith(host_transit_prefix);
 
 async function switchDevices(host: NetworkCommands, devices: readonly string[], value: 0 | 1): Promise<void> {
   if (devices.length === 0) return;

@@ -90,4 +90,26 @@ function* forwarding(world: CheckWorld): Iterable<Difference> {
   }
 }
 
-export const network_checks: readonly Check[] = [addresses, masterIp, hostSwitch, forwarding];
+/** Guests start without it, so nothing else would show that they lack their IPv6 addresses. */
+function* ipv6(world: CheckWorld): Iterable<Difference> {
+  const { state, node, facts } = world;
+  if (!node.vm_capable || facts.exists('/proc/sys/net/ipv6')) return;
+  const connections = state.get('groups', node.group)?.networks ?? {};
+  const served = state
+    .list('networks')
+    .filter(
+      ({ uuid, network6, dhcp, vni }) =>
+        network6 !== null &&
+        uuid in connections &&
+        (dhcp || vni !== undefined || connections[uuid]?.mode === 'routed'),
+    );
+  if (served.length === 0) return;
+  yield {
+    id: 'ipv6',
+    severity: 'warning',
+    text: `has no IPv6, so it serves only IPv4 in these networks: ${served.map(({ name }) => name).join(', ')}`,
+    remedy: 'Boot that host without ipv6.disable=1.',
+  };
+}
+
+export const network_checks: readonly Check[] = [addresses, masterIp, hostSwitch, forwarding, ipv6];

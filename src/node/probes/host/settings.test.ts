@@ -1,13 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Change } from '../../../config/api.ts';
+import type { Command } from '../../../config/commands.ts';
 import { createState } from '../../../config/store/state.ts';
 import { instanceAdd, stateWith, three_nodes } from '../../../config/testing/fixtures.ts';
+import { clusterSet, overlayAdd } from '../../../config/testing/guest-networks.ts';
 import type { HostFacts } from '../../../drivers/host/host-facts.ts';
 import type { ProbeWorld } from '../probe.ts';
 import { createSettingsProbe } from './settings.ts';
 
 interface Mistake {
+  readonly commands?: readonly Command[];
   readonly facts?: Partial<HostFacts>;
   /** By table, the changes to each of its objects. */
   readonly state?: Readonly<Record<string, object>>;
@@ -19,7 +22,9 @@ const lacking = (name: string): Partial<HostFacts> => ({
 
 /** The problems that are reported at once, and those after a minute. */
 async function problemsOf(mistake: Mistake): Promise<readonly string[]> {
-  const entries = [...stateWith(...three_nodes, instanceAdd('web', 'file')).entries()];
+  const entries = [
+    ...stateWith(...three_nodes, instanceAdd('web', 'file'), ...(mistake.commands ?? [])).entries(),
+  ];
   const state = createState();
   state.load(
     1,
@@ -76,6 +81,15 @@ const cases: readonly (readonly [what: string, mistake: Mistake, at_once: string
     'a lost KVM device',
     { facts: lacking('kvm'), state: { cluster: { enabled_hypervisors: ['kvm'] } } },
     'kvm',
+  ],
+  ['a host that needs no IPv6', { facts: lacking('ipv6') }, ''],
+  [
+    'an IPv6 network on a host without IPv6',
+    {
+      facts: lacking('ipv6'),
+      commands: [clusterSet({ feature_level: 4 }), overlayAdd('six', { network6: 'fd00::/64' })],
+    },
+    'ipv6',
   ],
   ['a lost key', { facts: lacking('identity.key') }, 'identity'],
   ['no cgroups', { facts: { lacksFreezer: () => true } }, 'freezer'],
