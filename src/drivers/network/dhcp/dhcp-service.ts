@@ -7,6 +7,7 @@ import type { ProcessKeeper } from '../../process/types.ts';
 import { mtuOf, removeInterface } from '../host-commands.ts';
 import { servedPart } from '../ipv6.ts';
 import { lan_bridge, type NetworkPlan, type NetworkService, type NetworkSite } from '../services/types.ts';
+import { completeChecksums } from './checksums.ts';
 import { Dnsmasq, filesDirOf } from './dnsmasq.ts';
 import { configureLan } from './lan.ts';
 import { dhcpClients, memberFiles } from './member-files.ts';
@@ -91,6 +92,7 @@ export class DhcpService implements NetworkService {
     await mkdir(filesDirOf(site), { recursive: true });
     await chmod(filesDirOf(site), 0o755);
     await configureLan(site, plan);
+    await completeChecksums(site.namespace);
     this.#link_mtus.set(site.uuid, plan.mode === 'bridged' ? await mtuOf(plan.link) : undefined);
     if (!resolvesOtherNames(plan)) return this.#removeForwarder(site);
     if (!(await hasUpstreamLink(site))) {
