@@ -84,6 +84,27 @@ async function vniOf(session: Session, network: string): Promise<unknown> {
   return row?.vni ?? null;
 }
 
+/** Unlike `vniOf`, it needs no right to read the whole cluster. */
+async function isPrivate(session: Session, network: string): Promise<boolean> {
+  const { data } = await session.cells({
+    what: 'network',
+    fields: ['overlay', 'name', 'uuid'],
+    filter: null,
+  });
+  return data.some(
+    ([overlay, ...names]) => overlay?.[1] === true && names.some(([, name]) => name === network),
+  );
+}
+
+async function modify(session: Session, name: string, options: NetworkOptions) {
+  const op = networkModifyOp(name, options);
+  const removed = (['gateway', 'gateway6'] as const).filter((key) => options[key] === 'none');
+  // On a private network, the opcode's `none` only resets the gateway's address. The job reports a wrong name.
+  const is_private = removed.length > 0 && (await isPrivate(session, name));
+  const turned_off = is_private ? Object.fromEntries(removed.map((key) => [key, 'off'])) : {};
+  return submitJobs(session, [[{ ...op, ...turned_off }]], options);
+}
+
 async function connect(session: Session, network: string, groups: string[], options: ConnectOptions) {
   const given = parseKeyValues(options.nicParameters ?? '', '--nic-parameters');
   const vni =
@@ -183,11 +204,7 @@ function registerChanges(network: Command, wrap: Wrap): void {
       `allow these addresses to be assigned again: ${addresses}`,
       collect,
     )
-    .action(
-      wrap((session, name: string, options: NetworkOptions) =>
-        submitJobs(session, [[networkModifyOp(name, options)]], options),
-      ),
-    );
+    .action(wrap(modify));
   addSubmitOptions(addExamples(network.command('rename'), 'skein network rename net1 dmz'))
     .description('rename a network')
     .argument('<network>')

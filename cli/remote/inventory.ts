@@ -11,6 +11,8 @@ export interface InventoryRow {
   readonly os: string | null;
   readonly description: string | null;
   readonly tags: readonly string[];
+  /** An older cluster does not have it. */
+  readonly address?: string | null;
   readonly addresses: readonly string[] | null;
   readonly guest_addresses: readonly string[] | null;
 }
@@ -26,6 +28,7 @@ export const inventory_fields: readonly (keyof InventoryRow)[] = [
   'tags',
   'addresses',
   'guest_addresses',
+  'address',
 ];
 
 /** Ansible would run tasks that are meant for the workstation on a host with such a name. */
@@ -45,7 +48,7 @@ function addressesOf({ addresses, guest_addresses }: InventoryRow): readonly str
 export function hostVariables(row: InventoryRow): Readonly<Record<string, unknown>> {
   const addresses = addressesOf(row);
   return {
-    ...(addresses.length > 0 && { ansible_host: addresses[0] }),
+    ...(addresses.length > 0 && { ansible_host: row.address ?? addresses[0] }),
     skein_uuid: row.uuid,
     skein_status: row.status,
     skein_node: row.pnode,

@@ -243,6 +243,25 @@ await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dhclient', 'dig', 'n
     assert.equal(await guest.dig(service_ipv4, 'a.example', 'db.lan.test'), '192.0.2.54\n10.1.0.9');
   });
 
+  test('a private network withholds its route and name server from some guests, or its routes from all', async (t) => {
+    const network = await new Network(t).start(overlay(false));
+    const dhcp = network.plan.dhcp!;
+    const outer = await network.addGuest('outer');
+    await network.change({ dhcp: { ...dhcp, withheld: { gateway: [outer.mac], name_server: [outer.mac] } } });
+    async function givenTo(guest: DhcpGuest) {
+      const { router, dns } = await guest.lease4();
+      return [router, dns, (await guest.lease6()).new_dhcp6_name_servers || undefined];
+    }
+    assert.deepEqual(await givenTo(outer), [undefined, undefined, undefined]);
+    await advertisedRoutes(outer, /default via fe80::1 .*pref low/);
+    const inner = await network.addGuest('inner', ['10.1.0.6', '2001:db8::6']);
+    assert.deepEqual(await givenTo(inner), ['10.1.0.1', '10.1.0.1', '2001:db8::1']);
+    await network.change({ dhcp: { ...dhcp, no_route: ['gateway', 'gateway6'] } });
+    const late = await network.addGuest('late', ['10.1.0.7', '2001:db8::7']);
+    assert.deepEqual(await givenTo(late), [undefined, '10.1.0.1', '2001:db8::1']);
+    assert.doesNotMatch(await advertisedRoutes(late, /2001:db8::\/64/), /default/);
+  });
+
   test('names are only text, and new members need no restart', async (t) => {
     const network = await new Network(t).start();
     const earlier = await pids();

@@ -10,6 +10,7 @@ export interface InstanceRow {
   readonly 'pnode.group': string | null;
   readonly os: string | null;
   readonly tags: readonly string[];
+  readonly address: string | null;
   readonly addresses: readonly string[] | null;
   readonly 'be/vcpus': number;
   readonly 'be/maxmem': number;
@@ -18,7 +19,7 @@ export interface InstanceRow {
 }
 
 export const row_fields = [
-  ...(['name', 'uuid', 'status', 'pnode', 'pnode.group', 'os', 'tags', 'addresses'] as const),
+  ...(['name', 'uuid', 'status', 'pnode', 'pnode.group', 'os', 'tags', 'address', 'addresses'] as const),
   ...(['be/vcpus', 'be/maxmem', 'disk.sizes', 'disk_template', 'project', 'site_role'] as const),
 ];
 

@@ -62,8 +62,8 @@ const columnsWith = (cpu: ReadonlyMap<string, number | null> | undefined): reado
     title: 'Address',
     width: '13%',
     wide: true,
-    cell: ({ addresses }) => <Address address={addresses?.[0]} />,
-    sort: ({ addresses }) => addresses?.[0],
+    cell: ({ address }) => <Address address={address ?? undefined} />,
+    sort: ({ address }) => address ?? undefined,
   },
   {
     title: 'CPU usage',

@@ -71,6 +71,7 @@ export const network_commands = {
         network6: z.exactOptional(schemas.network_fields.network6),
         gateway6: z.exactOptional(schemas.network_fields.gateway6),
         mac_prefix: z.exactOptional(schemas.network_fields.mac_prefix),
+        no_route: schemas.no_route,
         ...schemas.service_changes,
       }),
       reserve: schemas.ranges,
@@ -181,10 +182,17 @@ function checkServiceLevel(draft: Draft): void {
 }
 
 /** Enters a network as it is to be, if it may be so. */
-function put(draft: Draft, given: Network, reserve: readonly string[], release: readonly string[]): void {
+function put(
+  draft: Draft,
+  { no_route, ...given }: Network,
+  reserve: readonly string[],
+  release: readonly string[],
+): void {
+  if (no_route) checkLevel('a private network without a default route', draft.cluster().feature_level);
   const spelt = (text: string | null): string | null => (text === null ? null : canonical(text));
   const network = withStoredServices(draft, {
     ...given,
+    ...(no_route && no_route.length > 0 && { no_route }),
     network: spelt(given.network),
     gateway: spelt(given.gateway),
     network6: spelt(given.network6),

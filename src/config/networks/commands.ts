@@ -10,6 +10,13 @@ import { servicesIn } from './services.ts';
 export const commands = network_commands;
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  if (level >= 5) return;
+  for (const { name, no_route } of draft.values('networks'))
+    if (no_route)
+      yield [
+        7,
+        `private networks without a default route; set the ${no_route.join(' and ')} of network ${name} first`,
+      ];
   if (level >= 4) return;
   for (const network of draft.values('networks')) {
     const settings = servicesIn(network).join(', ');

@@ -1,8 +1,10 @@
-/** Facts about this host that are cheap enough to read every minute. Only the firewall's rules need a program. */
+/** Facts about this host that are cheap enough to read every minute. Only firewall and routing rules need a program. */
 
 import { accessSync, constants, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { type HostFirewall, host_firewall } from '../network/forward-policy.ts';
+import { host_network } from '../network/namespace.ts';
+import { guardedDevices } from '../network/overlay/host-forwarding.ts';
 import { checkTun } from '../network/tap.ts';
 import { filesIn } from '../storage/storage-files.ts';
 import { lookups } from '../storage/storage-lookups.ts';
@@ -28,7 +30,7 @@ export interface HostFacts {
   mark(path: string): Promise<void>;
   hasInterface(name: string): boolean;
   /** Whether packets that arrive on an uplink are forwarded. */
-  forwards(family: 4 | 6): boolean;
+  forwards(family: 4 | 6): boolean | Promise<boolean>;
   /** False without root, where nobody expects cgroups. */
   lacksFreezer(): boolean;
   isWatchdogDisabled(): boolean;
@@ -92,13 +94,15 @@ export const host_facts: HostFacts = {
   exists: existsSync,
   mark: (path) => writeFile(path, '', { flag: 'a', mode: 0o600 }).catch(() => undefined),
   hasInterface: (name) => existsSync(`${settingsOf(4)}/${name}`),
-  forwards: (family) =>
-    isForwarding(family, 'all') ||
+  async forwards(family) {
+    if (isForwarding(family, 'all')) return true;
     // Only IPv4 can be enabled for single interfaces.
-    (family === 4 &&
-      readdirSync(settingsOf(4)).some(
-        (name) => !/^(lo$|default$|sk|vif)/.test(name) && isForwarding(4, name),
-      )),
+    if (family === 6) return false;
+    const guarded = await guardedDevices(host_network);
+    return readdirSync(settingsOf(4)).some(
+      (name) => !/^(lo$|default$|sk|vif)/.test(name) && isForwarding(4, name) && !guarded.includes(name),
+    );
+  },
   lacksFreezer: () => process.getuid?.() === 0 && !freezer_files.some(isWritable),
   isWatchdogDisabled: () => process.env['SKEIN_WATCHDOG'] === 'none',
   guestLimits() {

@@ -39,3 +39,13 @@ test('the name servers of the instance win', () => {
   assert.deepEqual(configOf(own, inner).config[0].subnets[0].dns_nameservers, ['192.0.2.53']);
   assert.deepEqual(configOf(own, nic({}), inner).ethernets.eth1.nameservers, { addresses: ['192.0.2.53'] });
 });
+
+test('a network without NAT keeps its name server if the way out has none', () => {
+  const [first, second] = configOf(
+    every_boot,
+    inner,
+    nic({ mode: 'routed', link: '' }, null, '192.0.2.9'),
+  ).config;
+  assert.deepEqual([first.subnets[0].gateway, second.subnets[0].gateway], [undefined, '169.254.1.1']);
+  assert.deepEqual(first.subnets[0].dns_nameservers, ['10.10.0.1']);
+});

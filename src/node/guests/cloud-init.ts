@@ -6,7 +6,7 @@ import type { Network, Params } from '../../config/model.ts';
 import { addressValue, contains, prefixRange } from '../../config/networks/addresses.ts';
 import { default_dns_domain } from '../../config/networks/network-schemas.ts';
 import { communication_link, type NicSpec } from '../../drivers/network/types.ts';
-import { type GuestNic, guestNetwork } from '../../ops/opcodes/image/guest-network.ts';
+import { type GuestNic, guestNetwork, withoutDeadEnds } from '../../ops/opcodes/image/guest-network.ts';
 import { networkConfigText, subnetDns } from '../images/network-config.ts';
 import { nameServersOf } from '../networks/name-servers.ts';
 
@@ -19,6 +19,7 @@ export function withNetworkSettings(nic: SeedNic, network: Network | undefined):
   const server = nameServersOf(network).find((each) => families.includes(isIPv6(each)));
   return {
     ...nic,
+    ...(network && { stored_network: network }),
     ...(network?.mtu && { mtu: network.mtu, network_mtu: network.mtu }),
     ...(server && { resolver: { servers: [server], domain: network?.dns_domain ?? default_dns_domain } }),
   };
@@ -85,7 +86,7 @@ export function seedFiles(
     'user-data': String(osparams[cloud_init_params.user_data] || '#cloud-config\n{}\n'),
     'network-config': when
       ? networkConfigText(guestNetwork(nics), dns)
-      : JSON.stringify(level3NetworkConfig(nics, dns)),
+      : JSON.stringify(level3NetworkConfig(withoutDeadEnds(nics), dns)),
     ...(when && { 'vendor-data': when === 'every-boot' ? update_at_boot : '#cloud-config\n{}\n' }),
   };
 }

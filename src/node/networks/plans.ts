@@ -6,10 +6,12 @@ import type { Instance, Network } from '../../config/model.ts';
 import { parseRange } from '../../config/networks/addresses.ts';
 import { default_dns_domain, default_overlay_mtu } from '../../config/networks/network-schemas.ts';
 import { addressesOf } from '../../config/networks/pool.ts';
+import { attachmentOf, withheldFrom } from '../../config/networks/way-out.ts';
 import { isRehearsalNetwork } from '../../config/sites/rehearsal.ts';
 import type { AttachedNic, FilterPlan } from '../../drivers/network/filter/types.ts';
 import type { Plans } from '../../drivers/network/guest-networks.ts';
 import {
+  type DhcpPlan,
   type NetworkMember,
   type NetworkPlan,
   service_ipv4,
@@ -86,6 +88,29 @@ function membershipsOf(
   return memberships;
 }
 
+function routeChoices(
+  { state, node_uuid }: HostView,
+  { uuid, vni, nat, no_route }: Network,
+): Pick<DhcpPlan, 'no_route' | 'withheld'> {
+  const [gateway, name_server]: [string[], string[]] = [[], []];
+  const instances = vni === undefined || nat ? [] : state.find('instances', `network ${uuid}`);
+  for (const { nics, owner, migration } of instances) {
+    if (nics.length < 2 || ![owner.node, migration?.node].includes(node_uuid)) continue;
+    const all = nics.map((nic) => attachmentOf(state, nic));
+    for (const nic of nics.filter(({ network }) => network === uuid)) {
+      const withheld = withheldFrom(attachmentOf(state, nic), all);
+      if (withheld.gateway) gateway.push(nic.mac);
+      if (withheld.name_server) name_server.push(nic.mac);
+    }
+  }
+  return {
+    ...(no_route && { no_route }),
+    ...(gateway.length + name_server.length > 0 && {
+      withheld: { gateway: gateway.sort(), name_server: name_server.sort() },
+    }),
+  };
+}
+
 function networkPlan(
   host: HostView,
   uuid: string,
@@ -106,7 +131,12 @@ function networkPlan(
       .find('instances', `network ${uuid}`)
       .flatMap((instance) => memberships(instance).get(uuid) ?? []),
     ...(stored.dhcp && {
-      dhcp: { dns_servers, dns_domain, ...(isRehearsalNetwork(stored) && { isolated: true as const }) },
+      dhcp: {
+        dns_servers,
+        dns_domain,
+        ...routeChoices(host, stored),
+        ...(isRehearsalNetwork(stored) && { isolated: true as const }),
+      },
     }),
     ...(vni !== undefined && { overlay: overlayPlan(host, stored, vni) }),
   };

@@ -44,7 +44,7 @@ function isHostname(name: string, wanted: string): boolean {
 
 /** Fields whose values are MAC or IP addresses, or lists of them. */
 const address_field =
-  /^((nic\.)?(ips?|macs?|addresses)(\/\d+)?|[ps]ip|master_ip|gateway6?|network6|mac_prefix)$/;
+  /^((nic\.)?(ips?|macs?|addresses)(\/\d+)?|address|[ps]ip|master_ip|gateway6?|network6|mac_prefix)$/;
 
 /** The value in the spelling in which the field has its own. */
 function spelling<T>({ name, compared }: Field<never>, value: T): T | string {

@@ -28,10 +28,11 @@ function ipv4Settings(plan: NetworkPlan, mtu: number | undefined): readonly stri
   const mask_bits = 2 ** 32 - 2 ** (32 - Number(length));
   const mask = [24, 16, 8, 0].map((shift) => (mask_bits >>> shift) & 255).join('.');
   const server = serverAddresses(plan).ipv4;
+  const router = plan.dhcp?.no_route?.includes('gateway') ? null : plan.gateway;
   const settings = [
     `dhcp-range=${first},static,${mask},${lease_time}`,
     // Without a value, no router is sent. dnsmasq's default is its own address.
-    `dhcp-option=option:router${plan.gateway === null ? '' : `,${plan.gateway}`}`,
+    `dhcp-option=option:router${router === null ? '' : `,${router}`}`,
     `dhcp-option=option:dns-server,${server}`,
   ];
   if (mtu !== undefined) settings.push(`dhcp-option-force=option:mtu,${mtu}`);
@@ -54,11 +55,16 @@ function ipv6Settings(plan: NetworkPlan, domain: string, mtu: number | undefined
   const mode = plan.mode === 'routed' ? 'static,off-link' : 'static';
   const range = (start: string): string =>
     `dhcp-range=${start},${mode},${Math.max(64, Number(length))},${lease_time}`;
+  const is_router = plan.overlay && !plan.dhcp?.no_route?.includes('gateway6');
   const settings = [
     'enable-ra',
-    `ra-param=${lan_bridge},mtu:${mtu ?? 'off'},${advertisement_interval_s},${plan.overlay ? router_lifetime_s : 0}`,
+    // IPv6 never leaves a private network, so a guest must prefer any other router.
+    `ra-param=${lan_bridge},mtu:${mtu ?? 'off'},${is_router ? 'low,' : ''}${advertisement_interval_s},${is_router ? router_lifetime_s : 0}`,
     `dhcp-duid=0,${service_mac}`,
-    `dhcp-option=option6:dns-server,[${server}]`,
+    // Advertisements go to all guests, so only DHCPv6 names a server that some must not use.
+    ...(plan.dhcp?.withheld
+      ? ['dhcp-option=option6:dns-server', `dhcp-option=tag:known,tag:!no-dns,option6:dns-server,[${server}]`]
+      : [`dhcp-option=option6:dns-server,[${server}]`]),
     `dhcp-option=option6:domain-search,${domain}`,
   ];
   // Guests learn from this prefix that they reach the name server without a router.
@@ -78,10 +84,21 @@ function ipv6Settings(plan: NetworkPlan, domain: string, mtu: number | undefined
   ];
 }
 
+/** The members' file cannot set tags, so a change of these NICs restarts the server. */
+function withheldSettings(withheld: DhcpPlan['withheld']): readonly string[] {
+  if (withheld === undefined) return [];
+  return [
+    ...withheld.gateway.map((mac) => `dhcp-mac=set:no-router,${mac}`),
+    ...withheld.name_server.map((mac) => `dhcp-mac=set:no-dns,${mac}`),
+    'dhcp-option=tag:no-router,option:router',
+    'dhcp-option=tag:no-dns,option:dns-server',
+  ];
+}
+
 /** For the process that answers guests. */
 export function serverSettings(
   plan: NetworkPlan,
-  { dns_domain }: DhcpPlan,
+  { dns_domain, withheld }: DhcpPlan,
   mtu: number | undefined,
 ): readonly string[] {
   if (!isPlainName(dns_domain))
@@ -108,6 +125,7 @@ export function serverSettings(
     'quiet-dhcp',
     'quiet-dhcp6',
     'quiet-ra',
+    ...withheldSettings(withheld),
     ...ipv4Settings(plan, mtu),
     ...ipv6Settings(plan, dns_domain, mtu),
   ];

@@ -33,6 +33,12 @@ const changeRules = (host: NetworkCommands, verb: 'add' | 'del', rules: readonly
     rules.map((rule) => `rule ${verb} ${rule} protocol ${protocol}`),
   );
 
+/** The interfaces that forward only to transit links, although their setting is on. */
+export async function guardedDevices(host: NetworkCommands): Promise<readonly string[]> {
+  const rules = await list<Rule>(host, 'ip', `-4 -d rule show priority ${discard_priority}`);
+  return rules.flatMap((rule) => (rule.protocol === protocol ? (rule.iif ?? []) : []));
+}
+
 /** Interfaces on which the administrator has turned forwarding on are left alone. */
 export async function setForwarding(host: NetworkCommands, is_wanted: boolean): Promise<void> {
   const rules = (await list<Rule>(host, 'ip', '-4 -d rule show')).filter(

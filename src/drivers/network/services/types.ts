@@ -32,6 +32,10 @@ export interface DhcpPlan {
   /** The host's own name servers are never asked. */
   readonly isolated?: true;
   readonly dns_domain: string;
+  /** The gateways that no guest gets as its default route. */
+  readonly no_route?: readonly ('gateway' | 'gateway6')[];
+  /** The MAC addresses of local NICs whose guests get these from another network. */
+  readonly withheld?: Readonly<Record<'gateway' | 'name_server', readonly string[]>>;
 }
 
 export interface NetworkPlan extends Omit<NicNetwork, 'mac_prefix' | 'tags'> {

@@ -74,10 +74,10 @@ function routedFamilies({ state, cluster, node }: CheckWorld): ReadonlySet<4 | 6
   return families;
 }
 
-function* forwarding(world: CheckWorld): Iterable<Difference> {
+async function* forwarding(world: CheckWorld): AsyncIterable<Difference> {
   if (!world.node.vm_capable) return;
   for (const family of routedFamilies(world)) {
-    if (world.facts.forwards(family)) continue;
+    if (await world.facts.forwards(family)) continue;
     const setting = family === 4 ? 'net.ipv4.ip_forward' : 'net.ipv6.conf.all.forwarding';
     yield {
       id: `forwarding/${family}`,

@@ -6,6 +6,7 @@ import { stateDisks } from '../../../config/disks/state-disks.ts';
 import { rolesInUse } from '../../../config/hypervisors/kvm-firmware.ts';
 import { redactedParams } from '../../../config/jobs/secrets.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
+import { attachmentOf, preferredAddress } from '../../../config/networks/way-out.ts';
 import { fillOsParams, fillPrivateOsParams, paramsOfDisk } from '../../../config/params.ts';
 import { replicationStateOf } from '../../sites/status/replication-state.ts';
 import { silentSince } from '../condition.ts';
@@ -285,6 +286,13 @@ const skeins_own: readonly Field<InstanceRow>[] = [
   ),
   field('addresses', 'Addresses', 'other', 'All IP addresses of the instance', ({ instance }) =>
     instance.nics.flatMap(addressesOf),
+  ),
+  field(
+    'address',
+    'Address',
+    'other',
+    'The IP address that is most likely to be reachable',
+    ({ instance, context }) => preferredAddress(instance.nics.map((nic) => attachmentOf(context.state, nic))),
   ),
   field('disk.paths', 'Disk_paths', 'other', 'Path of each disk on the primary node', ({ instance, disks }) =>
     disks.map(({ dev_type, logical_id }) => volumePath(dev_type, logical_id, instance.primary_node)),

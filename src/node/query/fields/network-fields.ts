@@ -51,6 +51,13 @@ export const network_fields: readonly Field<NetworkRow>[] = [
   field('overlay', 'Overlay', 'bool', 'Whether it is a private network', (row) => row.vni !== undefined),
   field('vni', 'VNI', 'number', 'VXLAN identifier of a private network', (row) => row.vni ?? null),
   field('nat', 'NAT', 'bool', 'Whether guests reach the outside through NAT', (row) => row.nat ?? false),
+  field(
+    'no_route',
+    'NoRoute',
+    'other',
+    'Gateways of a private network that give no default route',
+    (row) => row.no_route ?? [],
+  ),
   field('forwards', 'Forwards', 'other', 'Port forwards from the master IP', ({ forwards = [] }) =>
     forwards.map(forwardText),
   ),

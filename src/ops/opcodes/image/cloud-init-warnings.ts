@@ -36,7 +36,15 @@ function linkedNics(state: StateView, { nics, primary_node }: Guest): readonly L
     const [ip = null, ...more_ips] = [nic.ip ?? [], nic.more_ips ?? []]
       .flat()
       .map((each) => sampleAddress(each, network));
-    return { mac: nic.mac, ip, more_ips, mode, link, vlan, ...(network && { network }) };
+    return {
+      mac: nic.mac,
+      ip,
+      more_ips,
+      mode,
+      link,
+      vlan,
+      ...(network && { network, stored_network: network }),
+    };
   });
 }
 

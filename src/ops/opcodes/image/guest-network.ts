@@ -1,7 +1,9 @@
 /** Decides how a guest configures each of its NICs. The cloud-init volume and the warnings of jobs both follow from it. Pure. */
 
 import { isIPv6 } from 'node:net';
+import type { Network } from '../../../config/model.ts';
 import { addressValue, contains, prefixRange } from '../../../config/networks/addresses.ts';
+import { type Attachment, withheldFrom } from '../../../config/networks/way-out.ts';
 import { communication_link, type NicSpec } from '../../../drivers/network/types.ts';
 
 /** The DNS service of a network with DHCP. */
@@ -12,6 +14,8 @@ export interface Resolver {
 
 export type GuestNic = Pick<NicSpec, 'mac' | 'ip' | 'more_ips' | 'mode' | 'link' | 'network'> & {
   readonly mtu?: number | undefined;
+  /** Its network with all settings. */
+  readonly stored_network?: Network;
   readonly resolver?: Resolver;
 };
 
@@ -72,7 +76,41 @@ function addressFor(
   return { ip, prefix_length: length ?? 32, gateway: host_gateway, routes: [] };
 }
 
-export function guestNetwork(nics: readonly GuestNic[]): readonly GuestInterface[] {
+const ipsOf = ({ ip, more_ips }: GuestNic): readonly string[] => [ip ?? [], more_ips ?? []].flat();
+
+/** A further NIC without a DHCP server would delay every boot. In mode `user`, QEMU is the server. */
+const mayUseDhcp = ({ mode }: GuestNic, index: number): boolean => index === 0 || mode === 'user';
+
+/** Removes the gateways and name servers that private networks do not give to this guest. */
+export function withoutDeadEnds<T extends GuestNic>(nics: readonly T[]): readonly T[] {
+  // A NIC that cloud-init leaves unconfigured is no way out. The host of a routed NIC is one, even without a gateway.
+  const configured = nics.flatMap((nic, index): Attachment | [] => {
+    const addresses = ipsOf(nic).filter((ip) => addressFor(nic, ip, false) !== null);
+    if (nic.link === communication_link || (addresses.length === 0 && !mayUseDhcp(nic, index))) return [];
+    return { network: nic.mode === 'routed' ? undefined : nic.stored_network, addresses };
+  });
+  // A server that knows only instances is better than none.
+  const has_other_server =
+    configured.some(({ addresses }) => addresses.length === 0) ||
+    nics.some(
+      ({ resolver, stored_network }) => resolver && (stored_network?.vni === undefined || stored_network.nat),
+    );
+  return nics.map((nic) => {
+    if (!nic.network) return nic;
+    const { gateway, gateway6, name_server } = withheldFrom(
+      { network: nic.stored_network, addresses: ipsOf(nic) },
+      configured,
+    );
+    return {
+      ...nic,
+      network: { ...nic.network, ...(gateway && { gateway: null }), ...(gateway6 && { gateway6: null }) },
+      ...(name_server && has_other_server && { resolver: undefined }),
+    };
+  });
+}
+
+export function guestNetwork(given: readonly GuestNic[]): readonly GuestInterface[] {
+  const nics = withoutDeadEnds(given);
   const has_gateway = nics.some(({ ip, network }) => ip !== null && network?.gateway);
   const routed_versions = new Set<number>();
   let has_lease = false;
@@ -90,15 +128,15 @@ export function guestNetwork(nics: readonly GuestNic[]): readonly GuestInterface
   }
 
   return nics.map((nic, index) => {
-    const ips = [nic.ip ?? [], nic.more_ips ?? []].flat();
-    const addresses = ips.flatMap((ip) => addressFor(nic, ip, has_gateway) ?? []).map(withRoutes);
+    const addresses = ipsOf(nic)
+      .flatMap((ip) => addressFor(nic, ip, has_gateway) ?? [])
+      .map(withRoutes);
     // Skein's name server is outside the subnet of a network that is not private, and the default route may use another NIC.
     const [server] = nic.resolver?.servers ?? [];
     const first = addresses[0];
     if (first && !first.gateway && server?.startsWith('169.254.'))
       addresses[0] = { ...first, routes: [...first.routes, { to: `${server}/32`, via: on_link }] };
-    // A further NIC without a DHCP server would delay every boot. In mode `user`, QEMU is the server.
-    const dhcp = addresses.length === 0 && (index === 0 || nic.mode === 'user');
+    const dhcp = addresses.length === 0 && mayUseDhcp(nic, index);
     has_lease ||= dhcp;
     return { mac: nic.mac, mtu: nic.mtu, dhcp, addresses, ...(nic.resolver && { resolver: nic.resolver }) };
   });

@@ -4,6 +4,7 @@ import type { Command } from '../../../config/commands.ts';
 import { limits } from '../../../config/limits.ts';
 import type { Network } from '../../../config/model.ts';
 import { canonical } from '../../../config/networks/addresses.ts';
+import { type GatewayKey, gateway_keys } from '../../../config/networks/network-schemas.ts';
 import { changedReserved, checkNetwork, checkRanges } from '../../../config/networks/pool.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { networkHooks } from '../../hooks/declare-hooks.ts';
@@ -13,16 +14,19 @@ import { network as hookedNetwork } from '../../hooks/hook-subjects.ts';
 import { listOf, name, nullable, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
-import { cluster_shared, needNetwork, networkLock } from '../common/lookup.ts';
+import { cluster_shared, clusterOf, needNetwork, networkLock } from '../common/lookup.ts';
 import { refuseEarly } from '../common/refusals.ts';
 import { awaitEnforcement, networkEnforcers } from '../firewall/enforcement.ts';
 import { networkWarnings, runningGuestWarnings } from '../firewall/filter-warnings.ts';
 import { gatewayWarnings } from '../image/cloud-init-warnings.ts';
+import { planRoutes } from './default-routes.ts';
 import { type ForwardChange, forward_params, planForwards, readForwards } from './forward-params.ts';
 import { none, readMacPrefix } from './network-spec.ts';
 import { checkServiceHosts, serviceQuestions } from './service-check.ts';
 import { readServices, service_params } from './service-params.ts';
 
+/** Like `none`, but a private network also stops giving a default route. Clients use `none` to reset its gateway's address. */
+const off = 'off';
 const ranges = nullable(listOf(text, limits.reserved_ranges));
 const parse = parser({
   network_name: name,
@@ -43,6 +47,7 @@ interface SetNetwork {
   readonly changes: Changes;
   readonly reserve: readonly string[];
   readonly release: readonly string[];
+  readonly turned_off?: readonly GatewayKey[];
   readonly forwards?: ForwardChange;
 }
 
@@ -65,21 +70,30 @@ export const networkSetParams: Opcode<SetNetwork> = {
     const { network_name, add_reserved_ips, remove_reserved_ips, ...given } = parse(input);
     const changes: { -readonly [Key in keyof Changes]: Changes[Key] } = readServices(given);
     const forwards = readForwards(given);
+    const turned_off = gateway_keys.filter((key) => given[key] === off);
     for (const key of ['gateway', 'network6', 'gateway6', 'mac_prefix'] as const) {
       const value = given[key];
       if (value === null) continue;
       changes[key] = value === none ? null : key === 'mac_prefix' ? readMacPrefix(value) : canonical(value);
     }
+    for (const key of turned_off) changes[key] = null;
     const [reserve, release] = [add_reserved_ips ?? [], remove_reserved_ips ?? []];
     if (Object.keys(changes).length + reserve.length + release.length === 0 && forwards === null)
       throw wrongInput(
         'OP_NETWORK_SET_PARAMS: nothing to change: expected at least one of gateway, network6, gateway6, mac_prefix, add_reserved_ips, remove_reserved_ips, or a parameter that begins with skein_',
       );
-    return { network: network_name, changes, reserve, release, ...(forwards && { forwards }) };
+    return {
+      network: network_name,
+      changes,
+      reserve,
+      release,
+      ...(forwards && { forwards }),
+      ...(turned_off.length > 0 && { turned_off }),
+    };
   },
   summary: ({ network }) => summary('OP_NETWORK_SET_PARAMS', network),
   locks: ({ network }, state) => [cluster_shared, networkLock(state, network, true)],
-  async run(ctx: RunContext, { network: ref, changes, reserve, release, forwards }) {
+  async run(ctx: RunContext, { network: ref, changes, reserve, release, forwards, turned_off = [] }) {
     const set = { type: 'network-set', changes, reserve, release } as const;
     const {
       warnings,
@@ -91,8 +105,10 @@ export const networkSetParams: Opcode<SetNetwork> = {
       const after = { ...network, ...changes };
       const wrong = checkRanges(after, [...reserve, ...release]) ?? checkNetwork(after);
       if (wrong !== null) throw wrongInput(`network ${network.name}: ${wrong}`);
+      const routes = planRoutes(network, changes, turned_off, clusterOf(ctx.state).feature_level);
       const found = {
         uuid: network.uuid,
+        ...(routes.no_route && { changes: { ...changes, no_route: routes.no_route } }),
         ...(forwards && { forwards: planForwards(ctx.state, network, forwards) }),
       };
       refuseEarly(ctx, { ...set, ...found, time: ctx.wall() });
@@ -103,6 +119,7 @@ export const networkSetParams: Opcode<SetNetwork> = {
         ...networkEnforcers(ctx.state, network, after),
         warnings: [
           ...withoutEffect(network, reserve, release),
+          ...routes.warnings,
           ...gatewayWarnings(ctx.state, network, after),
           ...runningGuestWarnings(ctx.state, network, after),
           ...networkWarnings(ctx.state, after),

@@ -216,3 +216,20 @@ test('connecting is refused for addresses of the pool in no network, and in one 
   );
   assert.match(failed(outcomes.at(-1))[2]!, /instance loose.*instance inner/);
 });
+
+test('the gateway "off" removes the route of a private network, and "none" resets it', async () => {
+  const world = createFakeWorld();
+  const set = { OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: 'net1' };
+  const after = async (...ops: readonly OpInput[]) => {
+    for (const { status, result } of await run(world, ...ops))
+      assert.equal(status, 'success', String(result));
+    const { gateway, no_route } = world.state.list('networks')[0]!;
+    return [gateway, no_route];
+  };
+  assert.deepEqual(await after({ ...add, skein_overlay: true }, { ...set, gateway: 'off' }), [
+    '10.0.0.1',
+    ['gateway'],
+  ]);
+  assert.deepEqual(await after({ ...set, skein_dhcp: true }), ['10.0.0.1', ['gateway']]);
+  assert.deepEqual(await after({ ...set, gateway: 'none' }), ['10.0.0.1', undefined]);
+});
