@@ -1,9 +1,11 @@
 /** `skein realm test`: shows the steps of a login, and the rights that it would give. */
-import type { RealmReport } from '../../src/node/sign-on/realm-report.ts';
+import type { ApiMethods } from '../../src/node/api/api-types.ts';
 import { printable } from '../../src/text/escape.ts';
 import { askSecret } from '../runtime/ask-secret.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
+
+type RealmReport = ApiMethods['realm.test']['result'];
 
 interface Options {
   readonly user?: string;

@@ -1,7 +1,7 @@
 /** `skein realm`: single sign-on with OpenID Connect and LDAP (docs/guide/single-sign-on.md). */
 
 import { type Command, Option } from 'commander';
-import { type PresetName, preset_names } from '../../src/config/access/realm-presets.ts';
+import { type PresetName, preset_names } from '../../src/node/api/api-data.ts';
 import type { ApiMethods } from '../../src/node/api/api-types.ts';
 import { cleanPem } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';

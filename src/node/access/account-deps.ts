@@ -15,7 +15,7 @@ export interface Reading {
 }
 
 export interface AccountDeps extends Pick<Member, 'seal' | 'unseal'>, UsersFile {
-  readonly env: Pick<Env, 'log' | 'secret' | 'wall_s'>;
+  readonly env: Pick<Env, 'after' | 'log' | 'secret' | 'wall_s'>;
   /** @param stale_ok whether the local replica will do when no leader answers; otherwise the call rejects */
   read(stale_ok: boolean): Promise<Reading>;
   /** The local replica without a new read. */

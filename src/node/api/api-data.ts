@@ -5,6 +5,8 @@ import type { Job } from '../../config/model.ts';
 import type { HostCheckSettings } from '../../drivers/host/host-check.ts';
 import type { MemberStanding } from '../voters/standing.ts';
 
+export { type PresetName, preset_names } from '../../config/access/realm-presets.ts';
+
 /** Of the Ganeti whose interfaces Skein has: clients compare it. */
 export const ganeti_version = '3.0.2';
 

@@ -1,16 +1,20 @@
 /** Bounds the number of processes that the logins of one realm start. */
+
 import { HttpError } from '../api/http-error.ts';
+import type { Env } from '../host/env.ts';
 
 const max_running = 4;
 const max_waiting = 32;
 const max_wait_ms = 5_000;
 
 export class LoginQueue {
+  readonly #env: Pick<Env, 'after'>;
   readonly #realm: string;
   readonly #waiting = new Set<() => void>();
   #running = 0;
 
-  constructor(realm: string) {
+  constructor(env: Pick<Env, 'after'>, realm: string) {
+    this.#env = env;
     this.#realm = realm;
   }
 
@@ -31,11 +35,11 @@ export class LoginQueue {
   #wait(): Promise<boolean> {
     return new Promise((resolve) => {
       const end = (has_place = true): void => {
-        clearTimeout(timer);
+        cancel();
         this.#waiting.delete(end);
         resolve(has_place);
       };
-      const timer = setTimeout(() => end(false), max_wait_ms);
+      const cancel = this.#env.after(max_wait_ms, () => end(false));
       this.#waiting.add(end);
     });
   }

@@ -53,7 +53,7 @@ export class RealmLogins {
   }
 
   #queueOf({ name }: Realm): LoginQueue {
-    if (!this.#queues.has(name)) this.#queues.set(name, new LoginQueue(name));
+    if (!this.#queues.has(name)) this.#queues.set(name, new LoginQueue(this.#deps.env, name));
     return this.#queues.get(name)!;
   }
 
