@@ -4,6 +4,7 @@ import type { StateView } from '../../../config/api.ts';
 import { identityOf, otherInstanceRefusal } from '../../../config/backups/backup-owner.ts';
 import type { Instance } from '../../../config/model.ts';
 import { remembersRemovals } from '../../../config/sites/removals.ts';
+import { inactiveReason } from '../../../config/sites/standby.ts';
 import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { commitIfAny } from '../../engine/optional-steps.ts';
@@ -76,11 +77,14 @@ async function restoreInPlace(ctx: RunContext, located: LocatedBackup, given: Re
   // A damaged backup must not cost the data that the disks still have.
   await ctx.log(`verifying backup ${backup.id} before the disks are overwritten`);
   await ctx.step('verify', node, 'backup.verify', { ...backup, record: false });
-  await commitIfAny(ctx, 'keep-point', () =>
-    remembersRemovals(ctx.state) && ctx.state.get('site_replicas', facts.uuid)
+  await commitIfAny(ctx, 'keep-point', () => {
+    // The other site may have promoted the instance during the verification.
+    const inactive = inactiveReason(ctx.state, facts);
+    if (inactive !== null) throw wrongInput(inactive);
+    return remembersRemovals(ctx.state) && ctx.state.get('site_replicas', facts.uuid)
       ? [{ type: 'replica-restore', time: ctx.wall(), instance: facts.uuid }]
-      : [],
-  );
+      : [];
+  });
   await overwriteDisks(ctx, facts, `the restore of backup ${backup.id}`, () =>
     ctx.step('restore', facts.owner.node, 'backup.load', {
       ...backup,
