@@ -32,6 +32,6 @@ test('the client ignores old and garbled answers, and asks again', async () => {
 
 test('progress extends the timeout, and other output does not', async () => {
   let requests = 0;
-  await clientOf(600, (tag) => answer(tag, requests++ < 3 ? 0 : 1, 0, 0, 0, 0, 0)).check();
+  await clientOf(700, (tag) => answer(tag, requests++ < 2 ? 0 : 1, 0, 0, 0, 0, 0)).check();
   await assert.rejects(clientOf(300, () => 'No bootable device.\r\n').check(), GuestSilent);
 });

@@ -42,7 +42,8 @@ interface Pending {
   onClose(): void;
 }
 
-const resend_ms = 250;
+const first_resend_ms = 250;
+const longest_resend_ms = 2_000;
 const mib = 2 ** 20;
 const largest_word = 2 ** 32 - 1;
 
@@ -142,14 +143,16 @@ export class GuestClient {
     const { promise, resolve, reject } = Promise.withResolvers<Values>();
     const giveUp = (reason: string, cause?: unknown): void =>
       reject(new GuestSilent(`The guest did not answer the command "${command}": ${reason}.`, { cause }));
-    const send = (): void => {
+    let resend: NodeJS.Timeout | undefined;
+    // The pause grows, so that a slow guest does not get copies faster than it can answer them.
+    const send = (pause_ms: number): void => {
+      resend = setTimeout(send, pause_ms, Math.min(2 * pause_ms, longest_resend_ms));
       try {
         this.#line.write(encodeRequest(tag, command, values));
       } catch (error) {
         giveUp('its console accepts no input', error);
       }
     };
-    const resend = setInterval(send, resend_ms);
     const silence = setTimeout(
       () => giveUp(`it was silent for ${this.#silence_ms / 1000} s`),
       this.#silence_ms,
@@ -158,18 +161,18 @@ export class GuestClient {
       onClose: () => giveUp('its console was closed'),
       onAnswer: (answer) => {
         // Progress counts under any tag, because the guest may still work for an earlier connection.
-        if (answer.kind === 'working') for (const timer of [resend, silence]) timer.refresh();
+        if (answer.kind === 'working') for (const timer of [resend, silence]) timer?.refresh();
         else if (answer.tag !== tag) return;
         else if (answer.kind === 'done') resolve(answer.values);
         else reject(new GuestFault(faultMessage(answer.values)));
       },
     };
     if (this.#closed) this.#pending.onClose();
-    else send();
+    else send(first_resend_ms);
     try {
       return await promise;
     } finally {
-      clearInterval(resend);
+      clearTimeout(resend);
       clearTimeout(silence);
       this.#pending = undefined;
     }

@@ -47,7 +47,6 @@ bool serial_receive(struct message *message);
 void serial_send(const struct message *message);
 
 /* pattern.c */
-u32 mix(u32 a, u32 b);
 u32 checksum(const void *data, u32 bytes);
 void pattern_fill(void *data, u32 bytes, u32 key);
 bool pattern_matches(const void *data, u32 bytes, u32 key);

@@ -103,6 +103,7 @@ void main(void) {
     obey_power_button();
     do_paced_work();
     if (serial_receive(&request)) serve_request();
-    else idle();
+    /* Ticks are counted only during sleep, so even a busy console must not skip it. */
+    idle();
   }
 }

@@ -1,8 +1,8 @@
 /* Data that follows from a key. It is never all zeros and does not compress, so storage cannot skip it. */
 #include "guest.h"
 
-/* protocol.ts has the same function. */
-u32 mix(u32 a, u32 b) {
+/* protocol.ts has the same function. It is inlined, because calls are slow in an emulator. */
+static inline __attribute__((always_inline)) u32 mix(u32 a, u32 b) {
   u32 value = (a ^ b) * 0x9e3779b1 + 1;
   return value ^ (value >> 15);
 }
