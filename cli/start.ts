@@ -52,10 +52,11 @@ function run(bundle: string, compiled: string): void {
 
 const [, , noun = '', command = ''] = process.argv;
 const directory = process.env['NODE_COMPILE_CACHE'];
-// The smaller bundle lacks the libraries that read and write OVF.
+// The smaller bundle lacks the burn-in, and the libraries that read and write OVF.
 if (
   directory &&
   nouns.test(noun) &&
+  command !== 'burnin' &&
   !(noun === 'instance' && (command === 'import' || command === 'export')) &&
   /^[a-z][a-z-]*$/.test(command)
 )

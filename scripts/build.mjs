@@ -47,6 +47,7 @@ const commander_alone = {
 
 /** Much is behind these commands, and whoever types others would pay for loading it. */
 const rare = [
+  'burnin/burnin',
   'completion/completion',
   'commands/alert/alert',
   'commands/htools',

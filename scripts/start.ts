@@ -319,12 +319,14 @@ async function main(): Promise<void> {
   if (left_out.length > 0)
     process.stdout.write(`\nLeft out:\n${left_out.map((line) => `  ${line}\n`).join('')}`);
   const heal = root ? `npx skein lab heal ${host.name}` : `npx skein lab power ${host.name} on`;
+  const burnin = `npx skein cluster burnin${root ? '' : ' --no-nics'}`;
   process.stdout.write(`
 The lab is up. Try next:
   npx skein node list                     (the same on every node: npx skein -N n2 node list)
   npx skein instance console ${guest}         (leave with ^])
   npx skein instance why ${guest}             why it runs where it runs
   ${heal.padEnd(38)}  the lost host comes back and cleans up
+  ${burnin.padEnd(38)}  then test every host and disk template
   npx skein watch                         events as they happen
   npm start -- --down                     removes every trace
 

@@ -166,6 +166,7 @@ export async function followJob(
       view.line(`cannot follow job ${id} (${error.message}); retrying in ${pause_ms / 1000} s`);
       await session.disconnect();
       await new Promise((resolve) => setTimeout(resolve, pause_ms));
+      if (state.detached) return { type: 'detached' };
     }
   }
 }

@@ -222,6 +222,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     peers: () => peers().map((peer) => peer.member),
     masterIpProblem: () => master.check(),
     addressProblems: addresses.problems,
+    disconnect: directory.disconnect,
     flush: () => machine.flush(),
   });
   const leftovers = createLeftovers({

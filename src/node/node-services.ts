@@ -63,6 +63,7 @@ export interface NodeServicesDeps {
   peers(): readonly number[];
   masterIpProblem(): Promise<string>;
   readonly addressProblems: NonNullable<ActionWorld['addressProblems']>;
+  readonly disconnect: NonNullable<ActionWorld['disconnect']>;
   flush(): Promise<unknown>;
 }
 
@@ -175,6 +176,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     propose,
     masterIpProblem: deps.masterIpProblem,
     addressProblems: deps.addressProblems,
+    disconnect: deps.disconnect,
     probeNow: () => probes!.refresh(),
     flush: deps.flush,
     hash: () => ({ index: state.index, hash: state.hash() }),

@@ -15,6 +15,7 @@ export type ChosenInstance = Pick<
   | 'beparams'
   | 'tags'
   | 'forthcoming'
+  | 'burnin'
   | 'admin_state'
   | 'admin_state_source'
 > &

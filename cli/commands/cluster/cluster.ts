@@ -22,6 +22,7 @@ import { registerRemoteCommands } from '../remote-commands.ts';
 import { registerShutdown } from '../shutdown.ts';
 import { registerAcme } from './cluster-acme.ts';
 import { type BalanceOptions, balanceCommand, describeBalance } from './cluster-balance.ts';
+import { registerBurnin } from './cluster-burnin.ts';
 import { type CapacityOptions, capacity } from './cluster-capacity.ts';
 import { registerConf } from './cluster-conf.ts';
 import { clusterInfoLines } from './cluster-info.ts';
@@ -273,6 +274,7 @@ export const register: Register = (program, wrap) => {
   registerConf(cluster, wrap);
   registerSecret(cluster, wrap);
   registerAcme(cluster, wrap);
+  registerBurnin(cluster, wrap);
   registerShutdown(cluster, wrap);
   registerRecover(cluster, wrap);
   registerRenumber(cluster, wrap);

@@ -1,5 +1,6 @@
 /** Commands on backup targets, and on the record of how each instance's last backups ended. */
 
+import { runOfName } from '../burnin/names.ts';
 import * as is from '../field-schemas.ts';
 import { requireLevel } from '../levels.ts';
 import { refuseReserved } from '../sites/site-target.ts';
@@ -58,7 +59,7 @@ export const backup_commands = {
     apply(draft, { name }): void {
       if (draft.get('backup_targets', name) === undefined)
         refuse('not-found', `there is no backup target ${shown(name)}`);
-      refuseReserved(draft, name);
+      if (runOfName(name) === null) refuseReserved(draft, name);
       for (const schedule of draft.values('backup_schedules'))
         if (schedule.target === name)
           refuse('in-use', `backup target ${name} is used by schedule ${schedule.name}`);

@@ -10,7 +10,7 @@ import { backupStatusKey } from './backups.ts';
 type State = Pick<TableReader, 'get' | 'list'>;
 
 export function covers(state: State, { tags, groups }: ScheduleSettings, instance: Instance): boolean {
-  if (instance.disks.length === 0 || instance.forthcoming) return false;
+  if (instance.disks.length === 0 || instance.forthcoming || instance.burnin) return false;
   if (isStandby(state, instance.uuid) || isRehearsalCopy(instance)) return false;
   if (tags.length + groups.length === 0) return true;
   const group = state.get('nodes', instance.owner.node)?.group ?? '';

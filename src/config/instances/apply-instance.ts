@@ -76,6 +76,7 @@ export const instance_commands = {
       if (instance.description !== undefined)
         checkLevel('the description of an instance', cluster.feature_level);
       if (instance.original_uuid) checkLevel('the original UUID of an instance', cluster.feature_level);
+      if (instance.burnin) checkLevel('a burn-in', cluster.feature_level);
       if (instance.forthcoming) checkLevel('a forthcoming instance', cluster.feature_level);
       // Nothing runs under a reservation's epoch, and it must come back when its making fails because the host restarts.
       const boot = instance.forthcoming ? draft.node(instance.primary_node).boot : command.boot;

@@ -22,6 +22,8 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
       yield [26, 'binary user data, or more than 12 kB of user data or 4 kB of SSH keys; remove them first'];
     if (level < 4 && instance.osparams[os_iso2_param])
       yield [27, 'instances with a second ISO; eject it first'];
+    if (level < 5 && instance.burnin)
+      yield [28, 'test guests of a burn-in; run skein cluster burnin --clean-up'];
     if (level < 2 && 'forthcoming' in instance) yield [20, 'forthcoming instances; remove them first'];
     if (level < 3 && 'retired' in instance)
       yield [22, 'disk or NIC changes that wait for the next start of their instance; remove them first'];

@@ -68,6 +68,8 @@ export const newInstance = z.strictObject({
   original_uuid: z.exactOptional(is.id),
   /** It is a temporary copy for a rehearsal of that site. Its guest is told the original's name and identity. */
   rehearsal: z.exactOptional(z.strictObject({ site: is.name, name: is.instanceName, identity: is.id })),
+  /** It is a test guest of the burn-in with this UUID. */
+  burnin: z.exactOptional(is.id),
   /** It is only a reservation: no host has its disks or anything else of it, and it is never up. */
   forthcoming: z.exactOptional(z.literal(true)),
   admin_state: adminState,

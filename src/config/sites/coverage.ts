@@ -7,6 +7,7 @@ import { isRehearsalCopy } from './standby.ts';
 
 export function ruleCovers({ tags }: ReplicationRule, instance: Instance): boolean {
   if (instance.disks.length === 0 || instance.forthcoming || isRehearsalCopy(instance)) return false;
+  if (instance.burnin) return false;
   return tags.length === 0 || tags.some((tag) => instance.tags.includes(tag));
 }
 

@@ -1,6 +1,7 @@
 /** A site's backup target holds its recovery points and nothing else. Pure. */
 
 import { usesEncoding } from '../backups/backups.ts';
+import { runOfName } from '../burnin/names.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import type { TableName, Tables } from '../tables.ts';
@@ -10,8 +11,9 @@ interface Lists {
   list<T extends TableName>(table: T): readonly Tables[T][];
 }
 
-/** Null unless the target belongs to a site. */
+/** Null unless the target belongs to a site or to a burn-in. */
 export function whyReserved(sites: Iterable<Site>, target: string): string | null {
+  if (runOfName(target) !== null) return `backup target ${target} is reserved for a burn-in`;
   const site = [...sites].find((each) => each.target === target);
   return site ? `backup target ${target} is reserved for the recovery points from site ${site.name}` : null;
 }

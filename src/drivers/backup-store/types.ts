@@ -100,6 +100,12 @@ export interface DirectoryStore extends BackupStore {
   space(): Promise<{ readonly free_bytes: number; readonly total_bytes: number }>;
 }
 
+export interface TemporaryDirectories {
+  pathOf(name: string): string;
+  /** Removes the directory with its contents. One that does not exist is no error. */
+  remove(name: string): Promise<void>;
+}
+
 export type RemoteDirectory = Omit<
   DirectoryStore,
   'create' | 'suffix' | 'checkEncoding' | 'withReader' | 'withWriter'

@@ -3,7 +3,7 @@
  */
 
 import type { BackupFilesDriver } from '../../drivers/backup-files/types.ts';
-import type { BackupStoreDriver } from '../../drivers/backup-store/types.ts';
+import type { BackupStoreDriver, TemporaryDirectories } from '../../drivers/backup-store/types.ts';
 import type { CommandDriver } from '../../drivers/commands/types.ts';
 import type { BackupDriver } from '../../drivers/export/types.ts';
 import type { HealthDriver } from '../../drivers/health/types.ts';
@@ -43,6 +43,8 @@ export interface Drivers {
   readonly backup: BackupDriver;
   /** Absent in simulations. */
   readonly backup_stores?: BackupStoreDriver;
+  /** Absent in simulations. */
+  readonly burnin_directories?: TemporaryDirectories;
   /** Absent in simulations. */
   readonly backup_files?: BackupFilesDriver;
   /** Absent in simulations of one cluster. */

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import type { StateView } from '../../config/api.ts';
 import { createBackupFilesDriver } from '../../drivers/backup-files/files-driver.ts';
 import { backup_store_driver } from '../../drivers/backup-store/store-driver.ts';
+import { createTemporaryDirectories } from '../../drivers/backup-store/temporary-directories.ts';
 import { createCommandDriver } from '../../drivers/commands/command-driver.ts';
 import { createBackupDriver } from '../../drivers/export/export-driver.ts';
 import { createHealthDriver } from '../../drivers/health/health-driver.ts';
@@ -110,6 +111,7 @@ export function createDrivers(
     paths: { ports: createPortDriver(), tunnels: tunnel_driver, targets: target_signs },
     backup: createBackupDriver(join(options.data_dir, 'export')),
     backup_stores: backup_store_driver,
+    burnin_directories: createTemporaryDirectories(join(options.data_dir, 'burnin')),
     backup_files: createBackupFilesDriver({
       scratch_dir: join(options.data_dir, 'scratch', 'open-backups'),
       socket_dir: join(options.run_dir, 'extract'),

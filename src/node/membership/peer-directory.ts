@@ -42,6 +42,8 @@ export interface PeerDirectory {
   peers(): readonly MeshPeer[];
   /** For a time, these peers are also dialled at these addresses, which the state does not have yet. */
   tryAddresses(moved: readonly PeerAddresses[]): void;
+  /** Admits no other member for this long and returns null, or returns why that could end the quorum. */
+  disconnect(duration_ms: number): string | null;
   /** The nodes changed. */
   wake(): void;
   /** The feature level may have changed. */
@@ -86,6 +88,8 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   let dials = 0;
   let without_leader = 0;
   let stopped = false;
+  /** It is set while this node is disconnected on purpose. */
+  let cancelReconnect: (() => void) | null = null;
   const tried = new Map<string, readonly string[]>();
   let cancelTried: () => void = () => undefined;
 
@@ -116,7 +120,23 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
     return addresses ? { ...peer, addresses: [...new Set([...addresses, ...peer.addresses])] } : peer;
   }
 
-  const setPeers = (): void => mesh.setPeers(tried.size === 0 ? peers() : peers().map(withTried));
+  function setPeers(): void {
+    if (cancelReconnect) mesh.setPeers(peers().filter(({ peer_id }) => peer_id === mesh.peer_id));
+    else mesh.setPeers(tried.size === 0 ? peers() : peers().map(withTried));
+  }
+
+  function disconnect(duration_ms: number): string | null {
+    const { id, leader } = deps.status();
+    if (leader === id) return 'it is the leader';
+    if (stopped || cancelReconnect || voters.some((voter) => voter !== id && !mesh.isUp(voter)))
+      return 'it is not connected to every voter';
+    cancelReconnect = env.after(duration_ms, () => {
+      cancelReconnect = null;
+      setPeers();
+    });
+    setPeers();
+    return null;
+  }
 
   mesh.handle('member.peers', (_from, params) => {
     const { index } = asked.parse(params);
@@ -178,6 +198,7 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
 
   return {
     peers,
+    disconnect,
     wake: setPeers,
     tryAddresses(moved) {
       for (const { peer_id, addresses } of moved) tried.set(peer_id, addresses);
@@ -195,6 +216,7 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
     },
     stop() {
       stopped = true;
+      cancelReconnect?.();
       cancelTried();
       cancel();
     },

@@ -1,5 +1,6 @@
 /** The implementation of each verb that src/ops/verbs declares. */
 
+import { burninDirectory, disconnectNode } from '../admin/burnin.ts';
 import { awaitCertificate, checkCertificate } from '../admin/certificate.ts';
 import { checkNode, checkSwitch, createSwitch, delay, storageOfNode, verifyNode } from '../admin/node.ts';
 import { rebootNode, runOutOfBand, testFence } from '../admin/power.ts';
@@ -187,6 +188,8 @@ export const real_actions: Actions = {
   'node.reboot': rebootNode,
   'node.oob': runOutOfBand,
   'node.fence-test': testFence,
+  'burnin.directory': burninDirectory,
+  'burnin.disconnect': disconnectNode,
   'node.hooks': runHooks,
   'node.restricted': runRestricted,
   'test.secrets': testSecrets,

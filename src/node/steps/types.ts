@@ -34,6 +34,8 @@ export interface ActionWorld {
   mayStart(): string | null;
   /** Has the watchdog reset this host; rejects when it does not. */
   fenceTest(): Promise<void>;
+  /** Leaves the mesh for this long and returns null, or returns why that could end the quorum. */
+  disconnect?(duration_ms: number): string | null;
   /** Has the keeper fence this process; rejects without a live lease. */
   adopt(pid: number): Promise<void>;
   /** A guest is about to be ended from here: it does not shut itself down. */

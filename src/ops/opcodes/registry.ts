@@ -14,6 +14,8 @@ import {
   backupTargetTakeOver,
 } from './backup/backup-target.ts';
 import { backupVerify } from './backup/backup-verify.ts';
+import { burninDisconnect } from './burnin/burnin-disconnect.ts';
+import { clusterBurnin } from './burnin/cluster-burnin.ts';
 import { balanceRun } from './cluster/balance-run.ts';
 import { clusterDestroy } from './cluster/cluster-destroy.ts';
 import { clusterImport } from './cluster/cluster-import.ts';
@@ -168,6 +170,8 @@ const all: readonly Opcode<unknown>[] = [
   instanceTakeOver,
   instanceRelease,
   fenceTest,
+  clusterBurnin,
+  burninDisconnect,
   groupAdd,
   groupAssignNodes,
   groupEvacuate,

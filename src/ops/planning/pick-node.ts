@@ -61,6 +61,21 @@ export const admissionOf = (cluster: Cluster) => ({
   loss: readLoss(clusterParameter(cluster, 'admission_loss')),
 });
 
+/** A test guest of a burn-in never uses the capacity that a failover needs, whatever the cluster allows others. */
+function admissionFor(
+  cluster: Cluster,
+  { burnin }: Pick<Instance, 'burnin'>,
+): ReturnType<typeof admissionOf> {
+  return { ...admissionOf(cluster), ...(burnin && { admission: 'refuse' as const }) };
+}
+
+/** The same holds for its moves, which are never refused for other instances. @throws OpError */
+function keepReserve({ burnin }: Pick<Instance, 'burnin'>, { unsafe }: PlacementAnswer): void {
+  if (burnin === undefined || unsafe === null) return;
+  const text = `a test guest must not use the N+1 reserve: ${unsafe}`;
+  throw new OpError('OpPrereqError', text, 'insufficient_resources');
+}
+
 /**
  * Throws `insufficient_resources` saying of every node why it will not do.
  * @param group uuid of the only one that will do
@@ -146,10 +161,11 @@ export async function pickNamed(
       node: node.uuid,
       ...(second === null ? {} : { second: second.uuid }),
       ...(wanted.instance.forthcoming && { reserves: true }),
-      ...admissionOf(cluster),
+      ...admissionFor(cluster, wanted.instance),
     },
     () => newChoice(ctx, wanted, node.uuid, second?.uuid),
   );
+  keepReserve(wanted.instance, answer);
   return { ...picked(ctx, answer), second };
 }
 
@@ -187,10 +203,11 @@ export async function admitStart(ctx: RunContext, instance: Instance, is_new_loa
     starts: true,
     disk_mib: 0,
   } as const;
-  const rule = admissionOf(clusterOf(ctx.state));
+  const rule = admissionFor(clusterOf(ctx.state), instance);
   // N+1 is a search of the whole group, which a mere warning is not worth at every start.
   const judges = is_new_load && rule.admission === 'refuse';
   const answer = await admitWhereItIs(ctx, instance, judges ? rule : { admission: 'off' }, choice);
+  keepReserve(instance, answer);
   if (answer.unsafe !== null) throw admissionRefusal(rule.loss, answer.unsafe);
   if (answer.refused.length === 0) return;
   throw new OpError(
@@ -381,7 +398,9 @@ export async function placeWarning(
   instance: Instance,
   where: Pick<AdmitAsk, 'node' | 'second'>,
 ): Promise<string> {
-  return warningOf(ctx, await tryPlace(ctx, instance, where));
+  const answer = await tryPlace(ctx, instance, where);
+  keepReserve(instance, answer);
+  return warningOf(ctx, answer);
 }
 
 function tryPlace(
@@ -444,6 +463,7 @@ export async function admitOnReplica(
     { type: 'admit', instance: row, node: uuid, ...warningOnly(ctx, instance) },
     () => moveChoice(ctx, instance, uuid, passed),
   );
+  keepReserve(instance, answer);
   return picked(ctx, answer);
 }
 
@@ -516,6 +536,7 @@ export async function pickTarget(
     { type: 'relocate', instance: instance.uuid, may_stay, to: named?.uuid ?? null, exclude: passed },
     (node) => moveChoice(ctx, instance, node, passed),
   );
+  keepReserve(instance, answer);
   // Said, but no reason to stay: it is in the cluster already.
   const { node, warning } = picked(ctx, answer);
   const forced = answer.forced ? `node ${node.name} will exceed its soft limits` : '';

@@ -142,6 +142,10 @@ export const host_verbs = {
   >({ lease: false }),
   /** Has the watchdog reset this host, unless it has left the boot `boot` already. Fails when the host lives on. */
   'node.fence-test': verb<{ boot: number }>({ lease: false }),
+  /** Says where this host stores the backups of a burn-in. With `remove`, it deletes that directory. */
+  'burnin.directory': verb<{ run: string; remove: boolean }, { location: string }>({ lease: false }),
+  /** Leaves the mesh after the delay, unless another guest or the quorum depends on this node by then. */
+  'burnin.disconnect': verb<{ run: string; delay_ms: number; duration_ms: number }>({ lease: false }),
   /** Runs this host's scripts for an operation, one after the other. `problem` is '' for one that succeeded. */
   'node.hooks': verb<
     { hook: string; phase: 'pre' | 'post'; env: Readonly<Record<string, string>> },

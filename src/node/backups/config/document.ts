@@ -6,6 +6,7 @@
 import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';
 import { identityOf } from '../../../config/backups/backup-owner.ts';
+import { runOfName } from '../../../config/burnin/names.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Cluster, Instance } from '../../../config/model.ts';
 import { whyReserved } from '../../../config/sites/site-target.ts';
@@ -93,11 +94,14 @@ export function documentOf(state: StateView, target: string, time: number): Conf
       .list('backup_targets')
       .filter(({ name }) => whyReserved(state.list('sites'), name) === null),
     nodes: state.list('nodes').map(({ uuid, name, group, tags }) => ({ uuid, name, group, tags })),
-    instances: state.list('instances').map((instance) => {
-      const { name, nics, admin_state, project = null, osparams_private = {} } = instance;
-      return { name, identity: identityOf(instance), project, admin_state, nics, osparams_private };
-    }),
-    images: state.list('images').map(({ name }) => name),
+    instances: state
+      .list('instances')
+      .filter(({ burnin }) => !burnin)
+      .map((instance) => {
+        const { name, nics, admin_state, project = null, osparams_private = {} } = instance;
+        return { name, identity: identityOf(instance), project, admin_state, nics, osparams_private };
+      }),
+    images: state.list('images').flatMap(({ name }) => (runOfName(name) === null ? name : [])),
     acme: state.count('acme') > 0,
   };
 }

@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { schedulesOf } from '../../../config/backups/backup-coverage.ts';
 import type { BackupTarget } from '../../../config/backups/backups.ts';
+import { runOfName } from '../../../config/burnin/names.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { PathDrivers } from '../../../drivers/paths/types.ts';
 import type { HostProblem } from '../../../ops/host-problems.ts';
@@ -138,6 +139,8 @@ export function createTargetProbe(world: World): Probe | null {
     async run(is_requested) {
       const targets = state
         .list('backup_targets')
+        // A burn-in reports its own failures, and deletes the directory before it removes the target.
+        .filter(({ name }) => runOfName(name) === null)
         .filter(({ node }) =>
           node === null ? state.get('nodes', node_uuid)?.vm_capable : node === node_uuid,
         )

@@ -1,6 +1,7 @@
 /** Backs up an instance to a target without stopping it, and records how that ended, whatever ends it. */
 
 import { duplicateWarning } from '../../../config/backups/backups.ts';
+import { runOfName } from '../../../config/burnin/names.ts';
 import type { Command } from '../../../config/commands.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -28,7 +29,7 @@ const error_chars = 1_000;
 /** Why the backup cannot begin. It is returned and not thrown, so that it is recorded before the job fails. */
 function obstacle({ state }: RunContext, { instance_name, target }: CreateParams): string | null {
   const { uuid, node_name, node_offline } = instanceFacts(state, instance_name);
-  needUnreserved(state, target);
+  if (needInstance(state, uuid).burnin !== runOfName(target)) needUnreserved(state, target);
   try {
     needTarget(state, target);
   } catch (error) {

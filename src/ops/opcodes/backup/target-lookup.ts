@@ -95,7 +95,7 @@ export function needTarget(state: StateView, name: string): BackupTarget {
   throw new OpError('OpPrereqError', `backup target ${name} is on ${why}`, 'wrong_state');
 }
 
-/** @throws OpError if the target belongs to a site */
+/** @throws OpError if the target belongs to a site or to a burn-in */
 export function needUnreserved(state: StateView, target: string): void {
   const why = whyReserved(state.list('sites'), target);
   if (why !== null) throw wrongInput(why);

@@ -17,6 +17,7 @@ import { clusterOf, guardWouldChange, isLost } from '../common/lookup.ts';
 import { diskProblems } from '../disk/disk-problems.ts';
 import type { Finding } from './finding.ts';
 import { verifyAccelerator } from './verify-accelerator.ts';
+import { verifyTestGuest } from './verify-burnin.ts';
 import { clock_skew_s, referenceTime } from './verify-clocks.ts';
 import { verifyComparisons } from './verify-comparisons.ts';
 import { verifyCpus } from './verify-cpus.ts';
@@ -211,6 +212,7 @@ export function verifyDisks(
       ...verifyMirrors(state, instance, live(instance.owner.node), now_s),
       ...verifyComparisons(state, instance),
       ...verifySnapshots(state, instance),
+      ...verifyTestGuest(state, instance),
     ]);
 }
 

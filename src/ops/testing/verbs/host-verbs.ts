@@ -83,6 +83,8 @@ export const host_verbs = {
     });
     return null;
   },
+  'burnin.directory': ({ args }) => ({ location: `/var/lib/skein/burnin/${String(args.run)}` }),
+  'burnin.disconnect': () => null,
   'node.restricted': ({ uuid, args }) => ({ output: `${String(args.command)} on ${uuid}\n` }),
   'node.hooks'({ failing_hooks, args }) {
     const fails = failing_hooks.has(`${String(args.hook)}-${String(args.phase)}`);

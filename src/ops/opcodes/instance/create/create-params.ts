@@ -23,6 +23,7 @@ import type { OpInput } from '../../../types.ts';
 import { nicFrom, senderOf } from '../../backup/instance-arrival.ts';
 import { sourceOf } from '../../backup/instance-import.ts';
 import { compression, signedText } from '../../backup/transfer-params.ts';
+import { run_uuid } from '../../burnin/runs.ts';
 import { description } from '../../common/description.ts';
 import { file_driver } from '../../common/ignored-params.ts';
 import { type NameChecks, name_checks } from '../../common/name-check.ts';
@@ -76,6 +77,7 @@ const parse = parser({
   // In an import no `nics` means those of the backup.
   skein_no_nics: optional(flag, false),
   skein_description: description,
+  skein_burnin: nullable(run_uuid),
   project: nullable(name),
   skein_disk_images: nullable(listOf(text, max_disks)),
   osparams_private: nullable(params),
@@ -122,6 +124,7 @@ export interface CreateSettings extends NameChecks, HelperTimeouts {
   readonly identify_defaults: boolean;
   readonly skein_no_nics: boolean;
   readonly skein_description?: string | null;
+  readonly skein_burnin?: string | null;
   readonly project?: string | null;
   /** A standby has the UUID of its original. */
   readonly uuid?: string;

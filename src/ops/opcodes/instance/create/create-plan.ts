@@ -18,6 +18,7 @@ import { obeyPolicy, policySubject, violationsIn } from '../../../planning/polic
 import { newRuleProblem } from '../../../planning/rule-check.ts';
 import { needLikeSectors, unlikeSectors } from '../../../planning/sector-sizes.ts';
 import { OpError } from '../../../types.ts';
+import { needRunInProgress } from '../../burnin/runs.ts';
 import { checkDevices } from '../../common/device-check.ts';
 import { checkExclusive } from '../../common/exclusive-check.ts';
 import { clusterOf, findInstance, groupOfNode, needNetwork, refuseBlacklisted } from '../../common/lookup.ts';
@@ -67,6 +68,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   const cluster = clusterOf(state);
   if (findInstance(state, given.name))
     throw new OpError('OpPrereqError', `instance ${given.name} already exists`, 'already_exists');
+  if (given.skein_burnin) needRunInProgress(state, given.skein_burnin);
   const disk_template = enabled('disk template', given.disk_template, cluster.enabled_disk_templates);
   checkSecondNode(given, disk_template);
   const hypervisor = enabled('hypervisor', given.hypervisor, cluster.enabled_hypervisors);
@@ -109,6 +111,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
     admin_state: 'down',
     admin_state_source: 'admin',
     ...(given.project && { project: given.project }),
+    ...(given.skein_burnin && { burnin: given.skein_burnin }),
     ...(given.forthcoming && { forthcoming: true as const }),
   } as const;
   const wanted = {

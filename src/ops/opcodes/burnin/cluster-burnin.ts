@@ -1,0 +1,132 @@
+/**
+ * Supervises a burn-in. The command `skein cluster burnin` submits the steps as ordinary jobs, and talks to the guests.
+ * This job waits until it is canceled, or until the command has stopped submitting jobs. It then removes what the run
+ * has created. The clean-up therefore survives the death of the command, of its host and of the leader.
+ */
+
+import { burnin_ready, burninName } from '../../../config/burnin/names.ts';
+import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
+import { runChild } from '../../engine/child-jobs.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { cancelWanted } from '../../maintenance/hold.ts';
+import { troubleOf } from '../../maintenance/trouble.ts';
+import { flag, integer, nullable, optional, parser, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { clusterOf } from '../common/lookup.ts';
+import { cancelOpen } from '../site/each-instance.ts';
+import { cleanUp, leftoversOf } from './clean-up.ts';
+import { jobsOfRun, needBurninLevel, run_uuid, supervisors, wrongState } from './runs.ts';
+
+const parse = parser({
+  run: nullable(run_uuid),
+  /** It only removes what earlier runs have left. */
+  clean_up: optional(flag, false),
+  keep_instances: optional(flag, false),
+  /** The command counts as dead after so many seconds without a job. */
+  idle_timeout: optional(integer(1, 3_600), 120),
+});
+
+/** A new leader needs a moment to hear from every node. */
+const reports_timeout_ms = 10_000;
+
+function needOnlyRun({ state, job }: RunContext): void {
+  const earlier = supervisors(state).find(({ id }) => id < job);
+  if (earlier === undefined) return;
+  throw wrongState(
+    earlier.cancel_requested
+      ? `another burn-in is still cleaning up; see skein job watch ${earlier.id}`
+      : `another burn-in is in progress; to end it: skein job cancel ${earlier.id}`,
+  );
+}
+
+/** Admission refuses nothing in a group that already lacks N+1 redundancy, so test guests could make that worse. */
+async function needReserve({ state, ports }: RunContext): Promise<void> {
+  if (clusterParameter(clusterOf(state), 'admission') === 'off') return;
+  const online = state.list('nodes').filter(({ offline, vm_capable }) => vm_capable && !offline);
+  const nodes = online
+    .filter((node) => online.some((other) => other !== node && other.group === node.group))
+    .map(({ uuid }) => uuid);
+  const stranded = (await ports.placement.report({ type: 'stranded', nodes })).find(
+    ({ cause }) => cause !== 'rules',
+  );
+  if (stranded !== undefined)
+    throw new OpError(
+      'OpPrereqError',
+      `the cluster has no spare capacity for test guests, because it could not survive the failure of node ${stranded.node_name}: ${stranded.reasons[0]}`,
+      'insufficient_resources',
+    );
+}
+
+async function checkCluster(ctx: RunContext): Promise<void> {
+  const trouble = (): string | null => troubleOf(ctx.state, ctx.ports.live);
+  if (!(await ctx.until(() => trouble() === null, reports_timeout_ms, 'all nodes to be reachable')))
+    throw wrongState(`a burn-in needs every host, but ${trouble()}`);
+  await needReserve(ctx);
+}
+
+async function supervise(ctx: RunContext, run: string, idle_s: number): Promise<void> {
+  const isBusy = (): boolean => jobsOfRun(ctx.state, run).length > 0;
+  const is_abandoned = await ctx.learn('ended', async () => {
+    while (!cancelWanted(ctx)) {
+      if (!(await ctx.until(() => cancelWanted(ctx) || isBusy(), idle_s * 1000))) return true;
+      await ctx.until(() => cancelWanted(ctx) || !isBusy());
+    }
+    return false;
+  });
+  if (is_abandoned) await ctx.log(`the command has submitted no job for ${idle_s} s, so the burn-in ends`);
+  // This job cancels itself too, because no guest can be created for a run whose job is being canceled.
+  await cancelOpen(ctx, 'cancel', () => [ctx.job, ...jobsOfRun(ctx.state, run).map(({ id }) => id)]);
+  await ctx.learn('canceled', () => ctx.until(() => !isBusy(), undefined, 'the jobs of the burn-in to end'));
+}
+
+/** The run has a target of its own, so that it writes nothing to those of the administrator. */
+async function addTarget(ctx: RunContext, run: string, node: string): Promise<void> {
+  const { location } = await ctx.step('directory', node, 'burnin.directory', { run, remove: false });
+  const op = {
+    OP_ID: 'OP_BACKUP_TARGET_ADD',
+    target: burninName(run),
+    kind: 'local',
+    location,
+    node_name: node,
+  };
+  const { problem } = await runChild(ctx, 'target', op, 'a burn-in begins');
+  if (problem === null) return;
+  await ctx.step('no-directory', node, 'burnin.directory', { run, remove: true }, { tolerate_lost: true });
+  throw new OpError(
+    'OpExecError',
+    `cannot add the backup target of the burn-in: ${problem}`,
+    'environment_error',
+  );
+}
+
+export const clusterBurnin: Opcode<ReturnType<typeof parse>> = {
+  id: 'OP_CLUSTER_BURNIN',
+  version: 1,
+  rights: 'internal',
+  waits_for_jobs: true,
+  parse(input) {
+    const given = parse(input);
+    if (given.clean_up !== (given.run === null)) throw wrongInput('expected either run or clean_up');
+    return given;
+  },
+  summary: () => summary('OP_CLUSTER_BURNIN', null),
+  locks: () => [],
+  async run(ctx: RunContext, given) {
+    const { leader, leftovers } = await ctx.learn('check', async () => {
+      needBurninLevel(ctx.state);
+      needOnlyRun(ctx);
+      if (!given.clean_up) await checkCluster(ctx);
+      return { leader: ctx.ports.leader(), leftovers: leftoversOf(ctx.state, given) };
+    });
+    ctx.answerIfDry(leftovers);
+    ctx.pointOfNoReturn();
+    if (given.run !== null) {
+      await addTarget(ctx, given.run, leader);
+      await ctx.log(burnin_ready);
+      await supervise(ctx, given.run, given.idle_timeout);
+    }
+    await cleanUp(ctx, given);
+    return null;
+  },
+};

@@ -1,0 +1,13 @@
+/** What `cluster verify` reports about the guests that a burn-in has left. Pure. */
+
+import type { StateView } from '../../../config/api.ts';
+import type { Instance } from '../../../config/model.ts';
+import { supervisors } from '../burnin/runs.ts';
+import type { Finding } from './finding.ts';
+
+export function verifyTestGuest(state: StateView, { name, burnin }: Instance): readonly Finding[] {
+  if (burnin === undefined || supervisors(state).length > 0) return [];
+  const text =
+    'is a test guest of an earlier burn-in, and is neither backed up nor replicated; to remove it: skein cluster burnin --clean-up';
+  return [['WARNING', 'EINSTANCEPOLICY', 'instance', name, text]];
+}
