@@ -117,6 +117,8 @@ export interface GuestPlatform {
   readonly accel: 'kvm' | 'tcg';
   readonly cpu_vendor: string;
   readonly cpu_flags: readonly string[];
+  /** The width of physical addresses that the guest was told. Older agents do not report it. */
+  readonly address_bits?: number;
 }
 
 /** The memory and CPUs available to guests. They differ from the host system's where that is itself a guest. */

@@ -40,6 +40,19 @@ test('a host refuses a machine type, accelerator or CPU that it cannot provide',
   assert.deepEqual(await readdir(target.dir), [], 'the trials leave nothing behind');
 });
 
+test('a host refuses a guest that would lose physical address bits', { skip }, async (t) => {
+  const { source, target, guest, copy } = await setUp(t);
+  const { address_bits, ...of_older_agent } = await source.driver.platformOf(guest.name);
+  assert.equal(address_bits, 40);
+  const check = (more: object) => target.driver.checkPlatform(copy.hvparams, { ...of_older_agent, ...more });
+  await assert.rejects(
+    check({ address_bits: 46 }),
+    /has 46 physical address bits and would have only 40 here/,
+  );
+  await check({ address_bits: 39 });
+  await check({});
+});
+
 test('a CPU with more flags will do, but not one of another vendor', () => {
   const cpu = { cpu_vendor: 'GenuineIntel', cpu_flags: ['sse2'] };
   assert.equal(cpuProblem(cpu, { ...cpu, cpu_flags: ['avx', 'sse2'] }), null);

@@ -15,7 +15,7 @@ import { acceleratorOption, createTrials } from './trial.ts';
 
 type Accel = GuestPlatform['accel'];
 type Params = GuestSpec['hvparams'];
-type Cpu = Pick<GuestPlatform, 'cpu_vendor' | 'cpu_flags'>;
+type Cpu = Pick<GuestPlatform, 'cpu_vendor' | 'cpu_flags' | 'address_bits'>;
 
 const debian_bios = '/usr/share/seabios/bios-256k.bin';
 const max_flags_named = 12;
@@ -44,7 +44,8 @@ export async function cpuOf(client: QmpClient): Promise<Cpu> {
   const cpu_flags = Object.keys(asked).filter(
     (name) => asked[name] === true && !lacking.includes(name) && !topology_flags.has(name),
   );
-  return { cpu_vendor: String(await get('vendor')), cpu_flags: cpu_flags.sort() };
+  const address_bits = Number(await get('phys-bits'));
+  return { cpu_vendor: String(await get('vendor')), cpu_flags: cpu_flags.sort(), address_bits };
 }
 
 /** The options that decide on the machine and the CPU. `kvm_extra` comes last on a guest's command line, so it wins. */
@@ -63,9 +64,15 @@ export function cpuProblem(running: Cpu, here: Cpu): string | null {
   if (running.cpu_vendor !== here.cpu_vendor)
     return `the guest has a ${running.cpu_vendor} CPU and would get a ${here.cpu_vendor} CPU here (use a failover, which restarts the guest)`;
   const missing = running.cpu_flags.filter((flag) => !here.cpu_flags.includes(flag));
-  if (missing.length === 0) return null;
   const advice =
     'restart the instance with cpu_type=common or another model that both nodes support, or use a failover';
+  if (missing.length === 0) {
+    // The firmware may have put devices at addresses that a narrower processor cannot reach.
+    const is_narrower = (here.address_bits ?? Infinity) < (running.address_bits ?? 0);
+    return is_narrower
+      ? `the guest's CPU has ${running.address_bits} physical address bits and would have only ${here.address_bits} here (${advice})`
+      : null;
+  }
   const more = missing.length > max_flags_named ? ` and ${missing.length - max_flags_named} more` : '';
   return `the guest would lose the CPU flags ${missing.slice(0, max_flags_named).join(', ')}${more} (${advice})`;
 }
