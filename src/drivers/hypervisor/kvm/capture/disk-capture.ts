@@ -4,7 +4,7 @@
  */
 
 import { mkdir, readdir, rm, statfs, truncate, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { isConfined } from '../../../../config/hypervisors/kvm-values.ts';
 import { runCommand } from '../../../process/run-command.ts';
 import { reserveOf } from '../../../storage/space-reserve.ts';
@@ -100,6 +100,19 @@ async function beginCapture(
   return { untracked, paused_ms };
 }
 
+async function createScratchFile(path: string, size_bytes: number): Promise<void> {
+  await rm(path, { force: true });
+  await writeFile(path, '', { mode: 0o600, flag: 'wx' });
+  await truncate(path, size_bytes).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EFBIG') throw error;
+    throw new DriverError(
+      'failed',
+      `the file system of ${dirname(path)} cannot hold a sparse file of ${Math.ceil(size_bytes / 2 ** 30)} GiB, which is needed to read a disk of that size while its guest runs`,
+      'mount XFS on that directory, or stop the instance first',
+    );
+  });
+}
+
 /** Scratch files are named after their disks. The directory may be a mount point that holds other things. */
 async function removeScratchFiles(dir: string): Promise<void> {
   for (const entry of await readdir(dir, { withFileTypes: true }))
@@ -161,9 +174,7 @@ export class KvmCapture implements DiskCapture {
     const scratch = indexes.map((index) => join(this.#scratch_dir, guest.disks[index]!.uuid));
     try {
       for (const [at, path] of scratch.entries()) {
-        await rm(path, { force: true });
-        await writeFile(path, '', { mode: 0o600, flag: 'wx' });
-        await truncate(path, nodeOf(indexes[at]!).image['virtual-size']);
+        await createScratchFile(path, nodeOf(indexes[at]!).image['virtual-size']);
       }
       await writeGuestRecord(files, { ...record, capture: { scratch } });
       for (const [at, path] of scratch.entries()) await addFilter(client, guest, indexes[at]!, path);
