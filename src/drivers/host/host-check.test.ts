@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { checkHost } from './host-check.ts';
+
+const only_qemu = { qemu: true, bridge: null, file_storage_dir: null, shared_file_storage_dir: null };
 
 test('each problem of a bare host comes with its fix', async (t) => {
   const root = mkdtempSync(join(tmpdir(), 'skein-host-'));
@@ -31,4 +33,49 @@ test('each problem of a bare host comes with its fix', async (t) => {
   assert.match(found.watchdog!, /^warning: modprobe/);
   assert.match(found.ports!, new RegExp(`^error: ss .*:${port}`));
   assert.match(found.cgroups!, /^error: mount/);
+});
+
+test('a KVM device is good only if a guest runs under it', async (t) => {
+  const root = mkdtempSync(join(tmpdir(), 'skein-host-'));
+  t.after(() => rmSync(root, { recursive: true }));
+  mkdirSync(join(root, 'dev/kvm'), { recursive: true });
+  for (const [problem, status] of [
+    ['', 'ok'],
+    ['it hangs', 'warning'],
+  ] as const) {
+    const findings = await checkHost(only_qemu, { ports: [], root, kvmProblem: async () => problem });
+    assert.equal(findings.find(({ check }) => check === 'kvm')?.status, status);
+  }
+});
+
+/** One finding on a host where these shell commands stand in for programs. */
+async function findingWith(t: TestContext, check: string, programs: Record<string, string>): Promise<string> {
+  const root = mkdtempSync(join(tmpdir(), 'skein-host-'));
+  t.after(() => rmSync(root, { recursive: true }));
+  for (const [name, command] of Object.entries(programs))
+    writeFileSync(join(root, name), `#!/bin/sh\n${command}\n`, { mode: 0o755 });
+  const { PATH } = process.env;
+  process.env['PATH'] = root;
+  const findings = await checkHost(only_qemu, { ports: [], root });
+  process.env['PATH'] = PATH;
+  const found = findings.find((each) => each.check === check);
+  return `${found?.status}: ${found?.message}`;
+}
+
+test('DHCP needs act_csum or ethtool', async (t) => {
+  const finding = (modprobe: string, ethtool: string) =>
+    findingWith(t, 'dhcp checksums', { modprobe, ethtool });
+  assert.match(await finding('false', 'false'), /^warning: neither/);
+  assert.match(await finding('true', 'false'), /^ok: .*act_csum/);
+  assert.match(await finding('false', 'true'), /^ok: ethtool/);
+});
+
+test('QEMU must have version 7.2 or later', async (t) => {
+  const finding = (version: string) =>
+    findingWith(t, 'qemu', {
+      'qemu-img': 'true',
+      'qemu-system-x86_64': `echo QEMU emulator version ${version}`,
+    });
+  assert.equal(await finding('7.1.0'), 'error: QEMU 7.1.0 is older than 7.2');
+  assert.equal(await finding('10.0.2'), 'ok: QEMU 10.0.2');
 });

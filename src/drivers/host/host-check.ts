@@ -105,6 +105,19 @@ async function checkNetworkPrograms(): Promise<Result> {
   );
 }
 
+/** Either of the two lets network/dhcp/checksums.ts complete the checksums. */
+async function checkDhcpChecksums({ root = '' }: HostCheckContext): Promise<Result> {
+  const works = async (program: string, ...args: string[]): Promise<boolean> =>
+    (await findProgram(program)) !== null && (await run(program, ...args)).code === 0;
+  if (existsSync(`${root}/sys/module/act_csum`) || (await works('modprobe', '--dry-run', 'act_csum')))
+    return ok('the kernel has act_csum');
+  if (await works('ethtool', '--version')) return ok('ethtool is installed');
+  return warning(
+    'neither the kernel module act_csum nor ethtool was found, so guests such as FreeBSD may get no address by DHCP',
+    'apt-get install ethtool',
+  );
+}
+
 /** The type of the file system that `directory` is on, or the problem. */
 async function fileSystemOf(directory: string, missing: Result): Promise<string | Result> {
   if ((await run('test', '-d', directory)).code !== 0) return missing;
@@ -204,6 +217,7 @@ export function checkHost(
     ['kvm', qemu && (() => checkKvm(context))],
     ['bridge', bridge !== null && (() => checkBridge(bridge))],
     ['network tools', qemu && checkNetworkPrograms],
+    ['dhcp checksums', qemu && (() => checkDhcpChecksums(context))],
     ['file storage', local !== null && (() => checkFileStorage(local))],
     ['shared storage', shared !== null && (() => checkSharedStorage(shared))],
     ['guest volume groups', settings.guest_devices === true && checkGuestGroups],
