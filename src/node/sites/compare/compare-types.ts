@@ -5,7 +5,12 @@ import { backupSchedule } from '../../../config/backups/backup-schedule.ts';
 import * as is from '../../../config/field-schemas.ts';
 import { max_rules } from '../../../config/firewall/group-rules.ts';
 import type { OpInput } from '../../../config/model.ts';
-import { network_fields, ranges, service_changes } from '../../../config/networks/network-schemas.ts';
+import {
+  network_fields,
+  no_route,
+  ranges,
+  service_changes,
+} from '../../../config/networks/network-schemas.ts';
 import { projectName, quota } from '../../../config/projects/project-schemas.ts';
 
 const max_objects = 2_000;
@@ -22,6 +27,8 @@ const needs = z.object({
         gateway,
         network6,
         gateway6,
+        /** A site of an earlier release leaves it out. */
+        no_route,
         overlay: z.boolean(),
         reserved: ranges,
         services: z.object(service_changes),

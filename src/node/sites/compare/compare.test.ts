@@ -57,6 +57,20 @@ test('a copy creates what is missing, and changes what differs', async (t) => {
   assert.deepEqual(w.state.get('projects', 'shop')!.quota, { memory: 64 });
 });
 
+test('a copy removes and restores a default route, unless the other site says nothing about it', async (t) => {
+  const w = world(t);
+  const removedAfter = async (given: Partial<Needs['networks'][number]>) => {
+    const networks = [{ ...needs(1).networks[0]!, services: {}, ...given }];
+    assert.deepEqual(await copy(w, compare_call.params.parse({ needs: { ...none, networks } }).needs), []);
+    return w.state.list('networks')[0]!.no_route;
+  };
+  assert.deepEqual(await removedAfter({ no_route: ['gateway'] }), ['gateway']);
+  assert.deepEqual(await removedAfter({}), ['gateway']);
+  assert.equal(await removedAfter({ no_route: [] }), undefined);
+  assert.equal(await removedAfter({ no_route: [], gateway: '10.1.0.9' }), undefined);
+  assert.deepEqual(await removedAfter({ no_route: ['gateway'] }), ['gateway']);
+});
+
 test('a copy gives a project the mapped network, and leaves that as it is', async (t) => {
   const w = world(t);
   await runOp(w, {

@@ -3,6 +3,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { covers } from '../../../config/backups/backup-coverage.ts';
 import type { OpInput } from '../../../config/model.ts';
+import { type GatewayKey, gateway_keys } from '../../../config/networks/network-schemas.ts';
 import { quota_resources } from '../../../config/projects/usage.ts';
 import type { Site } from '../../../config/sites/site.ts';
 import { whyReserved } from '../../../config/sites/site-target.ts';
@@ -46,9 +47,20 @@ function compared(
   };
 }
 
+/** Removes and restores the default routes of a private network that now lacks those of `removed`. */
+function routeSteps(theirs: Needs['networks'][number], removed: readonly GatewayKey[]): readonly CopyStep[] {
+  const { name, overlay, no_route } = theirs;
+  if (!overlay || no_route === undefined) return [];
+  const changes = gateway_keys
+    .filter((key) => no_route.includes(key) !== removed.includes(key))
+    .map((key) => [key, no_route.includes(key) ? 'off' : (theirs[key] ?? 'none')]);
+  const op = { OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: name, ...Object.fromEntries(changes) };
+  return changes.length > 0 ? [step('rest', op)] : [];
+}
+
 /** Reserved addresses include those of each site's own hosts, so only a new network gets them. */
 function ofNetwork({ state, site, needs }: Scene, theirs: Needs['networks'][number]): LocalDifference | [] {
-  const { name, overlay, reserved, services, ...addresses } = theirs;
+  const { name, overlay, reserved, services, no_route, ...addresses } = theirs;
   const stored = mappedNetwork(state, site, name);
   const ours = stored && describeNetwork(stored);
   const connected = state.list('groups').some(({ networks }) => stored && networks?.[stored.uuid]);
@@ -56,6 +68,7 @@ function ofNetwork({ state, site, needs }: Scene, theirs: Needs['networks'][numb
     ...addresses,
     overlay,
     ...services,
+    ...(overlay && no_route && { no_route }),
     ...(ours ? { connected: true } : { reserved }),
   });
   if (Object.hasOwn(site.networks, name)) {
@@ -77,7 +90,7 @@ function ofNetwork({ state, site, needs }: Scene, theirs: Needs['networks'][numb
       add_reserved_ips: reserved,
       ...prefixed('skein_', { overlay, ...services }),
     };
-    return { ...found, note, copy: [step('network', op)] };
+    return { ...found, note, copy: [step('network', op), ...routeSteps(theirs, [])] };
   }
   if (ours.network !== addresses.network || ours.overlay !== overlay)
     return {
@@ -85,10 +98,12 @@ function ofNetwork({ state, site, needs }: Scene, theirs: Needs['networks'][numb
       note: 'its prefix and its kind cannot change; replace it, or choose another with skein site modify --network',
     };
   const changes = found.values
-    .filter(({ field }) => field !== 'connected')
+    .filter(({ field }) => field !== 'connected' && field !== 'no_route')
     .map(({ field, there }) => [field in services ? `skein_${field}` : field, there ?? 'none']);
   const op = { OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: name, ...Object.fromEntries(changes) };
-  return { ...found, note, copy: changes.length > 0 ? [step('network', op)] : [] };
+  // A change of a gateway brings its route back.
+  const routes = routeSteps(theirs, ours.no_route?.filter((key) => !found.fields.includes(key)) ?? []);
+  return { ...found, note, copy: [...(changes.length > 0 ? [step('network', op)] : []), ...routes] };
 }
 
 function ofGroup({ state }: Scene, { name, ...theirs }: Needs['groups'][number]): LocalDifference {

@@ -37,6 +37,7 @@ export function describeNetwork(stored: Network): Needs['networks'][number] {
     gateway,
     network6,
     gateway6,
+    no_route: [...(stored.no_route ?? [])],
     overlay: vni !== undefined,
     reserved: [...reserved],
     services,
