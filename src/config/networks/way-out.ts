@@ -1,7 +1,8 @@
-/** Decides which of a guest's networks give it a default route and a name server. DHCP and cloud-init both follow it. Pure. */
+/** Decides which of a guest's networks give it a default route and a name server. DHCP, cloud-init and skein-debian follow it. Pure. */
 import type { StateView } from '../api.ts';
 import type { Network, Nic } from '../model.ts';
 import { contains, parseRange } from './addresses.ts';
+import { type GatewayKey, gateway_keys } from './network-schemas.ts';
 import { addressesOf } from './pool.ts';
 
 export interface Attachment {
@@ -50,6 +51,15 @@ export function withheldFrom(own: Attachment, all: readonly Attachment[]): Withh
     gateway6: no_route.includes('gateway6') || hasWayOut(6),
     name_server: !nat && (hasWayOut(4) || hasWayOut(6)),
   };
+}
+
+/** For each of a guest's NICs, the gateways that give it no default route. */
+export function withheldGateways(
+  state: Pick<StateView, 'get'>,
+  nics: readonly Nic[],
+): readonly GatewayKey[][] {
+  const all = nics.map((nic) => attachmentOf(state, nic));
+  return all.map((own) => gateway_keys.filter((key) => withheldFrom(own, all)[key]));
 }
 
 /** The address that other machines are most likely to reach. Among equals, IPv4 comes first. */

@@ -107,6 +107,7 @@ export function createEnvironment(
     env[`${prefix}LINK`] = nic.link;
     if (nic.mode === 'bridged') env[`${prefix}BRIDGE`] = nic.link;
     if (nic.network !== undefined) Object.assign(env, networkEnvironment(nic.network, prefix));
+    for (const key of run.no_route?.[index] ?? []) env[`${prefix}SKIP_${key.toUpperCase()}`] = '1';
     const frontend = guest.hvparams.nic_type;
     if (frontend !== undefined) env[`${prefix}FRONTEND_TYPE`] = python(frontend);
   }

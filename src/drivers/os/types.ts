@@ -29,6 +29,8 @@ export interface OsRun {
   readonly secondary_nodes: readonly string[];
   /** Of each disk; null: it has none. */
   readonly disk_names: readonly (string | null)[];
+  /** For each NIC, the gateways of its network that must not become the guest's default route. */
+  readonly no_route?: readonly (readonly ('gateway' | 'gateway6')[])[];
   /** When the instance was made, and last changed. */
   readonly ctime: number;
   readonly mtime: number;

@@ -9,6 +9,7 @@ import { halfWritten } from '../../config/disks/overwrite.ts';
 import { waitForSite } from '../../config/ha/cold-start.ts';
 import { limits } from '../../config/limits.ts';
 import type { Instance, Params } from '../../config/model.ts';
+import { withheldGateways } from '../../config/networks/way-out.ts';
 import { fillBeParams, fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
 import { inactiveReason } from '../../config/sites/standby.ts';
 import type { GuestDisk, Helper, HypervisorDriver } from '../../drivers/hypervisor/types.ts';
@@ -306,6 +307,7 @@ export function osRunOf(
       (uuid) => world.state.get('nodes', uuid)?.name ?? uuid,
     ),
     disk_names: disks.map(({ uuid }) => world.state.get('disks', uuid)?.name ?? null),
+    no_route: withheldGateways(world.state, instance.nics),
     ctime: instance.ctime,
     mtime: instance.mtime,
     reinstall: args.reinstall,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { cloud_init_params } from '../../config/instances/os-parameters.ts';
 import type { Nic } from '../../config/model.ts';
-import { attachmentOf, preferredAddress } from '../../config/networks/way-out.ts';
+import { attachmentOf, preferredAddress, withheldGateways } from '../../config/networks/way-out.ts';
 import { accept, refuses } from '../../config/testing/fixtures.ts';
 import {
   clusterSet,
@@ -35,7 +35,7 @@ const stateOf = (...nics: readonly Nic[]) =>
     guestAdd('a', ...nics),
   );
 
-/** Whether the network without NAT gives a route and a name server. DHCP and cloud-init must agree. */
+/** Whether the network without NAT gives a route and a name server. DHCP, cloud-init and OS scripts must agree. */
 function givenByBack(state: ReturnType<typeof stateOf>): readonly boolean[] {
   const instance = state.list('instances')[0]!;
   const node_uuid = instance.owner.node;
@@ -51,6 +51,8 @@ function givenByBack(state: ReturnType<typeof stateOf>): readonly boolean[] {
     const text = seedFiles({ uuid: 'a', name: 'a', nics }, osparams)['network-config']!;
     assert.deepEqual([/"gateway4?":"10.10.0.1"/.test(text), text.includes('["10.10.0.1"]')], by_dhcp);
   }
+  const at = instance.nics.findIndex(({ mac }) => mac === back.mac);
+  assert.equal(!withheldGateways(state, instance.nics)[at]!.includes('gateway'), by_dhcp[0]);
   return by_dhcp;
 }
 

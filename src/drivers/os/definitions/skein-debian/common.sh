@@ -22,6 +22,12 @@ need() {
   command -v "$1" >/dev/null || fail "program $1 was not found; install the Debian package $2"
 }
 
+# partition DISK MIB: creates one partition, and sets partition_mib to its size. A DOS partition table ends at 2 TiB.
+partition() {
+  partition_mib=$((($2 < 2097152 ? $2 : 2097152) - 1))
+  echo "start=2048, size=$((partition_mib * 2048)), type=83, bootable" | sfdisk --quiet --no-reread --no-tell-kernel "$1"
+}
+
 # These values are written into configuration files, so none of them may contain a line break.
 check_parameters() {
   case "${OSP_SSH_KEY:=}" in

@@ -16,27 +16,48 @@ nic() {
   printenv "NIC_$1_$2" || true
 }
 
+# route_nic GATEWAY|GATEWAY6 SEPARATOR: the first NIC that can give the default route for addresses with that separator.
+route_nic() {
+  for candidate in $(seq 0 $((NIC_COUNT - 1))); do
+    [ -z "$(nic "$candidate" "SKIP_$1")" ] || continue
+    case $(nic "$candidate" IP)$(nic "$candidate" IPS) in
+      '') ;; # It learns its routes from the network.
+      *"$2"*) [ -n "$(nic "$candidate" "NETWORK_$1")" ] || continue ;;
+      *) continue ;;
+    esac
+    echo "$candidate"
+    return
+  done
+}
+
+# gateways INDEX: the default gateways of a NIC that has addresses.
+gateways() {
+  if [ -n "$OSP_GATEWAY" ]; then
+    [ "$1" -ne 0 ] || echo "$OSP_GATEWAY"
+    return
+  fi
+  [ "$(route_nic GATEWAY .)" != "$1" ] || nic "$1" NETWORK_GATEWAY
+  [ "$(route_nic GATEWAY6 :)" != "$1" ] || nic "$1" NETWORK_GATEWAY6
+}
+
 # fixed_addresses INDEX ADDRESS...: the part of a systemd.network file for a NIC that has addresses.
 fixed_addresses() {
   index=$1
   shift
-  gateways=
   for address; do
     case $address in
-      *:*) subnet=$(nic "$index" NETWORK_SUBNET6) gateway=$(nic "$index" NETWORK_GATEWAY6) length=64 ;;
-      *) subnet=$(nic "$index" NETWORK_SUBNET) gateway=$(nic "$index" NETWORK_GATEWAY) length=24 ;;
+      *:*) subnet=$(nic "$index" NETWORK_SUBNET6) length=64 ;;
+      *) subnet=$(nic "$index" NETWORK_SUBNET) length=24 ;;
     esac
     if [ -n "$subnet" ]; then length=${subnet#*/}; else length=${OSP_PREFIX_LENGTH:-$length}; fi
     echo "Address=$address/$length"
-    gateways="$gateways $gateway"
   done
   # With systemd-resolved on the host, /etc/resolv.conf names only its local stub.
   for server in ${OSP_NAMESERVER:-$(cat /run/systemd/resolve/resolv.conf /etc/resolv.conf 2>/dev/null |
     awk '$1 == "nameserver" && $2 !~ /^(127\.|::1$)/ && !seen[$2]++ { print $2 }')}; do
     echo "DNS=$server"
   done
-  [ "$index" -eq 0 ] || return 0
-  for gateway in ${OSP_GATEWAY:-$gateways}; do
+  for gateway in $(gateways "$index"); do
     printf '[Route]\nGateway=%s\nGatewayOnLink=yes\n' "$gateway"
   done
 }
