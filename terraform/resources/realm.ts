@@ -2,7 +2,7 @@
 
 import { checkRights, expandPresets } from '../../src/config/access/api-token.ts';
 import { storedDn } from '../../src/config/access/distinguished-names.ts';
-import type { Realm as StoredRealm } from '../../src/config/access/realm-schemas.ts';
+import { optional_settings, type Realm as StoredRealm } from '../../src/config/access/realm-schemas.ts';
 import { deleteOnce, type Session } from '../cluster/session.ts';
 import { type Attributes, blocks, integer, mapValues, set, text } from '../model/attributes.ts';
 import { missingFrom } from '../model/compare.ts';
@@ -21,17 +21,35 @@ const settings: Attributes = {
   prompt: text('OpenID Connect: what the provider must ask the user for, such as `consent`.', chosen),
   name_claim: text('OpenID Connect: the claim with the user name.', chosen),
   groups_claim: text('OpenID Connect: the claim with the groups.', chosen),
+  client_auth: text(
+    'OpenID Connect: how the secret is sent, `basic` or `post`. `""` restores the default.',
+    chosen,
+  ),
+  auth_params: text(
+    'OpenID Connect: further parameters of the login page, as a query string, or `""`.',
+    chosen,
+  ),
   url: text('LDAP: `ldaps://HOST`, or `ldap://HOST` for StartTLS.', chosen),
   base_dn: text('LDAP: where to search for users and groups.', chosen),
   bind_dn: text('LDAP: the account that searches.', chosen),
   user_filter: text('LDAP: the filter that finds the user `{name}`.', chosen),
-  group_filter: text('LDAP: the filter that finds the groups of the user `{dn}`.', chosen),
+  group_filter: text('LDAP: the filter that finds the groups of the user `{dn}` or `{name}`.', chosen),
+  group_base_dn: text('LDAP: where to search for groups. With `""`, `base_dn` applies.', chosen),
+  name_attribute: text(
+    'LDAP: the attribute that fills `{name}` in the group filter. `""` restores the default.',
+    chosen,
+  ),
+  groups_attribute: text('LDAP: the attribute of a user that lists further groups, or `""`.', chosen),
 };
 
-function bodyOf(wanted: Realm): object {
+const unset = Object.fromEntries(optional_settings.map((key) => [key, '']));
+
+function bodyOf(wanted: Realm, present?: Realm): object {
   const { secret, ca, valid_s } = wanted;
+  // A cluster of an earlier release refuses an optional setting even if it is empty.
+  const staysUnset = (key: string): boolean => key in unset && !wanted[key] && !present?.[key];
   return {
-    settings: mapValues(settings, (_, key) => wanted[key] ?? undefined),
+    settings: mapValues(settings, (_, key) => (staysUnset(key) ? undefined : (wanted[key] ?? undefined))),
     secret: secret ?? undefined,
     ca,
     valid_s,
@@ -88,7 +106,7 @@ export const realm: Resource<Realm> = {
     const row = rows.find((each) => each[field] === value);
     if (!row) return null;
     const group = row.grants.map(({ group: name, rights }) => ({ name, rights }));
-    return { ...row, ...row.settings, id: row.uuid, group };
+    return { ...row, ...unset, ...row.settings, id: row.uuid, group };
   },
   checkCreate: async (_context, wanted) => validate(wanted),
   checkUpdate: async (_context, present, wanted) => validate(wanted, present.group),
@@ -106,7 +124,7 @@ export const realm: Resource<Realm> = {
   },
   async update({ session }, present, wanted) {
     const url = `${path}/${present.name}`;
-    await session.request('PUT', url, bodyOf(wanted));
+    await session.request('PUT', url, bodyOf(wanted, present));
     // In the other order, a moment without a right would remove the tokens that need it.
     await sendSurplus(session, `${url}/grant`, wanted.group, present.group);
     await sendSurplus(session, `${url}/revoke`, present.group, wanted.group);

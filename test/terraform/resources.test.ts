@@ -232,6 +232,7 @@ test('an administrator manages a realm and a project, and the token of the proje
       url: 'ldaps://127.0.0.1:1',
       base_dn: 'dc=test',
       bind_dn: 'cn=skein',
+      group_base_dn: 'ou=groups,dc=test',
       secret: 'secret',
       group: [{ name: 'cn=ops', rights: ['operator'] }],
     },
@@ -306,12 +307,21 @@ test('an administrator manages a realm and a project, and the token of the proje
   await t.test('grants, limits and the project of an instance change in place', async () => {
     declare(admin, {
       ...all,
-      realm: { ...all.realm, valid_s: 60, group: [{ name: 'cn=ops', rights: ['node:read'] }] },
+      realm: {
+        ...all.realm,
+        valid_s: 60,
+        group_base_dn: '',
+        groups_attribute: 'memberOf',
+        group: [{ name: 'cn=ops', rights: ['node:read'] }],
+      },
       project: { ...all.project, max_memory_mib: null, grants: { [member('db')]: 'admin' } },
       instance: { ...all.instance, project: '' },
     });
     assert.match(await converge(admin), /0 added, 3 changed, 0 destroyed/);
     assert.match(await skein(lab, 'realm list'), /cn=ops +node:read$/m);
+    const realms = await skein(lab, 'realm list --json');
+    assert.match(realms, /"groups_attribute": ?"memberOf"/);
+    assert.doesNotMatch(realms, /group_base_dn/);
     await assertFields(lab, 'instance', 'old', { project: '' });
     await assertFields(lab, 'project', 'shop', {
       quota: { instances: 2 },
