@@ -51,6 +51,8 @@ export interface AgentOptions {
   readonly remote_commands: boolean;
   /** Guests may be emulated where KVM does not work, as in a lab. Absent: `cluster verify` reports them. */
   readonly emulation_allowed?: true;
+  /** Emulated guests migrate without a pause. Only tests may ask for this, because it can lose writes to memory. */
+  readonly live_emulated?: true;
   /** Directories of OS definitions that are looked into before the usual ones. */
   readonly os_paths: readonly string[];
   /** Searched for storage providers before the standard directories. */
@@ -156,6 +158,8 @@ export function parseAgentOptions(argv: readonly string[], env: NodeJS.ProcessEn
     restricted_dir: env['SKEIN_RESTRICTED_DIR'] || '/etc/ganeti/restricted-commands',
     remote_commands: env['SKEIN_REMOTE_COMMANDS'] !== 'no',
     ...(env['SKEIN_ALLOW_EMULATION'] === 'yes' && { emulation_allowed: true as const }),
+    ...(env['SKEIN_TEST'] === '1' &&
+      env['SKEIN_TEST_LIVE_EMULATED'] === '1' && { live_emulated: true as const }),
     vif_script: env['SKEIN_VIF_SCRIPT'] || '/etc/ganeti/kvm-vif-bridge',
     hooks_dir: env['SKEIN_HOOKS_DIR'] || '/etc/ganeti/hooks',
     ...(env['SKEIN_EXTSTORAGE_PATH'] && {

@@ -23,6 +23,7 @@ const both: readonly Hosts[] = ['QEMU 10', 'QEMU 7.2 to 10'];
 /** `only` selects tests of a file by name. All guests are boot sectors, except where Linux must release a device. */
 const runs: readonly { readonly file: string; readonly on: readonly Hosts[]; readonly only?: string }[] = [
   { file: 'test/hosts/mirrored-record-guest.ts', on: both },
+  { file: 'test/cluster/unpaused-migration.test.ts', on: ['QEMU 10'] },
   { file: 'test/cluster/hotplug.test.ts', on: both },
   { file: 'test/cluster/postcopy.test.ts', on: both, only: 'it goes on before its memory is there' },
   { file: `${drivers}/migration/migration.test.ts`, on: both },

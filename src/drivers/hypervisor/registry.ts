@@ -19,6 +19,7 @@ export interface HypervisorHost {
   /** By NIC mode. */
   readonly network: ReadonlyMap<string, NetworkDriver>;
   readonly emulation_allowed: boolean;
+  readonly live_emulated?: boolean;
   readonly onWarning: (text: string) => void;
 }
 

@@ -89,6 +89,7 @@ export function createDrivers(
     keeper: guardedKeeper(keeper, (spec) => refusal(spec.tag)),
     network,
     emulation_allowed: options.emulation_allowed === true,
+    live_emulated: options.live_emulated === true,
     onWarning: (text) => env.log('warn', 'guests', { text }),
   });
   const storage = createStorageDrivers(

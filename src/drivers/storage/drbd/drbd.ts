@@ -18,7 +18,7 @@ import { paramsOf, replicaOf, type VolumePart, volumeOf, volumePathOf } from './
 import { createReplication } from './replication.ts';
 
 /** Ganeti's 128 MiB are enough for almost 4 TiB: the bitmap has a bit for every 4 KiB, and 1 MiB is left for the rest. */
-function metadataSize(size_mib: number): number {
+export function metadataSize(size_mib: number): number {
   return 128 * Math.ceil((size_mib / 32_768 + 1) / 128);
 }
 

@@ -11,6 +11,7 @@ import { createSettingsProbe } from './settings.ts';
 
 interface Mistake {
   readonly commands?: readonly Command[];
+  readonly accel?: 'tcg';
   readonly facts?: Partial<HostFacts>;
   /** By table, the changes to each of its objects. */
   readonly state?: Readonly<Record<string, object>>;
@@ -41,7 +42,7 @@ async function problemsOf(mistake: Mistake): Promise<readonly string[]> {
     isWatchdogDisabled: () => false,
     ...mistake.facts,
   };
-  const kvm = { accelerator: () => ({ accel: 'kvm' }) };
+  const kvm = { accelerator: () => ({ accel: mistake.accel ?? 'kvm' }) };
   let now_ms = 0;
   const probe = createSettingsProbe({
     state,
@@ -77,6 +78,19 @@ const cases: readonly (readonly [what: string, mistake: Mistake, at_once: string
   ],
   ['a missing uplink', { state: { nodes: { ndparams: { ovs: true, ovs_link: 'gone' } } } }, 'switch'],
   ['a routed NIC without forwarding', { state: { instances: routed } }, 'forwarding/4'],
+  [
+    'emulation in a group that has KVM',
+    {
+      accel: 'tcg',
+      state: { cluster: { enabled_hypervisors: ['kvm'] }, nodes: { cpu_support: [{ accel: 'kvm' }] } },
+    },
+    'kvm',
+  ],
+  [
+    'emulation in a group without KVM',
+    { accel: 'tcg', state: { cluster: { enabled_hypervisors: ['kvm'] } } },
+    '',
+  ],
   [
     'a lost KVM device',
     { facts: lacking('kvm'), state: { cluster: { enabled_hypervisors: ['kvm'] } } },

@@ -67,6 +67,17 @@ for (const [what, script, reason] of [
   });
 }
 
+test('a KVM that is slower than emulation is not used', async (t) => {
+  const run_dir = await setUp(t);
+  const fake = await fakeQemu(
+    run_dir,
+    'case "$*" in *"-accel kvm"*) sleep 1.6 ;; esac; echo ACCELERATOR WORKS',
+  );
+  const { accel, reason } = await probeAccelerator({ qemu: fake, run_dir, emulation_allowed: true });
+  assert.equal(accel, 'tcg');
+  assert.match(reason, /it is slower/);
+});
+
 test('one slow or failed start does not settle it', async (t) => {
   const run_dir = await setUp(t);
   const fake = await fakeQemu(run_dir, `[ $(wc -l <${run_dir}/calls) -gt 1 ] && echo ACCELERATOR WORKS`);
