@@ -201,6 +201,8 @@ export interface MigrationEndpoint {
   readonly port: number;
   /** Where it receives the disks; null if both hosts can reach them. */
   readonly disks_port: number | null;
+  /** The uuids of thin volumes that read as zeros. Only the first answer of a copy has them. */
+  readonly blank_disks?: readonly string[];
   /** It expects memory over several connections. */
   readonly multifd?: boolean;
   /** Authenticates and encrypts the connection. It is never logged or stored in the configuration. */
@@ -252,6 +254,7 @@ export interface Migration {
    * @param with_disks the disk contents are sent too; the disks exist and are empty
    * @param port the first of 64 ports to try (and 64 more for disks); 0 means any
    * @param postcopy the copy may have to resume before all memory has arrived
+   * @param blank_disks the uuids of thin volumes that were just created, so that no zeros need to be written to them
    * @returns why post-copy is impossible; null if it is possible or was not requested
    */
   receive(
@@ -260,6 +263,7 @@ export interface Migration {
     host: string,
     port: number,
     postcopy?: boolean,
+    blank_disks?: readonly string[],
   ): Promise<string | null>;
   /** Where a waiting copy listens. */
   endpoint(name: string): Promise<MigrationEndpoint>;

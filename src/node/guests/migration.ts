@@ -9,6 +9,7 @@ import type { Instance, Migration } from '../../config/model.ts';
 import { featureOf, mirrorJobs } from '../../drivers/hypervisor/features.ts';
 import type { HypervisorDriver, MigrationEndpoint } from '../../drivers/hypervisor/types.ts';
 import type { NicSpec } from '../../drivers/network/types.ts';
+import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
 import { isRunningAs } from '../../ops/opcodes/instance/retired-devices.ts';
 import { exclusiveOn } from '../../ops/planning/exclusive.ts';
@@ -53,6 +54,17 @@ export const describeInstance: Actions['instance.describe'] = async (world, args
   return driver.platformOf ? { guest, platform: await driver.platformOf(args.name) } : { guest };
 };
 
+/** Returns the uuids of the new thin volumes. A volume that was already there may hold the data of an earlier attempt. */
+async function createVolumes(storage: StorageDriver, specs: readonly DiskSpec[]): Promise<readonly string[]> {
+  const blank: string[] = [];
+  for (const spec of specs) {
+    const may_be_blank = storage.isThin !== undefined && !(await storage.info(spec)).exists;
+    await storage.create(spec);
+    if (may_be_blank && (await storage.isThin?.(spec))) blank.push(spec.uuid);
+  }
+  return blank;
+}
+
 export const receiveInstance: Actions['instance.receive'] = async (
   world,
   { guest, with_disks, port, postcopy = false, least_mib },
@@ -63,8 +75,9 @@ export const receiveInstance: Actions['instance.receive'] = async (
   migrationHere(world, guest.uuid, guest.epoch);
   const storage = storageOf(world.drivers, disk_template);
   const held = [...instance.disks, ...(instance.retired?.disks ?? []).map(({ uuid }) => uuid)];
-  if (with_disks)
-    for (const spec of diskSpecs(world.state, { ...instance, disks: held })) await storage.create(spec);
+  const blank_disks = with_disks
+    ? await createVolumes(storage, diskSpecs(world.state, { ...instance, disks: held }))
+    : [];
   // A volume can have another path here than on the source.
   const paths = new Map<string, string>();
   for (const disk of heldDisks(world.state, instance))
@@ -94,7 +107,7 @@ export const receiveInstance: Actions['instance.receive'] = async (
   if (guest.media) migrationHere(world, guest.uuid, guest.epoch);
   const driver = hypervisorOf(world.drivers, hypervisor);
   const refusal = await world.memory.launch(driver, copy, least_mib ?? guest.memory_mib, signal, (sized) =>
-    featureOf(driver, 'migration').receive(sized, with_disks, address, port, postcopy),
+    featureOf(driver, 'migration').receive(sized, with_disks, address, port, postcopy, blank_disks),
   );
   // The copy stays paused until after this step.
   const opened = heldDisks(world.state, instance).filter(({ spec }) => paths.has(spec.uuid));

@@ -44,7 +44,7 @@ export function bootIndex(
   return place === -1 ? null : 1 + place * 16 + index;
 }
 
-const isBlockDevice = (path: string): boolean => /^\/dev\/(?!shm\/)/.test(path);
+export const isBlockDevice = (path: string): boolean => /^\/dev\/(?!shm\/)/.test(path);
 
 /**
  * Whether a migration that copies the disk keeps its holes. A block device reports none, and QEMU would zero all of the

@@ -111,7 +111,8 @@ export async function takeDisksIn(
   for (const [at, name] of disks.entries()) {
     const node = sparse.get(name) ?? name;
     const wanted = { type: 'nbd', id: `export${at}`, 'node-name': node, name, writable: true };
-    await client.execute('block-export-add', wanted, command_timeout_ms);
+    // Data in this host's page cache would have to be flushed while the guest is paused, and would delay the Raft log.
+    await client.execute('block-export-add', { ...wanted, writethrough: true }, command_timeout_ms);
   }
   await writeFile(portFile(files), String(port), { mode: 0o600 });
 }
@@ -123,7 +124,9 @@ export async function closeDisks(client: QmpClient, files: GuestFiles): Promise<
   await rm(portFile(files), { force: true });
 }
 
-const jobsOf = async (client: QmpClient): Promise<readonly Job[]> =>
+export const mirrorName = (index: number): string => `mirror${index}`;
+
+export const jobsOf = async (client: QmpClient): Promise<readonly Job[]> =>
   ((await client.execute('query-jobs', undefined, command_timeout_ms)) as Job[]).filter(({ id }) =>
     job_name.test(id),
   );
@@ -146,7 +149,7 @@ export function reachable(host: string, port: number): Promise<void> {
   });
 }
 
-/** Begins to mirror those that are not mirrored yet. */
+/** Begins to mirror those that are not mirrored yet. @param only_writes the disks whose present data is copied in another way */
 export async function beginMirrors(
   talk: Talk,
   files: GuestFiles,
@@ -154,6 +157,7 @@ export async function beginMirrors(
   endpoint: MigrationEndpoint,
   limits: MigrationLimits,
   credentials: string,
+  only_writes: readonly string[],
 ): Promise<void> {
   if (endpoint.disks_port === null) return;
   const { host, disks_port: port } = endpoint;
@@ -162,7 +166,7 @@ export async function beginMirrors(
   await talk(async (client) => {
     const begun = new Set((await jobsOf(client)).map(({ id }) => id));
     for (const [at, device] of disks.entries()) {
-      const id = `mirror${at}`;
+      const id = mirrorName(at);
       if (begun.has(id)) continue;
       const server = { type: 'inet', host, port: String(port) };
       const discard = sparse.has(device) ? 'unmap' : 'ignore';
@@ -171,7 +175,8 @@ export async function beginMirrors(
         { driver: 'nbd', 'node-name': id, server, export: device, 'tls-creds': credentials, discard },
         command_timeout_ms,
       );
-      const mirror = { 'job-id': id, device, target: id, sync: 'full', 'auto-dismiss': false };
+      const sync = only_writes.includes(device) ? 'none' : 'full';
+      const mirror = { 'job-id': id, device, target: id, sync, 'auto-dismiss': false };
       const speed = limits.bandwidth_mib_s * 1024 * 1024;
       await client.execute('blockdev-mirror', { ...mirror, speed }, command_timeout_ms);
     }

@@ -13,6 +13,7 @@ import { settleSize } from '../hardware/resize.ts';
 import type { QmpClient } from '../qmp.ts';
 import type { RescueMonitors } from '../rescue-monitor.ts';
 import type { GuestStarter } from '../start.ts';
+import { offerBlankDisks, takeOffer } from './blank-disks.ts';
 import { abort, endpointOf, forgetKey, openEndpoint, send } from './migration.ts';
 import { closeDisks } from './migration-disks.ts';
 import { hasEnded, query } from './migration-info.ts';
@@ -90,18 +91,23 @@ async function loadProblem(guests: GuestProcesses, name: string, timeout_ms: num
 export function createMigration(deps: MigrationDeps): Migration {
   const { guests, starter, rescue } = deps;
   return {
-    receive: (guest, with_disks, host, port, postcopy = false) =>
+    receive: (guest, with_disks, host, port, postcopy = false, blank_disks = []) =>
       starter.incoming(guest, async (client, files) => {
         const disks = with_disks ? diskNames(guest.disks) : [];
         const multifd = String(guest.hvparams['migration_caps']).includes('multifd');
         const refusal = await openEndpoint(client, files, disks, host, port, postcopy, multifd);
+        if (blank_disks.length > 0) await offerBlankDisks(files, blank_disks);
         // Disks that are copied would count as changed from end to end.
         if (!with_disks)
           await deps.changes.arriving(guest.name, client, async () => (await endpointOf(client, files)).key);
         if (postcopy && refusal === null) await rescue.hold(files);
         return refusal;
       }),
-    endpoint: (name) => guests.monitor(name, endpointOf),
+    endpoint: (name) =>
+      guests.monitor(name, async (client, files) => ({
+        ...(await endpointOf(client, files)),
+        ...(await takeOffer(files)),
+      })),
     async send(name, endpoint, limits, onProgress, signal) {
       const record = await guests.record(name);
       // QEMU's tracking of written pages is unreliable while it emulates the processor, so pages could be lost.

@@ -59,6 +59,9 @@ export function reported(field: string, value: number | undefined): number {
   throw new DriverError('unsupported', `QEMU's answer to query-migrate lacks the field "${field}"`);
 }
 
+/** The name under which both ends know the key of a migration. */
+export const key_user = 'skein';
+
 export const uriHost = (host: string): string => (host.includes(':') ? `[${host}]` : host);
 
 export interface SentTo {

@@ -22,6 +22,7 @@ import { exportTpmDisk, hasTpm, unexportTpmDisk } from '../firmware/tpm.ts';
 import type { GuestFiles } from '../guest-directory.ts';
 import { command_timeout_ms, pause, queryStatus, type Talk } from '../guest-monitor.ts';
 import type { QmpClient } from '../qmp.ts';
+import { claimBlankDisks, fillBlankDisks } from './blank-disks.ts';
 import { capabilitiesFor, disksDiverge, downtimeAt, memoryDiverges, PassCounter } from './convergence.ts';
 import { dh_params } from './dh-params.ts';
 import { refuseHeldRequests, usesPvscsi } from './held-requests.ts';
@@ -40,6 +41,7 @@ import {
   hasEnded,
   isKnown,
   isTimeout,
+  key_user,
   type MigrationInfo,
   migrationFailure,
   ProgressWatch,
@@ -55,7 +57,6 @@ import { MirrorWatch } from './mirror-watch.ts';
 import { isHandedOver, isPostcopy, isTimeForPostcopy, postcopyRefusal, preparePostcopy } from './postcopy.ts';
 
 const credentials = 'migration-tls';
-const user = 'skein';
 const key_pattern = /^[0-9a-f]{64}$/;
 /** Between two polls of a migration; shorter near its end, where the guest is paused. */
 const most_poll_ms = 250;
@@ -101,7 +102,7 @@ async function readKey(files: GuestFiles): Promise<string | null> {
     if (error.code === 'ENOENT') return '';
     throw error;
   });
-  const key = text.trim().slice(user.length + 1);
+  const key = text.trim().slice(key_user.length + 1);
   return key_pattern.test(key) ? key : null;
 }
 
@@ -120,7 +121,7 @@ async function useKey(
   return_path: boolean,
 ): Promise<void> {
   await mkdir(files.migration_key, { recursive: true, mode: 0o700 });
-  await writeFile(keyFile(files), `${user}:${key}\n`, { mode: 0o600 });
+  await writeFile(keyFile(files), `${key_user}:${key}\n`, { mode: 0o600 });
   await writeFile(join(files.migration_key, 'dh-params.pem'), dh_params);
   const objects = (await client.execute('qom-list', { path: '/objects' }, command_timeout_ms)) as {
     name: string;
@@ -135,7 +136,7 @@ async function useKey(
       endpoint,
       dir: await handIn(files, files.migration_key, ['keys.psk', 'dh-params.pem']),
       ...(return_path ? { priority: without_aes } : {}),
-      ...(endpoint === 'client' ? { username: user } : {}),
+      ...(endpoint === 'client' ? { username: key_user } : {}),
     },
     command_timeout_ms,
   );
@@ -254,8 +255,11 @@ async function sendDisks(
   const { host, disks_port } = endpoint;
   if (disks_port === null) return;
   const watch = new MirrorWatch(() => reachable(host, disks_port));
-  await beginMirrors(talk, files, disks, endpoint, limits, credentials);
+  const blank = await claimBlankDisks(files, endpoint);
+  const only_writes = blank.map(({ name }) => name);
+  await beginMirrors(talk, files, disks, endpoint, limits, credentials, only_writes);
   const progress = new ProgressWatch('disks', onProgress);
+  await fillBlankDisks(talk, blank, { files, endpoint, limits, progress, signal });
   // An agent that died may have begun the copy, and what it has sent does not count.
   let first_bytes: number | null = null;
   let most_left_bytes = 0;
