@@ -311,3 +311,12 @@ test('logical volumes are exported as they are, and a policy allows plain only i
   assert.deepEqual([cluster.volume_group_name, cluster.ipolicy['disk-templates']], ['xenvg', ['plain']]);
   assert.deepEqual(exported(['file'], present.disks).cluster.ipolicy['disk-templates'], ['file']);
 });
+
+test('an import into a new cluster keeps the speed limit of migrations', async () => {
+  const document = ganetiDocument(1, 0);
+  document.cluster.hvparams.kvm.migration_bandwidth = 32;
+  const world = worldOf(1, document);
+  world.apply({ type: 'cluster-set', time: 1, changes: { hvparams: { kvm: { migration_bandwidth: 0 } } } });
+  await carryOut(world, plan(world, document));
+  assert.equal(presentIn(world.state).cluster.hvparams['kvm']?.['migration_bandwidth'], 32);
+});

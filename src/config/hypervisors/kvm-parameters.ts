@@ -268,7 +268,7 @@ export const kvm_parameters: ParameterTable = {
     'host',
     integer(0, 1_000_000),
     32,
-    'Migration speed limit in MiB/s; 0 means no limit',
+    'Migration speed limit in MiB/s; cluster init sets 0, which means no limit',
   ),
   migration_downtime: parameter(
     'host',

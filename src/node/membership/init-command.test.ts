@@ -120,3 +120,10 @@ test('a cluster has its settings from its first entry on, and a node from its jo
   );
   assert.throws(() => joinSettings({ offline: true }), ApiFailure);
 });
+
+test('a new cluster has no limit for migrations, unless it is given one', () => {
+  const stored = (kvm: Record<string, number>) =>
+    initCommand({ ...good, enabled_hypervisors: ['kvm'], hvparams: { kvm } }, facts).cluster.hvparams['kvm'];
+  assert.deepEqual(stored({ migration_port: 9000 }), { migration_bandwidth: 0, migration_port: 9000 });
+  assert.deepEqual(stored({ migration_bandwidth: 32 }), { migration_bandwidth: 32 });
+});

@@ -8,6 +8,7 @@ import { initialParameters } from '../../config/cluster/cluster-parameters.ts';
 import type { Command } from '../../config/commands.ts';
 import { default_ha, scaled_ha } from '../../config/defaults.ts';
 import { template_names } from '../../config/disk-templates.ts';
+import { firstHvParams } from '../../config/hypervisors/first-parameters.ts';
 import { hypervisor_names } from '../../config/hypervisors/index.ts';
 import { known_levels } from '../../config/levels.ts';
 import type { HaParams, IPolicy } from '../../config/model.ts';
@@ -123,6 +124,7 @@ export function initCommand(
     cluster: foundedWith(settings, {
       ...item,
       ...initialParameters(),
+      hvparams: firstHvParams(params.enabled_hypervisors),
       uuid: facts.cluster_uuid,
       cluster_name: params.cluster_name,
       master_ip: params.master_ip,

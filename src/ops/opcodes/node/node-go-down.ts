@@ -8,7 +8,7 @@
  */
 
 import { levelHasCommand } from '../../../config/commands.ts';
-import type { HostShutdown, Node } from '../../../config/model.ts';
+import type { Cluster, HostShutdown, Node } from '../../../config/model.ts';
 import type { EvacuationMove } from '../../../placement/allocate/evacuation-plan.ts';
 import { counted } from '../../../text/quantities.ts';
 import { hasEnded, submitChildren } from '../../engine/child-jobs.ts';
@@ -47,6 +47,9 @@ const most_leave = (nodes: number): number => Math.max(1, nodes / 10);
 
 /** So many guests leave at a time. */
 const parallel_moves = 4;
+
+/** A leader of an earlier release could not continue a job that has several moves under way. */
+export const movesAtATime = ({ feature_level }: Cluster): number => (feature_level >= 4 ? parallel_moves : 1);
 
 /** Each line of the job's log is an entry of the Raft log, and the host is waiting. */
 const most_explained = 20;
@@ -143,8 +146,7 @@ async function letLeave(
     const awaited = returningSecondaries(ctx, node);
     const request = { node: node.uuid, to: null, mode: 'primary-only' } as const;
     const { moves, stuck } = await planEvacuation(ctx.state, ctx.ports.placement.report, request);
-    // A leader of an earlier release could not continue a job that has several moves under way.
-    const at_a_time = clusterOf(ctx.state).feature_level >= 4 ? parallel_moves : 1;
+    const at_a_time = movesAtATime(clusterOf(ctx.state));
     return { moves, stuck, awaited, at_a_time };
   };
   // A job that an earlier release has begun has recorded only the moves.

@@ -26,6 +26,7 @@ import {
   verifyPolicies,
 } from './verify-checks.ts';
 import { withClockRemedy } from './verify-clocks.ts';
+import { verifyMigrationTime } from './verify-migration-time.ts';
 import { askNodes, finding_params, node_check_params, reportFindings } from './verify-run.ts';
 
 const renewal_wait_ms = 2_000;
@@ -112,6 +113,7 @@ async function nodeFindings(
   const found = [
     ...verifyCertificates(reports, ctx.wall()),
     ...verifyNodes(ctx.state, reports, ctx.wall()).map(withClockRemedy),
+    ...reports.flatMap((node) => verifyMigrationTime(ctx.state, node)),
     ...verifyDisks(ctx.state, reports, (node) => ctx.ports.live(node), ctx.wall()),
   ];
   if (skipped.includes('nplusone_mem')) return found;

@@ -5,7 +5,9 @@ import {
   cluster_parameter_list,
   clusterParameter,
 } from '../../../../config/cluster/cluster-parameters.ts';
+import { withoutFirstHvParams } from '../../../../config/hypervisors/first-parameters.ts';
 import { cluster_key } from '../../../../config/keys.ts';
+import type { Cluster } from '../../../../config/model.ts';
 import { sameData } from '../../../../config/store/canonical.ts';
 import type { Context, Decision, Item } from './item.ts';
 
@@ -79,7 +81,8 @@ function decide(
 ): Decision {
   const was = `it was ${JSON.stringify(saved)}`;
   if (describes[name] === 'hosts') return { note: `it depends on the hosts; ${was}` };
-  const value = merged(present, saved, initial);
+  const set_here = name === 'hvparams' ? withoutFirstHvParams(present as Cluster['hvparams']) : present;
+  const value = merged(set_here, saved, initial);
   const note = sameData(value, saved) ? '' : `this cluster keeps what was set here; ${was}`;
   if (sameData(value, present)) return { note };
   return { commands: [{ type: 'cluster-set', time, changes: { [name]: value } }], note };

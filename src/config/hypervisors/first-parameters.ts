@@ -1,0 +1,19 @@
+/** What `cluster init` stores instead of a default. A new default would also change existing clusters. */
+import type { Cluster } from '../model.ts';
+import { default_hvparams } from './index.ts';
+
+export function firstHvParams(hypervisors: readonly string[]): Cluster['hvparams'] {
+  const limited = hypervisors.filter((name) => default_hvparams[name]?.['migration_bandwidth'] !== undefined);
+  return Object.fromEntries(limited.map((name) => [name, { migration_bandwidth: 0 }]));
+}
+
+/** Leaves only what an administrator must have set. */
+export function withoutFirstHvParams(hvparams: Cluster['hvparams']): Cluster['hvparams'] {
+  const first = firstHvParams(Object.keys(hvparams));
+  return Object.fromEntries(
+    Object.entries(hvparams).flatMap(([name, params]) => {
+      const own = Object.entries(params).filter(([key, value]) => first[name]?.[key] !== value);
+      return own.length === 0 && name in first ? [] : [[name, Object.fromEntries(own)]];
+    }),
+  );
+}
