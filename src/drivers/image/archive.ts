@@ -1,5 +1,6 @@
 /** Finds the one disk in a tar or zip archive. It is unpacked to a pipe, so no name in the archive becomes a path on the host. */
 
+import { movedGib } from '../process/progress.ts';
 import { outputTail, runCommand } from '../process/run-command.ts';
 import { parser_env, parser_input, unprivileged } from './unprivileged.ts';
 
@@ -53,6 +54,7 @@ export async function findDisk(
   const { list, regular_file, extract } = tools[kind];
   const { code, stdout, stderr } = await runCommand(await unprivileged(list, path), {
     timeout_ms: list_timeout_ms,
+    progress: movedGib,
     max_output_bytes: 2 * most_listing_bytes,
     env: parser_env,
     allow_failure: true,

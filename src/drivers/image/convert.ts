@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Image } from '../../config/model.ts';
 import { containedArgv } from '../process/contained-argv.ts';
+import { movedGib } from '../process/progress.ts';
 import { outputTail, runCommand } from '../process/run-command.ts';
 import { steadyMs } from '../process/steady-clock.ts';
 import { withDiskFiles } from '../storage/uri/uri-files.ts';
@@ -21,6 +22,10 @@ const start_timeout_ms = 60_000;
 const poll_ms = 5;
 /** The step that writes the image ends it sooner if it is canceled. */
 const copy_timeout_ms = 86_400_000;
+/** The parser ends with the copy. */
+const parser_lifetime_ms = 24 * 86_400_000;
+/** The caller's flush has a time limit, so a larger image must not pile up in the page cache. */
+const most_cached_bytes = 8 * 2 ** 30;
 
 /** Serves the image's raw content on a Unix socket while `use` runs. */
 async function withParser(
@@ -41,7 +46,7 @@ async function withParser(
     const argv = ['qemu-nbd', '--read-only', `--format=${qemuFormat(format)}`, ...own, parser_input];
     let failure: Error | undefined;
     ended = runCommand(await unprivileged(argv, path), {
-      ...{ timeout_ms: copy_timeout_ms, env: parser_env, cwd, allow_failure: true },
+      ...{ timeout_ms: parser_lifetime_ms, env: parser_env, cwd, allow_failure: true },
       signal: AbortSignal.any([signal, stop.signal]),
     })
       .then(({ stderr }) => Promise.reject(new Error(`qemu-nbd cannot open it: ${parserSaid(stderr)}`)))
@@ -69,6 +74,7 @@ async function withParser(
 export function convertImage(
   path: string,
   format: Image['format'],
+  size_bytes: number,
   target: ImageTarget,
   signal: AbortSignal,
 ): Promise<void> {
@@ -76,8 +82,9 @@ export function convertImage(
   return withParser(path, format, signal, (socket) =>
     withDiskFiles([target], { signal, ...(admit && { admit }) }, async ({ paths, prefix }) => {
       await opened?.();
+      const cached = size_bytes > most_cached_bytes && prefix.length === 0 ? 'writethrough' : 'unsafe';
       // No write may wait in this host's page cache and land after a successor's. The file of a URI has no such cache.
-      const cache = admit !== undefined && prefix.length === 0 ? 'none' : 'unsafe';
+      const cache = admit !== undefined && prefix.length === 0 ? 'none' : cached;
       const from = `nbd+unix:///?socket=${encodeURIComponent(socket)}`;
       // The file of a URI cannot punch holes, so zeros are written.
       const zeros = prefix.length > 0 ? ['-S', '0'] : [];
@@ -96,7 +103,7 @@ export function convertImage(
         from,
         paths[0]!,
       ];
-      const options = { timeout_ms: copy_timeout_ms, allow_failure: true, admit, signal };
+      const options = { timeout_ms: copy_timeout_ms, progress: movedGib, allow_failure: true, admit, signal };
       const { code, stderr } = await runCommand([...prefix, ...(await containedArgv(argv))], options);
       if (code !== 0) throw new Error(`it cannot be copied to the disk: ${outputTail(stderr, 2)}`);
     }),

@@ -3,6 +3,7 @@
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Image } from '../../config/model.ts';
+import { movedGib } from '../process/progress.ts';
 import { runCommand } from '../process/run-command.ts';
 import { createTurns } from '../process/turns.ts';
 import { filesIn, isHanging, type StorageFiles } from '../storage/storage-files.ts';
@@ -23,7 +24,7 @@ const reads_ahead = 4;
 async function digest(path: string, algorithm: string, { signal, progress }: ImageTask): Promise<string> {
   progress('computing the checksum', 0, null);
   const argv = ['openssl', 'dgst', `-${algorithm}`, '-r', path];
-  const { stdout } = await runCommand(argv, { timeout_ms: digest_timeout_ms, signal });
+  const { stdout } = await runCommand(argv, { timeout_ms: digest_timeout_ms, progress: movedGib, signal });
   return /[0-9a-f]+/.exec(stdout)?.[0] ?? '';
 }
 

@@ -32,7 +32,7 @@ export function openFile(path: string, shape: ImageShape, most_bytes: number, ta
     disk_bytes: shape.disk_bytes,
     writeTo(target) {
       task.progress('writing the image', 0, null);
-      return convertImage(path, shape.format, target, task.signal);
+      return convertImage(path, shape.format, shape.disk_bytes, target, task.signal);
     },
   };
 }

@@ -10,7 +10,7 @@ import { DriverError } from '../types.ts';
 
 const attach_timeout_ms = 60_000;
 /** The script that uses the device has a shorter limit. */
-const lifetime_ms = 7 * 86_400_000;
+const lifetime_ms = 24 * 86_400_000;
 
 /** A script that was killed may have left the mappings of kpartx, which would keep the device. */
 const holder = `

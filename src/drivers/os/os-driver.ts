@@ -9,6 +9,7 @@ import { dirname, join } from 'node:path';
 import { tapName } from '../network/tap.ts';
 import { siteVariables } from '../outbound/site-settings.ts';
 import { containedArgv } from '../process/contained-argv.ts';
+import { movedGib } from '../process/progress.ts';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
 import { DumpError, exportScript, importScript, type Script } from './dump-scripts.ts';
@@ -149,6 +150,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
       const common = createEnvironment(run, version, block_devices, paths);
       await (script.run ?? runCommand)([...prefix, ...(await command(script.wrapper ?? [], script.name))], {
         timeout_ms: run.timeout_ms,
+        progress: movedGib,
         admit: run.admit,
         env: { ...siteVariables(), ...common, ...script.env?.(common) },
         onLine: hear,

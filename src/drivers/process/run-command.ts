@@ -10,8 +10,15 @@ import { DriverError } from '../types.ts';
 import { withoutOomProtection } from './oom-score.ts';
 import { default_path, missingProgram } from './program-path.ts';
 
+interface Running {
+  readonly pid: number;
+  readonly stderr: string;
+}
+
 export interface RunOptions {
   readonly timeout_ms: number;
+  /** It is asked when the time is up. If its figure has grown by at least 1, the program gets the same time again. */
+  readonly progress?: ((running: Running) => Promise<number>) | undefined;
   /** The complete environment; by default only PATH and LC_ALL=C. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   readonly cwd?: string | undefined;
@@ -87,6 +94,31 @@ class Collector {
   }
 }
 
+/** Calls `expire` when the program has had its time. Returns a function that ends the watch. */
+function watchTime(
+  { timeout_ms, progress }: RunOptions,
+  running: () => Running,
+  expire: (what: string) => void,
+): () => void {
+  let before = 0;
+  let is_over = false;
+  let timer = setTimeout(check, timeout_ms);
+  async function check(): Promise<void> {
+    const done = progress ? await progress(running()).catch(() => 0) : 0;
+    if (is_over) return;
+    if (done < before + 1)
+      return expire(
+        `${before > 0 ? 'made no progress for' : 'did not finish within'} ${timeout_ms / 1000} s`,
+      );
+    before = done;
+    timer = setTimeout(check, timeout_ms);
+  }
+  return () => {
+    is_over = true;
+    clearTimeout(timer);
+  };
+}
+
 function spawnError(argv: readonly string[], cwd: string, error: NodeJS.ErrnoException): DriverError {
   const program = argv[0] ?? '';
   if (error.code === 'ENOENT') {
@@ -153,15 +185,10 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
     else child.stdout?.setEncoding('utf8').on('data', (chunk: string) => stdout.add(chunk));
     child.stderr?.setEncoding('utf8').on('data', (chunk: string) => stderr.add(chunk));
 
-    const timer = setTimeout(
-      () =>
-        kill(
-          new DriverError(
-            'timeout',
-            `"${argv.join(' ')}" did not finish within ${options.timeout_ms / 1000} s and was killed`,
-          ),
-        ),
-      options.timeout_ms,
+    const stopTimer = watchTime(
+      options,
+      () => ({ pid, stderr: stderr.text }),
+      (what) => kill(new DriverError('timeout', `"${argv.join(' ')}" ${what} and was killed`)),
     );
     const onAbort = (): void => kill(aborted());
     options.signal?.addEventListener('abort', onAbort, { once: true });
@@ -171,7 +198,7 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
     function finish(): void {
       if (settled) return;
       settled = true;
-      clearTimeout(timer);
+      stopTimer();
       clearTimeout(grace);
       options.signal?.removeEventListener('abort', onAbort);
       if (!options.output || verdict !== null || exit?.code !== 0) child.stdout?.destroy();
@@ -201,7 +228,7 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
 
     child.on('exit', (code, signal) => {
       exit = { code, signal };
-      clearTimeout(timer);
+      stopTimer();
       clearTimeout(grace);
       grace = setTimeout(finish, close_grace_ms);
     });

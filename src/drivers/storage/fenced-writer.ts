@@ -11,7 +11,7 @@ const script =
   'while echo && read -r at bytes path; do dd of="$path" seek="$at" bs="$bytes" count=1 status=none ' +
   'iflag=fullblock oflag=seek_bytes,nofollow conv=nocreat,notrunc,fdatasync || exit; done';
 /** Of a whole copy; its step ends it sooner. */
-const timeout_ms = 7 * 86_400_000;
+const timeout_ms = 24 * 86_400_000;
 
 type Write = (path: string, offset: number, bytes: Uint8Array) => Promise<void>;
 

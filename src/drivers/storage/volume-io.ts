@@ -16,7 +16,24 @@ export type WithVolume = <T>(
   use: (file: OpenFile, path: string) => Promise<T>,
 ) => Promise<T>;
 
+/** A flush has a time limit, so the page cache must never hold much of a volume. */
+const most_unsynced_bytes = 256 << 20;
+
 export function createVolumeIo(withVolume: WithVolume): VolumeIo {
+  const unsynced = new Map<string, number>();
+
+  function sync(disk: DiskSpec): Promise<void> {
+    unsynced.delete(disk.uuid);
+    return withVolume(disk, constants.O_WRONLY, (file) => file.sync());
+  }
+
+  async function write(disk: DiskSpec, offset: number, bytes: Uint8Array): Promise<void> {
+    await withVolume(disk, constants.O_WRONLY, (file) => file.write(bytes, offset));
+    const unsynced_bytes = (unsynced.get(disk.uuid) ?? 0) + bytes.length;
+    unsynced.set(disk.uuid, unsynced_bytes);
+    if (unsynced_bytes >= most_unsynced_bytes) await sync(disk);
+  }
+
   const read: VolumeIo['read'] = (disk, offset, length) =>
     withVolume(disk, constants.O_RDONLY, async (file, path) => {
       const bytes = await file.read(length, offset);
@@ -30,8 +47,8 @@ export function createVolumeIo(withVolume: WithVolume): VolumeIo {
 
   return {
     read,
-    write: (disk, offset, bytes) => withVolume(disk, constants.O_WRONLY, (file) => file.write(bytes, offset)),
-    sync: (disk) => withVolume(disk, constants.O_WRONLY, (file) => file.sync()),
+    write,
+    sync,
     ...hashingAndPacking(read),
   };
 }

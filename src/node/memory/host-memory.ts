@@ -9,6 +9,7 @@ import { balloonPolicy } from '../../ops/planning/ballooning.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { type Request, spareOf } from './decide.ts';
 import { Rounds, type RoundsDeps } from './rounds.ts';
+import { watchShrinking } from './shrink-watch.ts';
 
 const round_interval_ms = 2_000;
 const poll_ms = 500;
@@ -121,6 +122,7 @@ export class HostMemory {
   ): Promise<number> {
     const { env } = this.#deps;
     let since_ms: number | null = null;
+    const hasStalled = watchShrinking(() => env.now_ms(), admit_timeout_ms);
     for (; ; await this.#pause()) {
       if (signal?.aborted) throw new Error(`${name} was canceled while it waited for memory`);
       if (!this.#is_on)
@@ -134,7 +136,7 @@ export class HostMemory {
         throw new NoMemory(
           `${needs}, but ballooning can free only ${Math.max(0, Math.floor(reachable_mib))} MiB on this node`,
         );
-      if (env.now_ms() - since_ms > admit_timeout_ms)
+      if (hasStalled(this.#rounds.last?.guests.reduce((sum, { size_mib }) => sum + size_mib, 0) ?? 0))
         throw new NoMemory(
           `${needs}, but the other guests did not free it within ${admit_timeout_ms / 1000} s; see skein instance list -o +balloon`,
         );
@@ -224,10 +226,11 @@ export class HostMemory {
       await automatic?.ask(name, to_mib);
       this.#rounds.announce([{ name, from_mib, to_mib, why: 'it migrates to a node with less free memory' }]);
     });
-    for (const deadline_ms = env.now_ms() + follow_timeout_ms; ; await this.#pause()) {
+    const hasStalled = watchShrinking(() => env.now_ms(), follow_timeout_ms);
+    for (; ; await this.#pause()) {
       const size_mib = (await driver.list()).find((one) => one.uuid === uuid)?.memory_mib ?? 0;
       if (size_mib <= to_mib) return size_mib;
-      if (signal.aborted || env.now_ms() > deadline_ms)
+      if (signal.aborted || hasStalled(size_mib))
         throw new Error(
           `${name} still has ${size_mib} MiB of memory, but the target node has only ${to_mib} MiB for it`,
         );

@@ -64,3 +64,28 @@ test('a host that is silent for a moment while copies are waited for is waited f
   silent.to_s = Number.POSITIVE_INFINITY;
   assert.deepEqual(await ask(), ['node n2 is unreachable', 660]);
 });
+
+test('a resync is waited for as long as it advances', async () => {
+  const world = createFakeWorld();
+  world.addInstance('twin', { template: 'mirror' });
+  const disks = [{ uuid: 'disk-twin', if_epoch: 1 }];
+  world.apply({ type: 'mirror-alone', time: 1, uuid: 'inst-twin', if_epoch: 1, disks });
+  const ports = world.ports();
+  const hours = () => ports.now_ms() / 3_600_000;
+  const live = (node: string) => ({
+    ...ports.live(node)!,
+    mirrors: [{ disk: 'disk-twin', left_bytes: Math.max(1, 9 - hours()) * 2 ** 40 }],
+  });
+  const session = createSession(world.ports({ live }), {
+    onHalt: (_unknown, why) => assert.fail(why),
+    onProgress: () => undefined,
+  });
+  let answer: string | null | undefined;
+  void lastingTrouble(createOpRun(session, 1, 0, []).context).then((found) => (answer = found));
+  while (answer === undefined) {
+    world.advance(600_000);
+    await setImmediate();
+  }
+  assert.match(String(answer), /out of sync/);
+  assert.equal(hours(), 10);
+});

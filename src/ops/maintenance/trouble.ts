@@ -25,8 +25,16 @@ export function troubleOf(state: StateView, live: (uuid: string) => LiveNode | u
 /** A new leader has heard nobody yet, and a node that returns is not at once a member again. */
 const patience_ms = 60_000;
 
-/** Copies are brought up to date after each reboot, and large disks take their time. */
+/** Copies are brought up to date after each reboot, and large disks take their time. It begins anew while they advance. */
 const copies_patience_ms = 2 * 60 * 60 * 1000;
+
+/** What the nodes have left to resync. */
+function leftBytes({ state, ports }: RunContext): number {
+  return state
+    .list('nodes')
+    .flatMap(({ uuid }) => ports.live(uuid)?.mirrors ?? [])
+    .reduce((sum, { left_bytes }) => sum + left_bytes, 0);
+}
 
 /**
  * A running instance with a second copy that does not count, on a node that is there: it must not lose its own node now. null: there
@@ -55,12 +63,16 @@ const isThere = (node: Node | undefined): boolean =>
 export async function lastingTrouble(ctx: RunContext): Promise<string | null> {
   const trouble = () => troubleOf(ctx.state, ctx.ports.live);
   const found = () => trouble() ?? copyBehind(ctx.state);
-  await untilOrStuck(ctx, () => found() === null || cancelWanted(ctx), {
-    timeout_ms: copies_patience_ms,
-    what: 'all nodes to be healthy and all mirrored disks to be in sync',
-    // A host that falls silent for a moment while copies are waited for has as much time as any.
-    isStuck: () => trouble() !== null,
-    stuck_ms: patience_ms,
-  });
+  const wait = () =>
+    untilOrStuck(ctx, () => found() === null || cancelWanted(ctx), {
+      timeout_ms: copies_patience_ms,
+      what: 'all nodes to be healthy and all mirrored disks to be in sync',
+      // A host that falls silent for a moment while copies are waited for has as much time as any.
+      isStuck: () => trouble() !== null,
+      stuck_ms: patience_ms,
+    });
+  // A resync that has not begun reports nothing.
+  let before = leftBytes(ctx) || Infinity;
+  while ((await wait()) === 'late' && leftBytes(ctx) > 0 && leftBytes(ctx) < before) before = leftBytes(ctx);
   return found();
 }

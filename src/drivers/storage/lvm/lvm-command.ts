@@ -19,6 +19,8 @@ export interface Lvm {
 }
 
 const change_timeout_ms = 120_000;
+/** LVM may discard the whole volume, or free each chunk of a thin one, and it reports no progress. */
+const remove_timeout_ms = 3_600_000;
 const settings_max_age_ms = 10_000;
 /** After a report has hung, others fail at once for this long, so that a job with many disks waits only once. */
 const hung_for_ms = 10_000;
@@ -89,7 +91,8 @@ export function createLvm(report_timeout_ms = 30_000): Lvm {
   }
 
   return {
-    change: async (command, ...args) => void (await run(command, args, change_timeout_ms)),
+    change: async (command, ...args) =>
+      void (await run(command, args, command === 'lvremove' ? remove_timeout_ms : change_timeout_ms)),
     async report(command, group, fields) {
       const [section] = await read(command, ['-o', fields.join(','), ...(group === null ? [] : [group])]);
       return section![command === 'vgs' ? 'vg' : 'lv']!;

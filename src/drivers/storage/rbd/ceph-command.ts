@@ -1,5 +1,6 @@
 /** Runs Ceph's commands with a time limit, and explains their failures. They read /etc/ceph/ceph.conf, as QEMU does. */
 
+import { printedPercent } from '../../process/progress.ts';
 import { runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
 import { type CephPool, poolSpec } from './image-name.ts';
@@ -23,13 +24,19 @@ export const no_such_object = /\(2\) No such file or directory/;
 /** Without it, a command looks for a monitor for five minutes. */
 const connect_timeout_s = 10;
 const default_timeout_ms = 30_000;
+const progress_text = /\r[\w ]+: \d+% complete\.\.\.(failed\.)?/g;
 const setup_hint = 'check /etc/ceph/ceph.conf and the keyring on this node, and run: ceph status';
 
 export const runCeph: RunCeph = async (program, where, args, options = {}) => {
   const { timeout_ms = default_timeout_ms, tolerate } = options;
   const user = where.user === '' ? [] : ['--id', where.user];
   const argv = [program, ...user, `--client_mount_timeout=${connect_timeout_s}`, ...args];
-  const running = runCommand(argv, { timeout_ms, allow_failure: true, max_output_bytes: 16 << 20 });
+  const running = runCommand(argv, {
+    timeout_ms,
+    progress: printedPercent,
+    allow_failure: true,
+    max_output_bytes: 16 << 20,
+  });
   const { code, stdout, stderr } = await running.catch((error: DriverError) => {
     if (error.code === 'missing-program')
       throw new DriverError(error.code, `the program ${program} is not installed`, 'install ceph-common');
@@ -39,7 +46,10 @@ export const runCeph: RunCeph = async (program, where, args, options = {}) => {
   });
   if (code === 0) return stdout;
   // Lines that begin with a date are the library's log.
-  const lines = stderr.split('\n').filter((line) => line !== '' && !/^\d{4}-\d\d-\d\dT/.test(line));
+  const lines = stderr
+    .replace(progress_text, '')
+    .split('\n')
+    .filter((line) => line !== '' && !/^\d{4}-\d\d-\d\dT/.test(line));
   const text = lines.join(' ').slice(-2_000);
   // This comes first, because a missing configuration file has the error number of a missing image.
   if (

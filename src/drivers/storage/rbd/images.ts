@@ -10,7 +10,7 @@ import { checkFreeSpace } from './pool-usage.ts';
 /** Ceph forgets a killed client after 30 s, and keeps its image and its lock until then. */
 const dead_client_ms = 60_000;
 const retry_ms = 1_000;
-/** Removal visits every object of the image. */
+/** Removal visits every object of the image. It goes on while it advances by 1 % in this time. */
 const remove_timeout_ms = 3_600_000;
 
 /** A copy has this name until it is complete. */
@@ -69,7 +69,7 @@ export async function removeImage(image: Image): Promise<void> {
   for (;;) {
     try {
       const options = { timeout_ms: remove_timeout_ms, tolerate: no_such_object };
-      return void (await runCeph('rbd', image, ['rm', '--no-progress', imageSpec(image)], options));
+      return void (await runCeph('rbd', image, ['rm', imageSpec(image)], options));
     } catch (error) {
       if (!/still has watchers/.test((error as Error).message) || performance.now() > deadline_ms)
         throw error;

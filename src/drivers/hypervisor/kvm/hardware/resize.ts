@@ -13,6 +13,7 @@ import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } 
 import { command_timeout_ms, pause } from '../guest-monitor.ts';
 import type { GuestProcesses } from '../guest-processes.ts';
 import type { QmpClient } from '../qmp.ts';
+import { allocationMs } from '../resources/exclusive-memory.ts';
 import {
   backendId,
   bootMemoryMib,
@@ -180,7 +181,11 @@ export class KvmResize implements Resize {
       if (problem !== null) return { now: guest.memory_mib, problem };
       const { backend, device } = moduleParts(guest, { slot: freeModuleSlot(guest)!, size_mib });
       guest = await change(client, files, record, async () => {
-        await client.execute('object-add', backend, allocate_timeout_ms);
+        await client.execute(
+          'object-add',
+          backend,
+          allocate_timeout_ms + allocationMs({ ...guest, memory_mib: size_mib }),
+        );
         await client.execute('device_add', device, command_timeout_ms);
       });
       const rest = guest.memory_mib === memory_mib ? null : memoryProblem(guest, memory_mib);

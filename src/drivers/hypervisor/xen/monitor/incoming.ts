@@ -8,7 +8,7 @@ import type { MigrationEndpoint } from '../../types.ts';
 
 /** The only cipher needs the shared key on both sides. TLS 1.3 would let a server present a certificate instead. */
 export const tls_options = { ciphers: 'ECDHE-PSK-CHACHA20-POLY1305', maxVersion: 'TLSv1.2' } as const;
-export const migration_timeout_ms = 6 * 3_600_000;
+export const migration_timeout_ms = 23 * 3_600_000;
 /** Longer than Xen waits for a guest to suspend. */
 export const silence_timeout_ms = 120_000;
 /** The target's answer if all went well. Anything else is an error message. */

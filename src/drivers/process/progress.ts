@@ -1,0 +1,27 @@
+/** Measures of progress for `runCommand`, for programs whose work grows with the size of a disk. */
+
+import { readdir, readFile } from 'node:fs/promises';
+
+/** A script that only polls for something reads far less than this in an hour. */
+const step_bytes = 2 ** 30;
+
+/** A process may end at any moment. */
+const readOf = (pid: string, name: string): Promise<string> =>
+  readFile(`/proc/${pid}/${name}`, 'latin1').catch(() => '');
+
+/** How many GiB a program and its process group have read and written. Linux adds a child that has ended to its parent. */
+export async function movedGib({ pid }: { readonly pid: number }): Promise<number> {
+  let bytes = 0;
+  for (const entry of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
+    const stat = await readOf(entry, 'stat');
+    const [, , group] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    if (Number(group) !== pid) continue;
+    for (const [, count] of (await readOf(entry, 'io')).matchAll(/^[rw]char: (\d+)/gm))
+      bytes += Number(count);
+  }
+  return bytes / step_bytes;
+}
+
+/** The last percentage that a program has printed in the way of `rbd`. */
+export const printedPercent = async ({ stderr }: { readonly stderr: string }): Promise<number> =>
+  Number(stderr.match(/\d+(?=% complete)/g)?.at(-1) ?? 0);
