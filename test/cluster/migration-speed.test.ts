@@ -5,7 +5,17 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { switchNamespace } from '../../cli/lab/network.ts';
-import { cliOk, leaderOf, othersThan, rowOf, submit, waitForJob, waitUntil, withLab } from './support.ts';
+import {
+  cliOk,
+  leaderOf,
+  othersThan,
+  rowOf,
+  rows,
+  submit,
+  waitForJob,
+  waitUntil,
+  withLab,
+} from './support.ts';
 
 const mib = 1 << 20;
 /** The slower the link, the longer a queue delays heartbeats. A limit of 32 MiB/s would fill a slower one too. */
@@ -21,16 +31,16 @@ test('four migrations use most of a link, and cost neither a lease nor the leade
   const kvm_extra = `-device loader\\,file=${ballast}\\,addr=0x200000\\,force-raw=on`;
   const names = ['a', 'b', 'c', 'local'];
   for (const name of names) {
-    const how = name === 'local' ? 'file --no-start' : 'sharedfile';
+    const how = name === 'local' ? 'file' : 'sharedfile';
     const line = `instance add -t ${how} -s 64m -B memory=128m -o skein-busybox+default --no-install --no-nics -n ${source.name}`;
     await cliOk(lab, leader, [...line.split(' '), '-H', `kvm:kvm_extra=${kvm_extra}`, name]);
   }
   const field = async (name: string) =>
     (await cliOk(lab, leader, ['instance', 'list', '--no-headers', '-o', name, 'local'])).trim();
-  assert.equal(await field('hv/migration_bandwidth'), '0');
+  assert.match(await cliOk(lab, leader, ['--json', 'cluster', 'info']), /"migration_bandwidth": ?0\b/);
   const { keeper_pid } = await source.call('status', {});
   writeFileSync(`/proc/${keeper_pid}/root${await field('disk.paths')}`, Buffer.alloc(64 * mib, 1));
-  await cliOk(lab, leader, ['instance', 'start', 'local']);
+  for (const name of names) await cliOk(lab, leader, ['instance', 'start', name]);
 
   // Debian's congestion control fills queues, unlike BBR.
   const route = `route add ${lab.node(leader).address} dev br0 congctl cubic`;
@@ -53,14 +63,20 @@ test('four migrations use most of a link, and cost neither a lease nor the leade
     samples.push({ ...JSON.parse(tc(`-s -j qdisc show dev ${port}`))[0], at_s: performance.now() / 1000 });
     for (const node of lab.nodes)
       least_lease_ms = Math.min(least_lease_ms, (await node.call('status', {})).lease_left_ms);
-    return samples.at(-1)!.bytes > (names.length * ballast_mib + 64) * mib;
-  }, 'all data to be sent');
-  for (const job of jobs) assert.equal((await waitForJob(lab, leader, job)).status, 'success');
+    const found = await rows(lab, leader, 'job', { names: jobs.map(String) });
+    return found.every(({ status }) => status === 'success' || status === 'error');
+  }, 'the migrations to end');
+  for (const job of jobs) {
+    const ended = await waitForJob(lab, leader, job);
+    assert.equal(ended.status, 'success', JSON.stringify(ended));
+  }
 
-  const [first, last] = [samples.find(({ bytes }) => bytes > mib)!, samples.at(-1)!];
+  const total_bytes = samples.at(-1)!.bytes;
+  const first = samples.find(({ bytes }) => bytes > mib)!;
+  const last = samples.find(({ bytes }) => bytes > total_bytes - mib)!;
   const mib_s = (last.bytes - first.bytes) / mib / (last.at_s - first.at_s);
   const queue_ms = (Math.max(...samples.map(({ backlog }) => backlog)) / mib / link_mib_s) * 1000;
-  t.diagnostic(JSON.stringify({ mib_s, queue_ms, least_lease_ms }));
+  t.diagnostic(JSON.stringify({ total_bytes, mib_s, queue_ms, least_lease_ms }));
   assert.ok(mib_s > 0.6 * link_mib_s, `the migrations used only ${mib_s} MiB/s`);
   assert.ok(queue_ms > 100 && queue_ms < 1_000, `the longest queue was ${queue_ms} ms`);
   assert.ok(least_lease_ms > 5_000, `a lease had only ${least_lease_ms} ms left`);

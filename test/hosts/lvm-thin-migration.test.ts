@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { add, commandsOn } from './support/lvm-host.ts';
 import { ok, type UmlHost, whyNoUmlHosts, withUmlHosts } from './support/uml-hosts.ts';
 
-test('a live migration keeps a volume thin, and erases one that was left behind', {
+test('a live migration keeps a volume thin, and refuses one that was left behind', {
   skip: await whyNoUmlHosts(),
 }, async (t) => {
   const [h1, h2] = (await withUmlHosts(t, 2)) as [UmlHost, UmlHost];
@@ -26,7 +26,5 @@ test('a live migration keeps a volume thin, and erases one that was left behind'
   assert.equal(await commandsOn(h2).sh(`lvs --noheadings -o data_percent ${device}`), '12.50');
 
   await sh(`lvcreate -V 16m --thinpool pool -n $(basename ${device}) xenvg`);
-  await write(10);
-  await skein('instance migrate -f --ignore-ipolicy -n h1 a');
-  assert.equal(await checksum(h1), sum);
+  await assert.rejects(skein('instance migrate -f --ignore-ipolicy -n h1 a'), /already exists/);
 });
