@@ -13,6 +13,8 @@ import { recipes } from './recipes/table.ts';
 
 const recipe_salt = 0x4ec1;
 const new_names = ['copy1', 'copy2', 'copy3'];
+/** A drill has a single fault, and a disconnected node would be a second one. */
+const drill_recipes = recipes.filter(({ id }) => id !== 'OP_BURNIN_DISCONNECT');
 const stock_size = 5;
 const hooks = ['start', 'stop', 'reboot', 'migrate', 'failover', 'modify', 'export', 'add'].flatMap(
   (name) => [`instance-${name}-pre`, `instance-${name}-post`],
@@ -80,8 +82,9 @@ export class RecipeJobs {
   /** Jobs on data are preferred because they hold an instance longest. Some jobs consist of two recipes. */
   submitAny(instance?: Instance): void {
     const knobs = this.#knobs;
+    const all = this.#on ? recipes : drill_recipes;
     const any = (): readonly OpInput[] =>
-      this.draw(knobs.pick(knobs.chance(0.3) ? data_recipes : recipes), instance);
+      this.draw(knobs.pick(knobs.chance(0.3) ? data_recipes : all), instance);
     const first = any();
     const both = [...first, ...(knobs.chance(0.15) ? any() : [])];
     // A job that waits for jobs of its own would block them with the locks of its other ops.

@@ -18,6 +18,8 @@ export const op_titles: Readonly<Record<string, string>> = {
   BACKUP_TARGET_TAKE_OVER: 'Take over backup target',
   BACKUP_VERIFY: 'Verify backup',
   BALANCE_RUN: 'Rebalance cluster',
+  BURNIN_DISCONNECT: 'Disconnect node for a burn-in',
+  CLUSTER_BURNIN: 'Burn-in',
   CLUSTER_ACTIVATE_MASTER_IP: 'Activate master IP',
   CLUSTER_CONFIG_QUERY: 'Query cluster configuration',
   CLUSTER_DEACTIVATE_MASTER_IP: 'Deactivate master IP',

@@ -116,6 +116,7 @@ function otherVerbs(work: Work): Partial<Actions> {
         await work('export.send', ctx);
         return { time: node.env.wall_s(), consistency: 'crash', dump_bytes: [], copied_bytes: 0 };
       }),
+    'burnin.directory': async (_node, { run }) => ({ location: `/burnin/${run}` }),
     'export.complete': async (_node, { name }) => ({ dir: `/export/${name}` }),
     async 'image.fetch'(_node, _args, ctx) {
       await work('image.fetch', ctx);

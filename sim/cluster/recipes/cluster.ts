@@ -4,6 +4,7 @@ import { type Frame, needing, onInstance, op, type Recipe, recipe } from './reci
 const names = { output_fields: ['name'] };
 const first_group = { group_name: 'default' };
 const rack = { group_name: 'rack' };
+const burnin = { run: '11111111-2222-4333-8444-555555555555' };
 const lan = { network_name: 'lan' };
 const link = { ...lan, ...first_group, network_mode: 'bridged', network_link: 'br0' };
 
@@ -86,9 +87,11 @@ const on_nodes: readonly Recipe[] = [
     ({ node_name }) => ({ command: 'power-status', node_names: [node_name] }),
     ({ node_name }, main) => [op('NODE_SET_PARAMS', { node_name, ndparams: { oob_program: '/oob' } }), main],
   ),
+  recipe('CLUSTER_BURNIN', { ...burnin, idle_timeout: 2 }),
   recipe('BALANCE_RUN', { max_moves: 2, min_gain: 0.001 }),
   recipe('NODE_MIGRATE', ({ node_name }) => ({ node_name })),
   recipe('NODE_EVACUATE', ({ node_name }) => ({ node_name, mode: 'all' })),
+  recipe('BURNIN_DISCONNECT', ({ node_name }) => ({ ...burnin, node_name })),
   recipe('NODE_SET_PARAMS', ({ node_name }) => ({ node_name, drained: false })),
   recipe('NODE_UNDRAIN', ({ node_name }) => ({ node_name })),
   recipe('MAINTENANCE_RUN', ({ node_name }) => ({

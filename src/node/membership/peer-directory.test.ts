@@ -198,3 +198,20 @@ test('a joiner keeps the peers that it was told of until its state has reached i
   assert.deepEqual(numbersFor(5), [1, 2, 3, 4]);
   assert.deepEqual(numbersFor(3), [1, 2, 3]);
 });
+
+test('a node disconnects for a time, unless it leads or misses a voter', async () => {
+  const { env, deps, set, seen, up } = fakes();
+  const directory = createPeerDirectory(deps);
+  directory.setConfiguration({ voters: [1, 2, 3], voters_outgoing: [] });
+  seen.leader = 3;
+  assert.match(directory.disconnect(1_000), /leader/);
+  seen.leader = 1;
+  up.delete(2);
+  assert.match(directory.disconnect(1_000), /every voter/);
+  up.add(2);
+  assert.equal(directory.disconnect(1_000), null);
+  directory.wake();
+  assert.deepEqual(members(set.at(-1)), [[3, 'peer-3']]);
+  await env.advance(1_000);
+  assert.equal(set.at(-1).length, 3);
+});

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { opcodes } from '../opcodes/registry.ts';
 import { backup_scenarios } from '../testing/backup-scenarios.ts';
+import { burnin_scenarios } from '../testing/burnin-scenarios.ts';
 import { cluster_scenarios } from '../testing/cluster-scenarios.ts';
 import { config_scenarios } from '../testing/config-scenarios.ts';
 import { disk_scenarios } from '../testing/disk-scenarios.ts';
@@ -45,6 +46,7 @@ const scenarios: readonly Scenario[] = [
   ...cluster_scenarios,
   ...config_scenarios,
   ...project_scenarios,
+  ...burnin_scenarios,
 ];
 
 function setUp(scenario: Scenario): FakeWorld {

@@ -17,6 +17,7 @@ import {
 import { describeLoss, readLoss } from '../../placement/redundancy/loss.ts';
 import type { Loss } from '../../placement/redundancy/redundancy-model.ts';
 import type { RunContext } from '../engine/op-context.ts';
+import { keepReserve } from '../opcodes/burnin/reserve.ts';
 import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
 import type { PassedOver } from '../opcodes/move/target-check.ts';
 import { oneOf, type Param, wrongInput } from '../params.ts';
@@ -60,21 +61,6 @@ export const admissionOf = (cluster: Cluster) => ({
   admission: clusterParameter(cluster, 'admission'),
   loss: readLoss(clusterParameter(cluster, 'admission_loss')),
 });
-
-/** A test guest of a burn-in never uses the capacity that a failover needs, whatever the cluster allows others. */
-function admissionFor(
-  cluster: Cluster,
-  { burnin }: Pick<Instance, 'burnin'>,
-): ReturnType<typeof admissionOf> {
-  return { ...admissionOf(cluster), ...(burnin && { admission: 'refuse' as const }) };
-}
-
-/** The same holds for its moves, which are never refused for other instances. @throws OpError */
-function keepReserve({ burnin }: Pick<Instance, 'burnin'>, { unsafe }: PlacementAnswer): void {
-  if (burnin === undefined || unsafe === null) return;
-  const text = `a test guest must not use the N+1 reserve: ${unsafe}`;
-  throw new OpError('OpPrereqError', text, 'insufficient_resources');
-}
 
 /**
  * Throws `insufficient_resources` saying of every node why it will not do.
@@ -161,11 +147,11 @@ export async function pickNamed(
       node: node.uuid,
       ...(second === null ? {} : { second: second.uuid }),
       ...(wanted.instance.forthcoming && { reserves: true }),
-      ...admissionFor(cluster, wanted.instance),
+      ...admissionOf(cluster),
     },
     () => newChoice(ctx, wanted, node.uuid, second?.uuid),
   );
-  keepReserve(wanted.instance, answer);
+  if (wanted.instance.burnin) await keepReserve(ctx, wanted.instance, node.uuid);
   return { ...picked(ctx, answer), second };
 }
 
@@ -203,12 +189,12 @@ export async function admitStart(ctx: RunContext, instance: Instance, is_new_loa
     starts: true,
     disk_mib: 0,
   } as const;
-  const rule = admissionFor(clusterOf(ctx.state), instance);
+  const rule = admissionOf(clusterOf(ctx.state));
   // N+1 is a search of the whole group, which a mere warning is not worth at every start.
   const judges = is_new_load && rule.admission === 'refuse';
   const answer = await admitWhereItIs(ctx, instance, judges ? rule : { admission: 'off' }, choice);
-  keepReserve(instance, answer);
   if (answer.unsafe !== null) throw admissionRefusal(rule.loss, answer.unsafe);
+  if (instance.burnin && is_new_load) await keepReserve(ctx, instance, instance.owner.node);
   if (answer.refused.length === 0) return;
   throw new OpError(
     'OpPrereqError',
@@ -388,6 +374,7 @@ export async function pickTargetWithDisks(
     (node) => moveChoice(ctx, instance, node, passed),
   );
   const { node } = picked(ctx, answer);
+  if (instance.burnin) await keepReserve(ctx, instance, node.uuid);
   // Asked apart: the search has counted it twice, where it is and where it goes.
   return { node, warning: await placeWarning(ctx, instance, { node: node.uuid }) };
 }
@@ -398,9 +385,7 @@ export async function placeWarning(
   instance: Instance,
   where: Pick<AdmitAsk, 'node' | 'second'>,
 ): Promise<string> {
-  const answer = await tryPlace(ctx, instance, where);
-  keepReserve(instance, answer);
-  return warningOf(ctx, answer);
+  return warningOf(ctx, await tryPlace(ctx, instance, where));
 }
 
 function tryPlace(
@@ -463,7 +448,7 @@ export async function admitOnReplica(
     { type: 'admit', instance: row, node: uuid, ...warningOnly(ctx, instance) },
     () => moveChoice(ctx, instance, uuid, passed),
   );
-  keepReserve(instance, answer);
+  if (instance.burnin) await keepReserve(ctx, instance, uuid);
   return picked(ctx, answer);
 }
 
@@ -536,9 +521,9 @@ export async function pickTarget(
     { type: 'relocate', instance: instance.uuid, may_stay, to: named?.uuid ?? null, exclude: passed },
     (node) => moveChoice(ctx, instance, node, passed),
   );
-  keepReserve(instance, answer);
   // Said, but no reason to stay: it is in the cluster already.
   const { node, warning } = picked(ctx, answer);
+  if (instance.burnin) await keepReserve(ctx, instance, node.uuid);
   const forced = answer.forced ? `node ${node.name} will exceed its soft limits` : '';
   return { node, warning: [forced, warning].filter((text) => text !== '').join('; ') };
 }

@@ -69,6 +69,7 @@ interface InstanceOptions {
   readonly node?: string;
   readonly template?: string;
   readonly up?: boolean;
+  readonly burnin?: string;
   /** `lxc` migrates nothing. */
   readonly hypervisor?: 'fake' | 'lxc' | 'kvm';
 }
@@ -296,6 +297,7 @@ function addInstance(world: FakeWorld, name: string, options: InstanceOptions): 
     boot: 1,
     instance: {
       uuid,
+      ...(options.burnin && { burnin: options.burnin }),
       tags: [],
       name,
       primary_node: node,

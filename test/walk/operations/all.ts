@@ -1,5 +1,6 @@
 import type { Operation } from '../walk.ts';
 import { backups } from './backups.ts';
+import { burnin } from './burnin.ts';
 import { busy_outage } from './busy-outage.ts';
 import { deferred } from './deferred.ts';
 import { disks } from './disks.ts';
@@ -28,5 +29,6 @@ export const operations: readonly Operation[] = [
   firewall,
   ...projects,
   ...replication,
+  ...burnin,
   busy_outage,
 ];

@@ -5,7 +5,6 @@
  */
 
 import { burnin_ready, burninName } from '../../../config/burnin/names.ts';
-import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
 import { runChild } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
@@ -13,7 +12,6 @@ import { troubleOf } from '../../maintenance/trouble.ts';
 import { flag, integer, nullable, optional, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
-import { clusterOf } from '../common/lookup.ts';
 import { cancelOpen } from '../site/each-instance.ts';
 import { cleanUp, leftoversOf } from './clean-up.ts';
 import { jobsOfRun, needBurninLevel, run_uuid, supervisors, wrongState } from './runs.ts';
@@ -40,29 +38,10 @@ function needOnlyRun({ state, job }: RunContext): void {
   );
 }
 
-/** Admission refuses nothing in a group that already lacks N+1 redundancy, so test guests could make that worse. */
-async function needReserve({ state, ports }: RunContext): Promise<void> {
-  if (clusterParameter(clusterOf(state), 'admission') === 'off') return;
-  const online = state.list('nodes').filter(({ offline, vm_capable }) => vm_capable && !offline);
-  const nodes = online
-    .filter((node) => online.some((other) => other !== node && other.group === node.group))
-    .map(({ uuid }) => uuid);
-  const stranded = (await ports.placement.report({ type: 'stranded', nodes })).find(
-    ({ cause }) => cause !== 'rules',
-  );
-  if (stranded !== undefined)
-    throw new OpError(
-      'OpPrereqError',
-      `the cluster has no spare capacity for test guests, because it could not survive the failure of node ${stranded.node_name}: ${stranded.reasons[0]}`,
-      'insufficient_resources',
-    );
-}
-
-async function checkCluster(ctx: RunContext): Promise<void> {
+async function needAllHosts(ctx: RunContext): Promise<void> {
   const trouble = (): string | null => troubleOf(ctx.state, ctx.ports.live);
   if (!(await ctx.until(() => trouble() === null, reports_timeout_ms, 'all nodes to be reachable')))
     throw wrongState(`a burn-in needs every host, but ${trouble()}`);
-  await needReserve(ctx);
 }
 
 async function supervise(ctx: RunContext, run: string, idle_s: number): Promise<void> {
@@ -116,7 +95,7 @@ export const clusterBurnin: Opcode<ReturnType<typeof parse>> = {
     const { leader, leftovers } = await ctx.learn('check', async () => {
       needBurninLevel(ctx.state);
       needOnlyRun(ctx);
-      if (!given.clean_up) await checkCluster(ctx);
+      if (!given.clean_up) await needAllHosts(ctx);
       return { leader: ctx.ports.leader(), leftovers: leftoversOf(ctx.state, given) };
     });
     ctx.answerIfDry(leftovers);

@@ -1,0 +1,37 @@
+/**
+ * Keeps test guests out of the N+1 reserve. Admission would not do: by default it only warns, and it refuses neither a
+ * move nor anything in a group that already lacks the reserve. This check is that of `cluster verify`.
+ */
+
+import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
+import type { Instance } from '../../../config/model.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { OpError } from '../../types.ts';
+import { clusterOf, needNode } from '../common/lookup.ts';
+
+type Guest = Pick<Instance, 'burnin'> & Partial<Pick<Instance, 'owner'>>;
+
+/** Call it after placement has recorded the choice of this node. @throws OpError */
+export async function keepReserve(
+  { state, ports }: RunContext,
+  { owner }: Guest,
+  node: string,
+): Promise<void> {
+  if (clusterParameter(clusterOf(state), 'admission') === 'off') return;
+  // After the loss of a node the reserve is in use anyway, and test guests have the lowest priority.
+  if (owner !== undefined && ports.evidence(owner.node) !== null) return;
+  const { group } = needNode(state, node);
+  const nodes = state
+    .list('nodes')
+    .flatMap((each) => (each.group === group && each.vm_capable && !each.offline ? each.uuid : []));
+  if (nodes.length < 2) return;
+  const short = (await ports.placement.report({ type: 'stranded', nodes })).find(
+    ({ cause }) => cause === undefined,
+  );
+  if (short === undefined) return;
+  throw new OpError(
+    'OpPrereqError',
+    `a test guest must not use the N+1 reserve: if node ${short.node_name} failed, ${short.reasons[0]}`,
+    'insufficient_resources',
+  );
+}
