@@ -127,8 +127,26 @@ function otherVerbs(work: Work): Partial<Actions> {
   };
 }
 
+/** The oracles judge by the links, so a node that leaves the mesh has its links cut for the same time. */
+function disconnect(node: ActionWorld, duration_ms: number, { links, time }: World): string | null {
+  const refusal = node.disconnect!(duration_ms);
+  if (refusal !== null) return refusal;
+  const own = node.state.get('nodes', node.node_uuid)!.peer_id;
+  const others = node.state.list('nodes').filter(({ peer_id }) => peer_id !== own);
+  const change = (how: 'cut' | 'heal'): void => {
+    for (const { peer_id } of others) {
+      links[how](own, peer_id);
+      links[how](peer_id, own);
+    }
+  };
+  change('cut');
+  time.after(duration_ms, () => change('heal'));
+  return null;
+}
+
 /** The verbs of one agent: the real ones, some of which can be slow, and the stand-ins. */
-export function simulatedActions(real: Actions, { slow_steps, backups }: World, proc: SimProcess): Actions {
+export function simulatedActions(real: Actions, world: World, proc: SimProcess): Actions {
+  const { slow_steps, backups } = world;
   const work: Work = async (verb, { signal }) => {
     await slow_steps.wait(verb, proc, signal);
     await proc.sleep(work_ms);
@@ -147,5 +165,7 @@ export function simulatedActions(real: Actions, { slow_steps, backups }: World, 
     ...backupVerbs(backups, work),
     ...snapshotVerbs(work),
     ...otherVerbs(work),
+    'burnin.disconnect': (node, args, ctx) =>
+      real['burnin.disconnect']({ ...node, disconnect: (ms) => disconnect(node, ms, world) }, args, ctx),
   };
 }
