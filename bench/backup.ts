@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { hostProcesses, packageRoot } from '../cli/lab/host.ts';
 import type { Lab, LabNode } from '../cli/lab/lab.ts';
-import { connectApi } from '../src/node/api/api-client.ts';
+import { connectApi } from '../src/node/services/api/api-client.ts';
 import { waitUntil } from '../test/cluster/support.ts';
 import { imagesOf } from '../test/long/add-record-guest.ts';
 import type { BenchContext, Figure } from './figure.ts';

@@ -11,10 +11,10 @@ import { readHostCounters, readProc } from '../src/drivers/host/host-counters.ts
 import { createKvmDriver, type KvmDriver } from '../src/drivers/hypervisor/kvm/kvm-driver.ts';
 import { createLocalProcessKeeper } from '../src/drivers/process/testing/local-process-keeper.ts';
 import { guestSpec } from '../src/drivers/testing/guest-spec.ts';
-import { createRealEnv } from '../src/node/host/real-env.ts';
-import { Histories } from '../src/node/monitor/history.ts';
-import { ratesBetween, startSampler } from '../src/node/monitor/sampler.ts';
-import { instance_series, node_series } from '../src/node/monitor/usage-types.ts';
+import { Histories } from '../src/node/services/monitor/history.ts';
+import { ratesBetween, startSampler } from '../src/node/services/monitor/sampler.ts';
+import { instance_series, node_series } from '../src/node/services/monitor/usage-types.ts';
+import { createRealEnv } from '../src/runtime/real-env.ts';
 import { nowMs, sleep } from './clock.ts';
 import type { BenchContext, Figure, Goal } from './figure.ts';
 import { measureSeries } from './measure.ts';

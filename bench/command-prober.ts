@@ -3,7 +3,7 @@
  * connection a node, without waiting for earlier ones.
  */
 import type { LabNode } from '../cli/lab/lab.ts';
-import { type ApiClient, connectApi } from '../src/node/api/api-client.ts';
+import { type ApiClient, connectApi } from '../src/node/services/api/api-client.ts';
 import { nowMs, until } from './clock.ts';
 import { submitNoop } from './skein-lab.ts';
 

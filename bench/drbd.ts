@@ -6,7 +6,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connectApi } from '../src/node/api/api-client.ts';
+import { connectApi } from '../src/node/services/api/api-client.ts';
 import { DrbdCluster } from '../test/hosts/support/drbd-cluster.ts';
 import type { BenchContext, Figure } from './figure.ts';
 import { emitRatio, measureSeries } from './measure.ts';

@@ -12,8 +12,8 @@ import type { Command } from '../src/config/commands.ts';
 import type { Node } from '../src/config/model.ts';
 import { createState } from '../src/config/store/state.ts';
 import { createFakeDriver } from '../src/drivers/hypervisor/fake/fake-driver.ts';
-import { ApiCallError } from '../src/node/api/api-client.ts';
-import { guestSpec } from '../src/node/guests/guest-spec.ts';
+import { guestSpec } from '../src/node/local/guests/guest-spec.ts';
+import { ApiCallError } from '../src/node/services/api/api-client.ts';
 import { sleep, until } from './clock.ts';
 
 /** All replicas apply an entry at the same moment. A larger one would stall them until their leases lapse. */

@@ -8,10 +8,10 @@ import { known_levels } from '../src/config/levels.ts';
 import { parseDocument } from '../src/ganeti/document.ts';
 import { planImport } from '../src/ganeti/import-plan.ts';
 import { ganetiDocument } from '../src/ganeti/testing/document.ts';
-import { connectApi } from '../src/node/api/api-client.ts';
-import type { JoinAnswer } from '../src/node/membership/join-server.ts';
-import { parseJoinToken } from '../src/node/membership/join-token.ts';
-import { createMesh } from '../src/node/mesh/libp2p-mesh.ts';
+import { createMesh } from '../src/mesh/libp2p-mesh.ts';
+import type { JoinAnswer } from '../src/node/cluster/membership/join-server.ts';
+import { parseJoinToken } from '../src/node/cluster/membership/join-token.ts';
+import { connectApi } from '../src/node/services/api/api-client.ts';
 import { nowMs, until } from './clock.ts';
 
 const timeout_ms = 60_000;

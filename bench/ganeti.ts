@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import type { Lab, LabNode } from '../cli/lab/lab.ts';
-import { connectApi } from '../src/node/api/api-client.ts';
+import { connectApi } from '../src/node/services/api/api-client.ts';
 import { ganetiPrograms, type RunCommand } from '../test/conformance/ganeti/peer.ts';
 import { type RealGaneti, startGaneti } from '../test/conformance/ganeti/real-ganeti.ts';
 import { nowMs } from './clock.ts';

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 import { hostArgv, packageRoot } from '../cli/lab/host.ts';
 import { isShared, usesBlockDevices } from '../src/config/disk-templates.ts';
-import { connectApi } from '../src/node/api/api-client.ts';
+import { connectApi } from '../src/node/services/api/api-client.ts';
 import { shellWord } from '../src/text/escape.ts';
 import type { CleanUp } from '../test/cluster/support.ts';
 import { ceph_user, isolateFromRealCeph } from '../test/hosts/support/ceph.ts';

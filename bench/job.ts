@@ -1,7 +1,7 @@
 /** A job that does nothing, from its submission to its end as the caller sees it; one at a time, and a hundred at once. */
 import { randomUUID } from 'node:crypto';
 import type { LabNode } from '../cli/lab/lab.ts';
-import { type ApiClient, connectApi } from '../src/node/api/api-client.ts';
+import { type ApiClient, connectApi } from '../src/node/services/api/api-client.ts';
 import { nowMs } from './clock.ts';
 import { etcdPutLatency } from './etcd.ts';
 import type { BenchContext, Figure } from './figure.ts';

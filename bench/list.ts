@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { packageRoot } from '../cli/lab/host.ts';
 import type { LabNode } from '../cli/lab/lab.ts';
-import { connectApi } from '../src/node/api/api-client.ts';
+import { connectApi } from '../src/node/services/api/api-client.ts';
 import { nowMs } from './clock.ts';
 import type { BenchContext, Figure, Goal } from './figure.ts';
 import { measureSeries } from './measure.ts';

@@ -7,7 +7,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import type { Lab, LabNode } from '../cli/lab/lab.ts';
-import { type ApiClient, connectApi } from '../src/node/api/api-client.ts';
+import { type ApiClient, connectApi } from '../src/node/services/api/api-client.ts';
 import { until } from './clock.ts';
 import type { BenchContext, Figure } from './figure.ts';
 import { emitRatio, measureSeries } from './measure.ts';

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import type { Lab, LabNode } from '../cli/lab/lab.ts';
-import { connectApi } from '../src/node/api/api-client.ts';
+import { connectApi } from '../src/node/services/api/api-client.ts';
 import { findAgent } from '../test/cluster/support.ts';
 import { type Child, startChild } from './child.ts';
 import { nowMs, sleep, until } from './clock.ts';

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { labDown } from '../cli/lab/down.ts';
 import { agentStatus } from '../cli/lab/host.ts';
 import { type Lab, type LabNode, labUp } from '../cli/lab/lab.ts';
-import { ApiCallError, type ApiClient } from '../src/node/api/api-client.ts';
-import type { AgentStatus } from '../src/node/api/api-data.ts';
+import type { AgentStatus } from '../src/node/base/api/api-data.ts';
+import { ApiCallError, type ApiClient } from '../src/node/services/api/api-client.ts';
 import { until } from './clock.ts';
 
 /**

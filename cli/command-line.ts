@@ -3,8 +3,8 @@
  * command), and turns every error into one line what was wrong, one line what to try, and an exit status.
  */
 import { Command, CommanderError } from 'commander';
-import { ApiCallError } from '../src/node/api/api-client.ts';
-import { version } from '../src/node/host/version.ts';
+import { version } from '../src/node/base/host/version.ts';
+import { ApiCallError } from '../src/node/services/api/api-client.ts';
 import { failureText } from '../src/text/terms.ts';
 import { ganeti_nouns } from './ganeti/nouns.ts';
 import { expectCommand } from './runtime/asked-command.ts';
@@ -34,7 +34,7 @@ export const groups: readonly Group[] = [
   {
     name: 'job',
     summary: 'list, inspect and cancel jobs',
-    load: async () => (await import('./commands/job.ts')).register,
+    load: async () => (await import('./commands/jobs/job.ts')).register,
   },
   {
     name: 'cluster',
@@ -44,32 +44,32 @@ export const groups: readonly Group[] = [
   {
     name: 'group',
     summary: 'manage node groups',
-    load: async () => (await import('./commands/group.ts')).register,
+    load: async () => (await import('./commands/node/group.ts')).register,
   },
   {
     name: 'tag',
     summary: 'tag the cluster, groups, nodes, instances and networks',
-    load: async () => (await import('./commands/tag.ts')).register,
+    load: async () => (await import('./commands/cluster/tag.ts')).register,
   },
   {
     name: 'filter',
     summary: 'pause, reject or rate-limit jobs by rule',
-    load: async () => (await import('./commands/filter.ts')).register,
+    load: async () => (await import('./commands/jobs/filter.ts')).register,
   },
   {
     name: 'realm',
     summary: 'manage single sign-on with OpenID Connect and LDAP',
-    load: async () => (await import('./commands/realm.ts')).register,
+    load: async () => (await import('./commands/access/realm.ts')).register,
   },
   {
     name: 'user',
     summary: 'manage the users of the web interface',
-    load: async () => (await import('./commands/user.ts')).register,
+    load: async () => (await import('./commands/access/user.ts')).register,
   },
   {
     name: 'token',
     summary: 'manage access tokens for the remote API',
-    load: async () => (await import('./commands/token.ts')).register,
+    load: async () => (await import('./commands/access/token.ts')).register,
   },
   {
     name: 'alert',
@@ -79,27 +79,27 @@ export const groups: readonly Group[] = [
   {
     name: 'repair',
     summary: 'show, suspend and resume automatic repair',
-    load: async () => (await import('./commands/repair.ts')).register,
+    load: async () => (await import('./commands/ha/repair.ts')).register,
   },
   {
     name: 'maintenance',
     summary: 'reboot hosts in turn (rolling maintenance)',
-    load: async () => (await import('./commands/maintenance.ts')).register,
+    load: async () => (await import('./commands/node/maintenance.ts')).register,
   },
   {
     name: 'disk',
     summary: 'list disks and remove detached ones',
-    load: async () => (await import('./commands/disk.ts')).register,
+    load: async () => (await import('./commands/storage/disk.ts')).register,
   },
   {
     name: 'network',
     summary: 'manage networks and their IP address pools',
-    load: async () => (await import('./commands/network.ts')).register,
+    load: async () => (await import('./commands/network/network.ts')).register,
   },
   {
     name: 'firewall',
     summary: 'manage the security groups of instances',
-    load: async () => (await import('./commands/firewall.ts')).register,
+    load: async () => (await import('./commands/network/firewall.ts')).register,
   },
   {
     name: 'project',
@@ -109,12 +109,12 @@ export const groups: readonly Group[] = [
   {
     name: 'snapshot',
     summary: 'take, roll back and remove snapshots of instances',
-    load: async () => (await import('./commands/snapshot.ts')).register,
+    load: async () => (await import('./commands/storage/snapshot.ts')).register,
   },
   {
     name: 'backup',
     summary: 'back up and restore instances',
-    load: async () => (await import('./commands/backup.ts')).register,
+    load: async () => (await import('./commands/backups/backup.ts')).register,
   },
   {
     name: 'replication',
@@ -129,37 +129,37 @@ export const groups: readonly Group[] = [
   {
     name: 'image',
     summary: 'manage the catalog of disk images and ISOs',
-    load: async () => (await import('./commands/image.ts')).register,
+    load: async () => (await import('./commands/storage/image.ts')).register,
   },
   {
     name: 'os',
     summary: 'list and configure OS definitions',
-    load: async () => (await import('./commands/os.ts')).register,
+    load: async () => (await import('./commands/storage/os.ts')).register,
   },
   {
     name: 'storage',
     summary: 'show the external storage providers',
-    load: async () => (await import('./commands/storage.ts')).register,
+    load: async () => (await import('./commands/storage/storage.ts')).register,
   },
   {
     name: 'join',
     summary: 'add this host to a cluster, with a token from `skein node add`',
-    load: async () => (await import('./commands/join.ts')).register,
+    load: async () => (await import('./commands/node/join.ts')).register,
   },
   {
     name: 'status',
     summary: 'show this host’s role, leader, lease and guests',
-    load: async () => (await import('./commands/status.ts')).register,
+    load: async () => (await import('./commands/status/status.ts')).register,
   },
   {
     name: 'logs',
     summary: 'show the log of a node’s agent',
-    load: async () => (await import('./commands/logs.ts')).register,
+    load: async () => (await import('./commands/status/logs.ts')).register,
   },
   {
     name: 'audit',
     summary: 'show who did what, newest first',
-    load: async () => (await import('./commands/audit.ts')).register,
+    load: async () => (await import('./commands/access/audit.ts')).register,
   },
   {
     name: 'support-bundle',
@@ -174,12 +174,12 @@ export const groups: readonly Group[] = [
   {
     name: 'host',
     summary: 'check whether this host is ready to run guests',
-    load: async () => (await import('./commands/host.ts')).register,
+    load: async () => (await import('./commands/node/host.ts')).register,
   },
   {
     name: 'watch',
     summary: 'print cluster events as they happen',
-    load: async () => (await import('./commands/watch.ts')).register,
+    load: async () => (await import('./commands/status/watch.ts')).register,
   },
   {
     name: 'top',
@@ -194,12 +194,12 @@ export const groups: readonly Group[] = [
   {
     name: 'ha',
     summary: 'show the state of high availability, or suspend it',
-    load: async () => (await import('./commands/ha.ts')).register,
+    load: async () => (await import('./commands/ha/ha.ts')).register,
   },
   {
     name: 'raft',
     summary: 'show the Raft state and transfer leadership',
-    load: async () => (await import('./commands/raft.ts')).register,
+    load: async () => (await import('./commands/cluster/raft.ts')).register,
   },
   {
     name: 'lab',
@@ -209,22 +209,22 @@ export const groups: readonly Group[] = [
   {
     name: 'sim',
     summary: 'simulate a cluster and inject faults',
-    load: async () => (await import('./commands/sim.ts')).register,
+    load: async () => (await import('./commands/sim/sim.ts')).register,
   },
   {
     name: 'htools',
     summary: 'run Ganeti’s placement tools (hbal, hspace and others)',
-    load: async () => (await import('./commands/htools.ts')).register,
+    load: async () => (await import('./commands/ganeti/htools.ts')).register,
   },
   {
     name: 'import',
     summary: 'import the configuration of a Ganeti cluster',
-    load: async () => (await import('./commands/import.ts')).register,
+    load: async () => (await import('./commands/ganeti/import.ts')).register,
   },
   {
     name: 'export',
     summary: 'export the configuration for Ganeti’s tools',
-    load: async () => (await import('./commands/export.ts')).register,
+    load: async () => (await import('./commands/ganeti/export.ts')).register,
   },
   {
     name: 'completion',

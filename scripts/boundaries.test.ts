@@ -50,8 +50,8 @@ const cases: readonly (readonly [string, string, string, readonly number[]])[] =
   ],
   ['a member of that name', 'src/ops/a.ts', 'env.setTimeout(1);\nworld.process.list();\n', []],
   ['drivers may', 'src/drivers/kvm/a.ts', "import { spawn } from 'node:child_process';\nDate.now();\n", []],
-  ['listed files of node may', 'src/node/host/real-env.ts', 'Date.now();\n', []],
-  ['the keeper may', 'src/node/keeper/main.ts', "import 'node:fs';\nprocess.exit(1);\n", []],
+  ['listed files of node may', 'src/runtime/real-env.ts', 'Date.now();\n', []],
+  ['the keeper may', 'src/keeper/main.ts', "import 'node:fs';\nprocess.exit(1);\n", []],
   ['a file that is only named alike may not', 'src/node/actions/real-env.ts', 'Date.now();\n', [1]],
   ['the command line may', 'cli/main.ts', 'process.exit(Date.now());\n', []],
   ['tests may', 'src/config/a.test.ts', "import 'node:fs';\nDate.now();\n", []],
@@ -100,9 +100,14 @@ const cases: readonly (readonly [string, string, string, readonly number[]])[] =
   ],
   ['node imports anything under src', 'src/node/a.ts', "import { kvm } from '../drivers/kvm/kvm.ts';\n", []],
   ['node imports the command line', 'src/node/a.ts', "import { x } from '../../cli/main.ts';\n", [1]],
-  ['cli imports the API types', 'cli/a.ts', "import { x } from '../src/node/api/api-types.ts';\n", []],
-  ['cli imports the agent', 'cli/a.ts', "import { x } from '../src/node/agent.ts';\n", [1]],
-  ['sim imports everything', 'sim/a.ts', "import { x } from '../src/node/agent.ts';\n", []],
+  [
+    'cli imports the API types',
+    'cli/a.ts',
+    "import { x } from '../src/node/services/api/api-types.ts';\n",
+    [],
+  ],
+  ['cli imports the agent', 'cli/a.ts', "import { x } from '../src/node/start/agent.ts';\n", [1]],
+  ['sim imports everything', 'sim/a.ts', "import { x } from '../src/node/start/agent.ts';\n", []],
 ];
 
 describe('boundaries', () => {

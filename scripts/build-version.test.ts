@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { version } from '../src/node/host/version.ts';
+import { version } from '../src/node/base/host/version.ts';
 import { buildVersion, debianVersion } from './build-version.mjs';
 
 const read = (path: string): string => readFileSync(join(import.meta.dirname, '..', path), 'utf8');

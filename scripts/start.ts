@@ -14,8 +14,8 @@ import { hostArgv } from '../cli/lab/host.ts';
 import { type Lab, type LabNode, labUp } from '../cli/lab/lab.ts';
 import { labWeb } from '../cli/lab/web.ts';
 import { opError } from '../cli/output/job-text.ts';
-import { connectApi } from '../src/node/api/api-client.ts';
-import type { AgentStatus } from '../src/node/api/api-data.ts';
+import type { AgentStatus } from '../src/node/base/api/api-data.ts';
+import { connectApi } from '../src/node/services/api/api-client.ts';
 import { installPackages, missingPackages } from './packages.ts';
 
 const { values } = parseArgs({

@@ -9,7 +9,7 @@
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { mark_names } from './cluster/mark-names.ts';
-import { runSeed } from './cluster/run-seed.ts';
+import { runSeed } from './cluster/runs/run-seed.ts';
 import { formatRecord, type HistoryRecord } from './history/jsonl.ts';
 import { Knobs } from './kit/knobs.ts';
 import { Marks } from './kit/marks.ts';

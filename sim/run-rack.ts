@@ -8,12 +8,12 @@
  */
 import { parseArgs } from 'node:util';
 import type { ReplicaLimits } from '../src/consensus/index.ts';
-import { createJoinToken, parseJoinToken } from '../src/node/membership/join-token.ts';
+import { createJoinToken, parseJoinToken } from '../src/node/cluster/membership/join-token.ts';
 import { Acts } from './cluster/acts.ts';
 import { Breach, SimCluster } from './cluster/cluster.ts';
-import { notConverged } from './cluster/convergence.ts';
 import type { SimHost } from './cluster/host/sim-host.ts';
-import { tooManyConnections } from './cluster/oracles-connections.ts';
+import { tooManyConnections } from './cluster/oracles/connections.ts';
+import { notConverged } from './cluster/oracles/convergence.ts';
 import type { HostHabits } from './cluster/world.ts';
 import { Trace } from './kit/trace.ts';
 import { createAct } from './scenarios/play.ts';

@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { TimedAct } from './cluster/acts.ts';
 import type { SimCluster } from './cluster/cluster.ts';
-import { runSeed } from './cluster/run-seed.ts';
+import { runSeed } from './cluster/runs/run-seed.ts';
 import { formatSeed, parseSeed } from './kit/seed.ts';
 import { formatLog } from './scenarios/golden.ts';
 import { playScenario } from './scenarios/play.ts';

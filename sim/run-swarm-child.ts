@@ -3,7 +3,7 @@
  * when its parent lets go of it. A rejection that an agent left
  * unhandled is a breach of the seed that runs.
  */
-import { runSeed } from './cluster/run-seed.ts';
+import { runSeed } from './cluster/runs/run-seed.ts';
 import { formatSeed } from './kit/seed.ts';
 import { countsOf, type Given, type SeedDone, type SwarmSettings } from './swarm/state.ts';
 

@@ -1,6 +1,6 @@
 /** One run of the cluster simulator with a timeline for people to read. */
 import { mark_names } from './cluster/mark-names.ts';
-import { runSeed } from './cluster/run-seed.ts';
+import { runSeed } from './cluster/runs/run-seed.ts';
 import { formatSeed } from './kit/seed.ts';
 import { shrinkSeed } from './run-swarm-shrink.ts';
 import { countsOf, type SwarmSettings } from './swarm/state.ts';

@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
-import { loadOrCreateIdentity } from '../../src/node/secrets/identity.ts';
+import { loadOrCreateIdentity } from '../../src/node/base/secrets/identity.ts';
 import { type Child, scriptArgv, startChild } from '../child.ts';
 import { sleep, until } from '../clock.ts';
 import type { Target } from './load.ts';

@@ -19,11 +19,11 @@ import {
   openReplica,
 } from '../../src/consensus/index.ts';
 import type { Configuration, Entry, SnapshotMeta, StateMachine } from '../../src/consensus/types.ts';
-import { openRealDisk } from '../../src/node/host/real-disk.ts';
-import { createRealEnv } from '../../src/node/host/real-env.ts';
-import { createMesh } from '../../src/node/mesh/libp2p-mesh.ts';
-import type { MeshPeer } from '../../src/node/mesh/methods.ts';
-import { loadOrCreateIdentity } from '../../src/node/secrets/identity.ts';
+import { createMesh } from '../../src/mesh/libp2p-mesh.ts';
+import { openRealDisk } from '../../src/node/base/host/real-disk.ts';
+import type { MeshPeer } from '../../src/node/base/peer-calls.ts';
+import { loadOrCreateIdentity } from '../../src/node/base/secrets/identity.ts';
+import { createRealEnv } from '../../src/runtime/real-env.ts';
 import { JoinedWrites } from './client.ts';
 import { decodePut, encodeFrame, type Frame, FrameSplitter, op_codes, status_codes } from './frames.ts';
 

@@ -7,8 +7,8 @@ import { GuestNetworks } from '../../src/drivers/network/guest-networks.ts';
 import { host_network, NetworkNamespace } from '../../src/drivers/network/namespace.ts';
 import { OverlayService } from '../../src/drivers/network/overlay/overlay-service.ts';
 import { tapName } from '../../src/drivers/network/tap.ts';
-import { nicSpecs } from '../../src/node/guests/guest-spec.ts';
-import { createPlans } from '../../src/node/networks/plans.ts';
+import { nicSpecs } from '../../src/node/local/guests/guest-spec.ts';
+import { createPlans } from '../../src/node/local/networks/plans.ts';
 import type { BenchContext } from '../figure.ts';
 
 export const trials = Number(process.argv[2]);

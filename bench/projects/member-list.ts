@@ -4,7 +4,7 @@ import type { Lab, LabNode } from '../../cli/lab/lab.ts';
 import { awaitRemoteApi, labWeb } from '../../cli/lab/web.ts';
 import type { OpInput } from '../../src/config/model.ts';
 import { instanceName } from '../../src/ganeti/testing/document.ts';
-import { Browser } from '../../src/node/rapi/testing/browser.ts';
+import { Browser } from '../../src/node/services/rapi/testing/browser.ts';
 import { nowMs } from '../clock.ts';
 import type { BenchContext, Figure } from '../figure.ts';
 import { fill } from '../fill.ts';

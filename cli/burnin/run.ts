@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { burnin_source } from '../../src/config/burnin/names.ts';
 import type { Job, OpInput } from '../../src/config/model.ts';
-import { ApiCallError } from '../../src/node/api/api-client.ts';
+import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { seconds } from '../../src/text/quantities.ts';
 import { failureText } from '../../src/text/terms.ts';
 import type { Row } from '../output/fields.ts';

@@ -2,9 +2,9 @@
  * `skein __complete KIND`: the names of a kind, one a line, for shell completion. Quick or nothing: a shell that waits
  * for completion is worse than one that does not complete, and an error message has no place in it.
  */
-import { ApiCallError } from '../../src/node/api/api-client.ts';
+import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { isPlainWord, oneLine } from '../../src/text/escape.ts';
-import { osNames } from '../commands/os.ts';
+import { osNames } from '../commands/storage/os.ts';
 import { CliError } from '../runtime/exit-status.ts';
 import { labNodeNames } from '../runtime/locate-agent.ts';
 import type { Register } from '../runtime/register.ts';

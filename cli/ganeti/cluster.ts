@@ -1,8 +1,8 @@
 /** What `gnt-cluster` has beside `skein cluster`. */
 import type { Command } from 'commander';
 import type { Job } from '../../src/config/model.ts';
-import { resumeRepair, suspendRepair } from '../commands/repair.ts';
-import { searchTags } from '../commands/tag.ts';
+import { searchTags } from '../commands/cluster/tag.ts';
+import { resumeRepair, suspendRepair } from '../commands/ha/repair.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';

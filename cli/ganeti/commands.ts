@@ -1,6 +1,6 @@
 /** What Ganeti's programs have beside the commands of Skein's nouns. */
 import { Command } from 'commander';
-import { registerTags } from '../commands/tag.ts';
+import { registerTags } from '../commands/cluster/tag.ts';
 import { CliError } from '../runtime/exit-status.ts';
 import type { Wrap } from '../runtime/register.ts';
 import { addClusterCommands } from './cluster.ts';

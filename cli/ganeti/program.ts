@@ -3,7 +3,7 @@
  * `skein instance`, `skein node`, … under its own name, and beside them what Ganeti has and Skein calls otherwise.
  */
 import { type Command, Option } from 'commander';
-import { ganeti_version } from '../../src/node/api/api-data.ts';
+import { ganeti_version } from '../../src/node/base/api/api-data.ts';
 import { expectCommand } from '../runtime/asked-command.ts';
 import { usageError } from '../runtime/exit-status.ts';
 import type { Group, Wrap } from '../runtime/register.ts';

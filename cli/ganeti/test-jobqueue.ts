@@ -1,6 +1,6 @@
 /** `gnt-debug test-jobqueue`: whether the queue of a real cluster does what is promised of it. Changes nothing but the queue. */
 import type { Job, OpInput, OpStatus } from '../../src/config/model.ts';
-import type { ApiMethods } from '../../src/node/api/api-types.ts';
+import type { ApiMethods } from '../../src/node/services/api/api-types.ts';
 import { type ExitStatus, exit_status } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
 

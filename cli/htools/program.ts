@@ -2,7 +2,7 @@
  * How an htool starts and ends: its command line, its exit status (0 well, 1 failed, 2 command line), and the world that
  * it may touch, handed in so that tests can do without one.
  */
-import { version } from '../../src/node/host/version.ts';
+import { version } from '../../src/node/base/host/version.ts';
 import type { Agent } from './agent.ts';
 import { type Program as CommandLine, parseCommandLine } from './getopt.ts';
 

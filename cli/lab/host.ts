@@ -17,8 +17,8 @@ import {
 import { setPriority } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { connectApi } from '../../src/node/api/api-client.ts';
-import type { AgentStatus } from '../../src/node/api/api-data.ts';
+import type { AgentStatus } from '../../src/node/base/api/api-data.ts';
+import { connectApi } from '../../src/node/services/api/api-client.ts';
 import { CliError } from '../runtime/exit-status.ts';
 import {
   cgroupDirs,

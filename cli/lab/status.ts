@@ -1,7 +1,7 @@
 /** State of a lab's hosts: what was done to them, which processes they have, what their agents say. */
 
-import { ApiCallError } from '../../src/node/api/api-client.ts';
-import type { AgentStatus } from '../../src/node/api/api-data.ts';
+import type { AgentStatus } from '../../src/node/base/api/api-data.ts';
+import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { type Column, formatTable } from '../output/table.ts';
 import type { Session } from '../runtime/session.ts';
 import { agentStatus, processesOfHosts } from './host.ts';

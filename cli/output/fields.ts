@@ -1,7 +1,7 @@
 /**
  * How the fields of rows are shown: default columns, and one cell as text. Which fields there are, the agent says.
  */
-import type { Cell, FieldDefinition, QueryKind } from '../../src/node/api/api-types.ts';
+import type { Cell, FieldDefinition, QueryKind } from '../../src/node/services/api/api-types.ts';
 import { formatSize, type SizeUnit } from '../options/sizes.ts';
 
 export type Row = Readonly<Record<string, unknown>>;

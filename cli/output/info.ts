@@ -1,5 +1,5 @@
 /** The info command of every resource: each row in full. */
-import type { QueryKind } from '../../src/node/api/api-types.ts';
+import type { QueryKind } from '../../src/node/services/api/api-types.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
 import { dumpLines } from './dump.ts';

@@ -4,8 +4,8 @@
  */
 
 import type { Job } from '../../src/config/model.ts';
-import { ApiCallError } from '../../src/node/api/api-client.ts';
-import type { JobEvent } from '../../src/node/api/api-data.ts';
+import type { JobEvent } from '../../src/node/base/api/api-data.ts';
+import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { printable } from '../../src/text/escape.ts';
 import { failureText } from '../../src/text/terms.ts';
 import { ctime } from '../ganeti/ctime.ts';

@@ -2,7 +2,7 @@
  * The list and list-fields commands of every resource: Ganeti's options, filters, default columns and special cells.
  */
 import type { Command } from 'commander';
-import type { FieldDefinition, FieldKind, QueryKind } from '../../src/node/api/api-types.ts';
+import type { FieldDefinition, FieldKind, QueryKind } from '../../src/node/services/api/api-types.ts';
 import type { SizeUnit } from '../options/sizes.ts';
 import { addExamples } from '../runtime/examples.ts';
 import { type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { test } from 'node:test';
-import { errorBody, HttpError } from '../../src/node/api/http-error.ts';
+import { errorBody, HttpError } from '../../src/node/base/api/http-error.ts';
 import { createRemoteClient } from './client.ts';
 import { endpointUrl, remoteSettings } from './settings.ts';
 

@@ -3,7 +3,7 @@
  * commands of `skein`.
  */
 import type { Job } from '../../src/config/model.ts';
-import { ApiCallError } from '../../src/node/api/api-client.ts';
+import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
 import { type Agent, AgentError, type EndedJob } from '../htools/agent.ts';
 import { opError } from '../output/job-text.ts';

@@ -1,8 +1,13 @@
 /**
  * What a command works with: the terminal, the global options, and a connection to the agent made when first needed.
  */
-import { ApiCallError, type ApiClient, type CallOptions, connectApi } from '../../src/node/api/api-client.ts';
-import type { ApiMethods, QueryKind } from '../../src/node/api/api-types.ts';
+import {
+  ApiCallError,
+  type ApiClient,
+  type CallOptions,
+  connectApi,
+} from '../../src/node/services/api/api-client.ts';
+import type { ApiMethods, QueryKind } from '../../src/node/services/api/api-types.ts';
 import type { Row } from '../output/fields.ts';
 import { CliError } from './exit-status.ts';
 import { locateAgent } from './locate-agent.ts';

@@ -41,8 +41,8 @@ test('a change selects the files of its subject, a changed test, and the users o
   ];
   const selected = (...change: readonly string[]) => paths(select(files, changed(...change)).selected);
   assert.deepEqual(selected('src/drivers/storage/lvm/deep/volumes.ts'), ['test/a.test.ts']);
-  assert.deepEqual(selected('src/node/backups/create.ts'), ['test/b.test.ts']);
-  assert.deepEqual(selected('cli/commands/backup.ts'), ['test/b.test.ts']);
+  assert.deepEqual(selected('src/node/local/backups/create.ts'), ['test/b.test.ts']);
+  assert.deepEqual(selected('cli/commands/backups/backup.ts'), ['test/b.test.ts']);
   assert.deepEqual(selected('test/a.test.ts'), ['test/a.test.ts']);
   assert.deepEqual(selected('test/support.ts'), ['test/b.test.ts']);
   assert.deepEqual(selected('README.md', 'src/drivers/storage/lvm/volumes.test.ts', 'test/long.test.ts'), []);

@@ -1,7 +1,7 @@
 /** The reference page of the Prometheus metrics. */
-import { cluster_metrics } from '../../src/node/monitor/prometheus/cluster-metrics.ts';
-import { fullName, isCounter, type Metric } from '../../src/node/monitor/prometheus/metric.ts';
-import { node_metrics } from '../../src/node/rapi/routes/metrics.ts';
+import { cluster_metrics } from '../../src/node/services/monitor/prometheus/cluster-metrics.ts';
+import { fullName, isCounter, type Metric } from '../../src/node/services/monitor/prometheus/metric.ts';
+import { node_metrics } from '../../src/node/services/rapi/routes/metrics.ts';
 import { code, page, prose, table } from './markdown.ts';
 
 function metricTable(metrics: readonly Metric<never>[]): string {

@@ -22,7 +22,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
-import { nodeVersionWarning } from '../../src/node/host/node-version.ts';
+import { nodeVersionWarning } from '../../src/node/base/host/node-version.ts';
 import { buildVersion, debianVersion } from '../build-version.mjs';
 import { manPages } from './man-pages.ts';
 

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { converterProgram } from '../../cli/ovf/converter.ts';
 import { examplesOf } from '../../cli/runtime/examples.ts';
-import { version } from '../../src/node/host/version.ts';
+import { version } from '../../src/node/base/host/version.ts';
 import { parameters, subcommands, wholeProgram } from '../docs/commands.ts';
 
 /** Text that roff prints as it is. */

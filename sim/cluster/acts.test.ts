@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TimedAct } from './acts.ts';
-import { runSeed } from './run-seed.ts';
+import { runSeed } from './runs/run-seed.ts';
 
 const turn = (next: () => void) => void setImmediate(next);
 

@@ -7,13 +7,13 @@
 
 import { known_levels } from '../../src/config/levels.ts';
 import type { OpInput } from '../../src/config/model.ts';
-import { Clients } from './clients.ts';
 import { cluster_name, type SimCluster } from './cluster.ts';
+import { readd, renumber } from './faults/host-changes.ts';
 import type { SimHost } from './host/sim-host.ts';
 import type { SlowVerb } from './host/slow-steps.ts';
-import { readd, renumber } from './host-changes.ts';
-import type { TimedKind } from './oracles-lifetimes.ts';
-import { Registers } from './registers.ts';
+import type { TimedKind } from './oracles/lifetimes.ts';
+import { Clients } from './workload/clients.ts';
+import { Registers } from './workload/registers.ts';
 
 /** Hosts by name; `ways` are like `n1>n2 n2>n1`. */
 export type Act =
@@ -88,7 +88,7 @@ export type Act =
   | { readonly do: 'step-clock'; readonly host: string; readonly ms: number }
   /** Its wall clock is wrong by so many years from now on, also after a reboot. 0 corrects it. */
   | { readonly do: 'wrong-clock'; readonly host: string; readonly years: number }
-  /** The host issues a record that expires, by its own wall clock (oracles-lifetimes.ts). */
+  /** The host issues a record that expires, by its own wall clock (oracles/lifetimes.ts). */
   | { readonly do: 'issue'; readonly host: string; readonly kind: TimedKind; readonly for_s: number }
   /** From now on its boot-time clock runs so many milliseconds in one of true time. */
   | { readonly do: 'clock-rate'; readonly host: string; readonly rate: number }
@@ -134,7 +134,7 @@ export type Act =
   | { readonly do: 'hooks'; readonly hooks: readonly string[] }
   /** {@link SimCluster.setReliableStarts} */
   | { readonly do: 'reliable-starts'; readonly on: boolean }
-  /** A host loses power or a guest crashes, and the repair must come in time (oracles-repair.ts). */
+  /** A host loses power or a guest crashes, and the repair must come in time (oracles/repair.ts). */
   | { readonly do: 'drill-host'; readonly host: string }
   | { readonly do: 'drill-guest'; readonly instance: string }
   /** {@link Acts.healAll} */

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Oracles } from './oracles.ts';
-import { runSeed } from './run-seed.ts';
+import { Oracles } from './oracles/oracles.ts';
+import { runSeed } from './runs/run-seed.ts';
 import { VirtualTime } from './virtual-time.ts';
 
 const turn = (next: () => void) => void setImmediate(next);

@@ -6,10 +6,12 @@
 import { loose_ipolicy } from '../../src/config/cluster/ipolicy.ts';
 import { default_ha, scaled_ha } from '../../src/config/defaults.ts';
 import { postcopy_capability } from '../../src/config/hypervisors/common-parameters.ts';
-import type { Member } from '../../src/node/member-types.ts';
+import type { Member } from '../../src/node/base/member-types.ts';
 import { Knobs } from '../kit/knobs.ts';
 import { Marks } from '../kit/marks.ts';
 import type { Trace } from '../kit/trace.ts';
+import { InjectedFaults } from './faults/injected-faults.ts';
+import { PlannedShutdowns } from './faults/planned-shutdowns.ts';
 import { SimCeph } from './host/ceph.ts';
 import type { SimBackup } from './host/data-verbs.ts';
 import { DrbdNet } from './host/drbd/net.ts';
@@ -17,26 +19,24 @@ import type { SimGuest } from './host/kernel.ts';
 import { MirrorNet } from './host/mirror.ts';
 import { SimHost } from './host/sim-host.ts';
 import { SlowSteps } from './host/slow-steps.ts';
-import { InjectedFaults } from './injected-faults.ts';
 import { type Delays, Links } from './links.ts';
 import { mark_names } from './mark-names.ts';
-import { Oracles } from './oracles.ts';
-import { ClockOracle } from './oracles-clocks.ts';
-import { DeletionOracle } from './oracles-deletion.ts';
-import { DrbdOracle } from './oracles-drbd.ts';
-import { HarmOracle } from './oracles-harm.ts';
-import { doneAgain } from './oracles-jobs.ts';
-import { LifetimeOracle } from './oracles-lifetimes.ts';
-import { MirrorOracle } from './oracles-mirror.ts';
-import { writesOn } from './oracles-programs.ts';
-import { RepairOracle } from './oracles-repair.ts';
-import { TimingOracle } from './oracles-timing.ts';
-import { PlannedShutdowns } from './planned-shutdowns.ts';
+import { ClockOracle } from './oracles/clocks.ts';
+import { DeletionOracle } from './oracles/deletion.ts';
+import { DrbdOracle } from './oracles/drbd.ts';
+import { HarmOracle } from './oracles/harm.ts';
+import { doneAgain } from './oracles/jobs.ts';
+import { LifetimeOracle } from './oracles/lifetimes.ts';
+import { MirrorOracle } from './oracles/mirror.ts';
+import { Oracles } from './oracles/oracles.ts';
+import { writesOn } from './oracles/programs.ts';
+import { RepairOracle } from './oracles/repair.ts';
+import { ReportedOrphans } from './oracles/reported-orphans.ts';
+import { TimingOracle } from './oracles/timing.ts';
+import { Weather } from './oracles/weather.ts';
 import { RareStates } from './rare-states.ts';
-import { ReportedOrphans } from './reported-orphans.ts';
 import type { Turn } from './virtual-time.ts';
 import { VirtualTime } from './virtual-time.ts';
-import { Weather } from './weather.ts';
 import type { HostHabits, Leading, SiteParts, World } from './world.ts';
 
 export const cluster_name = 'sim';
@@ -70,7 +70,7 @@ export interface ClusterOptions {
   readonly site?: SiteParts & { readonly time: VirtualTime; peer(): SimCluster };
 }
 
-/** As src/node/keeper/release.ts. */
+/** As src/keeper/release.ts. */
 const release_timeout_ms = 3_000;
 
 /** What ends a run, with virtual time. */

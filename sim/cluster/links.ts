@@ -2,7 +2,7 @@
  * The network between the simulated hosts: cuts by direction, and processes that stand still and so read nothing. It
  * keeps these two apart, because healing a cut must not wake a frozen host's connections.
  */
-import { createMemoryNetwork, type MemoryNetwork } from '../../src/node/mesh/testing/memory-mesh.ts';
+import { createMemoryNetwork, type MemoryNetwork } from '../../src/mesh/testing/memory-mesh.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { VirtualTime } from './virtual-time.ts';
 

@@ -4,7 +4,7 @@
  */
 import type { StateView } from '../../src/config/api.ts';
 import type { Step } from '../../src/config/model.ts';
-import type { Member } from '../../src/node/member-types.ts';
+import type { Member } from '../../src/node/base/member-types.ts';
 import type { SimCluster } from './cluster.ts';
 import type { SimHost } from './host/sim-host.ts';
 import type { Mark } from './mark-names.ts';

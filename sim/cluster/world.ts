@@ -1,8 +1,8 @@
 /** What every part of a simulated cluster shares: time, chance, network, shared storage, trace, and those who watch. */
 
 import type { ReplicaLimits } from '../../src/consensus/index.ts';
-import type { HostDrivers } from '../../src/node/host/make-drivers.ts';
-import type { Release } from '../../src/node/keeper/release.ts';
+import type { Release } from '../../src/keeper/release.ts';
+import type { HostDrivers } from '../../src/node/start/make-drivers.ts';
 import type { StepKey } from '../../src/ops/types.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { Marks } from '../kit/marks.ts';
@@ -17,8 +17,8 @@ import type { DriversDeps } from './host/sim-drivers.ts';
 import type { SlowSteps } from './host/slow-steps.ts';
 import type { Links } from './links.ts';
 import type { Mark } from './mark-names.ts';
-import type { Harm } from './oracles-harm.ts';
-import type { LeaseOracles } from './oracles-leases.ts';
+import type { Harm } from './oracles/harm.ts';
+import type { LeaseOracles } from './oracles/leases.ts';
 import type { VirtualTime } from './virtual-time.ts';
 
 export type Leading = 'elected' | 'leads' | 'hands-over';

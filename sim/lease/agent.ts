@@ -1,8 +1,8 @@
 /** The model's agents: they renew, pause, kill, resume and start, each check and its act in one moment. For tests. */
 
-import type { LeaseGrant, LeaseRenewal } from '../../src/node/ha/ha-types.ts';
-import { leaseIsLive, nextLease } from '../../src/node/keeper/fence-action.ts';
-import { stageOf, startRefusal, takeGrant } from '../../src/node/lease/node-lease.ts';
+import { leaseIsLive, nextLease } from '../../src/keeper/fence-action.ts';
+import type { LeaseGrant, LeaseRenewal } from '../../src/node/cluster/ha/ha-types.ts';
+import { stageOf, startRefusal, takeGrant } from '../../src/node/cluster/lease/node-lease.ts';
 import { endGuest, settle, tell } from './keeper.ts';
 import { lead } from './lead.ts';
 import { round } from './raft.ts';

@@ -10,9 +10,9 @@ import {
   no_memory,
   observe,
   retryDelayMs,
-} from '../../src/node/ha/decide.ts';
-import type { HeardNode } from '../../src/node/ha/ha-types.ts';
-import { lossesToLift } from '../../src/node/ha/lift-brake.ts';
+} from '../../src/node/cluster/ha/decide.ts';
+import type { HeardNode } from '../../src/node/cluster/ha/ha-types.ts';
+import { lossesToLift } from '../../src/node/cluster/ha/lift-brake.ts';
 import type { LiveNode } from '../../src/ops/types.ts';
 import { type ModelState, model_ha, toCluster, toInstances, toNodes } from './state.ts';
 

@@ -1,6 +1,6 @@
 /** What goes wrong in the model: cuts, freezes, deaths, reboots, elections out of turn. For tests. */
-import { no_lease } from '../../src/node/keeper/fence-action.ts';
-import { no_node_lease } from '../../src/node/lease/node-lease.ts';
+import { no_lease } from '../../src/keeper/fence-action.ts';
+import { no_node_lease } from '../../src/node/cluster/lease/node-lease.ts';
 import { endGuest, look, settle } from './keeper.ts';
 import { elect, stepDown } from './raft.ts';
 import { model_ha } from './state.ts';

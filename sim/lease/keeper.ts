@@ -1,6 +1,6 @@
 /** The model's keepers and guests: the fence in front of every line, and what runs when, for the oracle. For tests. */
-import { fenceAction } from '../../src/node/keeper/fence-action.ts';
-import { watchdogAction } from '../../src/node/keeper/watchdog.ts';
+import { fenceAction } from '../../src/keeper/fence-action.ts';
+import { watchdogAction } from '../../src/keeper/watchdog.ts';
 import { propose } from './raft.ts';
 import { model_ha } from './state.ts';
 import type { Guest, Host, World } from './world.ts';

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { doubleRuns } from '../../src/node/ha/testing/oracle.ts';
+import { doubleRuns } from '../../src/node/cluster/ha/testing/oracle.ts';
 import { runHistory } from './run-history.ts';
 import type { Variant } from './world.ts';
 

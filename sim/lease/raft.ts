@@ -3,8 +3,8 @@
  * matching is taken for granted: what is committed is one list. For tests.
  */
 
-import { no_memory } from '../../src/node/ha/observe.ts';
-import { GrantQueue } from '../../src/node/lease/grant-queue.ts';
+import { no_memory } from '../../src/node/cluster/ha/observe.ts';
+import { GrantQueue } from '../../src/node/cluster/lease/grant-queue.ts';
 import { applyEntry, type ModelEntry, model_ha } from './state.ts';
 import type { Host, Lead, World } from './world.ts';
 

@@ -3,11 +3,11 @@
  * when it comes to itself, a dead one loses it. For tests.
  */
 
-import type { HaMemory } from '../../src/node/ha/observe.ts';
-import type { RunEvent } from '../../src/node/ha/testing/oracle.ts';
-import { type FenceLease, no_lease } from '../../src/node/keeper/fence-action.ts';
-import type { GrantQueue } from '../../src/node/lease/grant-queue.ts';
-import { type NodeLeaseMemory, no_node_lease } from '../../src/node/lease/node-lease.ts';
+import { type FenceLease, no_lease } from '../../src/keeper/fence-action.ts';
+import type { HaMemory } from '../../src/node/cluster/ha/observe.ts';
+import type { RunEvent } from '../../src/node/cluster/ha/testing/oracle.ts';
+import type { GrantQueue } from '../../src/node/cluster/lease/grant-queue.ts';
+import { type NodeLeaseMemory, no_node_lease } from '../../src/node/cluster/lease/node-lease.ts';
 import { Queue, randomFrom } from './queue.ts';
 import type { ModelEntry, ModelState } from './state.ts';
 

@@ -10,12 +10,12 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'source-cut-off-while-it-stands',
     edits: [
       {
-        file: 'src/node/lease/guest-fencer.ts',
+        file: 'src/node/cluster/lease/guest-fencer.ts',
         find: 'if (!stands) await limited(deps.hold(',
         replace: 'if (!may_stop) await limited(deps.hold(',
       },
       {
-        file: 'src/node/lease/guest-fencer.ts',
+        file: 'src/node/cluster/lease/guest-fencer.ts',
         find: 'if (stands) await limited(deps.setPaused(',
         replace: 'if (may_stop) await limited(deps.setPaused(',
       },
@@ -28,7 +28,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'links-on-demand',
     edits: [
       {
-        file: 'src/node/mesh/link-session.ts',
+        file: 'src/mesh/link-session.ts',
         find: 'if (this.#busy) this.#used_ms = now_ms;',
         replace: 'this.#used_ms = now_ms;',
       },
@@ -53,7 +53,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'host-and-leader-lost',
     edits: [
       {
-        file: 'src/node/ha/evidence.ts',
+        file: 'src/node/cluster/ha/evidence.ts',
         find: 'Math.max(heard?.heard_at_ms ?? view.leader_since_ms, view.leader_since_ms)',
         replace: 'heard?.heard_at_ms ?? 0',
       },
@@ -66,17 +66,17 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'power-of-an-earlier-boot',
     edits: [
       {
-        file: 'src/node/ha/power/power-watch.ts',
+        file: 'src/node/cluster/ha/power/power-watch.ts',
         find: 'asked = next;',
         replace: 'asked = new Map([...asked, ...next]);',
       },
       {
-        file: 'src/node/ha/power/power-watch.ts',
+        file: 'src/node/cluster/ha/power/power-watch.ts',
         find: 'known?.node.boot === node.boot && known.node.program === node.program',
         replace: 'known !== undefined',
       },
       {
-        file: 'src/node/ha/evidence.ts',
+        file: 'src/node/cluster/ha/evidence.ts',
         find: 'proof.boot >= (boot ?? node.boot) && ',
         replace: '',
       },
@@ -89,12 +89,12 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'cut-switch-switches-nobody-off',
     edits: [
       {
-        file: 'src/node/ha/power/power-off.ts',
+        file: 'src/node/cluster/ha/power/power-off.ts',
         find: "if (world.cluster.ha.power_off !== 'yes' || world.memory?.storm.on !== false) return [];",
         replace: "if (world.cluster.ha.power_off !== 'yes') return [];",
       },
       {
-        file: 'src/node/ha/power/power-off.ts',
+        file: 'src/node/cluster/ha/power/power-off.ts',
         find: 'if (unproven.length > stormThreshold(counted.length)) return [];',
         replace: 'if (unproven.length > counted.length) return [];',
       },
@@ -107,7 +107,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'board-says-yes-and-does-nothing',
     edits: [
       {
-        file: 'src/node/ha/power/power-watch.ts',
+        file: 'src/node/cluster/ha/power/power-watch.ts',
         find: 'one.next_at_ms = 0;\n    },',
         replace:
           "one.next_at_ms = 0;\n      one.proof = { boot: one.node.boot, text: 'it was switched off' };\n    },",
@@ -121,7 +121,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'vouched-off-by-mistake',
     edits: [
       {
-        file: 'src/node/ha/evidence.ts',
+        file: 'src/node/cluster/ha/evidence.ts',
         find: 'if (silent_ms < waitFor(view, node)) return null;',
         replace: 'if (silent_ms < view.ha.lease_ms) return null;',
       },
@@ -134,7 +134,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'vouched-off-by-mistake',
     edits: [
       {
-        file: 'src/node/ha/node-duties.ts',
+        file: 'src/node/cluster/ha/node-duties.ts',
         find: 'if (word === undefined || word.boot !== heard.boot) return;',
         replace: 'if (word !== undefined) return;\n    if (word === undefined) return;',
       },
@@ -147,7 +147,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'disarmed-for-work',
     edits: [
       {
-        file: 'src/node/ha/evidence.ts',
+        file: 'src/node/cluster/ha/evidence.ts',
         find: 'if (node.disarmed !== undefined) return null;',
         replace: '',
       },
@@ -186,12 +186,12 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'agent-restarts-while-the-switch-commits',
     edits: [
       {
-        file: 'src/node/lease/guest-fencer.ts',
+        file: 'src/node/cluster/lease/guest-fencer.ts',
         find: '    if (isMigrating(guest)) return;\n',
         replace: '',
       },
       {
-        file: 'src/node/lease/guest-fencer.ts',
+        file: 'src/node/cluster/lease/guest-fencer.ts',
         find: ' || !ours(guest) || isMigrating(guest)',
         replace: ' || !ours(guest)',
       },
@@ -231,7 +231,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'postcopy',
     edits: [
       {
-        file: 'src/node/lease/guest-fencer.ts',
+        file: 'src/node/cluster/lease/guest-fencer.ts',
         find: '!isAwaited(guest) && !isNeeded(guest)',
         replace: '!isAwaited(guest)',
       },
@@ -257,7 +257,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'agent-frozen-past-failover',
     edits: [
       {
-        file: 'src/node/keeper/fence-action.ts',
+        file: 'src/keeper/fence-action.ts',
         find: 'const expired = now_ms >= fence_at_ms;',
         replace: 'const expired = now_ms < 0;',
       },
@@ -270,7 +270,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'agent-hangs-its-guest-runs-on',
     edits: [
       {
-        file: 'src/node/keeper/fence-action.ts',
+        file: 'src/keeper/fence-action.ts',
         find: '? hung_ms : agent_timeout_ms',
         replace: '? agent_timeout_ms : agent_timeout_ms',
       },
@@ -284,7 +284,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'agent-ends-again-and-again',
     edits: [
       {
-        file: 'src/node/keeper/restart-policy.ts',
+        file: 'src/runtime/restart-policy.ts',
         find: 'guards ? Math.min(delay_ms, max_guarded_delay_ms) : delay_ms',
         replace: 'delay_ms',
       },
@@ -297,7 +297,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'higher-boot',
     edits: [
       {
-        file: 'src/node/ha/evidence.ts',
+        file: 'src/node/cluster/ha/evidence.ts',
         find: 'if (seen_boot > of_boot) {',
         replace: 'if (seen_boot > of_boot + 1_000_000) {',
       },
@@ -310,17 +310,17 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'agent-restarts-while-the-switch-commits',
     edits: [
       {
-        file: 'src/node/lease/guest-fencer.ts',
+        file: 'src/node/cluster/lease/guest-fencer.ts',
         find: 'if (!ours(guest)) return end(one,',
         replace: 'if (guest.epoch < 0) return end(one,',
       },
       {
-        file: 'src/node/lease/guest-fencer.ts',
+        file: 'src/node/cluster/lease/guest-fencer.ts',
         find: 'if (deps.mayStart() !== null || !ours(guest) || isMigrating(guest)) {',
         replace: 'if (deps.mayStart() !== null || isMigrating(guest)) {',
       },
       {
-        file: 'src/node/lease/guest-fencer.ts',
+        file: 'src/node/cluster/lease/guest-fencer.ts',
         find: 'found.filter(({ guest }) => !ours(guest) && !isAwaited(guest) && !isNeeded(guest)),',
         replace: 'found.filter(({ guest }) => guest.epoch < 0),',
       },
@@ -381,7 +381,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/node/lease/lease-loop.ts',
+        file: 'src/node/cluster/lease/lease-loop.ts',
         find: '.then((grant) => take(grant, sent))',
         replace:
           '.then((grant) => {\n          const sent_at_ms = env.now_ms();\n          take({ ...grant, sent_at_ms }, { ...sent, sent_at_ms });\n        })',
@@ -395,7 +395,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/node/lease/lease-loop.ts',
+        file: 'src/node/cluster/lease/lease-loop.ts',
         find: 'cancel = env.after(interval_ms, () => {',
         replace: 'cancel = env.after(8 * interval_ms, () => {',
       },
@@ -408,7 +408,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'deposed-unawares',
     edits: [
       {
-        file: 'src/node/leader/leader-duties.ts',
+        file: 'src/node/start/leader-duties.ts',
         find: 'readIndex: () => replica.readIndex(),',
         replace:
           'readIndex: () => Promise.resolve({ index: replica.status().applied, term: replica.status().term }),',
@@ -421,7 +421,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     scenario: 'agent-frozen-while-installing',
     edits: [
-      { file: 'src/node/steps/fence-program.ts', find: 'return world.adopt(pid);', replace: 'return;' },
+      { file: 'src/node/local/steps/fence-program.ts', find: 'return world.adopt(pid);', replace: 'return;' },
     ],
   },
   {
@@ -430,7 +430,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/node/leader/leader-reads.ts',
+        file: 'src/node/cluster/leader/leader-reads.ts',
         find: 'await replica.waitApplied(answer.index, timeout_ms);',
         replace: '',
       },
@@ -443,7 +443,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'deposed-unawares-is-read',
     edits: [
       {
-        file: 'src/node/leader/methods.ts',
+        file: 'src/node/cluster/leader/methods.ts',
         find: 'return replica.readIndex();',
         replace: 'return Promise.resolve({ index: replica.status().applied });',
       },
@@ -455,7 +455,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/node/leader/leader-client.ts',
+        file: 'src/node/cluster/leader/leader-client.ts',
         find: 'if (perhaps_done.has(code) && !options.repeat) {',
         replace: "if (perhaps_done.has(code) && code === '') {",
       },
@@ -468,7 +468,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'cut-off-host-returns-stale',
     edits: [
       {
-        file: 'src/node/lease/node-lease.ts',
+        file: 'src/node/cluster/lease/node-lease.ts',
         find: 'if (applied < lease.index)',
         replace: 'if (applied < 0)',
       },

@@ -1,7 +1,7 @@
 /** Wrong variants of automatic ballooning (docs/guide/memory.md). */
 import type { Mutant } from './mutant.ts';
 
-const file = 'src/node/memory/decide.ts';
+const file = 'src/node/local/memory/decide.ts';
 const found_by = { simulator: 'scenarios', scenario: 'ballooning-makes-room' } as const;
 
 export const balloon_mutants: readonly Mutant[] = [
@@ -11,7 +11,7 @@ export const balloon_mutants: readonly Mutant[] = [
     ...found_by,
     edits: [
       {
-        file: 'src/node/memory/survey.ts',
+        file: 'src/node/local/memory/survey.ts',
         find: 'leastMemory(state, instance, node_uuid)',
         replace: 'leastMemory(state, instance, node_uuid) / 2',
       },
@@ -43,7 +43,7 @@ export const balloon_mutants: readonly Mutant[] = [
     ...found_by,
     edits: [
       {
-        file: 'src/node/memory/track.ts',
+        file: 'src/node/local/memory/track.ts',
         find: "now_ms - now.progress.at_ms > stall_ms) return 'stuck';",
         replace: "now_ms - now.progress.at_ms > stall_ms) return 'working';",
       },

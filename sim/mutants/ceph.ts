@@ -18,7 +18,7 @@ export const ceph_mutants: readonly Mutant[] = [
     scenario: 'rbd-host-lost',
     edits: [
       {
-        file: 'src/node/guests/migration.ts',
+        file: 'src/node/local/guests/migration.ts',
         find: 'await clientRecorder(world, opened)?.();',
         replace: ';',
       },

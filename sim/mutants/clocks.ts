@@ -3,7 +3,7 @@ import type { Edit, Mutant } from './mutant.ts';
 
 const lifetime = 'src/config/lifetimes/lifetime.ts';
 const commands = 'src/config/lifetimes/commands.ts';
-const duties = 'src/node/ha/node-duties.ts';
+const duties = 'src/node/cluster/ha/node-duties.ts';
 const mutant = (name: string, danger: string, ...edits: Edit[]): Mutant => ({
   name,
   danger,

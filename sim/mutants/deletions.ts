@@ -1,7 +1,7 @@
 /** Mutants of the rule that nothing deletes the last good copy (docs/internals/deletion.md). */
 import type { Mutant } from './mutant.ts';
 
-const guard = 'src/node/host/volume-guard.ts';
+const guard = 'src/node/base/host/volume-guard.ts';
 
 export const deletion_mutants: readonly Mutant[] = [
   {
@@ -84,7 +84,7 @@ export const deletion_mutants: readonly Mutant[] = [
     scenario: 'mirror-stopped-replaced',
     edits: [
       {
-        file: 'src/node/mirror/stopped-copy.ts',
+        file: 'src/node/local/mirror/stopped-copy.ts',
         find: '(await isHoleHere(offset, length)) && (await isHoleThere(offset, length))',
         replace: '(await isHoleHere(offset, length)) || length > 0',
       },

@@ -2,7 +2,7 @@
 import type { Edit, Mutant } from './mutant.ts';
 
 const inLoop = (name: string, find: string, replace: string): Edit => ({
-  file: `src/node/drbd/${name}.ts`,
+  file: `src/node/local/drbd/${name}.ts`,
   find,
   replace,
 });
@@ -76,7 +76,7 @@ export const drbd_mutants: readonly Mutant[] = [
     scenario: 'drbd-no-quorum-5min',
     edits: [
       {
-        file: 'src/node/lease/start.ts',
+        file: 'src/node/cluster/lease/start.ts',
         find: 'usesDrbd(state.find(',
         replace: 'false && usesDrbd(state.find(',
       },

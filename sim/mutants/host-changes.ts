@@ -13,7 +13,11 @@ export const host_change_mutants: readonly Mutant[] = [
     'new-addresses-not-tried',
     'Renumbered hosts never find each other, and need a recovery.',
     'all-hosts-renumbered',
-    { file: 'src/node/membership/methods.ts', find: 'deps.directory.tryAddresses(peers);', replace: '' },
+    {
+      file: 'src/node/cluster/membership/methods.ts',
+      find: 'deps.directory.tryAddresses(peers);',
+      replace: '',
+    },
   ),
   mutant(
     'mesh-address-not-moved',
@@ -40,7 +44,7 @@ export const host_change_mutants: readonly Mutant[] = [
     'Nodes that have exchanged their addresses cannot be renumbered.',
     'all-hosts-renumbered',
     {
-      file: 'src/node/membership/renumber.ts',
+      file: 'src/node/cluster/membership/renumber.ts',
       find: 'taken.has(node.primary_ip)',
       replace: 'taken.has(node.uuid)',
     },
@@ -51,7 +55,7 @@ export const host_change_mutants: readonly Mutant[] = [
     'reinstalled-host-keeps-disks',
     { file: reinstall, find: 'if (node.word?.boot !== node.boot)', replace: 'if (node.boot < 0)' },
     {
-      file: 'src/node/leader/propose-join.ts',
+      file: 'src/node/cluster/leader/propose-join.ts',
       find: "kind !== 'word' && kind !== 'power'",
       replace: 'kind === undefined',
     },

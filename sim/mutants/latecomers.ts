@@ -9,7 +9,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     scenario: 'two-hosts-voter-lost',
     edits: [
       {
-        file: 'src/node/ha/ha-loop.ts',
+        file: 'src/node/cluster/ha/ha-loop.ts',
         find: 'cluster && deps.votesAlone() ?',
         replace: 'false ?',
       },
@@ -22,7 +22,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     scenario: 'late-renewal',
     edits: [
       {
-        file: 'src/node/lease/grant-queue.ts',
+        file: 'src/node/cluster/lease/grant-queue.ts',
         find: 'if (boot < highest)',
         replace: 'if (false)',
       },
@@ -48,7 +48,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     scenario: 'recovered-without-a-word',
     edits: [
       {
-        file: 'src/node/ha/evidence.ts',
+        file: 'src/node/cluster/ha/evidence.ts',
         find: 'if (word !== undefined) {',
         replace: 'if (word === true) {',
       },
@@ -66,7 +66,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     scenario: 'late-call',
     edits: [
       {
-        file: 'src/node/steps/step-server.ts',
+        file: 'src/node/local/steps/step-server.ts',
         find: '    if (!recorded) return `job',
         replace:
           "    if (!call.key.undo && recorded?.status !== 'open') return null;\n    if (!recorded) return `job",
@@ -81,17 +81,17 @@ export const latecomer_mutants: readonly Mutant[] = [
     scenario: 'late-resume',
     edits: [
       {
-        file: 'src/node/lease/guest-fencer.ts',
+        file: 'src/node/cluster/lease/guest-fencer.ts',
         find: 'deps.setPaused(guest.name, false)',
         replace: 'deps.setPaused(guest.name, true)',
       },
       {
-        file: 'src/node/lease/guest-fencer.ts',
+        file: 'src/node/cluster/lease/guest-fencer.ts',
         find: 'deps.mayStart() !== null || !ours(guest) || isMigrating(guest)',
         replace: '!ours(guest) || isMigrating(guest)',
       },
       {
-        file: 'src/node/keeper/fence-action.ts',
+        file: 'src/keeper/fence-action.ts',
         find: 'freeze.push(p.name);',
         replace: 'continue;',
       },

@@ -10,7 +10,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-primary-cut-off',
     edits: [
       {
-        file: 'src/node/lease/guest-fencer.ts',
+        file: 'src/node/cluster/lease/guest-fencer.ts',
         find: 'if (!ours(guest)) return end(one,',
         replace: 'if (!isMirrored(guest) && !ours(guest)) return end(one,',
       },
@@ -24,7 +24,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-keeper-stands-still',
     edits: [
       {
-        file: 'src/node/mirror/prepare.ts',
+        file: 'src/node/local/mirror/prepare.ts',
         find: '    ...to_fence.map(({ disk, mirror: { epoch } }) => mirror.close(disk.uuid, epoch)),\n',
         replace: '',
       },
@@ -55,12 +55,12 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-guest-dies',
     edits: [
       {
-        file: 'src/node/mirror/prepare.ts',
+        file: 'src/node/local/mirror/prepare.ts',
         find: 'const alone = mirror.in_sync.length === 1 && mirror.in_sync[0] === world.node_uuid;\n  return alone && ',
         replace: 'return mirror.in_sync.length > 0 || ',
       },
       {
-        file: 'src/node/mirror/prepare.ts',
+        file: 'src/node/local/mirror/prepare.ts',
         find: 'await mirror.release(disk.uuid, epoch);',
         replace: 'await mirror.relay(disk.uuid, epoch);',
       },
@@ -73,7 +73,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-agent-killed-alone',
     edits: [
       {
-        file: 'src/node/mirror/decide.ts',
+        file: 'src/node/local/mirror/decide.ts',
         find: "view.job === 'in-sync' && view.same_pair",
         replace: "view.job !== 'none' && view.same_pair",
       },
@@ -99,13 +99,13 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-agent-killed-alone',
     edits: [
       {
-        file: 'src/node/mirror/decide.ts',
+        file: 'src/node/local/mirror/decide.ts',
         find: 'const may_release = !view.in_sync && withdrawn < epoch;',
         replace:
           'const may_release = (!view.in_sync || gate.waiting_ms >= mirror_patience_ms) && withdrawn <= epoch;',
       },
       {
-        file: 'src/node/mirror/disk-actions.ts',
+        file: 'src/node/local/mirror/disk-actions.ts',
         find: 'return drivers.mirror.release(uuid, mirror.epoch);',
         replace: 'return drivers.mirror.release(uuid, mirror.epoch + 1);',
       },
@@ -119,7 +119,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-migrates',
     edits: [
       {
-        file: 'src/node/guests/migration.ts',
+        file: 'src/node/local/guests/migration.ts',
         find: '    proveDrained(world, instance, driver)',
         replace: '    Promise.resolve(false)',
       },
@@ -132,7 +132,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-migrates',
     edits: [
       {
-        file: 'src/node/mirror/together.ts',
+        file: 'src/node/local/mirror/migration-handover.ts',
         find: '      mirror.close(disk.uuid, epoch),\n',
         replace: '',
       },
@@ -146,7 +146,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-leader-killed-at-switch',
     edits: [
       {
-        file: 'src/node/guests/migration.ts',
+        file: 'src/node/local/guests/migration.ts',
         find: '    proveDrained(world, instance, driver)',
         replace: '    proveDrained(world, instance, driver).finally(() => driver.resume(instance.name))',
       },
@@ -177,7 +177,7 @@ export const mirror_mutants: readonly Mutant[] = [
         replace: 'const known = disk.mirror;',
       },
       {
-        file: 'src/node/mirror/prepare.ts',
+        file: 'src/node/local/mirror/prepare.ts',
         find: 'even_in.get(disk.uuid) === epoch',
         replace: 'mirrored.mirror.even === true',
       },
@@ -191,7 +191,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-stopped-in-flight',
     edits: [
       {
-        file: 'src/node/mirror/even.ts',
+        file: 'src/node/local/mirror/clean-stop.ts',
         find: "job?.state === 'in-sync' && job.since >= mirror.since",
         replace: 'job !== undefined && job.since >= mirror.since',
       },
@@ -225,7 +225,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-target-agent-killed-migrating',
     edits: [
       {
-        file: 'src/node/lease/guest-fencer.ts',
+        file: 'src/node/cluster/lease/guest-fencer.ts',
         find: 'jobs !== null && !writesAllCopies(state, instance, jobs)',
         replace: 'jobs !== null && !writesAllCopies(state, instance, jobs) && deps.boot < 0',
       },
@@ -252,11 +252,15 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-cut-off-at-in-sync',
     edits: [
       {
-        file: 'src/node/mirror/decide.ts',
+        file: 'src/node/local/mirror/decide.ts',
         find: "if (!view.needs_second) return 'alone';",
         replace: "if (!view.needs_second) return view.in_sync ? 'alone' : 'release';",
       },
-      { file: 'src/node/mirror/disk-actions.ts', find: 'if (deps.mayStart() !== null) return;', replace: '' },
+      {
+        file: 'src/node/local/mirror/disk-actions.ts',
+        find: 'if (deps.mayStart() !== null) return;',
+        replace: '',
+      },
       {
         file: 'sim/cluster/host/mirror.ts',
         find: 'if (epoch <= promised(disk).withdrawn)',
@@ -272,7 +276,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-agent-killed-alone',
     edits: [
       {
-        file: 'src/node/mirror/decide.ts',
+        file: 'src/node/local/mirror/decide.ts',
         find: "if (gate.mode !== 'relay') return 'relay';",
         replace: "if (gate.mode !== 'relay') return view.in_sync ? 'relay' : 'in-sync';",
       },
@@ -298,7 +302,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-sent-guest-lingers',
     edits: [
       {
-        file: 'src/node/mirror/follow.ts',
+        file: 'src/node/local/mirror/follow.ts',
         find: 'if (!(await guestHere(instance.uuid))) return',
         replace: 'if (instance) return',
       },

@@ -1,8 +1,8 @@
 /** Wrong variants of what keepers and agents do during a reload (docs/internals/fencing.md, "Reloads"). */
 import type { Mutant } from './mutant.ts';
 
-const file = 'src/node/keeper/reload.ts';
-const fencer = 'src/node/lease/guest-fencer.ts';
+const file = 'src/keeper/reload.ts';
+const fencer = 'src/node/cluster/lease/guest-fencer.ts';
 
 export const reload_mutants: readonly Mutant[] = [
   {

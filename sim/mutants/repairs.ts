@@ -23,7 +23,7 @@ export const repair_mutants: readonly Mutant[] = [
     scenario: 'clock-off-host-is-left',
     edits: [
       {
-        file: 'src/node/ha/evidence.ts',
+        file: 'src/node/cluster/ha/evidence.ts',
         find: '/ rateOf(node)',
         replace: '/ 1',
       },
@@ -36,7 +36,7 @@ export const repair_mutants: readonly Mutant[] = [
     scenario: 'clock-of-the-leader-too-fast',
     edits: [
       {
-        file: 'src/node/ha/evidence.ts',
+        file: 'src/node/cluster/ha/evidence.ts',
         find: '(own === undefined ? 1 : rateOf(own))',
         replace: '1',
       },
@@ -49,7 +49,7 @@ export const repair_mutants: readonly Mutant[] = [
     scenario: 'clock-off-host-is-left',
     edits: [
       {
-        file: 'src/node/ha/clock-rates.ts',
+        file: 'src/node/cluster/ha/clock-rates.ts',
         find: '[node, median(gains)]',
         replace: '[node, gains.reduce((sum, gain) => sum + gain, 0) / gains.length]',
       },
@@ -75,7 +75,7 @@ export const repair_mutants: readonly Mutant[] = [
     scenario: 'ailing-in-a-storm',
     edits: [
       {
-        file: 'src/node/ha/degraded.ts',
+        file: 'src/node/cluster/ha/degraded.ts',
         find: 'if (world.memory?.storm.on !== false) return null;',
         replace: '',
       },
@@ -89,7 +89,7 @@ export const repair_mutants: readonly Mutant[] = [
     scenario: 'ailing-everywhere',
     edits: [
       {
-        file: 'src/node/ha/degraded.ts',
+        file: 'src/node/cluster/ha/degraded.ts',
         find: '>= calms_until_left * calmMs(ha)',
         replace: '>= 0',
       },

@@ -3,9 +3,13 @@ import assert from 'node:assert/strict';
 import { default_ha } from '../../src/config/defaults.ts';
 import type { MemberId } from '../../src/consensus/index.ts';
 import { seededRandom, TestCluster } from '../../src/consensus/testing/cluster.ts';
-import type { LeaseRenewal } from '../../src/node/ha/ha-types.ts';
-import { createLeaseLoop, type LeaseLoop, type LeaseLoopDeps } from '../../src/node/lease/lease-loop.ts';
-import { createTestEnv, type TestEnv } from '../../src/node/testing/env.ts';
+import type { LeaseRenewal } from '../../src/node/cluster/ha/ha-types.ts';
+import {
+  createLeaseLoop,
+  type LeaseLoop,
+  type LeaseLoopDeps,
+} from '../../src/node/cluster/lease/lease-loop.ts';
+import { createTestEnv, type TestEnv } from '../../src/runtime/testing/env.ts';
 import { election_ticks, patience, type Scenes } from './scene.ts';
 
 interface RelayedGroup {

@@ -1,8 +1,8 @@
 /** Scenes of two bounded waits: for the duties of a new leader, and for an agent that gets no processor. */
 import assert from 'node:assert/strict';
-import { agent_timeout_ms } from '../../src/node/keeper/fence-action.ts';
-import { most_excused_ms, ProcessorWait } from '../../src/node/keeper/processor-wait.ts';
-import { callNewLeader } from '../../src/node/leader/testing/new-leader.ts';
+import { agent_timeout_ms } from '../../src/keeper/fence-action.ts';
+import { most_excused_ms, ProcessorWait } from '../../src/keeper/processor-wait.ts';
+import { callNewLeader } from '../../src/node/cluster/leader/testing/new-leader.ts';
 import type { Scenes } from './scene.ts';
 
 /** When the keeper replaces an agent that waits for a processor during the first `starved_ms` of its silence. */

@@ -13,7 +13,7 @@ export const shutdown_mutants: readonly Mutant[] = [
         replace: 'false ? endShutdown(',
       },
       {
-        file: 'src/node/node-services.ts',
+        file: 'src/node/start/node-services.ts',
         find: '    recordReturn();\n',
         replace: '',
       },
@@ -25,7 +25,7 @@ export const shutdown_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/node/shutdown/stop-guests.ts',
+        file: 'src/node/cluster/shutdown/stop-guests.ts',
         find: 'void stop(guest);',
         replace: 'asked.add(keyOf(guest));',
       },
@@ -37,7 +37,7 @@ export const shutdown_mutants: readonly Mutant[] = [
     simulator: 'shutdowns',
     edits: [
       {
-        file: 'src/node/ha/ha-loop.ts',
+        file: 'src/node/cluster/ha/ha-loop.ts',
         find: 'disarm: nodesToDisarm(seen, granter.live())',
         replace: 'disarm: []',
       },
@@ -50,7 +50,7 @@ export const shutdown_mutants: readonly Mutant[] = [
     scenario: 'shutdown-ends-quorum-beside-dead-host',
     edits: [
       {
-        file: 'src/node/ha/quorum-ending.ts',
+        file: 'src/node/cluster/ha/quorum-ending.ts',
         find: '.filter((node) => isReachable(view, node) && !isLost(node))',
         replace: '',
       },
@@ -63,7 +63,7 @@ export const shutdown_mutants: readonly Mutant[] = [
     scenario: 'shutdown-disarmed-host-missing',
     edits: [
       {
-        file: 'src/node/ha/evidence.ts',
+        file: 'src/node/cluster/ha/evidence.ts',
         find: 'if (node.disarmed !== undefined) return null;',
         replace: "if (node.disarmed?.startsWith('shutdown-') === false) return null;",
       },
@@ -75,7 +75,7 @@ export const shutdown_mutants: readonly Mutant[] = [
     simulator: 'shutdowns',
     edits: [
       {
-        file: 'src/node/ha/ha-loop.ts',
+        file: 'src/node/cluster/ha/ha-loop.ts',
         find: '    await rearmWithQuorum(cluster);\n',
         replace: '',
       },
@@ -87,7 +87,7 @@ export const shutdown_mutants: readonly Mutant[] = [
     simulator: 'shutdowns',
     edits: [
       {
-        file: 'src/node/shutdown/host-shutdown.ts',
+        file: 'src/node/cluster/shutdown/host-shutdown.ts',
         find: '  await awaitIndependence(deps, tell);\n',
         replace: '',
       },
@@ -99,7 +99,7 @@ export const shutdown_mutants: readonly Mutant[] = [
     simulator: 'shutdowns',
     edits: [
       {
-        file: 'src/node/mirror/decide.ts',
+        file: 'src/node/local/mirror/decide.ts',
         find: 'view.secondary_leaves === true',
         replace: 'false',
       },
@@ -111,7 +111,7 @@ export const shutdown_mutants: readonly Mutant[] = [
     simulator: 'shutdowns',
     edits: [
       {
-        file: 'src/node/drbd/decide.ts',
+        file: 'src/node/local/drbd/decide.ts',
         find: 'view.peer_leaves &&',
         replace: 'false &&',
       },
@@ -123,7 +123,7 @@ export const shutdown_mutants: readonly Mutant[] = [
     simulator: 'shutdowns',
     edits: [
       {
-        file: 'src/node/shutdown/host-shutdown.ts',
+        file: 'src/node/cluster/shutdown/host-shutdown.ts',
         find: 'await awaitGuestsElsewhere(',
         replace: 'void (',
       },
@@ -135,7 +135,7 @@ export const shutdown_mutants: readonly Mutant[] = [
     simulator: 'shutdowns',
     edits: [
       {
-        file: 'src/node/shutdown/other-hosts.ts',
+        file: 'src/node/cluster/shutdown/other-hosts.ts',
         find: 'if (priorities.length < 2) return waiting;',
         replace: 'return waiting;',
       },
@@ -148,7 +148,7 @@ export const shutdown_mutants: readonly Mutant[] = [
     scenario: 'shutdown-without-quorum-resumes-nothing',
     edits: [
       {
-        file: 'src/node/shutdown/stop-guests.ts',
+        file: 'src/node/cluster/shutdown/stop-guests.ts',
         find: '    const is_late =',
         replace:
           '    for (const { name, hypervisor } of paused) await world.drivers.hypervisors.get(hypervisor)?.resume(name).catch(() => 0);\n    const is_late =',
@@ -193,7 +193,7 @@ export const shutdown_mutants: readonly Mutant[] = [
     scenario: 'shutdown-is-no-mass-failure',
     edits: [
       {
-        file: 'src/node/ha/observe.ts',
+        file: 'src/node/cluster/ha/observe.ts',
         find: '!isPlannedDown(node)',
         replace: 'true',
       },
@@ -206,7 +206,7 @@ export const shutdown_mutants: readonly Mutant[] = [
     scenario: 'host-dies-during-repair-delay',
     edits: [
       {
-        file: 'src/node/ha/repair-jobs.ts',
+        file: 'src/node/cluster/ha/repair/repair-jobs.ts',
         find: 'attempts = withoutDelays(attempts);',
         replace: 'void 0;',
       },

@@ -22,19 +22,19 @@ async function raft(): Promise<Simulator> {
 }
 
 async function cluster(turn: Turn): Promise<Simulator> {
-  const { runSeed } = await import('../cluster/run-seed.ts');
+  const { runSeed } = await import('../cluster/runs/run-seed.ts');
   return async (seed) => {
     await runSeed({ seed, nodes: null, minutes: cluster_minutes, protection_changes: false, turn });
   };
 }
 
 async function drills(turn: Turn): Promise<Simulator> {
-  const { runDrills } = await import('../cluster/run-drills.ts');
+  const { runDrills } = await import('../cluster/runs/run-drills.ts');
   return (seed) => runDrills(seed, turn);
 }
 
 async function shutdowns(turn: Turn): Promise<Simulator> {
-  const { runShutdowns } = await import('../cluster/run-shutdowns.ts');
+  const { runShutdowns } = await import('../cluster/runs/run-shutdowns.ts');
   return (seed) => runShutdowns(seed, turn);
 }
 
@@ -46,7 +46,7 @@ async function quotas(turn: Turn): Promise<Simulator> {
 }
 
 async function clocks(turn: Turn): Promise<Simulator> {
-  const { runClocks } = await import('../cluster/run-clocks.ts');
+  const { runClocks } = await import('../cluster/runs/run-clocks.ts');
   return (seed) => runClocks(seed, turn);
 }
 

@@ -40,7 +40,7 @@ export const site_mutants: readonly Mutant[] = [
   mutant(
     'site-promotes-on-silence',
     'A cut link is enough to run a guest at both sites.',
-    'node/sites/leader/contact',
+    'node/local/sites/leader/contact',
     'contact.problem = problem;',
     `contact.problem = problem;
     for (const { instance, applied: point } of problem ? deps.state.list('site_replicas') : [])
@@ -49,14 +49,14 @@ export const site_mutants: readonly Mutant[] = [
   mutant(
     'site-diverged-guest-runs-on',
     'A guest keeps running at both sites after the link has returned.',
-    'node/lease/guest-roles',
+    'node/cluster/lease/guest-roles',
     ' || inactiveReason(state, instance) !== null',
     '',
   ),
   mutant(
     'site-cold-start-does-not-ask',
     'A site that returns starts guests that the other site has promoted.',
-    'node/sites/leader/site-loop',
+    'node/local/sites/leader/site-loop',
     'standing(site).answered_at !== null',
     'true',
   ),
@@ -96,7 +96,7 @@ export const site_mutants: readonly Mutant[] = [
   mutant(
     'site-receive-not-resubmitted',
     'A former primary never becomes a standby that can be used.',
-    'node/sites/leader/decide',
+    'node/local/sites/leader/decide',
     '...receives(view, locked), ',
     '',
   ),

@@ -21,7 +21,7 @@ export const timing_mutants: readonly Mutant[] = [
     scenario: 'late-reporter-after-long-outage',
     edits: [
       {
-        file: 'src/node/ha/evidence.ts',
+        file: 'src/node/cluster/ha/evidence.ts',
         find: 'earlier_grants_ms), suspect_at * view.ha.lease_ms);',
         replace: 'earlier_grants_ms), Number.POSITIVE_INFINITY);',
       },
@@ -33,7 +33,7 @@ export const timing_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     scenario: 'leader-cut-off-replaced-early',
     edits: [
-      { file: 'src/node/leader/leadership.ts', find: 'now_ms < address_free_ms', replace: 'now_ms < 0' },
+      { file: 'src/node/start/leadership.ts', find: 'now_ms < address_free_ms', replace: 'now_ms < 0' },
     ],
   },
   {
@@ -88,13 +88,15 @@ export const timing_mutants: readonly Mutant[] = [
     name: 'late-renewals-through-the-same-peer',
     danger: 'A node of a large cluster loses its lease although some of its peers reach the leader.',
     simulator: 'scenes',
-    edits: [{ file: 'src/node/lease/lease-loop.ts', find: 'relay_turn++', replace: 'relay_turn' }],
+    edits: [{ file: 'src/node/cluster/lease/lease-loop.ts', find: 'relay_turn++', replace: 'relay_turn' }],
   },
   {
     name: 'no-renewal-for-a-new-leader',
     danger: 'A node waits for its next routine renewal after an election, so its guests may be paused.',
     simulator: 'scenes',
-    edits: [{ file: 'src/node/lease/lease-loop.ts', find: 'leader !== 0 || !deps', replace: '!deps' }],
+    edits: [
+      { file: 'src/node/cluster/lease/lease-loop.ts', find: 'leader !== 0 || !deps', replace: '!deps' },
+    ],
   },
   {
     name: 'new-leader-refuses-early-calls',
@@ -102,7 +104,7 @@ export const timing_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       {
-        file: 'src/node/leader/leadership.ts',
+        file: 'src/node/start/leadership.ts',
         find: 'if (!isTakingOver()) return null;',
         replace: 'if (env) return null;',
       },
@@ -113,22 +115,20 @@ export const timing_mutants: readonly Mutant[] = [
     danger: 'Lease renewals wait at a leader that cannot commit, instead of finding its successor.',
     simulator: 'scenes',
     edits: [
-      { file: 'src/node/leader/leadership.ts', find: 'takeover_ms = 500', replace: 'takeover_ms = 50_000' },
+      { file: 'src/node/start/leadership.ts', find: 'takeover_ms = 500', replace: 'takeover_ms = 50_000' },
     ],
   },
   {
     name: 'starved-agent-replaced',
     danger: 'An overloaded host restarts its agent again and again, which adds to the load.',
     simulator: 'scenes',
-    edits: [
-      { file: 'src/node/keeper/processor-wait.ts', find: '    return true;', replace: '    return false;' },
-    ],
+    edits: [{ file: 'src/keeper/processor-wait.ts', find: '    return true;', replace: '    return false;' }],
   },
   {
     name: 'earlier-waits-excuse-a-hung-agent',
     danger: 'A hung agent is replaced too late to renew the lease, so its guests are stopped.',
     simulator: 'scenes',
-    edits: [{ file: 'src/node/keeper/processor-wait.ts', find: ' - this.#when_heard_ms', replace: '' }],
+    edits: [{ file: 'src/keeper/processor-wait.ts', find: ' - this.#when_heard_ms', replace: '' }],
   },
   {
     name: 'starved-agent-never-replaced',
@@ -136,7 +136,7 @@ export const timing_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       {
-        file: 'src/node/keeper/processor-wait.ts',
+        file: 'src/keeper/processor-wait.ts',
         find: '#when_heard_ms, most_excused_ms)',
         replace: '#when_heard_ms)',
       },

@@ -1,7 +1,7 @@
 /** Wrong variants of what keepers and leaders do about watchdogs (docs/internals/fencing.md, "Watchdog"). */
 import type { Mutant } from './mutant.ts';
 
-const file = 'src/node/keeper/watchdog.ts';
+const file = 'src/keeper/watchdog.ts';
 
 export const watchdog_mutants: readonly Mutant[] = [
   {
@@ -32,7 +32,7 @@ export const watchdog_mutants: readonly Mutant[] = [
     scenario: 'watchdog-ends-a-stalled-host',
     edits: [
       {
-        file: 'src/node/ha/evidence.ts',
+        file: 'src/node/cluster/ha/evidence.ts',
         find: 'loggedLease(ha, node)',
         replace: 'loggedLease(ha, undefined)',
       },

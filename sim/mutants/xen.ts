@@ -6,7 +6,7 @@ function mutant(name: string, danger: string, find: string, replace: string): Mu
     name,
     danger,
     simulator: 'xen',
-    edits: [{ file: 'src/node/keeper/xen-domain.ts', find, replace }],
+    edits: [{ file: 'src/keeper/xen-domain.ts', find, replace }],
   };
 }
 

@@ -30,11 +30,11 @@ import { keptReplicas } from '../../src/config/disks/kept-replicas.ts';
 import { timeOnlyReason } from '../../src/config/ha/fencing.ts';
 import type { Job } from '../../src/config/model.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
-import { notConverged } from '../cluster/convergence.ts';
+import { hasOldAddress } from '../cluster/faults/host-changes.ts';
 import { sizeOf } from '../cluster/host/balloon.ts';
 import type { SimHost } from '../cluster/host/sim-host.ts';
-import { hasOldAddress } from '../cluster/host-changes.ts';
-import { tooManyConnections } from '../cluster/oracles-connections.ts';
+import { tooManyConnections } from '../cluster/oracles/connections.ts';
+import { notConverged } from '../cluster/oracles/convergence.ts';
 
 export type Condition = () => boolean;
 

@@ -6,7 +6,7 @@
 import { type Act, Acts, waysBetween } from '../cluster/acts.ts';
 import { Breach, SimCluster } from '../cluster/cluster.ts';
 import { type Mark, mark_names } from '../cluster/mark-names.ts';
-import { settle } from '../cluster/run-seed.ts';
+import { settle } from '../cluster/runs/run-seed.ts';
 import type { Turn } from '../cluster/virtual-time.ts';
 import { Trace } from '../kit/trace.ts';
 import { Timeline, type TimelineEntry } from '../swarm/timeline.ts';

@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod';
-import { timed_kinds } from '../cluster/oracles-lifetimes.ts';
+import { timed_kinds } from '../cluster/oracles/lifetimes.ts';
 
 /** `all`: both ways between any two hosts. */
 const ways = z.string().regex(/^(all|(\w+>\w+)( \w+>\w+)*)$/);

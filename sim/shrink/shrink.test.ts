@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TimedAct } from '../cluster/acts.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
-import { runSeed } from '../cluster/run-seed.ts';
+import { runSeed } from '../cluster/runs/run-seed.ts';
 import { playScenario } from '../scenarios/play.ts';
 import { type Candidate, type ClusterShape, signatureOf, toScenario } from './candidate.ts';
 import { ddmin } from './ddmin.ts';

@@ -2,10 +2,10 @@
  * One guarded Xen guest whose host loses its lease, with the keeper's real rules for domains, the fence and the watchdog. The
  * guest must neither run nor write once it may have been started elsewhere, or once the keeper has reported it gone.
  */
-import { type FenceLease, fenceAction } from '../../src/node/keeper/fence-action.ts';
-import { Watchdog } from '../../src/node/keeper/watchdog.ts';
-import type { WatchdogDevice } from '../../src/node/keeper/watchdog-device.ts';
-import { domainRefusal, XenDomain } from '../../src/node/keeper/xen-domain.ts';
+import { type FenceLease, fenceAction } from '../../src/keeper/fence-action.ts';
+import { Watchdog } from '../../src/keeper/watchdog.ts';
+import type { WatchdogDevice } from '../../src/keeper/watchdog-device.ts';
+import { domainRefusal, XenDomain } from '../../src/keeper/xen-domain.ts';
 import { type Turn, VirtualTime } from '../cluster/virtual-time.ts';
 import { randomFrom } from '../lease/queue.ts';
 import { guest_uuid, XenModel } from './xen-model.ts';
@@ -29,7 +29,7 @@ function createWatchdog(identity: string, time: VirtualTime, xen: XenModel): Wat
   return { facts: { identity, timeout_ms: watchdog_ms, time_only: '' }, open: pet, pet, stop: () => stop() };
 }
 
-/** It connects the rules as src/node/keeper/process-table.ts does. */
+/** It connects the rules as src/keeper/process-table.ts does. */
 class Keeper {
   lease: FenceLease = { deadline_ms: lease_ms, guard_slack_ms: slack_ms };
   alive = true;

@@ -1,5 +1,5 @@
 /** A model of one Xen host: the hypervisor, `xl`, dom0's disk backend, and a guest's monitor. */
-import type { XenTools } from '../../src/node/keeper/xen-domain.ts';
+import type { XenTools } from '../../src/keeper/xen-domain.ts';
 import type { VirtualTime } from '../cluster/virtual-time.ts';
 
 export const guest_uuid = '11111111-2222-4333-8444-555555555555';

@@ -1,4 +1,4 @@
-/** How an opcode declares who may submit it. `src/node/access` evaluates the declarations. */
+/** How an opcode declares who may submit it. `src/node/services/access` evaluates the declarations. */
 import type { RightKind, RightVerb } from '../config/access/api-token.ts';
 import type { StateView } from '../config/api.ts';
 import type { OpInput } from '../config/model.ts';
@@ -6,7 +6,7 @@ import type { OpInput } from '../config/model.ts';
 /** The kinds whose rights can be limited to names. */
 export type NamedKind = Exclude<RightKind, 'cluster' | 'job'>;
 
-/** The checks of `src/node/access`, bound to the caller. Each throws if a right is missing. */
+/** The checks of `src/node/services/access`, bound to the caller. Each throws if a right is missing. */
 export interface RightsCheck {
   readonly state: StateView;
   needAll(kind: RightKind, verb: RightVerb, what: string): void;

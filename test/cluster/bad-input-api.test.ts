@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
 import { after, before, describe, test } from 'node:test';
-import { ApiCallError } from '../../src/node/api/api-client.ts';
+import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { cleanUpOf, withHookedLab } from './jobs-support.ts';
 import { assertCommits, type Lab, patience_ms, sameState, statusOf } from './support.ts';
 

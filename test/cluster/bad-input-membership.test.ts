@@ -11,8 +11,12 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { labDown } from '../../cli/lab/down.ts';
 import { initParams, labUp } from '../../cli/lab/lab.ts';
-import { ApiCallError } from '../../src/node/api/api-client.ts';
-import { createJoinToken, join_token_prefix, parseJoinToken } from '../../src/node/membership/join-token.ts';
+import {
+  createJoinToken,
+  join_token_prefix,
+  parseJoinToken,
+} from '../../src/node/cluster/membership/join-token.ts';
+import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { cleanUpOf, mustSucceed, withHookedLab } from './jobs-support.ts';
 import { assertOutside, foundOn, joinVia, tokenUntil } from './leave-support.ts';
 import { cli, cliOk, type Lab, leaderOf, othersThan, sameState, statusOf, waitUntil } from './support.ts';

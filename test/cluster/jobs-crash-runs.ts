@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { Job, OpInput } from '../../src/config/model.ts';
-import type { CrashMoment } from '../../src/node/host/crash-point.ts';
+import type { CrashMoment } from '../../src/node/base/host/crash-point.ts';
 import type { Cast, Scenario } from './jobs-scenarios.ts';
 import { agentOf, assertLooksLike, mustSucceed, nextJob, observe } from './jobs-support.ts';
 import { type Lab, leaderOf, othersThan, rows, sameState, submit, waitForJob, waitUntil } from './support.ts';

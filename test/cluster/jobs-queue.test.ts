@@ -10,8 +10,8 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { hostEnvironment, packageRoot } from '../../cli/lab/host.ts';
 import type { Job, OpInput } from '../../src/config/model.ts';
-import { ApiCallError, connectApi } from '../../src/node/api/api-client.ts';
-import type { CrashMoment } from '../../src/node/host/crash-point.ts';
+import type { CrashMoment } from '../../src/node/base/host/crash-point.ts';
+import { ApiCallError, connectApi } from '../../src/node/services/api/api-client.ts';
 import { cleanUpOf, mustSucceed, nextJob, withHookedLab } from './jobs-support.ts';
 import {
   cli,

@@ -11,8 +11,8 @@ import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { logFile } from '../../cli/lab/host.ts';
 import type { OpInput } from '../../src/config/model.ts';
-import { ApiCallError, connectApi } from '../../src/node/api/api-client.ts';
-import type { CrashMoment } from '../../src/node/host/crash-point.ts';
+import type { CrashMoment } from '../../src/node/base/host/crash-point.ts';
+import { ApiCallError, connectApi } from '../../src/node/services/api/api-client.ts';
 import { agentOf, cleanUpOf, mustSucceed, nextJob, withHookedLab } from './jobs-support.ts';
 import { assertGroup, assertOutside, foundOn, joinVia } from './leave-support.ts';
 import {

@@ -1,7 +1,7 @@
 /** What the tests of hosts that leave share: how a host comes in, and what must be true when it is out. */
 import assert from 'node:assert/strict';
 import { initParams } from '../../cli/lab/lab.ts';
-import { createJoinToken, parseJoinToken } from '../../src/node/membership/join-token.ts';
+import { createJoinToken, parseJoinToken } from '../../src/node/cluster/membership/join-token.ts';
 import { findAgent, holdsMasterIp, type Lab, rows, statusOf, waitForVoters, waitUntil } from './support.ts';
 
 /** Founds a cluster named `lab` on a host of the lab. */

@@ -9,7 +9,11 @@ import { before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { initParams } from '../../cli/lab/lab.ts';
 import { mesh_port } from '../../cli/lab/layout.ts';
-import { createJoinToken, join_token_prefix, parseJoinToken } from '../../src/node/membership/join-token.ts';
+import {
+  createJoinToken,
+  join_token_prefix,
+  parseJoinToken,
+} from '../../src/node/cluster/membership/join-token.ts';
 import {
   assertCommits,
   cli,

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
-import { connectApi } from '../../src/node/api/api-client.ts';
+import { connectApi } from '../../src/node/services/api/api-client.ts';
 import {
   allMembers,
   cliOk,

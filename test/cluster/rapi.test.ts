@@ -6,7 +6,7 @@ import type { RequestOptions } from 'node:https';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { makeAuthority, makeNodeCertificate } from '../../src/node/rapi/tls/make-certificate.ts';
+import { makeAuthority, makeNodeCertificate } from '../../src/node/base/secrets/make-certificate.ts';
 import {
   allMembers,
   cli,

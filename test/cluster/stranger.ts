@@ -3,9 +3,9 @@
  * member's peer id, 2 its multiaddr, 3 a directory for the key. Prints a line of JSON: what became of each attempt.
  */
 
-import { bootClock } from '../../src/node/host/real-env.ts';
-import { createMesh } from '../../src/node/mesh/libp2p-mesh.ts';
-import { loadOrCreateIdentity } from '../../src/node/secrets/identity.ts';
+import { createMesh } from '../../src/mesh/libp2p-mesh.ts';
+import { loadOrCreateIdentity } from '../../src/node/base/secrets/identity.ts';
+import { bootClock } from '../../src/runtime/real-env.ts';
 
 const [peer_id = '', address = '', key_dir = ''] = process.argv.slice(2);
 const now_ms = bootClock();

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { cgroupDirs } from '../../cli/lab/layout.ts';
 import { statOf } from '../../cli/lab/proc.ts';
 import type { OpInput } from '../../src/config/model.ts';
-import { connectApi } from '../../src/node/api/api-client.ts';
+import { connectApi } from '../../src/node/services/api/api-client.ts';
 import { cliOk, commandLine, type Lab, patience_ms, waitUntil } from './support.ts';
 
 /** The smallest real guest: counts on its console once a second, and on its disk before it says so. */

@@ -27,9 +27,9 @@ import { isAlive, type ProcessId, statOf } from '../../cli/lab/proc.ts';
 import { loadState } from '../../cli/lab/record.ts';
 import { runTool } from '../../cli/lab/run-tool.ts';
 import type { Job, OpInput } from '../../src/config/model.ts';
-import { ApiCallError, connectApi } from '../../src/node/api/api-client.ts';
-import type { AgentStatus } from '../../src/node/api/api-data.ts';
-import type { ApiMethods, QueryKind } from '../../src/node/api/api-types.ts';
+import type { AgentStatus } from '../../src/node/base/api/api-data.ts';
+import { ApiCallError, connectApi } from '../../src/node/services/api/api-client.ts';
+import type { ApiMethods, QueryKind } from '../../src/node/services/api/api-types.ts';
 
 /** Enough for anything that should take seconds, on a machine ten times slower. */
 export const patience_ms = 60_000;

@@ -1,7 +1,7 @@
 /** A real guest that is powered off from within: it stays down where that is allowed, and is started again otherwise. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { connectApi } from '../../src/node/api/api-client.ts';
+import { connectApi } from '../../src/node/services/api/api-client.ts';
 import { cliOk, type Lab, leaderOf, othersThan, rowOf, suiteLab, waitUntil } from './support.ts';
 import { addGuest, countOnConsole, guestProcesses, runsOnce } from './support-guest.ts';
 

@@ -21,7 +21,7 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { findProgram } from '../../src/drivers/process/program-path.ts';
 import { runCommand } from '../../src/drivers/process/run-command.ts';
-import { readFenceTest } from '../../src/node/keeper/fence-test.ts';
+import { readFenceTest } from '../../src/keeper/fence-test.ts';
 import { waitUntil } from './support.ts';
 
 const root = join(import.meta.dirname, '..', '..');

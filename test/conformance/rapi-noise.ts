@@ -1,5 +1,5 @@
 /** Requests to the remote API that mean little: the paths and parameters that there are, filled with what no client sends. */
-import { resources } from '../../src/node/rapi/resources.ts';
+import { resources } from '../../src/node/services/rapi/resources.ts';
 
 export interface Noise {
   readonly method: string;

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { z } from 'zod';
 import { packageRoot } from '../../cli/lab/host.ts';
-import { route } from '../../src/node/rapi/resources.ts';
+import { route } from '../../src/node/services/rapi/resources.ts';
 import { patience_ms, waitUntil, withLab } from '../cluster/support.ts';
 import { misfit, type Shape } from './shape.ts';
 

@@ -5,7 +5,7 @@ import { randomBytes, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
-import type { AcmeStatus } from '../../src/node/acme/acme-methods.ts';
+import type { AcmeStatus } from '../../src/node/services/acme/acme-methods.ts';
 import {
   assertCommits,
   cliOk,

@@ -6,11 +6,11 @@ import { before, describe, test } from 'node:test';
 import * as z from 'zod';
 import { labPowerOff } from '../../cli/lab/faults.ts';
 import { type LabUrls, labWeb } from '../../cli/lab/web.ts';
-import type { TargetRow } from '../../src/node/alerts/alert-types.ts';
-import type { NewToken } from '../../src/node/api/methods/api-token-methods.ts';
-import { route } from '../../src/node/rapi/resources.ts';
-import { admin_resources } from '../../src/node/rapi/routes/admin/index.ts';
-import { Browser } from '../../src/node/rapi/testing/browser.ts';
+import type { TargetRow } from '../../src/node/services/alerts/alert-types.ts';
+import type { NewToken } from '../../src/node/services/api/methods/api-token-methods.ts';
+import { route } from '../../src/node/services/rapi/resources.ts';
+import { admin_resources } from '../../src/node/services/rapi/routes/admin/index.ts';
+import { Browser } from '../../src/node/services/rapi/testing/browser.ts';
 import { cliOk, leaderOf, othersThan, suiteLab, waitUntil } from '../cluster/support.ts';
 import { startWebhook } from './support/alert-receivers.ts';
 

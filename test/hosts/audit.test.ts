@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
 import { labWeb } from '../../cli/lab/web.ts';
-import type { AuditFilter } from '../../src/node/audit/record.ts';
-import { Browser as ApiClient } from '../../src/node/rapi/testing/browser.ts';
+import type { AuditFilter } from '../../src/node/services/audit/record.ts';
+import { Browser as ApiClient } from '../../src/node/services/rapi/testing/browser.ts';
 import { cli, cliOk, killAgent, suiteLab, waitForVoters, waitUntil } from '../cluster/support.ts';
 import { axeFindings, launchBrowser, logIn, newVisit, no_browser } from './browser.ts';
 

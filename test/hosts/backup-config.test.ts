@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { awaitRemoteApi, labWeb } from '../../cli/lab/web.ts';
-import { Browser } from '../../src/node/rapi/testing/browser.ts';
+import { Browser } from '../../src/node/services/rapi/testing/browser.ts';
 import { cli, type Lab, rowOf, waitForJob, waitUntil, withLab } from '../cluster/support.ts';
 import { password, skein, succeeds, user_data } from './projects/world.ts';
 

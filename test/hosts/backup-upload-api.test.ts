@@ -11,8 +11,8 @@ import { json } from 'node:stream/consumers';
 import { before, describe, test } from 'node:test';
 import * as z from 'zod';
 import { awaitRemoteApi, type LabUrls, labWeb } from '../../cli/lab/web.ts';
-import type { UploadStatus } from '../../src/node/images/uploads.ts';
-import { route } from '../../src/node/rapi/resources.ts';
+import type { UploadStatus } from '../../src/node/local/images/uploads.ts';
+import { route } from '../../src/node/services/rapi/resources.ts';
 import { cliOk, killAgent, suiteLab, waitForJob, waitUntil } from '../cluster/support.ts';
 
 type Row = Record<string, unknown>;

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { findProgram } from '../../src/drivers/process/program-path.ts';
 import { runCommand } from '../../src/drivers/process/run-command.ts';
-import { connectApi } from '../../src/node/api/api-client.ts';
+import { connectApi } from '../../src/node/services/api/api-client.ts';
 import { withHookedLab } from '../cluster/jobs-support.ts';
 import { allMembers, cliOk, type Lab, rowOf, waitUntil } from '../cluster/support.ts';
 

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { known_levels } from '../../src/config/levels.ts';
-import { version } from '../../src/node/host/version.ts';
+import { version } from '../../src/node/base/host/version.ts';
 import { whyNoRelease } from '../cluster/support-old-keeper.ts';
 import { buildRelease, latest_release } from '../cluster/support-upgrade.ts';
 import { ConsoleHistory } from './support/console-history.ts';

@@ -12,7 +12,7 @@ import { after, before, describe, test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
 import { hostArgv, packageRoot } from '../../cli/lab/host.ts';
 import { runTool } from '../../cli/lab/run-tool.ts';
-import type { History, Usage } from '../../src/node/monitor/usage-types.ts';
+import type { History, Usage } from '../../src/node/services/monitor/usage-types.ts';
 import { cliOk, type Lab, patience_ms, suiteLab, waitUntil } from '../cluster/support.ts';
 
 const shipped = (file: string): string => join(packageRoot(), 'monitoring', file);

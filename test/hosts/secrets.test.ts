@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
 import { labWeb } from '../../cli/lab/web.ts';
-import { fieldsOf } from '../../src/node/query/query.ts';
-import { query_kinds } from '../../src/node/query/types.ts';
-import { resources } from '../../src/node/rapi/resources.ts';
-import { Browser } from '../../src/node/rapi/testing/browser.ts';
+import { fieldsOf } from '../../src/node/services/query/query.ts';
+import { query_kinds } from '../../src/node/services/query/types.ts';
+import { resources } from '../../src/node/services/rapi/resources.ts';
+import { Browser } from '../../src/node/services/rapi/testing/browser.ts';
 import { allMembers, cli, cliOk, waitUntil, withLab } from '../cluster/support.ts';
 
 type Headers = Readonly<Record<string, string>>;

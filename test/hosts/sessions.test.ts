@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { TOTP } from 'otpauth';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
 import { type LabUrls, labWeb } from '../../cli/lab/web.ts';
-import { resources } from '../../src/node/rapi/resources.ts';
-import { Browser, type ConsoleSocket } from '../../src/node/rapi/testing/browser.ts';
+import { resources } from '../../src/node/services/rapi/resources.ts';
+import { Browser, type ConsoleSocket } from '../../src/node/services/rapi/testing/browser.ts';
 import {
   allMembers,
   cliOk,

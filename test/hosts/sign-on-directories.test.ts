@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { Attribute, Change } from 'ldapts';
 import { labWeb } from '../../cli/lab/web.ts';
-import { Browser } from '../../src/node/rapi/testing/browser.ts';
+import { Browser } from '../../src/node/services/rapi/testing/browser.ts';
 import { allMembers, cliOk, suiteLab, waitUntil } from '../cluster/support.ts';
 import { dirsrv_path, samba_path, start389, startSamba } from './support/directory-servers.ts';
 import { base_dn, slapd_path, startDirectory, writeCertificate } from './support/identity-providers.ts';

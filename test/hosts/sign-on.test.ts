@@ -8,7 +8,7 @@ import { after, before, describe, test } from 'node:test';
 import { promisify } from 'node:util';
 import type { Browser, Page } from 'playwright-core';
 import { labWeb } from '../../cli/lab/web.ts';
-import { Browser as ApiClient } from '../../src/node/rapi/testing/browser.ts';
+import { Browser as ApiClient } from '../../src/node/services/rapi/testing/browser.ts';
 import { allMembers, cliOk, suiteLab, waitUntil } from '../cluster/support.ts';
 import { axeFindings, launchBrowser, newVisit, no_browser } from './browser.ts';
 import {

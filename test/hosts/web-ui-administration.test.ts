@@ -4,7 +4,7 @@ import { after, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { initParams } from '../../cli/lab/lab.ts';
 import { labWeb } from '../../cli/lab/web.ts';
-import { Browser as ApiClient } from '../../src/node/rapi/testing/browser.ts';
+import { Browser as ApiClient } from '../../src/node/services/rapi/testing/browser.ts';
 import { cliOk, rowOf, rows, suiteLab, waitUntil } from '../cluster/support.ts';
 import {
   axeFindings,

@@ -14,7 +14,7 @@ import { createLocalProcessKeeper } from '../../src/drivers/process/testing/loca
 import { faultyQemu } from '../../src/drivers/testing/faulty-qemu.ts';
 import { guestSpec } from '../../src/drivers/testing/guest-spec.ts';
 import { waitFor } from '../../src/drivers/testing/wait-for.ts';
-import { writerGuest } from '../../src/node/gate/testing/writer-guest.ts';
+import { writerGuest } from '../../src/gate/testing/writer-guest.ts';
 import { record_disk_mib, recordGuest } from './record-guest.ts';
 
 const skip =

@@ -1,7 +1,7 @@
 /** No cable carries anything for a while. Nobody can take over: guests stand still as docs/internals/fencing.md, "Rules for the node", says, and go on. */
 import assert from 'node:assert/strict';
 import { labCut, labHeal } from '../../cli/lab/faults.ts';
-import { pause_at } from '../../src/node/lease/node-lease.ts';
+import { pause_at } from '../../src/node/cluster/lease/node-lease.ts';
 import { sleep, waitUntil } from '../cluster/support.ts';
 import { guestProcesses } from '../cluster/support-guest.ts';
 import { type GuestName, haOf, mirrored, placeOf, shared } from './record-world.ts';

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { rowsHandler, startFakeAgent } from '../../cli/testing/fake-agent.ts';
-import type { Plan } from '../../src/node/api/plan-types.ts';
-import type { ClusterApi } from '../../src/node/rapi/cluster-api.ts';
-import { QueryArgs, type RapiRequest } from '../../src/node/rapi/request.ts';
-import { route } from '../../src/node/rapi/resources.ts';
+import type { Plan } from '../../src/node/services/api/plan-types.ts';
+import type { ClusterApi } from '../../src/node/services/rapi/cluster-api.ts';
+import { QueryArgs, type RapiRequest } from '../../src/node/services/rapi/request.ts';
+import { route } from '../../src/node/services/rapi/resources.ts';
 import { opcodes } from '../../src/ops/opcodes/registry.ts';
 import type { Action, Op } from '../../ui/actions/action.ts';
 import { addImage, removeImage } from '../../ui/images/actions.ts';

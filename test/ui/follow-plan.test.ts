@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { PlanStep } from '../../src/node/api/plan-types.ts';
+import type { PlanStep } from '../../src/node/services/api/plan-types.ts';
 import { batchesChanged, followPlan, isSamePlan } from '../../ui/maintenance/follow.ts';
 
 const step = (kind: PlanStep['kind'], instance: string | null, to: string | null = null): PlanStep => ({

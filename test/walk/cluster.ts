@@ -1,8 +1,8 @@
 /** Talks to the cluster through whichever agent answers. */
 import { randomUUID } from 'node:crypto';
 import type { Job, OpInput } from '../../src/config/model.ts';
-import { ApiCallError, connectApi } from '../../src/node/api/api-client.ts';
-import type { ApiMethods, QueryKind } from '../../src/node/api/api-types.ts';
+import { ApiCallError, connectApi } from '../../src/node/services/api/api-client.ts';
+import type { ApiMethods, QueryKind } from '../../src/node/services/api/api-types.ts';
 import { sleep } from '../cluster/support.ts';
 import type { Site } from './site.ts';
 

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import { hasDisks, isReplicated } from '../../src/config/disk-templates.ts';
 import { windows_hvparams } from '../../src/config/hypervisors/windows-guest.ts';
-import type { InstanceChoices } from '../../src/node/api/choice-types.ts';
+import type { InstanceChoices } from '../../src/node/services/api/choice-types.ts';
 import { parseSize } from '../actions/sizes.ts';
 import { operates } from '../api/session.ts';
 import { mib } from '../format.ts';

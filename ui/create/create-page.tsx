@@ -1,5 +1,5 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
-import type { InstanceChoices } from '../../src/node/api/choice-types.ts';
+import type { InstanceChoices } from '../../src/node/services/api/choice-types.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
 import { manages, may, mayInstance, operates } from '../api/session.ts';
 import { Button } from '../components/button.tsx';

@@ -1,5 +1,5 @@
 /** The timeline of each recent node failure. */
-import type { FailoverReport, TimelineEntry } from '../../src/node/api/plan-types.ts';
+import type { FailoverReport, TimelineEntry } from '../../src/node/services/api/plan-types.ts';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { Badge, type Tone } from '../components/badge.tsx';

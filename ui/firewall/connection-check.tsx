@@ -1,6 +1,6 @@
 /** Asks the cluster whether its rules allow a connection. */
 import { useSignal } from '@preact/signals';
-import type { FirewallCheck } from '../../src/node/api/firewall-types.ts';
+import type { FirewallCheck } from '../../src/node/services/api/firewall-types.ts';
 import { positional } from '../actions/action.ts';
 import { get } from '../api/client.ts';
 import { Badge } from '../components/badge.tsx';

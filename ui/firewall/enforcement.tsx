@@ -1,5 +1,5 @@
 /** What each host enforces, which can differ from what is configured. */
-import type { FirewallStatus } from '../../src/node/api/firewall-types.ts';
+import type { FirewallStatus } from '../../src/node/services/api/firewall-types.ts';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { Badge } from '../components/badge.tsx';

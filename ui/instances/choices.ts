@@ -1,6 +1,6 @@
 /** Loads the choices that forms offer. A list is empty until it has loaded, or if the user may not read it. */
 
-import type { InstanceChoices } from '../../src/node/api/choice-types.ts';
+import type { InstanceChoices } from '../../src/node/services/api/choice-types.ts';
 import { get, path, query } from '../api/client.ts';
 import { type Resource, useResource } from '../api/resource.ts';
 import { may } from '../api/session.ts';

@@ -1,5 +1,5 @@
 /** Says what the second site lacks for this instance. A reader who may not see the health gets no notice. */
-import type { Health, ProblemKind } from '../../src/node/health/health-types.ts';
+import type { Health, ProblemKind } from '../../src/node/services/health/health-types.ts';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { Notice } from '../components/states.tsx';

@@ -1,5 +1,5 @@
 /** Compares the plan that was shown with the jobs that its run has submitted. Pure. */
-import type { PlanStep, StepKind } from '../../src/node/api/plan-types.ts';
+import type { PlanStep, StepKind } from '../../src/node/services/api/plan-types.ts';
 import type { Op } from '../actions/action.ts';
 
 export interface ChildJob {

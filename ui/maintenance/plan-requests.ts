@@ -1,5 +1,5 @@
 /** For each kind of plan: the route that computes it, and the command that runs it. Pure. */
-import type { Plan } from '../../src/node/api/plan-types.ts';
+import type { Plan } from '../../src/node/services/api/plan-types.ts';
 
 export interface PlanRequest {
   readonly url: string;

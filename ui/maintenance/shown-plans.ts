@@ -1,5 +1,5 @@
 /** Remembers the plan with which each job was started, so that the comparison survives a reload of the page. */
-import type { PlanStep } from '../../src/node/api/plan-types.ts';
+import type { PlanStep } from '../../src/node/services/api/plan-types.ts';
 
 const in_memory = new Map<number, readonly PlanStep[]>();
 const keyOf = (job: number): string => `skein plan ${job}`;

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import type { PlanStep, StepKind } from '../../src/node/api/plan-types.ts';
+import type { PlanStep, StepKind } from '../../src/node/services/api/plan-types.ts';
 import { InstanceLink, NodeLink } from '../components/links.tsx';
 import { sentence } from '../format.ts';
 import './maintenance.css';

@@ -1,5 +1,5 @@
 /** What would happen to the guests of a node if it failed now. */
-import type { WhatIf } from '../../src/node/api/plan-types.ts';
+import type { WhatIf } from '../../src/node/services/api/plan-types.ts';
 import { get, path } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { Badge, type Tone } from '../components/badge.tsx';

@@ -1,5 +1,5 @@
 import { useSignal } from '@preact/signals';
-import type { Health, Problem } from '../../src/node/health/health-types.ts';
+import type { Health, Problem } from '../../src/node/services/health/health-types.ts';
 import { Badge } from '../components/badge.tsx';
 import { Button, CopyButton } from '../components/button.tsx';
 import { Icon } from '../components/icon.tsx';

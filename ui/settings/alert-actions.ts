@@ -1,5 +1,5 @@
 /** The actions on alert targets. The commands read secrets from files, so that the page never shows one. Pure. */
-import type { TargetRow } from '../../src/node/alerts/alert-types.ts';
+import type { TargetRow } from '../../src/node/services/alerts/alert-types.ts';
 import { type Action, positional } from '../actions/action.ts';
 
 export const targets_url = '/skein/v1/alert-targets';

@@ -1,7 +1,7 @@
 import { type Signal, signal, useSignal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
 import type { WebhookFormat } from '../../src/config/alerts/alert-schemas.ts';
-import type { TargetRow } from '../../src/node/alerts/alert-types.ts';
+import type { TargetRow } from '../../src/node/services/alerts/alert-types.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
 import { CheckField, PasswordField, SelectField, TextArea, TextField } from '../components/fields.tsx';
 import { addTarget, changeTarget, default_ports, type TargetForm, targetForm } from './alert-actions.ts';

@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import type { TargetRow } from '../../src/node/alerts/alert-types.ts';
+import type { TargetRow } from '../../src/node/services/alerts/alert-types.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { send } from '../api/client.ts';
 import { Badge } from '../components/badge.tsx';

@@ -1,6 +1,6 @@
 /** The audit trail, one page at a time. */
 import { useSignal } from '@preact/signals';
-import type { AuditPage, AuditRecord } from '../../src/node/audit/record.ts';
+import type { AuditPage, AuditRecord } from '../../src/node/services/audit/record.ts';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { Badge } from '../components/badge.tsx';

@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useRef } from 'preact/hooks';
-import type { UserRow } from '../../src/node/api/api-data.ts';
+import type { UserRow } from '../../src/node/base/api/api-data.ts';
 import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
 import { session } from '../api/session.ts';
 import { Button, LinkButton } from '../components/button.tsx';

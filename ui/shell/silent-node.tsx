@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import { Fragment } from 'preact';
 import { useEffect } from 'preact/hooks';
-import type { Health } from '../../src/node/health/health-types.ts';
+import type { Health } from '../../src/node/services/health/health-types.ts';
 import { get, query } from '../api/client.ts';
 import { node_silent } from '../api/liveness.ts';
 import { useResource } from '../api/resource.ts';

@@ -1,4 +1,4 @@
-import type { ReplicaStatus, SiteStatus } from '../../src/node/sites/status/status-types.ts';
+import type { ReplicaStatus, SiteStatus } from '../../src/node/local/sites/status/status-types.ts';
 import { Badge, SiteRoleBadge } from '../components/badge.tsx';
 import { InstanceLink } from '../components/links.tsx';
 import type { Column } from '../components/table.tsx';

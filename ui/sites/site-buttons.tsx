@@ -1,5 +1,5 @@
 import { useSignal } from '@preact/signals';
-import type { ReplicaStatus, SiteStatus } from '../../src/node/sites/status/status-types.ts';
+import type { ReplicaStatus, SiteStatus } from '../../src/node/local/sites/status/status-types.ts';
 import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
 import { Button } from '../components/button.tsx';
 import { openDialog } from '../components/dialog.tsx';

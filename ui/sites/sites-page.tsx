@@ -1,5 +1,5 @@
 import { useSignal } from '@preact/signals';
-import type { ReplicaStatus, SiteStatus } from '../../src/node/sites/status/status-types.ts';
+import type { ReplicaStatus, SiteStatus } from '../../src/node/local/sites/status/status-types.ts';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { may } from '../api/session.ts';

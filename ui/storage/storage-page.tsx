@@ -1,4 +1,8 @@
-import type { BackupTargetRow, StoragePoolRow, StorageReport } from '../../src/node/api/plan-types.ts';
+import type {
+  BackupTargetRow,
+  StoragePoolRow,
+  StorageReport,
+} from '../../src/node/services/api/plan-types.ts';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { Badge } from '../components/badge.tsx';

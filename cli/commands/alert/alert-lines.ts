@@ -1,5 +1,5 @@
 /** What `skein alert list` and `skein alert target list` print. */
-import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { formatTable } from '../../output/table.ts';
 
 type Listing = ApiMethods['alert.list']['result'];

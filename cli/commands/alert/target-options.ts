@@ -1,7 +1,7 @@
 /** Turns the options of `skein alert target add` into settings. Secrets can come from files, which keeps them out of `ps`. */
 
 import type { WebhookFormat } from '../../../src/config/alerts/alert-schemas.ts';
-import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { cleanPem } from '../../../src/text/decode.ts';
 import { passwordLine } from '../../../src/text/password-line.ts';
 import { usageError } from '../../runtime/exit-status.ts';

@@ -1,7 +1,7 @@
 /** `skein backup config`: saves the cluster's configuration, and rebuilds it on a new cluster. */
 
 import type { Command } from 'commander';
-import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { oneLine } from '../../../src/text/escape.ts';
 import { formatTime } from '../../output/fields.ts';
 import { type Column, formatTable } from '../../output/table.ts';

@@ -3,8 +3,8 @@
 import { connect, type Socket } from 'node:net';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { CallOptions } from '../../../src/node/api/api-client.ts';
-import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import type { CallOptions } from '../../../src/node/services/api/api-client.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { counted } from '../../../src/text/quantities.ts';
 import { formatTime } from '../../output/fields.ts';
 import { type Column, formatTable } from '../../output/table.ts';

@@ -1,8 +1,8 @@
 /** `skein backup list`: the backups in the targets, followed by the exports on the nodes. */
 
 import type { Command } from 'commander';
-import { ApiCallError } from '../../../src/node/api/api-client.ts';
-import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { oneLine } from '../../../src/text/escape.ts';
 import { formatSize, type SizeUnit } from '../../options/sizes.ts';
 import { formatTime } from '../../output/fields.ts';

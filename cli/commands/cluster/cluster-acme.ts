@@ -1,6 +1,6 @@
 /** `skein cluster acme`: a certificate for the remote API from an ACME CA (docs/guide/acme.md). */
 import type { Command } from 'commander';
-import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { cleanPem } from '../../../src/text/decode.ts';
 import { collect } from '../../options/collect.ts';
 import { addExamples } from '../../runtime/examples.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
-import type { RecoverLook } from '../../../src/node/api/api-data.ts';
+import type { RecoverLook } from '../../../src/node/base/api/api-data.ts';
 import { type FakeAgent, FakeError, runCli, startFakeAgent } from '../../testing/fake-agent.ts';
 
 let agent: FakeAgent;

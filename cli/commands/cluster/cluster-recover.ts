@@ -3,8 +3,8 @@
  * known of the loss and what may come of it, and goes on only when the cluster's name was typed.
  */
 import type { Command } from 'commander';
-import { ApiCallError } from '../../../src/node/api/api-client.ts';
-import type { AgentStatus, RecoverLook } from '../../../src/node/api/api-data.ts';
+import type { AgentStatus, RecoverLook } from '../../../src/node/base/api/api-data.ts';
+import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { CliError, exit_status } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';

@@ -1,8 +1,8 @@
 /** `skein cluster`: create, inspect, change, verify and destroy a cluster. */
 import type { Job, OpInput } from '../../../src/config/model.ts';
-import { ApiCallError } from '../../../src/node/api/api-client.ts';
-import { default_host_settings } from '../../../src/node/api/api-data.ts';
-import type { ClusterInitParams } from '../../../src/node/api/api-types.ts';
+import { default_host_settings } from '../../../src/node/base/api/api-data.ts';
+import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
+import type { ClusterInitParams } from '../../../src/node/services/api/api-types.ts';
 import { collect } from '../../options/collect.ts';
 import {
   addIPolicyOptions,
@@ -17,9 +17,7 @@ import { type ExitStatus, exit_status, usageError } from '../../runtime/exit-sta
 import type { Register } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
-import { warnOfHostProblems } from '../host.ts';
-import { registerRemoteCommands } from '../remote-commands.ts';
-import { registerShutdown } from '../shutdown.ts';
+import { warnOfHostProblems } from '../node/host.ts';
 import { registerAcme } from './cluster-acme.ts';
 import { type BalanceOptions, balanceCommand, describeBalance } from './cluster-balance.ts';
 import { registerBurnin } from './cluster-burnin.ts';
@@ -31,6 +29,8 @@ import { registerRenumber } from './cluster-renumber.ts';
 import { registerSecret } from './cluster-secret.ts';
 import { listParameters } from './list-parameters.ts';
 import { addParameterOptions, parametersOf } from './parameter-options.ts';
+import { registerRemoteCommands } from './remote-commands.ts';
+import { registerShutdown } from './shutdown.ts';
 
 interface InitOptions extends IPolicyOptions {
   readonly nodeName?: string;

@@ -6,7 +6,7 @@
 import { isIP } from 'node:net';
 import { stripVTControlCharacters } from 'node:util';
 import type { Command } from 'commander';
-import type { ConsoleData } from '../../../src/node/api/api-types.ts';
+import type { ConsoleData } from '../../../src/node/services/api/api-types.ts';
 import { shellWord } from '../../../src/text/escape.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';

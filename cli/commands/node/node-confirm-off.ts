@@ -1,6 +1,6 @@
 /** `skein node confirm-off`: an operator confirms that an unreachable host is powered off. */
 import type { Command } from 'commander';
-import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { type ExitStatus, exit_status } from '../../runtime/exit-status.ts';
 import type { Session } from '../../runtime/session.ts';

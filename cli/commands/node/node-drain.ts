@@ -12,7 +12,7 @@ import {
   type SubmitOptions,
   submitJobs,
 } from '../../runtime/submit.ts';
-import { prepareOwnHost } from '../shutdown.ts';
+import { prepareOwnHost } from '../cluster/shutdown.ts';
 import { type EvacuateOptions, evacuateOp, proposeEvacuation } from './node-evacuate.ts';
 
 export type DrainOptions = Pick<EvacuateOptions, 'to' | 'allowRestart' | 'force' | 'localDisks'> &

@@ -1,7 +1,7 @@
 /** `skein node evacuate`: everything off a node, after one plan that is shown and asked about first. */
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';
-import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { formatTable } from '../../output/table.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';

@@ -1,7 +1,7 @@
 /** `list-storage`, `modify-storage`, `repair-storage` and `volumes` of nodes, as gnt-node's. */
 
 import type { Command } from 'commander';
-import type { FieldDefinition } from '../../../src/node/api/api-types.ts';
+import type { FieldDefinition } from '../../../src/node/services/api/api-types.ts';
 import { parseYesNo } from '../../options/key-values.ts';
 import { formatCell } from '../../output/fields.ts';
 import { parseUnit } from '../../output/list.ts';

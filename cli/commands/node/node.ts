@@ -17,7 +17,7 @@ import { CliError, type ExitStatus, exit_status, usageError } from '../../runtim
 import type { Register } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
-import { registerRestricted } from '../remote-commands.ts';
+import { registerRestricted } from '../cluster/remote-commands.ts';
 import { type ConfirmOffOptions, confirmOffCommand, describeConfirmOff } from './node-confirm-off.ts';
 import {
   type DrainOptions,

@@ -1,7 +1,7 @@
 /** `skein site compare`. A copy submits what was shown, so the other site cannot change it after the confirmation. */
 
 import type { Command } from 'commander';
-import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { oneLine } from '../../../src/text/escape.ts';
 import { counted } from '../../../src/text/quantities.ts';
 import { confirm } from '../../runtime/confirm.ts';

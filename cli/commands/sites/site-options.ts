@@ -1,7 +1,7 @@
 /** The options that `skein site add`, `join` and `modify` share. */
 
 import type { Command } from 'commander';
-import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { collect } from '../../options/collect.ts';
 import { parseDuration } from '../../options/sizes.ts';
 import { usageError } from '../../runtime/exit-status.ts';

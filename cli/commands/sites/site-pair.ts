@@ -1,7 +1,7 @@
 /** `skein site add` and `skein site join`. */
 
 import type { Command } from 'commander';
-import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { input_limits } from '../../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../../src/text/read-file.ts';
 import { collect } from '../../options/collect.ts';

@@ -1,7 +1,7 @@
 /** `skein site status`: the link, and how current each standby is. */
 
 import type { Command } from 'commander';
-import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { oneLine } from '../../../src/text/escape.ts';
 import { bytes_per_mib } from '../../../src/text/quantities.ts';
 import { type Column, formatTable } from '../../output/table.ts';

@@ -1,7 +1,7 @@
 /** Collects the sections of a support bundle. A section that cannot be read says why, and the others go on. */
-import type { AgentStatus } from '../../../src/node/api/api-data.ts';
-import type { QueryKind } from '../../../src/node/api/api-types.ts';
-import { version } from '../../../src/node/host/version.ts';
+import type { AgentStatus } from '../../../src/node/base/api/api-data.ts';
+import { version } from '../../../src/node/base/host/version.ts';
+import type { QueryKind } from '../../../src/node/services/api/api-types.ts';
 import { redactSecrets } from '../../../src/text/redact.ts';
 import type { Row } from '../../output/fields.ts';
 import type { Session } from '../../runtime/session.ts';

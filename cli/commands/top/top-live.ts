@@ -1,6 +1,6 @@
 /** The live view of `skein top`. It uses the terminal's alternate screen, and restores the terminal when it ends. */
-import { ApiCallError } from '../../../src/node/api/api-client.ts';
-import type { Usage } from '../../../src/node/api/api-types.ts';
+import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
+import type { Usage } from '../../../src/node/services/api/api-types.ts';
 import { formatTime } from '../../output/fields.ts';
 import { CliError } from '../../runtime/exit-status.ts';
 import type { Session } from '../../runtime/session.ts';

@@ -1,5 +1,5 @@
 /** The text of `skein top`. Pure. */
-import type { InstanceUsage, NodeUsage, Usage } from '../../../src/node/api/api-types.ts';
+import type { InstanceUsage, NodeUsage, Usage } from '../../../src/node/services/api/api-types.ts';
 import { type Column, formatTable } from '../../output/table.ts';
 
 type Figure = number | null;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Usage } from '../../../src/node/api/api-types.ts';
-import { instance_series, node_series } from '../../../src/node/monitor/usage-types.ts';
+import type { Usage } from '../../../src/node/services/api/api-types.ts';
+import { instance_series, node_series } from '../../../src/node/services/monitor/usage-types.ts';
 import { runCli, startFakeAgent } from '../../testing/fake-agent.ts';
 import { topLines } from './top-screen.ts';
 

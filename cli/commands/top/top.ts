@@ -1,6 +1,6 @@
 /** `skein top`: what nodes and instances use. It works without a quorum. */
 import { Option } from 'commander';
-import type { Usage } from '../../../src/node/api/api-types.ts';
+import type { Usage } from '../../../src/node/services/api/api-types.ts';
 import { parseWhole } from '../../options/key-values.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { usageError } from '../../runtime/exit-status.ts';

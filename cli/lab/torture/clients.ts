@@ -3,7 +3,7 @@
  * agent. Every operation ends in the history, with the outcome that the API promised and nothing better: what may have
  * reached an agent and was not answered for sure is `unknown`.
  */
-import { ApiCallError, type ApiClient, connectApi } from '../../../src/node/api/api-client.ts';
+import { ApiCallError, type ApiClient, connectApi } from '../../../src/node/services/api/api-client.ts';
 import type { LabNode } from '../lab.ts';
 import type { Pause } from './nemesis.ts';
 import type { HistoryRecord, Outcome } from './oracle.ts';
@@ -47,7 +47,7 @@ export interface RunContext {
   readonly seen: Map<Register, number>;
 }
 
-/** Codes of the API that promise that nothing was done (docs of each: src/node/leader/leader-client.ts, api-server.ts). */
+/** Codes of the API that promise that nothing was done (docs of each: src/node/cluster/leader/leader-client.ts, api-server.ts). */
 const not_done: ReadonlySet<string> = new Set(['no-quorum', 'no-cluster', 'refused']);
 
 /** A client's connections, one for each agent, made when needed and dropped when they are of no more use. */

@@ -3,7 +3,7 @@
  * the lab and is signalled by its id; whatever was begun can be undone by {@link healAll}, at any moment.
  */
 import { readFileSync } from 'node:fs';
-import { ApiCallError } from '../../../src/node/api/api-client.ts';
+import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
 import { CliError } from '../../runtime/exit-status.ts';
 import { labCut, labFreeze, labHeal, labThaw } from '../faults.ts';
 import { agentStatus, hostProcesses, waitForAgent } from '../host.ts';

@@ -10,8 +10,8 @@ import { randomUUID } from 'node:crypto';
 import type { Command } from '../../../src/config/commands.ts';
 import { template_without_disks } from '../../../src/config/disk-templates.ts';
 import type { OpInput } from '../../../src/config/model.ts';
-import { ApiCallError } from '../../../src/node/api/api-client.ts';
-import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { CliError } from '../../runtime/exit-status.ts';
 import type { Lab, LabNode } from '../lab.ts';
 

@@ -4,16 +4,16 @@
  */
 import { identityOf } from '../../../src/config/backups/backup-owner.ts';
 import type { BackupEntry } from '../../../src/drivers/backup-store/types.ts';
-import { withOverwrittenDisks } from '../../../src/node/disks/overwrite.ts';
-import { backupOf } from '../../../src/node/exports/backup.ts';
-import { resumeInCapture } from '../../../src/node/guests/instance.ts';
-import { hostVolumes, snapshotOf, writeOrRemove } from '../../../src/node/snapshots/volumes.ts';
 import {
   type ActionContext,
   type Actions,
   type ActionWorld,
   instanceOf,
-} from '../../../src/node/steps/types.ts';
+} from '../../../src/node/base/steps/types.ts';
+import { withOverwrittenDisks } from '../../../src/node/local/disks/overwrite.ts';
+import { backupOf } from '../../../src/node/local/exports/backup.ts';
+import { resumeInCapture } from '../../../src/node/local/guests/instance.ts';
+import { hostVolumes, snapshotOf, writeOrRemove } from '../../../src/node/local/snapshots/volumes.ts';
 import type { SeriesRef } from '../../../src/ops/verbs/backup-verbs.ts';
 import type { InstanceBackup } from '../../../src/ops/verbs/export-verbs.ts';
 import type { World } from '../world.ts';

@@ -3,7 +3,7 @@
  * start; what comes out of reading is frozen, so that they can share it.
  */
 import { type Decoded, tryDecodeCommand } from '../../../src/config/store/codec.ts';
-import { readSnapshot } from '../../../src/node/store/snapshot-stream.ts';
+import { readSnapshot } from '../../../src/node/base/store/snapshot-stream.ts';
 
 const most = 10_000;
 const known = new Map<string, Decoded>();

@@ -1,4 +1,4 @@
-import type { Sealer } from '../../../src/node/host/host.ts';
+import type { Sealer } from '../../../src/node/base/host/host.ts';
 
 const prefix = 'sealed1:';
 

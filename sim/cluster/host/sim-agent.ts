@@ -4,33 +4,33 @@
  */
 import { type KnownLevels, UnknownLevel } from '../../../src/config/levels.ts';
 import { default_timing } from '../../../src/consensus/api.ts';
-import type { AgentOptions } from '../../../src/node/agent-options.ts';
-import { memberMethods } from '../../../src/node/api/api-methods.ts';
-import type { ApiHandler } from '../../../src/node/api/api-server.ts';
-import type { Env, LogLevel } from '../../../src/node/host/env.ts';
-import { fatalStatus } from '../../../src/node/host/fatal-error.ts';
-import type { Host } from '../../../src/node/host/host.ts';
-import type { HostDrivers } from '../../../src/node/host/make-drivers.ts';
-import type { KeeperClient } from '../../../src/node/keeper/keeper-client.ts';
-import { startMember } from '../../../src/node/member.ts';
-import type { Member } from '../../../src/node/member-types.ts';
-import { found } from '../../../src/node/membership/bootstrap.ts';
-import { endGuests } from '../../../src/node/membership/end-guests.ts';
-import { joinCluster, parseJoining } from '../../../src/node/membership/joining.ts';
+import type { KeeperClient } from '../../../src/keeper/keeper-client.ts';
+import type { ClusterGeneration } from '../../../src/mesh/mesh-types.ts';
+import type { AgentOptions } from '../../../src/node/base/agent-options.ts';
+import type { ApiHandler } from '../../../src/node/base/api/api-server.ts';
+import type { Host } from '../../../src/node/base/host/host.ts';
+import type { Member } from '../../../src/node/base/member-types.ts';
+import type { MachineEnv } from '../../../src/node/base/store/machine.ts';
+import { found } from '../../../src/node/cluster/membership/bootstrap.ts';
+import { endGuests } from '../../../src/node/cluster/membership/end-guests.ts';
+import { joinCluster, parseJoining } from '../../../src/node/cluster/membership/joining.ts';
 import {
   type MemberFile,
   readMemberFile,
   removeMemberFile,
-} from '../../../src/node/membership/member-file.ts';
-import type { ClusterGeneration } from '../../../src/node/mesh/mesh-types.ts';
+} from '../../../src/node/cluster/membership/member-file.ts';
 import {
   onSuperseded,
   type RecoverApiDeps,
   recoverMethods,
   supersededText,
-} from '../../../src/node/recovery/recover-api.ts';
-import { completePending } from '../../../src/node/recovery/recover-store.ts';
-import type { MachineEnv } from '../../../src/node/store/machine.ts';
+} from '../../../src/node/cluster/recovery/recover-api.ts';
+import { completePending } from '../../../src/node/cluster/recovery/recover-store.ts';
+import { memberMethods } from '../../../src/node/services/api/api-methods.ts';
+import type { HostDrivers } from '../../../src/node/start/make-drivers.ts';
+import { startMember } from '../../../src/node/start/member.ts';
+import type { Env, LogLevel } from '../../../src/runtime/env.ts';
+import { fatalStatus } from '../../../src/runtime/fatal-error.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import { begin_wall_s, type World } from '../world.ts';
 import { decodeOnce, readSnapshotOnce } from './decoded.ts';

@@ -5,13 +5,13 @@
  */
 
 import { known_levels } from '../../../src/config/levels.ts';
-import type { Env } from '../../../src/node/host/env.ts';
-import type { Release } from '../../../src/node/keeper/release.ts';
-import { direct_placement_service } from '../../../src/node/leader/placement-service.ts';
-import type { Member } from '../../../src/node/member-types.ts';
-import type { MeshCore } from '../../../src/node/mesh/mesh-core.ts';
-import { meshGeneration } from '../../../src/node/mesh/mesh-generation.ts';
-import { typedMesh } from '../../../src/node/mesh/mesh-types.ts';
+import type { Release } from '../../../src/keeper/release.ts';
+import type { MeshCore } from '../../../src/mesh/mesh-core.ts';
+import { meshGeneration } from '../../../src/mesh/mesh-generation.ts';
+import { typedMesh } from '../../../src/mesh/mesh-types.ts';
+import type { Member } from '../../../src/node/base/member-types.ts';
+import { direct_placement_service } from '../../../src/node/cluster/leader/placement-service.ts';
+import type { Env } from '../../../src/runtime/env.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { World } from '../world.ts';
 import { Kernel } from './kernel.ts';
@@ -491,7 +491,7 @@ export class SimHost {
     this.#mesh = null;
   }
 
-  /** The seam of src/node/host/host.ts, for one life of the agent. */
+  /** The seam of src/node/base/host/host.ts, for one life of the agent. */
   #hostOf(proc: SimProcess, env: Env): AgentHost {
     const knobs = this.#knobs;
     const { sync_ms } = this.#world.habits;

@@ -1,13 +1,13 @@
 /**
  * A simulated host's keeper: the real deciders (fence, watchdog, restart policy, master address) around simulated processes and
- * a pipe that has its own delays. It mirrors src/node/keeper/keeper.ts: the fence is looked at before every line is
+ * a pipe that has its own delays. It mirrors src/keeper/keeper.ts: the fence is looked at before every line is
  * served, guests and agent die with it, and the next keeper lets go of the master address first.
  */
 import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
 import type { MasterIpParams } from '../../../src/drivers/master-ip/types.ts';
 import type { KeptProcess, ProcessSpec } from '../../../src/drivers/process/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
-import { agent_start_timeout_ms, quiet_ms } from '../../../src/node/keeper/agent-process.ts';
+import { agent_start_timeout_ms, quiet_ms } from '../../../src/keeper/agent-process.ts';
 import {
   agentPatienceMs,
   comesTooLate,
@@ -17,21 +17,21 @@ import {
   leaseIsLive,
   nextLease,
   no_lease,
-} from '../../../src/node/keeper/fence-action.ts';
-import { asProof, type FenceTest, timeReset } from '../../../src/node/keeper/fence-test.ts';
-import type { KeeperClient } from '../../../src/node/keeper/keeper-client.ts';
-import { MasterGuard } from '../../../src/node/keeper/master-guard.ts';
-import { epochOf, isReleased, type Release } from '../../../src/node/keeper/release.ts';
-import { Reload } from '../../../src/node/keeper/reload.ts';
+} from '../../../src/keeper/fence-action.ts';
+import { asProof, type FenceTest, timeReset } from '../../../src/keeper/fence-test.ts';
+import type { KeeperClient } from '../../../src/keeper/keeper-client.ts';
+import { MasterGuard } from '../../../src/keeper/master-guard.ts';
+import { epochOf, isReleased, type Release } from '../../../src/keeper/release.ts';
+import { Reload } from '../../../src/keeper/reload.ts';
+import { type Guarded, Watchdog } from '../../../src/keeper/watchdog.ts';
 import {
   initial_restart,
   max_delay_ms,
   nextRestart,
   type RestartState,
-} from '../../../src/node/keeper/restart-policy.ts';
-import { type Guarded, Watchdog } from '../../../src/node/keeper/watchdog.ts';
+} from '../../../src/runtime/restart-policy.ts';
 import type { Knobs } from '../../kit/knobs.ts';
-import { ReloadOracle } from '../oracles-reloads.ts';
+import { ReloadOracle } from '../oracles/reloads.ts';
 import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
 import type { SimMasterIp } from './master-ip.ts';

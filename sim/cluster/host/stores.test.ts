@@ -1,7 +1,7 @@
 /** What is being written when its agent or the power goes is there or not, whole; a device that fails says so. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ImageMeta } from '../../../src/node/store/image.ts';
+import type { ImageMeta } from '../../../src/node/base/store/image.ts';
 import { SimImage, SimRecords } from './stores.ts';
 
 const never = () => new Promise<void>(() => undefined);

@@ -6,8 +6,8 @@
 import type { Change } from '../../../src/config/api.ts';
 import { deepFreeze } from '../../../src/config/store/plain-data.ts';
 import { diskError } from '../../../src/consensus/testing/memory-disk.ts';
-import type { Records } from '../../../src/node/host/host.ts';
-import { type Image, ImageError, type ImageMeta } from '../../../src/node/store/image.ts';
+import type { Records } from '../../../src/node/base/host/host.ts';
+import { type Image, ImageError, type ImageMeta } from '../../../src/node/base/store/image.ts';
 
 /** Waits as a synced write does. */
 export type StoreGate = () => Promise<void>;

@@ -3,9 +3,9 @@
  * leaders to their majority; which steps they ask of nodes; how large frames of Raft are and how many calls wait for an
  * answer, so that bounds can be kept. It looks on and changes nothing.
  */
-import type { RawMesh } from '../../../src/node/mesh/mesh-types.ts';
+import type { RawMesh } from '../../../src/mesh/mesh-types.ts';
 import type { StepKey } from '../../../src/ops/types.ts';
-import type { Grant } from '../oracles-leases.ts';
+import type { Grant } from '../oracles/leases.ts';
 import type { Watcher } from '../world.ts';
 
 /** @param generation of the cluster that this host is a member of; 0: of none yet */

@@ -1,10 +1,10 @@
 /** A short run in which the jobs of one project compete for the last of its quota while leaders lose power. */
 import { Knobs } from '../../kit/knobs.ts';
-import { startQuietCluster } from '../quiet-cluster.ts';
 import { create_in_project, join_project, project, tight_quota } from '../recipes/projects.ts';
 import { onInstance, op, type Recipe, whileStopped } from '../recipes/recipe.ts';
 import { recipes } from '../recipes/table.ts';
-import { settle } from '../run-seed.ts';
+import { startQuietCluster } from '../runs/quiet-cluster.ts';
+import { settle } from '../runs/run-seed.ts';
 import type { Turn } from '../virtual-time.ts';
 import type { QuotaOracle } from './oracle.ts';
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { opcodes } from '../../../src/ops/opcodes/registry.ts';
-import { type QuietCluster, startQuietCluster } from '../quiet-cluster.ts';
-import { settle } from '../run-seed.ts';
+import { type QuietCluster, startQuietCluster } from '../runs/quiet-cluster.ts';
+import { settle } from '../runs/run-seed.ts';
 import { op, type Recipe } from './recipe.ts';
 import { exemptions, recipes } from './table.ts';
 

@@ -1,18 +1,18 @@
 /** Stand-ins for the verbs that move the bytes of recovery points. The calls before and after a transfer are the real ones. */
 
 import { guestSettings } from '../../../src/config/sites/guest-settings.ts';
-import { newBackupId, timeOfId } from '../../../src/node/backups/manifest.ts';
-import { withOverwrittenDisks } from '../../../src/node/disks/overwrite.ts';
-import { backupOf } from '../../../src/node/exports/backup.ts';
-import { needNoGuest } from '../../../src/node/guests/instance.ts';
-import { needStandby } from '../../../src/node/sites/points/point-store.ts';
-import { createSend } from '../../../src/node/sites/transfer/send.ts';
 import {
   type ActionContext,
   type Actions,
   type ActionWorld,
   instanceOf,
-} from '../../../src/node/steps/types.ts';
+} from '../../../src/node/base/steps/types.ts';
+import { newBackupId, timeOfId } from '../../../src/node/local/backups/manifest.ts';
+import { withOverwrittenDisks } from '../../../src/node/local/disks/overwrite.ts';
+import { backupOf } from '../../../src/node/local/exports/backup.ts';
+import { needNoGuest } from '../../../src/node/local/guests/instance.ts';
+import { needStandby } from '../../../src/node/local/sites/points/point-store.ts';
+import { createSend } from '../../../src/node/local/sites/transfer/send.ts';
 import type { StoredBackup } from '../../../src/ops/verbs/backup-verbs.ts';
 import type { DriversDeps } from '../host/sim-drivers.ts';
 import { type Copy, type SiteOracle, torn } from './oracle.ts';

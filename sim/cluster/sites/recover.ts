@@ -1,6 +1,6 @@
 /** Ends all faults, does what the manual asks of the operator, and checks that both sites converge. */
 
-import { timeOfId } from '../../../src/node/backups/manifest.ts';
+import { timeOfId } from '../../../src/node/local/backups/manifest.ts';
 import { Breach } from '../cluster.ts';
 import { op } from '../recipes/recipe.ts';
 import { begin_wall_s } from '../world.ts';

@@ -2,7 +2,7 @@
 
 import { Trace } from '../../kit/trace.ts';
 import { op } from '../recipes/recipe.ts';
-import { settle } from '../run-seed.ts';
+import { settle } from '../runs/run-seed.ts';
 import type { Turn } from '../virtual-time.ts';
 import { episodes, injectFault } from './episodes.ts';
 import { runLives } from './lives.ts';

@@ -2,14 +2,14 @@
 
 import type { StateView } from '../../../src/config/api.ts';
 import type { Instance, Job, OpInput } from '../../../src/config/model.ts';
-import type { HostDrivers } from '../../../src/node/host/make-drivers.ts';
-import { instanceOf } from '../../../src/node/steps/types.ts';
+import { instanceOf } from '../../../src/node/base/steps/types.ts';
+import type { HostDrivers } from '../../../src/node/start/make-drivers.ts';
 import { Trace } from '../../kit/trace.ts';
 import { Acts } from '../acts.ts';
 import { SimCluster } from '../cluster.ts';
 import type { SimGuest } from '../host/kernel.ts';
 import type { DriversDeps } from '../host/sim-drivers.ts';
-import { quietOptions } from '../quiet-cluster.ts';
+import { quietOptions } from '../runs/quiet-cluster.ts';
 import type { Turn, VirtualTime } from '../virtual-time.ts';
 import type { SiteLink } from './link.ts';
 import type { Copy, SiteOracle } from './oracle.ts';

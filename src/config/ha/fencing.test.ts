@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { max_ahead_ms } from '../../node/keeper/fence-action.ts';
+import { max_ahead_ms } from '../../keeper/fence-action.ts';
 import { default_ha } from '../defaults.ts';
 import { accept, node, refuses, stateWith, three_nodes } from '../testing/fixtures.ts';
 import { horizonMs, shrinking } from './failover-timeout.ts';

@@ -1,6 +1,6 @@
 /**
  * Parameters of opcodes that nobody is to read: in the log and in the state their values are sealed for the cluster's
- * nodes (src/node/secrets/cluster-key.ts), and whoever asks is shown `<redacted>`, as by Ganeti. Pure.
+ * nodes (src/node/base/secrets/cluster-key.ts), and whoever asks is shown `<redacted>`, as by Ganeti. Pure.
  */
 import { redacted } from '../../text/redact.ts';
 import type { Job, JobOp, OpInput, Params } from '../model.ts';

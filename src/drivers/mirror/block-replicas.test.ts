@@ -14,7 +14,7 @@ import { createMirrorDriver } from './mirror-driver.ts';
 
 const skip = without_loop_devices || ((await findProgram('qemu-system-x86_64')) === null && 'needs QEMU');
 const size_bytes = 4 << 20;
-const gate_main = fileURLToPath(new URL('../../node/gate/main.ts', import.meta.url));
+const gate_main = fileURLToPath(new URL('../../gate/main.ts', import.meta.url));
 
 async function mirrorDriver({ dir, keeper }: Side) {
   await mkdir(join(dir, 'log'), { recursive: true });

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'node:test';
-import { followProblem } from '../../node/mirror/write-problem.ts';
+import { followProblem } from '../../node/local/mirror/write-problem.ts';
 import { runCommand } from '../process/run-command.ts';
 
 const skip = process.getuid?.() === 0 ? false : 'needs root, to mount a small file system';

@@ -1,6 +1,6 @@
 /**
  * Checks whether a replica that could not be written is worth another attempt. The primary's agent, which can be of another
- * release, matches the text of these errors (src/node/mirror/write-problem.ts), so it must not change.
+ * release, matches the text of these errors (src/node/local/mirror/write-problem.ts), so it must not change.
  */
 import { constants } from 'node:fs';
 import { bytes_per_mib } from '../../text/quantities.ts';

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { Controller } from '../../node/gate/testing/controller.ts';
-import { NbdClient } from '../../node/gate/testing/nbd-client.ts';
+import { Controller } from '../../gate/testing/controller.ts';
+import { NbdClient } from '../../gate/testing/nbd-client.ts';
 import { findProgram } from '../process/program-path.ts';
 import {
   createLocalProcessKeeper,
@@ -22,7 +22,7 @@ import type { MirrorDriver, MirrorSpec, MirrorStatus } from './types.ts';
 const size_bytes = 1 << 20;
 const disk = '11111111-2222-3333-4444-555555555555';
 const timeout_ms = 20_000;
-const gate_main = fileURLToPath(new URL('../../node/gate/main.ts', import.meta.url));
+const gate_main = fileURLToPath(new URL('../../gate/main.ts', import.meta.url));
 const missing = async () => {
   for (const program of ['qemu-storage-daemon', 'openssl'])
     if ((await findProgram(program)) === null) return `needs ${program} (apt install qemu-utils openssl)`;

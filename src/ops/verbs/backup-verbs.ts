@@ -1,4 +1,4 @@
-/** The verbs on backup targets. They are implemented in src/node/backups. */
+/** The verbs on backup targets. They are implemented in src/node/local/backups. */
 
 import type { Retention } from '../../config/backups/backup-schedule.ts';
 import type { BackupTarget } from '../../config/backups/backups.ts';

@@ -1,4 +1,4 @@
-/** The verbs on disks and volume groups. They are implemented in src/node/disks. */
+/** The verbs on disks and volume groups. They are implemented in src/node/local/disks. */
 
 import type { LogicalId } from '../../config/value-types.ts';
 import type { LvmReport } from '../../drivers/storage/lvm/types.ts';

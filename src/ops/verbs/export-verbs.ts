@@ -1,4 +1,4 @@
-/** The verbs on exports, and on transfers between clusters. They are implemented in src/node/exports. */
+/** The verbs on exports, and on transfers between clusters. They are implemented in src/node/local/exports. */
 
 import type { DiskRole } from '../../config/disks/state-disks.ts';
 import type { Params } from '../../config/model.ts';

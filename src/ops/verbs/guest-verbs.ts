@@ -1,4 +1,4 @@
-/** The verbs that install, start, change and stop guests. They are implemented in src/node/guests. */
+/** The verbs that install, start, change and stop guests. They are implemented in src/node/local/guests. */
 
 import type { Params } from '../../config/model.ts';
 import type { Helper, PlugChange, Resized } from '../../drivers/hypervisor/types.ts';

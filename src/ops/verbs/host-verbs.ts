@@ -1,4 +1,4 @@
-/** The verbs that check or administer a host itself. Most are implemented in src/node/admin. */
+/** The verbs that check or administer a host itself. Most are implemented in src/node/local/admin. */
 
 import type { KnownLevels } from '../../config/levels.ts';
 import type { NodeSwitch } from '../../config/nodes/node-switch.ts';

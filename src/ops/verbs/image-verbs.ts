@@ -1,4 +1,4 @@
-/** The verbs on images. They are implemented in src/node/images. */
+/** The verbs on images. They are implemented in src/node/local/images. */
 
 import type { ImageFacts } from '../../drivers/image/types.ts';
 import type { PlacedDisk } from './disk-verbs.ts';

@@ -1,4 +1,4 @@
-/** The verbs of a live migration. They are implemented in src/node/guests. */
+/** The verbs of a live migration. They are implemented in src/node/local/guests. */
 
 import type { GuestPlatform, GuestSpec, MigrationLimits } from '../../drivers/hypervisor/types.ts';
 import type { PlacedDisk } from './disk-verbs.ts';

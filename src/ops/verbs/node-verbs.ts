@@ -1,4 +1,4 @@
-/** The table of all verbs. src/node/steps/actions.ts names the implementation of each. */
+/** The table of all verbs. src/node/start/actions.ts names the implementation of each. */
 
 import { backup_verbs } from './backup-verbs.ts';
 import { disk_verbs } from './disk-verbs.ts';

@@ -1,4 +1,4 @@
-/** The verbs that move the data of instances between sites. They are implemented in src/node/sites/transfer and points. */
+/** The verbs that move the data of instances between sites. They are implemented in src/node/local/sites/transfer and points. */
 
 import type { InstanceBackup } from './export-verbs.ts';
 import { verb } from './verb.ts';

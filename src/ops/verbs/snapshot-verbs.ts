@@ -1,4 +1,4 @@
-/** The verbs on snapshots and clones. They are implemented in src/node/snapshots. */
+/** The verbs on snapshots and clones. They are implemented in src/node/local/snapshots. */
 
 import type { Snapshot } from '../../config/model.ts';
 import type { SnapshotVolume } from '../../config/snapshots/snapshot-schemas.ts';

@@ -1,4 +1,4 @@
-/** The verbs that take an instance over from Ganeti, or give it back. They are implemented in src/node/disks. */
+/** The verbs that take an instance over from Ganeti, or give it back. They are implemented in src/node/local/disks. */
 
 import type { Command } from '../../config/commands.ts';
 import type { FoundVolume } from '../../drivers/storage/takeover/types.ts';

@@ -9,8 +9,8 @@ import { host_network, NetworkNamespace } from '../../../src/drivers/network/nam
 import { createRoutedNetworkDriver } from '../../../src/drivers/network/routed.ts';
 import { tapName } from '../../../src/drivers/network/tap.ts';
 import { waitFor } from '../../../src/drivers/testing/wait-for.ts';
-import { nicSpecs } from '../../../src/node/guests/guest-spec.ts';
-import { createPlans } from '../../../src/node/networks/plans.ts';
+import { nicSpecs } from '../../../src/node/local/guests/guest-spec.ts';
+import { createPlans } from '../../../src/node/local/networks/plans.ts';
 
 export const ports = [22, 80, 443, 8000];
 export const timeout_ms = 30_000;

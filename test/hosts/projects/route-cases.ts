@@ -1,5 +1,5 @@
 /** What the admin of a project gets from each route, and a valid request for it about the objects of an owner. */
-import type { Resource } from '../../../src/node/rapi/resource.ts';
+import type { Resource } from '../../../src/node/services/rapi/resource.ts';
 import { type Owner, password } from './world.ts';
 
 /** Each line has methods, and then paths. `~` stands for `/skein/v1`. */

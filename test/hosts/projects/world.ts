@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { awaitRemoteApi, labWeb } from '../../../cli/lab/web.ts';
 import type { OpInput } from '../../../src/config/model.ts';
-import { Browser } from '../../../src/node/rapi/testing/browser.ts';
+import { Browser } from '../../../src/node/services/rapi/testing/browser.ts';
 import { cliOk, type Lab, waitForJob } from '../../cluster/support.ts';
 
 export const password = 'correct horse battery';

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { globSync, readFileSync, statSync, truncateSync } from 'node:fs';
 import { test } from 'node:test';
 import { missingForNamespaces } from '../../../src/drivers/testing/in-namespace.ts';
-import { real_actions } from '../../../src/node/steps/actions.ts';
+import { real_actions } from '../../../src/node/start/actions.ts';
 import { cli, type Lab, rowOf, waitUntil, withLab } from '../../cluster/support.ts';
 import { imagesOf } from '../../long/add-record-guest.ts';
 import { ctx, FileSites, instance } from '../support/file-sites.ts';

@@ -6,10 +6,10 @@ import { readdirSync, rmSync, statSync, truncateSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { clusterSet } from '../../../src/config/testing/guest-networks.ts';
-import { acceptPoint } from '../../../src/node/sites/points/accept.ts';
-import { expireHeldBlocks } from '../../../src/node/sites/transfer/held-expiry.ts';
-import { held_folder } from '../../../src/node/sites/transfer/held-files.ts';
-import { packZeros } from '../../../src/node/sites/transfer/zero-runs.ts';
+import { acceptPoint } from '../../../src/node/local/sites/points/accept.ts';
+import { expireHeldBlocks } from '../../../src/node/local/sites/transfer/held-expiry.ts';
+import { held_folder } from '../../../src/node/local/sites/transfer/held-files.ts';
+import { packZeros } from '../../../src/node/local/sites/transfer/zero-runs.ts';
 import { ctx, FileSites, instance } from '../support/file-sites.ts';
 import { writeAt } from './rounds/two-disk-guest.ts';
 

@@ -5,7 +5,7 @@ import { globSync, readFileSync, statSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { parseToken } from '../../../src/node/sites/pairing/token.ts';
+import { parseToken } from '../../../src/node/local/sites/pairing/token.ts';
 import { cli, cliOk, type Lab, waitUntil, withLab } from '../../cluster/support.ts';
 import { withUnpairedSites } from '../support/two-sites.ts';
 

@@ -5,10 +5,10 @@ import { hash, randomBytes } from 'node:crypto';
 import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { Offer } from '../../../src/node/sites/points/accept.ts';
-import { compactPoint } from '../../../src/node/sites/points/compact.ts';
-import { seedPoint } from '../../../src/node/sites/points/seed.ts';
-import { packZeros } from '../../../src/node/sites/transfer/zero-runs.ts';
+import type { Offer } from '../../../src/node/local/sites/points/accept.ts';
+import { compactPoint } from '../../../src/node/local/sites/points/compact.ts';
+import { seedPoint } from '../../../src/node/local/sites/points/seed.ts';
+import { packZeros } from '../../../src/node/local/sites/transfer/zero-runs.ts';
 import { ctx, FileSites, instance } from '../support/file-sites.ts';
 
 const block = 1 << 16;

@@ -15,10 +15,10 @@ import { containedArgv } from '../../../src/drivers/process/contained-argv.ts';
 import { runCommand } from '../../../src/drivers/process/run-command.ts';
 import { guestSpec, nicSpec } from '../../../src/drivers/testing/guest-spec.ts';
 import { waitFor } from '../../../src/drivers/testing/wait-for.ts';
-import { bootTimeMs } from '../../../src/node/keeper/boot-clock.ts';
-import type { KeeperClient } from '../../../src/node/keeper/keeper-client.ts';
-import { KeeperHarness } from '../../../src/node/keeper/testing/keeper-harness.ts';
-import { findWatchdog } from '../../../src/node/keeper/watchdog-device.ts';
+import { bootTimeMs } from '../../../src/keeper/boot-clock.ts';
+import type { KeeperClient } from '../../../src/keeper/keeper-client.ts';
+import { KeeperHarness } from '../../../src/keeper/testing/keeper-harness.ts';
+import { findWatchdog } from '../../../src/keeper/watchdog-device.ts';
 
 interface Host {
   readonly harness: KeeperHarness;

@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { packageRoot } from '../../../cli/lab/host.ts';
 import { findProgram } from '../../../src/drivers/process/program-path.ts';
-import { connectApi } from '../../../src/node/api/api-client.ts';
+import { connectApi } from '../../../src/node/services/api/api-client.ts';
 import { type CleanUp, waitUntil } from '../../cluster/support.ts';
 import { ok, type UmlHost, whyNoUmlHosts, withUmlHosts } from './uml-hosts.ts';
 

@@ -12,9 +12,9 @@ import type { GuestInfo, GuestSpec } from '../../../src/drivers/hypervisor/types
 import { runCommand } from '../../../src/drivers/process/run-command.ts';
 import { guestSpec } from '../../../src/drivers/testing/guest-spec.ts';
 import { waitFor } from '../../../src/drivers/testing/wait-for.ts';
-import { bootTimeMs } from '../../../src/node/keeper/boot-clock.ts';
-import type { KeeperClient } from '../../../src/node/keeper/keeper-client.ts';
-import { isDead, KeeperHarness } from '../../../src/node/keeper/testing/keeper-harness.ts';
+import { bootTimeMs } from '../../../src/keeper/boot-clock.ts';
+import type { KeeperClient } from '../../../src/keeper/keeper-client.ts';
+import { isDead, KeeperHarness } from '../../../src/keeper/testing/keeper-harness.ts';
 import { becomesBound, bindingOf, cgroupOf, check, guestMemory, patience_ms, read } from './numa-facts.ts';
 
 const run = (...argv: string[]) => runCommand(argv, { timeout_ms: patience_ms });

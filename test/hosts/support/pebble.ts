@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { namespaceFile } from '../../../cli/lab/layout.ts';
-import { makeAuthority, makeNodeCertificate } from '../../../src/node/rapi/tls/make-certificate.ts';
+import { makeAuthority, makeNodeCertificate } from '../../../src/node/base/secrets/make-certificate.ts';
 import { type Lab, onClient, waitUntil } from '../../cluster/support.ts';
 
 export interface Server {

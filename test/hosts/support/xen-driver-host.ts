@@ -15,7 +15,7 @@ export interface XenDriverHost extends XenHost {
 
 const programs = {
   'xen-server': './xen-server.ts',
-  keeper: '../../../src/node/keeper/main.ts',
+  keeper: '../../../src/keeper/main.ts',
   'xen-monitor': '../../../src/drivers/hypervisor/xen/monitor/main.ts',
   'storage-helper': '../../../src/drivers/storage/storage-helper.ts',
 };

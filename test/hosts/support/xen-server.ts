@@ -10,9 +10,9 @@ import type { MigrationEndpoint } from '../../../src/drivers/hypervisor/types.ts
 import { createXenDriver } from '../../../src/drivers/hypervisor/xen/xen-driver.ts';
 import { createBridgedNetworkDriver } from '../../../src/drivers/network/bridged.ts';
 import type { ProcessKeeper } from '../../../src/drivers/process/types.ts';
-import { bootTimeMs } from '../../../src/node/keeper/boot-clock.ts';
-import type { KeeperClient } from '../../../src/node/keeper/keeper-client.ts';
-import { KeeperHarness } from '../../../src/node/keeper/testing/keeper-harness.ts';
+import { bootTimeMs } from '../../../src/keeper/boot-clock.ts';
+import type { KeeperClient } from '../../../src/keeper/keeper-client.ts';
+import { KeeperHarness } from '../../../src/keeper/testing/keeper-harness.ts';
 
 const dir = '/run/skein';
 const exits: unknown[] = [];

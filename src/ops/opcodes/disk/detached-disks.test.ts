@@ -1,7 +1,7 @@
 /** A disk that no instance has keeps its data, and goes to one instance that can reach it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { permitOp } from '../../../node/access/token-ops.ts';
+import { permitOp } from '../../../node/services/access/token-ops.ts';
 import { createFakeWorld, leftovers, node_uuid } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 import { verifyConfiguration } from '../verify/verify-checks.ts';

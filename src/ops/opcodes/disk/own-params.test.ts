@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { limitsOfDisk } from '../../../node/guests/guest-spec.ts';
-import { mirroredDisks, resyncRate } from '../../../node/mirror/disks.ts';
+import { limitsOfDisk } from '../../../node/local/guests/guest-spec.ts';
+import { mirroredDisks, resyncRate } from '../../../node/local/mirror/disks.ts';
 import { reportsForInstance } from '../../planning/pool-space.ts';
 import { createFakeWorld, node_uuid } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';

@@ -4,7 +4,7 @@
  *
  * The log has it as a migration: until the copies are complete the instance is the first node's, and everything is taken
  * back if anything fails, its guest started again; from the entry that gives it to the other node on, that one's disks
- * count, and the first ones are removed, by their host itself if that is lost meanwhile (src/node/disks/leftovers.ts).
+ * count, and the first ones are removed, by their host itself if that is lost meanwhile (src/node/local/disks/leftovers.ts).
  */
 
 import { isLocal } from '../../../config/disk-templates.ts';

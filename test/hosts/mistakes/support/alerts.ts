@@ -1,7 +1,7 @@
 /** Receives the cluster's alerts with a webhook on the lab's client. */
 import { createInterface } from 'node:readline';
 import { hostArgv } from '../../../../cli/lab/host.ts';
-import type { Problem } from '../../../../src/node/health/health-types.ts';
+import type { Problem } from '../../../../src/node/services/health/health-types.ts';
 import type { Scene } from './scene.ts';
 
 type Alert = Problem & { readonly status: 'firing' | 'resolved' };

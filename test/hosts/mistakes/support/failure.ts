@@ -1,7 +1,7 @@
 /** Powers off the host of the guests, and compares what happens with what `ha what-if` said. */
 import assert from 'node:assert/strict';
 import { labPowerOff } from '../../../../cli/lab/faults.ts';
-import type { WhatIf } from '../../../../src/node/api/plan-types.ts';
+import type { WhatIf } from '../../../../src/node/services/api/plan-types.ts';
 import { patience_ms, rowOf, waitUntil } from '../../../cluster/support.ts';
 import { guestProcesses } from '../../../cluster/support-guest.ts';
 import type { Alerts } from './alerts.ts';

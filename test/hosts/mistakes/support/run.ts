@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import type { Problem } from '../../../../src/node/health/health-types.ts';
+import type { Problem } from '../../../../src/node/services/health/health-types.ts';
 import { waitUntil } from '../../../cluster/support.ts';
 import { receiveAlerts } from './alerts.ts';
 import { checkFailure, hasFreeGuest, isChecked, poll_ms, whatIf } from './failure.ts';

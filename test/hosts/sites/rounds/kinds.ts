@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Manifest } from '../../../../src/node/backups/manifest.ts';
+import type { Manifest } from '../../../../src/node/local/backups/manifest.ts';
 import { allMembers, type Lab, rows, waitUntil } from '../../../cluster/support.ts';
 import { guestProcesses } from '../../../cluster/support-guest.ts';
 import type { Dice } from '../../../walk/dice.ts';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { isFinal } from '../../../../src/config/jobs/job-status.ts';
 import type { OpInput, OpStatus } from '../../../../src/config/model.ts';
-import type { ReplicaStatus } from '../../../../src/node/sites/status/status-types.ts';
+import type { ReplicaStatus } from '../../../../src/node/local/sites/status/status-types.ts';
 import {
   allMembers,
   type CleanUp,

@@ -1,0 +1,42 @@
+/** Asks each imported instance's node whether QEMU accepts its command line, while the guest still runs under Ganeti. */
+import type { PendingGuest } from '../../../src/ganeti/planning.ts';
+import type { Session } from '../../runtime/session.ts';
+
+const timeout_ms = 60_000;
+
+export interface CheckedGuests {
+  /** Names of the instances that would not start. */
+  readonly refused: ReadonlySet<string>;
+  /** For standard error: the problems, and what could not be checked. */
+  readonly lines: readonly string[];
+}
+
+/** The nodes work in parallel, each on one instance at a time. */
+export async function checkGuests(session: Session, guests: readonly PendingGuest[]): Promise<CheckedGuests> {
+  const refused = new Set<string>();
+  const lines: string[] = [];
+  const checkNode = async (on_node: readonly PendingGuest[]): Promise<void> => {
+    for (const [at, { name, node }] of on_node.entries()) {
+      try {
+        const { problem, unchecked } = await session.call(
+          'instance.dry-start',
+          { instance: name },
+          { timeout_ms },
+        );
+        lines.push(...unchecked.map((text) => `warning: ${name}: ${text}`));
+        if (problem === null) continue;
+        refused.add(name);
+        lines.push(`${name} would not start on ${node}: ${problem}`);
+      } catch (error) {
+        const missing = (error as { code?: string }).code === 'not-found';
+        const which = missing || at === on_node.length - 1 ? name : `${on_node.length - at} instances`;
+        const why = missing ? 'it is not imported yet (--yes)' : (error as Error).message;
+        lines.push(`warning: ${which} on ${node} could not be checked with QEMU: ${why}`);
+        // A node that does not answer would cost a timeout for each of its instances.
+        if (!missing) return;
+      }
+    }
+  };
+  await Promise.all([...Map.groupBy(guests, ({ node }) => node).values()].map(checkNode));
+  return { refused, lines };
+}

@@ -1,0 +1,45 @@
+/** `skein join TOKEN`: makes this host a member of the cluster that made the token. */
+
+import { parseDuration } from '../../options/sizes.ts';
+import { addExamples } from '../../runtime/examples.ts';
+import { usageError } from '../../runtime/exit-status.ts';
+import type { Register } from '../../runtime/register.ts';
+import { warnOfHostProblems } from './host.ts';
+
+interface JoinOptions {
+  readonly name?: string;
+  readonly primaryIp?: string;
+  readonly timeout: string;
+}
+
+export const register: Register = (program, wrap) => {
+  addExamples(program.command('join'), 'skein join skein-join-1:TOKEN')
+    .description('add this host to a cluster, with a token from `skein node add`')
+    .argument('<token>')
+    .option('--name <name>', 'name of this node (default: its host name)')
+    .option(
+      '--primary-ip <address>',
+      'address at which other nodes reach this host (default: its address in their subnet)',
+    )
+    .option('--timeout <time>', 'how long to wait for this node to receive the cluster’s state', '60s')
+    .action(
+      wrap(async (session, token: string, options: JoinOptions) => {
+        const timeout_ms = parseDuration(options.timeout, '--timeout') * 1000;
+        if (timeout_ms === 0) throw usageError('--timeout must be greater than 0', '--timeout 60s');
+        const params = {
+          token,
+          timeout_ms,
+          ...(options.name === undefined ? {} : { name: options.name }),
+          ...(options.primaryIp === undefined ? {} : { primary_ip: options.primaryIp }),
+        };
+        // The same peer may use its token again: joining twice is joining once.
+        const joined = await session.callAgain('cluster.join', params, { timeout_ms: timeout_ms + 5_000 });
+        await warnOfHostProblems(session);
+        if (session.globals.json) session.printJson(joined);
+        else
+          session.print(
+            `This host is ${joined.name} in cluster ${joined.cluster_name}. Next: skein node list`,
+          );
+      }),
+    );
+};

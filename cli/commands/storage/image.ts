@@ -1,0 +1,98 @@
+/** `skein image`: the cluster's catalog of disk images and ISOs. */
+
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import type { OpInput } from '../../../src/config/model.ts';
+import { checksumFor } from '../../../src/text/checksum.ts';
+import { input_limits } from '../../../src/text/input-limits.ts';
+import { readTextFileSync } from '../../../src/text/read-file.ts';
+import { addListFields, addListOptions, type ListOptions, printList } from '../../output/list.ts';
+import { addExamples } from '../../runtime/examples.ts';
+import { usageError } from '../../runtime/exit-status.ts';
+import type { Register } from '../../runtime/register.ts';
+import type { Session } from '../../runtime/session.ts';
+import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
+
+interface AddOptions {
+  readonly checksum?: string;
+  readonly node?: string;
+  readonly copies?: string;
+  readonly project?: string;
+}
+
+/** @param given a checksum, or the path of a file of checksums */
+function readChecksum(given: string, source: string, cwd: string): string {
+  const path = resolve(cwd, given);
+  try {
+    return checksumFor(
+      given !== '' && existsSync(path) ? readTextFileSync(path, input_limits.small_file) : given,
+      source,
+    );
+  } catch (error) {
+    throw usageError(
+      `--checksum: ${(error as Error).message}`,
+      '--checksum sha256:HEX, or the path of a downloaded file such as SHA256SUMS',
+    );
+  }
+}
+
+/** A file is read on this host, unless `--node` names another. */
+export async function imageAddOp(
+  session: Session,
+  name: string,
+  given: string,
+  options: AddOptions,
+): Promise<OpInput> {
+  const { checksum, copies, project } = options;
+  if (copies !== undefined && !/^\d+$/.test(copies))
+    throw usageError(`--copies: invalid number "${copies}"`, '--copies 3');
+  const is_url = /^[a-z]+:\/\//i.test(given);
+  const node_name = options.node ?? (await session.call('status', {})).name;
+  return {
+    OP_ID: 'OP_IMAGE_ADD',
+    image_name: name,
+    source: is_url ? given : resolve(session.terminal.cwd, given),
+    node_name,
+    ...(checksum !== undefined && { checksum: readChecksum(checksum, given, session.terminal.cwd) }),
+    ...(copies !== undefined && { copies: Number(copies) }),
+    ...(project !== undefined && { project }),
+  };
+}
+
+export const register: Register = (program, wrap) => {
+  const parent = program.command('image').description('manage the catalog of disk images and ISOs');
+  addSubmitOptions(
+    addExamples(
+      parent.command('add').alias('create'),
+      'skein image add debian13 https://images.example.org/debian-13.qcow2',
+      { note: 'Add a file of this host', line: 'skein image add installer ./installer.iso' },
+    ),
+  )
+    .description('download or copy an image, check it and add it to the catalog')
+    .argument('<new-name>')
+    .argument('<url-or-file>')
+    .option('--checksum <checksum>', 'the published checksum, or a file such as SHA256SUMS')
+    .option('-n, --node <node>', 'node that downloads the URL or has the file (default: this one)')
+    .option('--copies <count>', 'number of nodes that store it from the start (default: 2)')
+    .option('--project <name>', 'the project that will own it (default: all projects may use it)')
+    .action(
+      wrap(async (session, name: string, source: string, options: AddOptions & SubmitOptions) =>
+        submitJobs(session, [[await imageAddOp(session, name, source, options)]], options),
+      ),
+    );
+  addListOptions(addExamples(parent.command('list'), 'skein image list -o +source'))
+    .description('list images')
+    .argument('[images...]')
+    .action(
+      wrap((session, names: string[], options: ListOptions) => printList(session, 'image', names, options)),
+    );
+  addListFields(parent, wrap, 'image');
+  addSubmitOptions(addExamples(parent.command('remove').alias('delete'), 'skein image remove debian13'))
+    .description('remove an image; instances that were made from it are not affected')
+    .argument('<image>')
+    .action(
+      wrap((session, image_name: string, options: SubmitOptions) =>
+        submitJobs(session, [[{ OP_ID: 'OP_IMAGE_REMOVE', image_name }]], options),
+      ),
+    );
+};

@@ -1,0 +1,81 @@
+/**
+ * Copies of mirrored disks that answer writes with errors. They keep what they had: amid other faults one that does not may be
+ * the only one left (docs/internals/mirror.md, "Disk errors"), and O2 is to hold without an excuse.
+ */
+import { contestedCopy, openChoice, soundNodeIn } from '../../../src/config/ha/good-replica.ts';
+import type { Knobs } from '../../kit/knobs.ts';
+import { total_memory_mib } from '../world.ts';
+import type { FaultScene } from './fault-scene.ts';
+
+const tend_every_ms = 60_000;
+
+export class CopyFaults {
+  readonly #scene: FaultScene;
+  #tended = false;
+
+  constructor(scene: FaultScene) {
+    this.#scene = scene;
+  }
+
+  /** For a while, all on one host that has any: its guests' own, and the second ones of others. */
+  strike(knobs: Knobs): void {
+    const { cluster, acts } = this.#scene;
+    const holders = cluster.hosts.filter(
+      ({ name, mirrors }) => mirrors.copies.size > 0 || cluster.drbd.hasVolumes(name),
+    );
+    if (holders.length === 0 || !this.#hasRoom()) return;
+    const host = knobs.pick(holders).name;
+    if (cluster.options.drbd && knobs.chance(0.5)) {
+      acts.perform({ do: 'congest-drbd', host, ms: knobs.integer(1_000, 40_000) });
+      return;
+    }
+    acts.perform({ do: 'copy-errors', host, on: true, keeps: true });
+    this.#scene.later(knobs.exponential(10_000, 60_000), { do: 'copy-errors', host, on: false });
+    cluster.marks.hit('fault: copies fail');
+    if (!this.#tended) this.#tend();
+    this.#tended = true;
+  }
+
+  /** Plenty, on any host: nobody here would make room for a guest that can start on one only. */
+  #hasRoom(): boolean {
+    const instances = this.#scene.cluster.leader()?.member.state.list('instances');
+    return instances?.every(({ beparams }) => Number(beparams.maxmem) < total_memory_mib / 16) === true;
+  }
+
+  /** A guest that may start from its second copy alone, where repair does not take it, waits for an operator: this one. */
+  #tend(): void {
+    const { cluster, acts } = this.#scene;
+    acts.after(tend_every_ms, () => this.#tend());
+    const state = cluster.leader()?.member.state;
+    if (state === undefined) return;
+    for (const instance of state.list('instances')) {
+      const { name, uuid, admin_state } = instance;
+      // After a recovery: own copies keep what they had here, the others may have fallen behind unknown to this log.
+      if (openChoice(state, instance) !== null) {
+        const keep = {
+          OP_ID: 'OP_INSTANCE_REPLACE_DISKS',
+          instance_name: name,
+          mode: 'replace_on_secondary',
+        };
+        const other = state.get(
+          'nodes',
+          contestedCopy(instance, (disk) => state.get('disks', disk)) ?? '',
+        )?.name;
+        // A replica cannot be replaced on a host that is gone for good. Marking that node offline gives it up too.
+        const is_gone = cluster.hosts.some((host) => host.name === other && host.lost);
+        const offline = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: other ?? '', offline: true };
+        acts.perform({
+          do: 'submit',
+          request: `own-copy-${name}-${acts.now_ms}`,
+          ops: [is_gone ? offline : keep],
+        });
+      }
+      const sound = soundNodeIn(state, instance);
+      if (sound === null || admin_state !== 'up' || cluster.oracles.hostsRunning(uuid).size > 0) continue;
+      const undrain = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: sound.name, drained: false };
+      const failover = { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: name, target_node: sound.name };
+      const ops = sound.drained ? [undrain, failover] : [failover];
+      acts.perform({ do: 'submit', request: `sound-copy-${name}-${acts.now_ms}`, ops });
+    }
+  }
+}

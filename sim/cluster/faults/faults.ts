@@ -1,0 +1,246 @@
+/**
+ * What goes wrong in a run: each kind of fault at its own rate (fault-knobs.ts). Every fault ends by itself, or by
+ * {@link Faults.healAll}; except a disaster (disaster.ts), after which nothing else goes wrong.
+ */
+
+import { known_levels } from '../../../src/config/levels.ts';
+import { Knobs } from '../../kit/knobs.ts';
+import type { Acts } from '../acts.ts';
+import type { SimCluster } from '../cluster.ts';
+import type { SimHost } from '../host/sim-host.ts';
+import { Ambushes } from './ambushes.ts';
+import { startClockFaults } from './clock-faults.ts';
+import { CopyFaults } from './copy-faults.ts';
+import { Disaster } from './disaster.ts';
+import { DiskFaults } from './disk-faults.ts';
+import type { FaultKind, FaultKnobs } from './fault-knobs.ts';
+import { FaultScene } from './fault-scene.ts';
+import { startHostChanges } from './host-change-faults.ts';
+import { cutOff, flap, loseLeaderAnd, oneWay, partition, swizzle } from './link-faults.ts';
+import { armMidway, armPowerMidway, strikeStartMidway } from './midway-faults.ts';
+import { startReloads } from './reload-faults.ts';
+import { shutDownHosts } from './shutdown-faults.ts';
+import { stall, testWatchdogs } from './stalls.ts';
+
+const hour_ms = 3_600_000;
+const stall_salt = 0x57a1;
+const copy_salt = 0xc0b1;
+const shutdown_salt = 0x5d06;
+
+export class Faults {
+  readonly #scene: FaultScene;
+  readonly #settings: FaultKnobs;
+  readonly #disks: DiskFaults;
+  readonly #copies: CopyFaults;
+  readonly #disaster: Disaster;
+  readonly #ambushes: Ambushes;
+
+  constructor(cluster: SimCluster, acts: Acts, settings: FaultKnobs) {
+    this.#scene = new FaultScene(cluster, acts);
+    this.#settings = settings;
+    this.#disks = new DiskFaults(this.#scene);
+    this.#copies = new CopyFaults(this.#scene);
+    this.#disaster = new Disaster(this.#scene);
+    this.#ambushes = new Ambushes(this.#scene);
+  }
+
+  set onLost(tell: (host: SimHost) => void) {
+    this.#scene.onLost = tell;
+  }
+
+  set onDisaster(tell: () => void) {
+    this.#scene.onDisaster = tell;
+  }
+
+  /** @param duration_ms of the run */
+  start(duration_ms: number): void {
+    const { acts, knobs, cluster } = this.#scene;
+    const { seed, habits } = cluster.options;
+    const { every_ms, calm, disaster } = this.#settings;
+    this.#scene.on = true;
+    for (const [kind, mean_ms] of every_ms) this.#repeat(knobs, mean_ms, () => this.#happen(kind));
+    // Draws of their own: all others stay as they are.
+    const stalls = new Knobs(seed ^ stall_salt);
+    if (habits.watchdog_ms !== undefined) {
+      testWatchdogs(this.#scene, stalls);
+      this.#repeat(stalls, calm * stalls.range(30_000, 100_000), () => stall(this.#scene, stalls));
+    }
+    startReloads(this.#scene, calm);
+    const copies = new Knobs(seed ^ copy_salt);
+    if (copies.chance(0.5))
+      this.#repeat(copies, calm * copies.range(20_000, 100_000), () => this.#copies.strike(copies));
+    const shutdowns = new Knobs(seed ^ shutdown_salt);
+    if (shutdowns.chance(0.5))
+      this.#repeat(shutdowns, calm * shutdowns.range(20_000, 80_000), () =>
+        shutDownHosts(this.#scene, shutdowns),
+      );
+    startClockFaults(this.#scene, (own, mean_ms, strike) => this.#repeat(own, calm * mean_ms, strike));
+    startHostChanges(this.#scene, this.#settings);
+    if (disaster !== null)
+      acts.after(disaster * duration_ms, () => {
+        if (this.#scene.on) this.#disaster.strike(this.#disks.damaged);
+      });
+  }
+
+  /** No more of it. */
+  healAll(): void {
+    this.#scene.on = false;
+    this.#scene.acts.healAll();
+  }
+
+  #repeat(knobs: Knobs, mean_ms: number, strike: () => void): void {
+    this.#scene.acts.after(knobs.exponential(mean_ms), () => {
+      if (!this.#scene.on) return;
+      strike();
+      this.#repeat(knobs, mean_ms, strike);
+    });
+  }
+
+  #victim(): SimHost {
+    const { cluster, knobs } = this.#scene;
+    const leader = cluster.leader()?.host;
+    // Where nothing runs there is little to go wrong with.
+    const busy = cluster.hosts.filter((host) => (host.kernel?.guests.size ?? 0) > 0);
+    const other = knobs.pick(busy.length > 0 && knobs.chance(0.5) ? busy : cluster.hosts);
+    return knobs.chance(this.#settings.at_leader) && leader !== undefined ? leader : other;
+  }
+
+  #happen(kind: FaultKind): void {
+    const host = this.#victim();
+    const { name } = host;
+    const scene = this.#scene;
+    const { acts, knobs } = scene;
+    const { marks } = scene.cluster;
+    const most_ms = this.#settings.most_keeper_freeze_ms;
+    switch (kind) {
+      case 'power':
+        if (!acts.perform({ do: 'power-off', host: name })) return;
+        scene.onLost(host);
+        marks.hit('fault: power cut');
+        scene.later(1_000 + knobs.exponential(15_000, 90_000), { do: 'power-on', host: name });
+        return;
+      case 'agent-crash':
+        acts.perform({ do: 'kill-agent', host: name });
+        marks.hit('fault: agent crash');
+        return;
+      case 'keeper-crash':
+        acts.perform({ do: 'kill-keeper', host: name });
+        marks.hit('fault: keeper crash');
+        return;
+      case 'agent-freeze':
+        acts.perform({ do: 'freeze-agent', host: name, ms: scene.duration() });
+        marks.hit('fault: agent frozen');
+        return;
+      case 'keeper-freeze':
+        acts.perform({ do: 'freeze-keeper', host: name, ms: Math.min(scene.duration(), most_ms) });
+        marks.hit('fault: keeper frozen');
+        return;
+      case 'host-freeze':
+        acts.perform({ do: 'freeze-host', host: name, ms: Math.min(scene.duration(), most_ms) });
+        marks.hit('fault: host frozen');
+        return;
+      case 'cut-off':
+        cutOff(scene, host);
+        return;
+      case 'one-way':
+        oneWay(scene, host);
+        return;
+      case 'partition':
+        partition(scene);
+        return;
+      case 'flap':
+        flap(scene, host);
+        return;
+      case 'slow-disk':
+        acts.perform({ do: 'slow-disk', host: name, times: knobs.integer(5, 300) });
+        marks.hit('fault: slow disk');
+        scene.later(scene.duration(), { do: 'slow-disk', host: name, times: 1 });
+        return;
+      case 'slow-network':
+        acts.perform({
+          do: 'delays',
+          delays: { least_ms: knobs.integer(1, 50), mean_ms: knobs.integer(5, 300) },
+        });
+        marks.hit('fault: slow network');
+        scene.later(scene.duration(), { do: 'delays', delays: null });
+        return;
+      case 'guest-death':
+        if (acts.perform({ do: 'end-guest', host: name })) marks.hit('fault: guest died');
+        return;
+      case 'transfer':
+        if (acts.perform({ do: 'transfer', host: name })) marks.hit('fault: lead moved');
+        return;
+      case 'leader-and-host':
+        loseLeaderAnd(scene);
+        return;
+      case 'midway':
+        armMidway(scene);
+        return;
+      case 'ambush':
+        this.#ambushes.lay();
+        return;
+      case 'shut-down':
+        acts.perform({ do: 'shut-down', host: name });
+        scene.later(1_000 + knobs.exponential(15_000, 90_000), { do: 'power-on', host: name });
+        marks.hit('fault: host shut down');
+        return;
+      case 'ailing':
+        acts.perform({ do: 'ail', host: name, text: 'a disk fails' });
+        scene.later(10 * scene.duration(), { do: 'ail', host: name, text: '' });
+        marks.hit('fault: host ails');
+        return;
+      case 'stuck-board':
+        acts.perform({ do: 'board', host: name, stuck: true });
+        scene.later(10 * scene.duration(), { do: 'board', host: name, stuck: false });
+        marks.hit('fault: stuck board');
+        return;
+      case 'odd-clock': {
+        const { clock_rate: rate } = host;
+        // What leases allow for beside the drift is enough for that, as long as it is found.
+        acts.perform({ do: 'clock-rate', host: name, rate: rate * knobs.range(0.97, 1.03) });
+        acts.after(10 * scene.duration(), () => acts.perform({ do: 'clock-rate', host: name, rate }));
+        marks.hit('fault: odd clock');
+        return;
+      }
+      case 'user-shutdown':
+        if (acts.perform({ do: 'shut-guest', host: name })) marks.hit('fault: guest shut down from within');
+        return;
+      case 'power-midway':
+        armPowerMidway(scene, host);
+        return;
+      case 'start-midway':
+        strikeStartMidway(scene, host, most_ms);
+        return;
+      case 'old-version':
+        // Seldom: the host is out until that is mended, and its agent reads its log again and again.
+        if (host.member === null || !knobs.chance(0.1)) return;
+        acts.perform({ do: 'install', host: name, level: known_levels.oldest });
+        scene.later(scene.duration(), { do: 'install', host: name, level: known_levels.newest });
+        return;
+      case 'swizzle':
+        swizzle(scene);
+        return;
+      case 'clock-step':
+        acts.perform({ do: 'step-clock', host: name, ms: knobs.integer(-hour_ms, hour_ms) });
+        marks.hit('fault: wall clock set');
+        return;
+      case 'disk-full':
+        this.#disks.full(host);
+        return;
+      case 'disk-errors':
+        this.#disks.errors(host);
+        return;
+      case 'disk-rot':
+        this.#disks.rot(host);
+        return;
+      case 'store-errors':
+        this.#disks.storeErrors(host);
+        return;
+      case 'store-full':
+        this.#disks.storeFull(host);
+        return;
+      default:
+        kind satisfies never;
+    }
+  }
+}

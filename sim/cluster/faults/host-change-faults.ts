@@ -1,0 +1,72 @@
+/** Hosts get new addresses, one or all at a time, and hosts are reinstalled. An operator then tells the cluster (host-changes.ts). */
+
+import { Knobs } from '../../kit/knobs.ts';
+import type { SimHost } from '../host/sim-host.ts';
+import type { FaultKnobs } from './fault-knobs.ts';
+import type { FaultScene } from './fault-scene.ts';
+
+const salt = 0xadd2;
+
+/** Draws of its own, so that the other faults of a seed stay as they are. */
+export function startHostChanges(scene: FaultScene, { calm, disaster, every_ms }: FaultKnobs): void {
+  // A recovery asks the survivors, which must be able to reach each other and must still have their logs.
+  if (disaster !== null) return;
+  const knobs = new Knobs(scene.cluster.options.seed ^ salt);
+  let subnet = 0;
+
+  function repeat(mean_ms: number, strike: () => void): void {
+    scene.acts.after(knobs.exponential(mean_ms), () => {
+      if (!scene.on) return;
+      strike();
+      repeat(mean_ms, strike);
+    });
+  }
+
+  function readdress(): void {
+    const { hosts, options, marks } = scene.cluster;
+    const are_all = knobs.chance(0.3);
+    subnet += 1;
+    for (const host of are_all ? hosts : [knobs.pick(hosts)]) {
+      // The model of DRBD learns a host's address when it boots.
+      if (options.drbd || knobs.chance(0.5)) reboot(host);
+      const ip = `172.${16 + (subnet >> 8)}.${subnet & 255}.${hosts.indexOf(host) + 1}`;
+      scene.acts.perform({ do: 'readdress', host: host.name, ip });
+    }
+    marks.hit(are_all ? 'fault: all hosts renumbered' : 'fault: new address');
+    scene.acts.perform({ do: 'renumber' });
+  }
+
+  function reboot({ name }: SimHost): void {
+    if (scene.acts.perform({ do: 'power-off', host: name }))
+      scene.later(knobs.range(1_000, 30_000), { do: 'power-on', host: name });
+  }
+
+  function reinstall(): void {
+    // A host's journal is all that knows of the files which unfinished jobs have left on it.
+    const tidy = scene.cluster.hosts.filter(({ journal, member }) => journal.count === 0 && member !== null);
+    if (tidy.length === 0 || !canLoseLog(scene)) return;
+    const host = knobs.pick(tidy);
+    scene.acts.perform({ do: 'reinstall', host: host.name });
+    scene.cluster.marks.hit('fault: host reinstalled');
+    scene.later(knobs.range(1_000, 30_000), { do: 'power-on', host: host.name });
+    scene.acts.perform({ do: 'readd', host: host.name });
+  }
+
+  if (knobs.chance(0.4)) repeat(calm * knobs.range(60_000, 200_000), readdress);
+  // Together with a damaged log, a lost one may be a lost majority.
+  if (knobs.chance(0.8) && !every_ms.has('disk-rot')) repeat(calm * knobs.range(10_000, 60_000), reinstall);
+}
+
+/** Whether there are three voters or more, and each of them still has its log. */
+function canLoseLog({ cluster }: FaultScene): boolean {
+  const status = cluster.leader()?.member.replica.status();
+  if (status === undefined || status.faulty.length > 0) return false;
+  const { voters, voters_outgoing } = status.configuration;
+  const running = cluster.members().map(({ member }) => member.file.member);
+  return (
+    cluster.hosts.every(({ membership }) => membership.count > 0) &&
+    voters.length >= 3 &&
+    voters_outgoing.length === 0 &&
+    voters.every((voter) => running.includes(voter))
+  );
+}

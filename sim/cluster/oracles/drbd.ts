@@ -1,0 +1,163 @@
+/**
+ * The rules for DRBD disks. O2 compares what the devices do with the latest committed entries, at the moment they do it.
+ * O8 and O12 say what must hold when the faults have ended.
+ */
+import type { StateView } from '../../../src/config/api.ts';
+import type { SimCluster } from '../cluster.ts';
+import type { Device } from '../host/drbd/device.ts';
+import type { DrbdHost, DrbdObserver } from '../host/drbd/net.ts';
+import { type Blocks, blockOf, emptyBlocks, type Volume } from '../host/drbd/volume.ts';
+
+export class DrbdOracle implements DrbdObserver {
+  readonly #cluster: SimCluster;
+  readonly #hostOf: (name: string) => DrbdHost | undefined;
+  readonly #acknowledged = new Map<string, Blocks>();
+  /** By disk: the host on which a guest has used it last. */
+  readonly #users = new Map<string, string>();
+  readonly #last_write_ms = new Map<string, number>();
+  /** Volumes whose disk failed, until their next resync. DRBD continues without them before any agent can know. */
+  readonly #failed = new WeakSet<Volume>();
+
+  constructor(cluster: SimCluster, hostOf: (name: string) => DrbdHost | undefined) {
+    this.#cluster = cluster;
+    this.#hostOf = hostOf;
+  }
+
+  /** The hosts whose replicas are in sync; null for a disk that the log does not have. */
+  #inSync(disk: string): readonly string[] | null {
+    return this.#cluster.mirrors.committed(disk)?.names ?? null;
+  }
+
+  /** An acknowledged record that the volume lacks. */
+  #missing(disk: string, volume: Volume | undefined): number | undefined {
+    return this.#acknowledged.get(disk)?.find((record, block) => record > (volume?.blocks[block] ?? 0));
+  }
+
+  filled(disk: string): void {
+    this.#acknowledged.delete(disk);
+  }
+
+  reads(device: Device): void {
+    const { disk, host } = device;
+    this.#users.set(disk, host);
+    const from = device.data === 'up-to-date' ? device : device.connection?.peerOf(device);
+    if (from?.data !== 'up-to-date' || this.#inSync(disk) === null) return;
+    const missing = this.#missing(disk, from.volume);
+    if (missing !== undefined)
+      this.#cluster.fail(`O2: a guest runs on ${host} without the acknowledged record ${missing} of ${disk}`);
+  }
+
+  acknowledged({ disk, host, connection }: Device, record: number): void {
+    const blocks = this.#acknowledged.get(disk) ?? emptyBlocks();
+    blocks[blockOf(record)] = record;
+    this.#acknowledged.set(disk, blocks);
+    this.#last_write_ms.set(disk, this.#cluster.time.now_ms);
+    if (connection === null) this.#cluster.marks.hit('drbd wrote alone');
+    for (const name of this.#inSync(disk) ?? []) {
+      const volume = this.#hostOf(name)?.volumes.get(disk);
+      const missing = this.#missing(disk, volume);
+      if (missing === undefined || (volume !== undefined && this.#failed.has(volume))) continue;
+      this.#cluster.fail(
+        `O2: ${host} acknowledges record ${record} of ${disk}, but ${name} is in sync in the log and lacks ${missing}`,
+      );
+    }
+  }
+
+  /** The keeper holds a guest although its writes are pending. That is safe only as long as this rule holds. */
+  replicates(from: Device, { disk, host }: Device, record: number): void {
+    if (this.#users.get(disk) === host)
+      this.#cluster.fail(
+        `O2: record ${record} of a former guest on ${from.host} reaches ${disk} on ${host}, where its successor has run`,
+      );
+  }
+
+  promoted(device: Device): void {
+    const { disk, host, connection } = device;
+    this.#cluster.note(host, `drbd promotes ${disk}`);
+    if (connection?.peerOf(device).role === 'primary') this.#cluster.marks.hit('drbd two primaries');
+    const names = this.#inSync(disk);
+    if (names === null || (names.includes(host) && (connection !== null || names.length === 1))) return;
+    const how = connection === null ? 'without' : 'with';
+    this.#cluster.fail(
+      `O2: ${host} is promoted for ${disk} ${how} its peer, but the log has ${names} in sync`,
+    );
+  }
+
+  resyncs(source: Device, { disk, host, volume }: Device): void {
+    this.#cluster.note(host, `drbd resyncs ${disk} from ${source.host}`);
+    this.#cluster.marks.hit('drbd resync');
+    const names = this.#inSync(disk);
+    // The log keeps an owner's failed replica in the set until the instance has failed over.
+    const is_repair = this.#failed.delete(volume) && names?.includes(source.host);
+    if (names?.includes(host) && !is_repair)
+      this.#cluster.fail(
+        `O2: a resync from ${source.host} overwrites ${disk} on ${host}, but the log has ${names} in sync`,
+      );
+  }
+
+  refused(a: Device, b: Device, why: string): void {
+    this.#cluster.note(a.host, `drbd does not connect ${a.disk} to ${b.host}: ${why}`);
+    this.#cluster.marks.hit('drbd refused a connection');
+  }
+
+  froze({ host, disk }: Device): void {
+    this.#cluster.note(host, `drbd freezes ${disk}`);
+    this.#cluster.marks.hit('drbd froze');
+  }
+
+  detached({ host, disk, volume }: Device): void {
+    this.#cluster.note(host, `drbd detaches ${disk}`);
+    this.#cluster.marks.hit('drbd detached a disk');
+    this.#failed.add(volume);
+  }
+
+  /** Whether a write was acknowledged in the last second. */
+  isWritten(disk: string): boolean {
+    return this.#cluster.time.now_ms - (this.#last_write_ms.get(disk) ?? Number.NEGATIVE_INFINITY) < 1_000;
+  }
+
+  hasVolumes(host: string): boolean {
+    return (this.#hostOf(host)?.volumes.size ?? 0) > 0;
+  }
+
+  /** On the hosts that have power. */
+  devicesOf(disk: string): readonly Device[] {
+    return this.#cluster.hosts.flatMap(
+      ({ name, power }) => (power && this.#hostOf(name)?.devices.get(disk)) || [],
+    );
+  }
+
+  /** O8: both replicas are connected, equal and in sync, and only a guest's host is primary. null: it is so. */
+  notConnected(state: StateView, disk: string): string | null {
+    const { mirror, instance = '' } = state.get('disks', disk) ?? {};
+    const names = mirror?.nodes.map((uuid) => state.get('nodes', uuid)?.name ?? '?') ?? [];
+    if (this.#cluster.hosts.some(({ name, lost }) => lost && names.includes(name))) return null;
+    if (mirror?.in_sync.length !== names.length) return `the log has only one replica of ${disk} in sync`;
+    for (const name of names) {
+      const device = this.#hostOf(name)?.devices.get(disk);
+      if (device === undefined) return `the device of ${disk} is down on ${name}`;
+      const { connection, data, role, frozen } = device.status;
+      const runs = this.#cluster.oracles.hostsRunning(instance).has(name);
+      const connected = connection === 'connected' || names.length === 1;
+      if (!connected || data !== 'up-to-date' || frozen || (role === 'primary') !== runs)
+        return `${disk} is ${JSON.stringify(device.status)} on ${name}`;
+      if (runs && !this.isWritten(disk)) return `the guest on ${name} cannot write ${disk}`;
+      if (device.link?.two_primaries) return `${name} still allows two primaries for ${disk}`;
+      const missing = this.#missing(disk, device.volume);
+      if (missing !== undefined) return `O2: ${name} lacks the acknowledged record ${missing} of ${disk}`;
+    }
+    return null;
+  }
+
+  /** O12: a volume on this host that the configuration does not have there. */
+  leftOn(state: StateView, name: string): string | null {
+    for (const disk of this.#hostOf(name)?.volumes.keys() ?? []) {
+      const { nodes = [], kept = [] } = state.get('disks', disk)?.mirror ?? {};
+      if (
+        ![...nodes, ...kept.map(({ node }) => node)].some((uuid) => state.get('nodes', uuid)?.name === name)
+      )
+        return `O12: the DRBD volume of ${disk} is left on ${name}`;
+    }
+    return null;
+  }
+}

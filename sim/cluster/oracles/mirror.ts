@@ -1,0 +1,113 @@
+/**
+ * O2: of mirrored disks no acknowledged write is lost. Judged at each acknowledgement, by what is committed then: whoever
+ * acknowledges owns a copy that counts, and every copy that counts has the write. And at each start of a guest: the copy
+ * that it starts from has all that was acknowledged.
+ */
+import type { DiskMirror } from '../../../src/config/model.ts';
+import type { Member } from '../../../src/node/base/member-types.ts';
+
+export interface MirrorOracleDeps {
+  members(): readonly { readonly host: { readonly name: string }; readonly member: Member }[];
+  /** The number written last to a host's copy. */
+  copyOf(host: string, disk: string): number | undefined;
+  fail(what: string): void;
+}
+
+interface Committed {
+  readonly mirror: DiskMirror;
+  /** Hosts whose copies count. */
+  readonly names: readonly string[];
+  /** Hosts that have one. */
+  readonly nodes: readonly string[];
+}
+
+export class MirrorOracle {
+  readonly #deps: MirrorOracleDeps;
+  readonly #acknowledged = new Map<string, number>();
+  readonly #known = new Map<string, Committed>();
+
+  constructor(deps: MirrorOracleDeps) {
+    this.#deps = deps;
+  }
+
+  /** At once: an agent may act on an entry and die before any other has applied it. */
+  applied(member: Member): void {
+    for (const { uuid, mirror } of member.state.list('disks')) if (mirror) this.#learn(member, uuid, mirror);
+  }
+
+  #learn({ state }: Member, disk: string, mirror: DiskMirror): void {
+    const best = this.#known.get(disk)?.mirror;
+    const newer =
+      best === undefined ||
+      mirror.epoch > best.epoch ||
+      (mirror.epoch === best.epoch && mirror.in_sync.length > best.in_sync.length);
+    if (!newer) return;
+    const nameOf = (uuid: string) => state.get('nodes', uuid)?.name ?? uuid;
+    this.#known.set(disk, { mirror, names: mirror.in_sync.map(nameOf), nodes: mirror.nodes.map(nameOf) });
+  }
+
+  /** As the replica had it that had applied most of what happened to the disk; it may be gone by now. */
+  committed(disk: string): Committed | null {
+    let exists = false;
+    for (const { member } of this.#deps.members()) {
+      const mirror = member.state.get('disks', disk)?.mirror;
+      if (mirror === undefined) continue;
+      exists = true;
+      this.#learn(member, disk, mirror);
+    }
+    return exists ? this.#known.get(disk)! : null;
+  }
+
+  acknowledged(host: string, disk: string, written: number): void {
+    this.#acknowledged.set(disk, Math.max(written, this.#acknowledged.get(disk) ?? 0));
+    const committed = this.committed(disk);
+    // Removed, with its instance.
+    if (committed === null) return;
+    const { mirror, names } = committed;
+    if (!names.includes(host)) {
+      this.#deps.fail(
+        `O2: ${host} acknowledges ${written} of ${disk}, of which ${names} count in epoch ${mirror.epoch}`,
+      );
+      return;
+    }
+    for (const name of names) {
+      const copy = this.#deps.copyOf(name, disk) ?? 0;
+      if (copy < written)
+        this.#deps.fail(
+          `O2: ${host} acknowledges ${written} of ${disk}, and ${name}, which counts, has ${copy}`,
+        );
+    }
+  }
+
+  givenUp(disk: string): void {
+    this.#acknowledged.delete(disk);
+  }
+
+  copyStarts(host: string, disk: string, content: number): void {
+    const acknowledged = this.#acknowledged.get(disk) ?? 0;
+    if (content < acknowledged)
+      this.#deps.fail(
+        `O2: a guest starts on ${host} with ${content} of ${disk}, ${acknowledged} was acknowledged`,
+      );
+  }
+
+  /** A guest is about to run whose hypervisor was told that there is nothing to copy. */
+  takenForSame(host: string, disk: string): void {
+    const names = this.committed(disk)?.nodes ?? [];
+    const copies = names.map((name) => this.#deps.copyOf(name, disk) ?? 0);
+    if (new Set(copies).size > 1)
+      this.#deps.fail(
+        `O2: ${host} takes the copies of ${disk} on ${names} for the same, which have ${copies}`,
+      );
+  }
+
+  /** Of a copy that counts, in peace: what it lacks; null: nothing. */
+  lacking(disk: string): string | null {
+    const acknowledged = this.#acknowledged.get(disk) ?? 0;
+    for (const name of this.committed(disk)?.names ?? []) {
+      const copy = this.#deps.copyOf(name, disk) ?? 0;
+      if (copy < acknowledged) return `O2: ${name} has ${copy} of ${disk}, ${acknowledged} was acknowledged`;
+    }
+    return null;
+  }
+}

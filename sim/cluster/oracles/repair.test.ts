@@ -1,0 +1,50 @@
+/** O16 and O17 accept a repair that is in time and predicted, and report one that is not. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { WhatIf } from '../../../src/node/services/api/plan-types.ts';
+import type { Act } from '../acts.ts';
+import { op } from '../recipes/recipe.ts';
+import { type QuietCluster, startQuietCluster } from '../runs/quiet-cluster.ts';
+import { hang_ms } from '../workload/recipe-jobs.ts';
+
+const instance_name = 'stock1';
+const start = (): Promise<QuietCluster> => startQuietCluster(1, 4, setImmediate);
+
+function hostDies({ cluster }: QuietCluster): Act {
+  const [instance] = cluster.leader()!.member.state.find('instances', `name ${instance_name}`);
+  return { do: 'drill-host', host: [...cluster.oracles.hostsRunning(instance!.uuid)][0]! };
+}
+
+async function judge({ cluster, acts }: QuietCluster, fault: Act): Promise<void> {
+  await cluster.run(5_000);
+  acts.perform(fault);
+  await cluster.until('the verdict', 120_000, () => cluster.repairs.idle);
+}
+
+test('a guest whose migration hangs fails over in time, as ha what-if predicts', async () => {
+  const quiet = await start();
+  quiet.acts.perform({ do: 'slow-steps', verbs: ['instance.send'], ms: hang_ms });
+  quiet.jobs.submit([op('INSTANCE_MIGRATE', { instance_name })]);
+  await judge(quiet, hostDies(quiet));
+  assert.ok(quiet.cluster.marks.count('drill: prediction compared') > 0);
+});
+
+for (const [what, faultOf] of [
+  ['a restart', (): Act => ({ do: 'drill-guest', instance: instance_name })],
+  ['a failover', hostDies],
+] as const)
+  test(`O16 reports ${what} that does not come`, async () => {
+    const quiet = await start();
+    await quiet.finish([
+      op('TAGS_SET', { kind: 'cluster', tags: ['ganeti:watcher:pause:until:1900000000'] }),
+    ]);
+    await assert.rejects(judge(quiet, faultOf(quiet)), /O16: stock\d is still down/);
+  });
+
+test('O17 reports a failover that was not predicted', async () => {
+  const quiet = await start();
+  const agent = quiet.cluster.leader()!.host.agent!;
+  const call = agent.call.bind(agent);
+  agent.call = async (method, params) => ({ ...((await call(method, params)) as WhatIf), restarted: [] });
+  await assert.rejects(judge(quiet, hostDies(quiet)), /O17: stock\d failed over/);
+});

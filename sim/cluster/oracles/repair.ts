@@ -1,0 +1,193 @@
+/**
+ * O16: no job delays a repair. O17: `ha what-if` predicts which guests fail over. Both judge a single fault in a healthy
+ * cluster, so they cause that fault themselves. The exceptions are listed here, and are not taken from the job engine.
+ */
+import type { StateView } from '../../../src/config/api.ts';
+import { hasDisks, isShared } from '../../../src/config/disk-templates.ts';
+import { horizonMs } from '../../../src/config/ha/failover-timeout.ts';
+import type { Instance, Job, Node, OpInput } from '../../../src/config/model.ts';
+import type { WhatIf } from '../../../src/node/services/api/plan-types.ts';
+import { clusterOf } from '../../../src/ops/opcodes/common/lookup.ts';
+import type { SimCluster } from '../cluster.ts';
+import type { SimHost } from '../host/sim-host.ts';
+
+const margin_ms = 15_000;
+const look_every_ms = 250;
+
+/** These change the owner or remove the instance, so every repair waits for them. */
+const taking_over: readonly string[] = ['OP_INSTANCE_FAILOVER', 'OP_INSTANCE_REMOVE'];
+/** While the host lives, these are changing the owner too. */
+const moving: readonly string[] = ['OP_INSTANCE_MIGRATE', 'OP_INSTANCE_MOVE'];
+
+interface Outage {
+  readonly uuid: string;
+  /** null: only the guest has crashed. */
+  readonly dead: SimHost | null;
+  readonly since_ms: number;
+  /** Whether the guest can run again, as judged at the time of the fault. */
+  readonly expected: boolean;
+  /** The same according to `ha what-if`; null if it was not asked. */
+  readonly predicted: boolean | null;
+  deadline_ms: number;
+}
+
+const isUp = ({ health, offline }: Node): boolean =>
+  !offline && (health === 'member' || health === 'returning');
+
+/** Drills have only small guests, so memory is never the limit. */
+function canRunWithout(state: StateView, instance: Instance, host: string): boolean {
+  if (!instance.guarded) return false;
+  const others = state.list('nodes').filter((node) => node.name !== host && isUp(node));
+  const { group } = state.get('nodes', instance.owner.node)!;
+  if (isShared(instance.disk_template) || !hasDisks(instance.disk_template))
+    return others.some((node) => node.group === group && node.health === 'member' && !node.drained);
+  return others.some(({ uuid }) =>
+    instance.disks.every((disk) => state.get('disks', disk)?.mirror?.in_sync.includes(uuid)),
+  );
+}
+
+const holderOf = (state: StateView, { name }: Instance): Job | undefined =>
+  state.find('jobs', 'open').find(({ locks }) => locks.some((lock) => lock.name === `instance/${name}`));
+
+const runningOp = (job: Job): OpInput | undefined =>
+  job.ops.findLast(({ start_timestamp }) => start_timestamp !== null)?.input;
+
+const openVerbs = (state: StateView, { id }: Job): readonly string[] =>
+  state.list('steps').flatMap(({ job, status, verb }) => (job === id && status === 'open' ? [verb] : []));
+
+function mayWaitFor(state: StateView, job: Job, { dead }: Outage): boolean {
+  const input = runningOp(job);
+  if (input === undefined || input['skein_repair'] || openVerbs(state, job).includes('node.hooks'))
+    return false;
+  return taking_over.includes(input.OP_ID) || (dead === null && moving.includes(input.OP_ID));
+}
+
+export class RepairOracle {
+  readonly #cluster: SimCluster;
+  #pending = 0;
+
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
+  }
+
+  /** Every fault has been judged. */
+  get idle(): boolean {
+    return this.#pending === 0;
+  }
+
+  /** Ends the guest of this instance, if it runs. */
+  crashGuest(name: string): void {
+    const { hosts, time, marks } = this.#cluster;
+    for (const { kernel } of hosts) {
+      const found = [...(kernel?.guests.values() ?? [])].find(
+        ({ guest, running }) => running && guest.name === name,
+      );
+      if (found === undefined) continue;
+      this.#cluster.note('drill', `${name} crashes`);
+      marks.hit('drill: guest crashed');
+      kernel!.end(found, null, null);
+      const times = { since_ms: time.now_ms, deadline_ms: time.now_ms + margin_ms };
+      this.#watch({ uuid: found.guest.uuid, dead: null, expected: true, predicted: null, ...times });
+    }
+  }
+
+  /** Asks for a prediction, and then cuts the host's power. */
+  killHost(host: SimHost): void {
+    const leader = this.#cluster.leader();
+    if (leader === null) return;
+    const { state } = leader.member;
+    const { index } = state;
+    this.#pending += 1;
+    leader.host
+      .agent!.call('ha.what-if', { node: host.name })
+      .then(
+        (answer) => this.#kill(host, state, answer as WhatIf, state.index === index),
+        (error: Error) => this.#cluster.note('drill', `no prediction: ${error.message}`),
+      )
+      .finally(() => {
+        this.#pending -= 1;
+      });
+  }
+
+  #kill(dead: SimHost, state: StateView, prediction: WhatIf, is_current: boolean): void {
+    if (!prediction.quorum.survives) return;
+    const { time, oracles, options, marks } = this.#cluster;
+    const { ha } = clusterOf(state);
+    const timeout_ms = horizonMs(ha, {
+      ...ha,
+      kill_ms: Math.max(ha.kill_ms, options.habits.watchdog_ms ?? 0),
+    });
+    const guests = state.list('instances').filter(({ uuid }) => oracles.hostsRunning(uuid).has(dead.name));
+    this.#cluster.note('drill', `${dead.name} dies: ${JSON.stringify(prediction)}`);
+    marks.hit('drill: host died');
+    dead.powerOff();
+    for (const instance of guests)
+      this.#watch({
+        uuid: instance.uuid,
+        dead,
+        since_ms: time.now_ms,
+        deadline_ms: time.now_ms + timeout_ms + margin_ms,
+        expected: canRunWithout(state, instance, dead.name),
+        predicted:
+          is_current && instance.admin_state === 'up'
+            ? prediction.restarted.some(({ name }) => name === instance.name)
+            : null,
+      });
+  }
+
+  #watch(outage: Outage): void {
+    this.#pending += 1;
+    this.#cluster.time.after(look_every_ms, () => {
+      this.#pending -= 1;
+      if (!this.#judge(outage)) this.#watch(outage);
+    });
+  }
+
+  /** Returns whether the outage needs no further look. */
+  #judge(outage: Outage): boolean {
+    const cluster = this.#cluster;
+    const { uuid, dead, expected } = outage;
+    const { now_ms } = cluster.time;
+    // A job has rebooted a second host, or the first one is back. Neither is a single failure any more.
+    if (cluster.hosts.some((host) => (host === dead ? host.power : host.member === null))) return true;
+    const { state } = cluster
+      .members()
+      .reduce((a, b) => (b.member.state.index > a.member.state.index ? b : a)).member;
+    const instance = state.get('instances', uuid);
+    // The copy that `backup verify --boot` starts belongs to its job, and its crash is that job's result.
+    if (instance?.admin_state !== 'up' || instance.name.startsWith('verify.')) return true;
+    if (cluster.oracles.hostsRunning(uuid).size > 0) {
+      cluster.marks.hit('drill: repaired in time');
+      // A migration that was nearly complete can save a guest that no failover could.
+      if (instance.owner_log.at(-1)?.evidence?.kind === 'horizon') this.#compare(instance, outage, true);
+      return true;
+    }
+    // A job has taken the last target away, or has provided one.
+    if (dead !== null && canRunWithout(state, instance, dead.name) !== expected) return true;
+    const holder = holderOf(state, instance);
+    if (expected && holder !== undefined && mayWaitFor(state, holder, outage))
+      outage.deadline_ms = Math.max(outage.deadline_ms, now_ms + margin_ms);
+    if (now_ms < outage.deadline_ms) return false;
+    if (expected) cluster.fail(this.#lateText(state, instance, outage));
+    else this.#compare(instance, outage, false);
+    return true;
+  }
+
+  #lateText(state: StateView, { name }: Instance, { dead, since_ms }: Outage): string {
+    const seconds = Math.round((this.#cluster.time.now_ms - since_ms) / 1000);
+    const jobs = state
+      .find('jobs', 'open')
+      .filter(({ locks }) => locks.length > 0)
+      .map((job) => `${job.id} ${runningOp(job)?.OP_ID} [${openVerbs(state, job)}]`);
+    return `O16: ${name} is still down ${seconds} s after ${dead ? `${dead.name} died` : 'it crashed'}; running jobs: ${jobs.join(', ') || 'none'}`;
+  }
+
+  #compare({ name }: Instance, { dead, predicted }: Outage, runs: boolean): void {
+    if (predicted === null) return;
+    this.#cluster.marks.hit('drill: prediction compared');
+    if (predicted !== runs)
+      this.#cluster.fail(
+        `O17: ${name} ${runs ? 'failed over' : 'stayed down'} when ${dead!.name} died, and ha what-if said the opposite`,
+      );
+  }
+}

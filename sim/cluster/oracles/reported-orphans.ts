@@ -1,0 +1,23 @@
+/**
+ * A conversion or a disk removal does not wait for a node that is down. It warns that the old disks remain there, and leaves
+ * them to the administrator (src/ops/opcodes/disk/former-disks.ts). O12 accepts exactly those files on that node.
+ */
+import type { StateView } from '../../../src/config/api.ts';
+import type { NodeVerbs } from '../../../src/ops/verbs/node-verbs.ts';
+
+export class ReportedOrphans {
+  readonly #files = new Set<string>();
+
+  /** Call it for each entry that a leader applies, because steps are forgotten when their job ends. */
+  look(state: StateView): void {
+    for (const { status, verb, name, node, args } of state.list('steps')) {
+      if (status !== 'node-lost' || verb !== 'disk.discard' || !name.includes('announce-')) continue;
+      for (const { spec } of (args as NodeVerbs['disk.discard']['args']).disks)
+        this.#files.add(`${state.get('nodes', node)?.name} ${spec.logical_id[1]}`);
+    }
+  }
+
+  has(host: string, path: string): boolean {
+    return this.#files.has(`${host} ${path}`);
+  }
+}

@@ -1,0 +1,20 @@
+/** A removal that fails while it deletes disks leaves an instance without them. An administrator then repeats it. */
+import type { Acts } from '../acts.ts';
+import type { SimCluster } from '../cluster.ts';
+
+/** @param repeated the requests that were already submitted, to which this adds */
+export function repeatRemovals(cluster: SimCluster, acts: Acts, repeated: Set<string>): void {
+  const state = cluster.leader()?.member.state;
+  if (state === undefined) return;
+  for (const { id, ops, end_timestamp } of state.list('jobs'))
+    for (const { input, status, result } of ops) {
+      if (input.OP_ID !== 'OP_INSTANCE_REMOVE' || status !== 'error') continue;
+      const request = `client-removal-${id}`;
+      if (repeated.has(request) || !JSON.stringify(result).includes('remove-disk-')) continue;
+      const [instance] = state.find('instances', `name ${input['instance_name']}`);
+      // A later instance may have taken the name.
+      if (instance?.admin_state !== 'down' || instance.ctime > (end_timestamp ?? 0)) continue;
+      repeated.add(request);
+      acts.perform({ do: 'submit', request, ops: [input] });
+    }
+}

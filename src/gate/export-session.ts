@@ -1,0 +1,202 @@
+/**
+ * One connection from the primary's gate to the local export. Guarantees: once `cut` says `true`, nothing that came over
+ * this connection can reach the disk any more. What the export has begun to carry out cannot be called back, so its
+ * answers are waited for; a request that came in part only dies with the connection. A small write that is alone in
+ * flight bypasses the export, and is waited for even if the export is gone.
+ */
+import { connect, type Socket } from 'node:net';
+import { SumTeller } from '../drivers/mirror/gate/checksums.ts';
+import { ClientHandshake } from '../drivers/mirror/gate/client-handshake.ts';
+import { request_header_bytes, writeReply } from '../drivers/mirror/gate/nbd-wire.ts';
+import { TransmissionGuard } from '../drivers/mirror/gate/transmission-guard.ts';
+import { gate_limits } from './limits.ts';
+import { ReplicaFile } from './replica-file.ts';
+import { forward, resumeOnDrain } from './sockets.ts';
+
+export interface OpenExport {
+  /** Paused; requests may follow. */
+  readonly socket: Socket;
+  readonly size_bytes: number;
+}
+
+/** Connects and asks for the export. Rejects with what is wrong with it; a time limit is the caller's. */
+export async function openExport(at: {
+  readonly socket: string;
+  readonly name: string;
+}): Promise<OpenExport> {
+  const socket = connect(at.socket);
+  try {
+    const size_bytes = await new Promise<number>((resolve, reject) => {
+      const handshake = new ClientHandshake(at.name);
+      socket.on('error', reject);
+      socket.once('close', () => reject(new Error('the export closed the connection')));
+      socket.setTimeout(gate_limits.export_timeout_ms, () =>
+        reject(new Error(`no answer within ${gate_limits.export_timeout_ms / 1000} s`)),
+      );
+      socket.on('data', (chunk: Buffer) => {
+        try {
+          const step = handshake.push(chunk);
+          socket.write(step.send);
+          if (step.size_bytes !== null) resolve(step.size_bytes);
+        } catch (error) {
+          reject(error as Error);
+        }
+      });
+    });
+    socket.setTimeout(0).removeAllListeners('data').pause();
+    return { socket, size_bytes };
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  }
+}
+
+export class ExportSession {
+  readonly epoch: number;
+  readonly #link: Socket;
+  readonly #socket: Socket;
+  readonly #guard = new TransmissionGuard({ max_in_flight: gate_limits.max_in_flight, errors: 'pass' });
+  readonly #onCut: (reason: string, in_flight: number) => void;
+  readonly #ended = Promise.withResolvers<boolean>();
+  readonly #sums = new SumTeller();
+  readonly #size_bytes: number;
+  /** Data of an incomplete write. The export cannot begin it yet, and TLS delivers only 16 KiB at a time. */
+  readonly #collected: Buffer[] = [];
+  #collected_bytes = 0;
+  #file: ReplicaFile | null = null;
+  #write_failed = false;
+  #export_gone = false;
+  #cut_reason: string | null = null;
+  #bytes_received = 0;
+
+  /** @param onCut the session is of no use any more. */
+  constructor(
+    epoch: number,
+    link: Socket,
+    opened: OpenExport,
+    onCut: (reason: string, in_flight: number) => void,
+  ) {
+    this.epoch = epoch;
+    this.#link = link;
+    this.#socket = opened.socket;
+    this.#onCut = onCut;
+    const socket = this.#socket;
+    this.#size_bytes = opened.size_bytes;
+    link.on('data', (chunk: Buffer) => {
+      if (this.#cut_reason !== null) return;
+      this.#bytes_received += chunk.length;
+      this.#onRequests(chunk);
+      this.#checkFault('primary');
+    });
+    socket.on('data', (chunk: Buffer) => {
+      const replies = this.#guard.replies(chunk);
+      if (this.#cut_reason === null) forward(this.#sums.replies.push(replies), socket, link);
+      this.#checkFault('export');
+      this.#endIfSettled();
+    });
+    link.on('close', () => void this.cut('the primary closed the connection'));
+    socket.on('close', () => {
+      void this.#end();
+      void this.cut('the export closed the connection');
+    });
+    resumeOnDrain(link, socket);
+    socket.resume();
+    link.resume();
+  }
+
+  get in_flight(): number {
+    return this.#guard.in_flight;
+  }
+
+  get bytes_received(): number {
+    return this.#bytes_received;
+  }
+
+  /** A request has failed. */
+  get failed(): boolean {
+    return this.#guard.passed_error || this.#write_failed;
+  }
+
+  /** A write that bypassed the export has failed. */
+  get write_failed(): boolean {
+    return this.#write_failed;
+  }
+
+  get alive(): boolean {
+    return this.#cut_reason === null;
+  }
+
+  /** @param path the file that the export writes */
+  useFile(path: string): void {
+    if (this.alive) this.#file ??= ReplicaFile.forWriting(path);
+  }
+
+  /**
+   * Takes nothing more from the primary. Resolves with whether all that the export had got was answered; false: it hung
+   * up before, and may still carry something out. As long as it does neither, this does not resolve.
+   */
+  cut(reason: string): Promise<boolean> {
+    if (this.#cut_reason === null) {
+      this.#cut_reason = reason;
+      this.#onCut(reason, this.#guard.in_flight);
+      this.#link.destroy();
+      // It may have been stopped for a link that reads no more.
+      this.#socket.resume();
+      this.#endIfSettled();
+    }
+    return this.#ended.promise;
+  }
+
+  /** The export is known to be gone, so its answers are not waited for. */
+  abandon(reason: string): void {
+    void this.cut(reason);
+    this.#socket.destroy();
+    this.#export_gone = true;
+    void this.#end();
+  }
+
+  #onRequests(chunk: Buffer): void {
+    const complete = this.#guard.complete_in_flight;
+    const pieces = this.#guard.requests(chunk);
+    this.#collected.push(...pieces);
+    for (const { length } of pieces) this.#collected_bytes += length;
+    const incomplete = this.#guard.complete_in_flight === complete && this.#guard.in_flight > complete;
+    if (incomplete && this.#collected_bytes < gate_limits.max_collected_bytes) return;
+    const requests = this.#collected.splice(0);
+    if (!this.#writeDirectly(requests, this.#collected_bytes))
+      forward(this.#sums.requests.push(requests), this.#link, this.#socket);
+    this.#collected_bytes = 0;
+  }
+
+  /** Saves four of the six thread wake-ups of a write through the export. Returns false if the export must do it. */
+  #writeDirectly(pieces: readonly Buffer[], bytes: number): boolean {
+    const write = this.#guard.only_write;
+    if (this.#file === null || write === null || this.failed) return false;
+    const { handle, offset, length } = write;
+    // With fewer bytes, the export already has the beginning of this write.
+    if (bytes !== request_header_bytes + length) return false;
+    if (length > gate_limits.max_small_write_bytes || offset + length > this.#size_bytes) return false;
+    const request = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
+    return this.#file.write(request.subarray(request_header_bytes), offset, (error) => {
+      this.#write_failed ||= error !== null;
+      this.#guard.answered(write);
+      if (this.#cut_reason !== null) return this.#endIfSettled();
+      this.#sums.replies.insert(writeReply(handle, error));
+      forward(this.#sums.replies.push([]), this.#socket, this.#link);
+    });
+  }
+
+  async #end(): Promise<void> {
+    await this.#file?.close();
+    this.#ended.resolve(this.#export_gone || this.#guard.settled);
+  }
+
+  #checkFault(who: string): void {
+    if (this.#guard.fault !== null) void this.cut(`${who}: ${this.#guard.fault.message}`);
+  }
+
+  /** Our end is closed only now: an export that is hung up on answers nothing, and carries on all the same. */
+  #endIfSettled(): void {
+    if (this.#cut_reason !== null && this.#guard.settled) this.#socket.destroy();
+  }
+}

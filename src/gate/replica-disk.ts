@@ -1,0 +1,221 @@
+/**
+ * One disk on a node that holds a replica of it: which primary is let in to the local export, and when the door is shut.
+ * Guarantees: one connection at a time reaches the export, and a later one only when nothing of the former can reach it
+ * any more; so no old write lands on a newer one.
+ */
+import type { TLSSocket } from 'node:tls';
+import type { Env } from '../runtime/env.ts';
+import { within } from '../runtime/within.ts';
+import { CommandError, type Event, type ReplicaSpec } from './control-protocol.ts';
+import { ExportSession, type OpenExport, openExport } from './export-session.ts';
+import { gate_limits } from './limits.ts';
+import { acceptance, preambleOf, preambleRefusal, type Refusal, refusalAnswer } from './preamble.ts';
+import { sendObject } from './sockets.ts';
+
+export interface ReplicaParts {
+  readonly env: Pick<Env, 'after'>;
+  onEvent(event: Event): void;
+}
+
+export class ReplicaDisk {
+  readonly #parts: ReplicaParts;
+  #spec: ReplicaSpec;
+  #closed_epoch: number;
+  #session: ExportSession | null = null;
+  /** The export hung up with requests unanswered: it is not used again until another one is named. */
+  #unsettled = false;
+  /** The controller said of this export that what is read of it is on stable storage. */
+  #compares = false;
+  /** This export has answered an error: it may show what it could not write. */
+  #failed = false;
+  /** The file behind this export, if the controller has named it. */
+  #path: string | null = null;
+  /** A write of the gate's own failed. The controller may have synced the next export before that, so it is not compared either. */
+  #write_failed = false;
+  /** Counts what makes an admission that is under way void. */
+  #turn = 0;
+  #bytes_received = 0;
+  #reason = '';
+
+  constructor(spec: ReplicaSpec, parts: ReplicaParts) {
+    this.#parts = parts;
+    this.#spec = spec;
+    this.#closed_epoch = checkDoor(spec, spec.closed_epoch);
+  }
+
+  get peer_fingerprint(): string {
+    return this.#spec.peer_fingerprint;
+  }
+
+  status() {
+    const { instance, disk, epoch, replica } = this.#spec;
+    return {
+      role: 'replica',
+      instance,
+      disk,
+      epoch,
+      replica,
+      closed_epoch: this.#closed_epoch,
+      peer_connected: this.#session?.alive ?? false,
+      in_flight: this.#session?.in_flight ?? 0,
+      unsettled: this.#unsettled,
+      compares: this.#tellsSums,
+      file: this.#path,
+      bytes_received: this.#bytes_received + (this.#session?.bytes_received ?? 0),
+      reason: this.#reason,
+    };
+  }
+
+  /** Takes another epoch, primary or export. @throws CommandError, and nothing has changed. */
+  update(spec: ReplicaSpec): void {
+    if (spec.epoch < this.#spec.epoch)
+      throw new CommandError(`epoch is ${spec.epoch}, expected at least ${this.#spec.epoch}`);
+    this.#closed_epoch = checkDoor(spec, Math.max(this.#closed_epoch, spec.closed_epoch));
+    const said = (of: ReplicaSpec) => JSON.stringify([preambleOf(of), of.peer_fingerprint]);
+    const same_export =
+      spec.export.socket === this.#spec.export.socket && spec.export.name === this.#spec.export.name;
+    const same = said(spec) === said(this.#spec) && same_export;
+    this.#spec = spec;
+    if (same) return;
+    this.#turn += 1;
+    if (same_export) void this.#session?.cut('the disk was reconfigured');
+    else this.#forgetExport('the export was replaced');
+  }
+
+  /** Whether those who are let in from now on may ask for checksums; until another export is named. */
+  compare(on: boolean): void {
+    this.#compares = on;
+  }
+
+  /** Lets the gate write small requests to the export's file itself, until another export is named. */
+  useFile(path: string): void {
+    this.#path = path;
+    if (!this.#failed) this.#session?.useFile(path);
+  }
+
+  get #tellsSums(): boolean {
+    return this.#compares && !this.#failed;
+  }
+
+  /** What keeps this preamble out; null: nothing. */
+  refusal(preamble: Readonly<Record<string, unknown>>): Refusal | null {
+    const { epoch } = this.#spec;
+    const refusal = preambleRefusal(preamble, this.#spec);
+    if (refusal !== null) return refusal;
+    if (epoch <= this.#closed_epoch)
+      return { code: 'door-closed', reason: `the replica is fenced up to epoch ${this.#closed_epoch}` };
+    return this.#unsettled
+      ? {
+          code: 'export',
+          reason:
+            'the export closed the connection with requests unanswered, and no new export is configured',
+        }
+      : null;
+  }
+
+  /** Lets in a link whose preamble was good; whoever was in goes. Never rejects. */
+  async admit(link: TLSSocket): Promise<void> {
+    this.#turn += 1;
+    const turn = this.#turn;
+    const spec = this.#spec;
+    try {
+      await this.#settle('the primary reconnected');
+      if (this.#turn !== turn)
+        return this.refuse(link, { code: 'busy', reason: 'the replica changed during the handshake' });
+      const opened = await openExport(spec.export);
+      if (this.#turn !== turn || link.destroyed) {
+        opened.socket.destroy();
+        return this.refuse(link, { code: 'busy', reason: 'the replica changed during the handshake' });
+      }
+      if (opened.size_bytes !== spec.size_bytes) {
+        opened.socket.destroy();
+        const reason = `size_bytes is ${opened.size_bytes}, expected ${spec.size_bytes}`;
+        return this.refuse(link, { code: 'export', reason });
+      }
+      this.#begin(spec, link, opened);
+    } catch (error) {
+      this.refuse(link, { code: 'export', reason: (error as Error).message });
+    }
+  }
+
+  refuse(link: TLSSocket, refusal: Refusal): void {
+    this.#reason = `${refusal.code}: ${refusal.reason}`;
+    this.#tell('refused', this.#reason, 0);
+    sendObject(link, refusalAnswer(refusal));
+    link.destroySoon();
+  }
+
+  /**
+   * Lets nobody in for `epoch` or a lower one any more. Resolves when nothing that came through the door can reach the
+   * export. Rejects when that is not proven in time, with the door closed all the same; asked again, it waits again.
+   */
+  async fence(epoch: number, export_gone: boolean): Promise<void> {
+    this.#closed_epoch = Math.max(this.#closed_epoch, epoch);
+    if (this.#spec.epoch <= epoch) this.#turn += 1;
+    if (export_gone) this.#forgetExport('the export is gone');
+    const session = this.#session;
+    if (session === null || session.epoch <= epoch) await this.#settle('the replica was fenced');
+  }
+
+  /** For the end of the process, which ends every connection. */
+  abandon(): void {
+    this.#turn += 1;
+    this.#forgetExport('the gate is stopping');
+  }
+
+  get doorIsClosed(): boolean {
+    return this.#spec.epoch <= this.#closed_epoch && this.#session === null && !this.#unsettled;
+  }
+
+  #begin(spec: ReplicaSpec, link: TLSSocket, opened: OpenExport): void {
+    sendObject(link, acceptance(opened.size_bytes, this.#tellsSums));
+    const session = new ExportSession(spec.epoch, link, opened, (reason, in_flight) => {
+      this.#reason = reason;
+      this.#tell('dropped', reason, in_flight);
+      void session.cut(reason).then((settled) => {
+        this.#bytes_received += session.bytes_received;
+        if (this.#session !== session) return;
+        this.#session = null;
+        this.#unsettled = !settled;
+        this.#failed ||= session.failed;
+        this.#write_failed ||= session.write_failed;
+      });
+    });
+    this.#session = session;
+    if (this.#path !== null) this.useFile(this.#path);
+    this.#tell('connected', '', 0);
+  }
+
+  /** Rejects unless everything that reached the export was answered in time. */
+  async #settle(reason: string): Promise<void> {
+    const session = this.#session;
+    if (session !== null) {
+      const what = `the export's answer to ${session.in_flight} requests`;
+      await within(this.#parts.env.after, session.cut(reason), gate_limits.settle_timeout_ms, what);
+    }
+    if (this.#unsettled)
+      throw new CommandError(
+        'the export closed the connection with requests unanswered: kill its process, then repeat with export_gone',
+      );
+  }
+
+  #forgetExport(reason: string): void {
+    this.#session?.abandon(reason);
+    this.#unsettled = false;
+    this.#compares = false;
+    this.#path = null;
+    this.#failed = this.#write_failed;
+    this.#write_failed = false;
+  }
+
+  #tell(type: Event['type'], reason: string, in_flight: number): void {
+    const { disk, epoch } = this.#spec;
+    this.#parts.onEvent({ type, role: 'replica', disk, epoch, reason, in_flight });
+  }
+}
+
+function checkDoor(spec: ReplicaSpec, closed_epoch: number): number {
+  if (spec.epoch <= closed_epoch)
+    throw new CommandError(`epoch is ${spec.epoch}, expected more than ${closed_epoch}, which is fenced`);
+  return closed_epoch;
+}

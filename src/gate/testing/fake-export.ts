@@ -1,0 +1,124 @@
+/** An NBD export in memory that does as it is told, where tests need what qemu-storage-daemon does not do at will. */
+import { createServer, type Server, type Socket } from 'node:net';
+import { HeaderScanner } from '../../drivers/mirror/gate/header-scanner.ts';
+import {
+  command,
+  NbdFault,
+  request_header_bytes,
+  requestPayload,
+} from '../../drivers/mirror/gate/nbd-wire.ts';
+import { ServerHandshake } from '../../drivers/mirror/gate/server-handshake.ts';
+import { reply } from '../../drivers/mirror/gate/testing/nbd-bytes.ts';
+
+export interface Held {
+  readonly type: number;
+  readonly handle: bigint;
+  readonly offset: number;
+  readonly length: number;
+  /** Answers, with an error if it is not 0. */
+  answer(error?: number): void;
+}
+
+export class FakeExport {
+  readonly #server: Server;
+  readonly content: Buffer;
+  readonly sockets = new Set<Socket>();
+  /** Connections that passed the handshake. */
+  sessions = 0;
+  /** `hold`: requests wait in `held`. A number: that error. */
+  behaviour: 'answer' | 'hold' | number = 'answer';
+  /** Reads nothing. */
+  deaf = false;
+  readonly held: Held[] = [];
+
+  private constructor(size_bytes: number, name: string) {
+    this.content = Buffer.alloc(size_bytes);
+    this.#server = createServer((socket) => this.#serve(socket, name));
+  }
+
+  static async start(path: string, size_bytes: number, name = 'e'): Promise<FakeExport> {
+    const made = new FakeExport(size_bytes, name);
+    await new Promise<void>((resolve) => made.#server.listen(path, resolve));
+    return made;
+  }
+
+  async close(): Promise<void> {
+    const down = new Promise((resolve) => this.#server.close(resolve));
+    for (const socket of this.sockets) socket.destroy();
+    await down;
+  }
+
+  #serve(socket: Socket, name: string): void {
+    const handshake = new ServerHandshake({ name, size_bytes: this.content.length });
+    this.sockets.add(socket);
+    socket.on('close', () => this.sockets.delete(socket)).on('error', () => socket.destroy());
+    socket.write(ServerHandshake.greeting());
+    let onData = (chunk: Buffer): void => {
+      const { send, end } = handshake.push(chunk);
+      socket.write(send);
+      if (end !== 'go') return;
+      this.sessions += 1;
+      onData = this.#transmission(socket);
+      if (this.deaf) socket.pause();
+    };
+    socket.on('data', (chunk: Buffer) => {
+      try {
+        onData(chunk);
+      } catch (error) {
+        if (!(error instanceof NbdFault)) throw error;
+        socket.destroy();
+      }
+    });
+  }
+
+  /** Data is written where the scanner, which keeps none, says that it passed. */
+  #transmission(socket: Socket): (chunk: Buffer) => void {
+    let last: Held | null = null;
+    let data: Buffer[] = [];
+    const scanner = new HeaderScanner({
+      header_bytes: request_header_bytes,
+      onHeader: (bytes, at) => {
+        last = {
+          type: bytes.readUInt16BE(at + 6),
+          handle: bytes.readBigUInt64BE(at + 8),
+          offset: Number(bytes.readBigUInt64BE(at + 16)),
+          length: bytes.readUInt32BE(at + 24),
+          answer: () => undefined,
+        };
+        return requestPayload(bytes, at);
+      },
+      onEnd: () => undefined,
+    });
+    return (chunk) => {
+      // One byte at a time is slow and simple: the end of each request's data is then the end of a chunk.
+      for (let at = 0; at < chunk.length; ) {
+        const step = scanner.inData && last !== null ? last.length - lengthOf(data) : 1;
+        const piece = chunk.subarray(at, at + step);
+        const was_in_data = scanner.inData;
+        at += piece.length;
+        scanner.push(piece);
+        if (was_in_data) data.push(piece);
+        if (last === null || scanner.inData) continue;
+        this.#take(socket, last, Buffer.concat(data));
+        last = null;
+        data = [];
+      }
+    };
+  }
+
+  #take(socket: Socket, request: Held, data: Buffer): void {
+    const { type, handle, offset, length } = request;
+    if (type === command.disconnect) return void socket.end();
+    const answer = (error = 0): void => {
+      if (error === 0) data.copy(this.content, offset);
+      const read = error === 0 && type === command.read;
+      socket.write(
+        reply(handle, error, read ? this.content.subarray(offset, offset + length) : Buffer.alloc(0)),
+      );
+    };
+    if (this.behaviour === 'hold') this.held.push({ ...request, answer });
+    else answer(this.behaviour === 'answer' ? 0 : this.behaviour);
+  }
+}
+
+const lengthOf = (list: readonly Buffer[]): number => list.reduce((sum, { length }) => sum + length, 0);

@@ -1,0 +1,283 @@
+/** Real processes for tests of the gate: two gates, qemu-storage-daemon, QEMU with the writing guest. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { linkSync } from 'node:fs';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { connectQmp, type QmpClient } from '../../drivers/hypervisor/kvm/qmp.ts';
+import { findProgram } from '../../drivers/process/program-path.ts';
+import { waitFor } from '../../drivers/testing/wait-for.ts';
+import { tlsIdentity } from '../tls-identity.ts';
+import { testCertificate } from './certificate.ts';
+import { Controller, type Fields } from './controller.ts';
+import { writerGuest, writtenNumber } from './writer-guest.ts';
+
+export const timeout_ms = 30_000;
+export const size_bytes = 1 << 20;
+export const disk = '11111111-2222-3333-4444-555555555555';
+const instance = '6f1d3ad4-9b0e-4a6e-8a53-1f0a3c1d2b11';
+const gate_main = fileURLToPath(new URL('../main.ts', import.meta.url));
+
+/** Why the lab cannot be; false when it can. */
+export async function missingForLab(...programs: readonly string[]): Promise<string | false> {
+  for (const program of programs) {
+    if ((await findProgram(program)) === null)
+      return `needs ${program} (Debian packages qemu-system-x86, qemu-utils)`;
+  }
+  return false;
+}
+
+export class Lab {
+  readonly dir: string;
+  readonly #children: ChildProcess[] = [];
+  readonly #certificates = { primary: testCertificate('ed25519'), replica: testCertificate('ed25519') };
+  #supervisor: ChildProcess | null = null;
+  primary!: Controller;
+  replica!: Controller;
+  /** Of the primary's gate. */
+  gate_pid = 0;
+  #port = 0;
+  #exports = 0;
+  qemu!: QmpClient;
+  /** BLOCK_JOB_ERROR events. */
+  job_errors = 0;
+
+  private constructor(dir: string) {
+    this.dir = dir;
+  }
+
+  static async start(t: TestContext): Promise<Lab> {
+    const lab = new Lab(await mkdtemp(join(tmpdir(), 'gate-lab-')));
+    t.after(() => lab.#end());
+    for (const [name, { cert, key }] of Object.entries(lab.#certificates)) {
+      await writeFile(lab.path(`${name}.cert`), cert);
+      await writeFile(lab.path(`${name}.key`), key, { mode: 0o600 });
+    }
+    const image = writerGuest(size_bytes);
+    await writeFile(lab.path('a.img'), image);
+    await writeFile(lab.path('b.img'), Buffer.alloc(size_bytes));
+    lab.#spawn(process.execPath, lab.#gateArguments('replica', '--listen', '127.0.0.1:0'));
+    lab.replica = await Controller.connect(lab.path('replica.control'));
+    lab.#port = ((await lab.replica.ask('status'))['listen'] as { port: number }).port;
+    await lab.#startSupervisor();
+    await lab.startPrimaryGate();
+    return lab;
+  }
+
+  path(name: string): string {
+    return join(this.dir, name);
+  }
+
+  #gateArguments(name: string, ...more: readonly string[]): readonly string[] {
+    const of = (what: string) => this.path(`${name}.${what}`);
+    return [gate_main, '--control', of('control'), '--cert', of('cert'), '--key', of('key'), ...more];
+  }
+
+  #spawn(program: string, argv: readonly string[], fd?: number): ChildProcess {
+    const stdio = ['pipe', 'inherit', 'pipe', ...(fd === undefined ? [] : [fd])] as const;
+    const child = spawn(program, argv, { stdio: [...stdio] });
+    this.#children.push(child);
+    // A log that nobody reads would stop its writer.
+    child.stderr?.resume();
+    child.on('error', (error) => child.emit('exit', null, error.message));
+    return child;
+  }
+
+  /** A shell that holds the listening socket of the disk and starts a gate for every line it is sent. */
+  async #startSupervisor(): Promise<void> {
+    const server = createServer();
+    await new Promise<void>((resolve) => server.listen(this.path('made'), resolve));
+    // Closing the server here takes its own name away, and not this one.
+    linkSync(this.path('made'), this.path('disk'));
+    const { fd } = (server as unknown as { readonly _handle: { readonly fd: number } })._handle;
+    const gate = this.#gateArguments('primary', '--fd', `3=${this.path('disk')}`);
+    const script = 'while read go; do "$@" & echo "pid $!" >&2; done; kill $! 2>/dev/null; wait';
+    this.#supervisor = this.#spawn('sh', ['-c', script, 'sh', process.execPath, ...gate], fd);
+    await new Promise((resolve) => server.close(resolve));
+  }
+
+  async startPrimaryGate(): Promise<void> {
+    let said = '';
+    const onData = (chunk: Buffer) => {
+      said += chunk.toString();
+    };
+    this.#supervisor?.stderr?.on('data', onData);
+    this.#supervisor?.stdin?.write('go\n');
+    const pid = await waitFor('the gate', timeout_ms, () => /^pid (\d+)$/m.exec(said)?.[1]);
+    await waitFor('the gate to listen', timeout_ms, () => said.includes('gate started'));
+    this.primary = await Controller.connect(this.path('primary.control'));
+    this.gate_pid = Number(pid);
+  }
+
+  #fingerprint(name: 'primary' | 'replica'): string {
+    const { cert, key } = this.#certificates[name];
+    return tlsIdentity(cert, key, name).fingerprint;
+  }
+
+  #identity(epoch: number): Fields {
+    return { cluster: 'lab', instance, disk, epoch, replica: 'n2', size_bytes };
+  }
+
+  tellPrimary(epoch: number): Promise<Fields> {
+    return this.primary.ask('primary', {
+      ...this.#identity(epoch),
+      socket: this.path('disk'),
+      peer: { host: '127.0.0.1', port: this.#port, fingerprint: this.#fingerprint('replica') },
+      patience_ms: 500,
+      withdrawn_epoch: 0,
+    });
+  }
+
+  tellReplica(epoch: number, export_socket: string): Promise<Fields> {
+    return this.replica.ask('replica', {
+      ...this.#identity(epoch),
+      peer_fingerprint: this.#fingerprint('primary'),
+      export: { socket: export_socket, name: disk },
+      closed_epoch: 0,
+    });
+  }
+
+  mode(mode: string, epoch: number): Promise<Fields> {
+    return this.primary.ask('mode', { disk, mode, epoch });
+  }
+
+  async compare(...roles: readonly ('primary' | 'replica')[]): Promise<void> {
+    for (const role of roles) await this[role].ask('compare', { role, disk, on: true });
+  }
+
+  fence(epoch: number): Promise<Fields> {
+    return this.replica.ask('close-door', { disk, epoch, export_gone: false });
+  }
+
+  /** Exports b.img, each time on a socket of its own; resolves when it listens. */
+  async startExport(blkdebug: Fields | null = null): Promise<{ socket: string; process: ChildProcess }> {
+    this.#exports += 1;
+    const socket = this.path(`export-${this.#exports}`);
+    const file = { driver: 'file', 'node-name': 'f', filename: this.path('b.img') };
+    const below = blkdebug === null ? 'f' : 'e';
+    const nodes = [
+      file,
+      ...(blkdebug === null ? [] : [{ driver: 'blkdebug', 'node-name': 'e', image: 'f', ...blkdebug }]),
+      { driver: 'raw', 'node-name': 'r', file: below },
+    ];
+    const process = this.#spawn('qemu-storage-daemon', [
+      ...nodes.flatMap((node) => ['--blockdev', JSON.stringify(node)]),
+      ...['--nbd-server', `addr.type=unix,addr.path=${socket},max-connections=0`],
+      ...['--export', `type=nbd,id=e,node-name=r,name=${disk},writable=on,writethrough=on`],
+    ]);
+    await waitFor('the export', timeout_ms, async () => {
+      const probe = connect(socket);
+      return new Promise<boolean>((resolve) => {
+        probe.once('data', () => resolve(true)).once('error', () => resolve(false));
+      }).finally(() => probe.destroy());
+    });
+    return { socket, process };
+  }
+
+  /** The guest, mirrored through the gates; resolves when the mirror has said `event` and the guest writes. */
+  async startGuest(event = 'BLOCK_JOB_READY'): Promise<void> {
+    const d0 = { driver: 'raw', 'node-name': 'd0', file: 'f0' };
+    const f0 = { driver: 'file', 'node-name': 'f0', filename: this.path('a.img'), locking: 'off' };
+    this.#spawn('qemu-system-x86_64', [
+      ...['-M', 'pc', '-m', '4', '-nodefaults', '-no-user-config', '-display', 'none', '-S'],
+      ...['-accel', 'tcg,tb-size=16', '-serial', `file:${this.path('serial')}`],
+      ...['-blockdev', JSON.stringify(f0), '-blockdev', JSON.stringify(d0)],
+      ...['-device', 'virtio-blk-pci,drive=d0,bootindex=0,romfile='],
+      ...['-qmp', `unix:${this.path('qmp')},server=on,wait=off`],
+    ]);
+    this.qemu = await waitFor('QEMU', timeout_ms, () =>
+      connectQmp(this.path('qmp'), { timeout_ms }).catch(() => null),
+    );
+    this.qemu.onEvent(({ event }) => {
+      if (event === 'BLOCK_JOB_ERROR') this.job_errors += 1;
+    });
+    const ready = this.qemu.waitEvent(event, timeout_ms);
+    await this.qemu.execute('blockdev-add', {
+      driver: 'nbd',
+      'node-name': 't0',
+      server: { type: 'unix', path: this.path('disk') },
+      export: disk,
+      'reconnect-delay': 4294967295,
+    });
+    await this.qemu.execute('blockdev-mirror', {
+      'job-id': 'm0',
+      device: 'd0',
+      target: 't0',
+      sync: 'full',
+      'copy-mode': 'write-blocking',
+      'on-target-error': 'stop',
+    });
+    await ready;
+    await this.qemu.execute('cont');
+    await this.moreAcks();
+  }
+
+  /** Writes that the guest knows to be done, and writes that failed before its eyes. */
+  async acks(): Promise<{ readonly done: number; readonly failed: number }> {
+    const text = await readFile(this.path('serial'), 'latin1');
+    return { done: text.split('+').length - 1, failed: text.split('!').length - 1 };
+  }
+
+  /** Resolves with the milliseconds until the guest has had `count` writes acknowledged from now on. */
+  async moreAcks(count = 3, wait_ms = timeout_ms): Promise<number> {
+    const begun_ms = performance.now();
+    const before = (await this.acks()).done;
+    await waitFor('acknowledged writes', wait_ms, async () => (await this.acks()).done >= before + count);
+    return performance.now() - begun_ms;
+  }
+
+  async images(): Promise<readonly [Buffer, Buffer]> {
+    return [await readFile(this.path('a.img')), await readFile(this.path('b.img'))];
+  }
+
+  /** The guest waits with one write that only its own disk has; resolves once that is so and it has been told. */
+  async stalled(): Promise<number> {
+    await this.primary.event('stalled');
+    const { done, failed } = await this.acks();
+    const [a, b] = await this.images();
+    if (failed !== 0 || writtenNumber(a) !== done + 1 || writtenNumber(b) < done)
+      throw new Error(
+        `${done} acknowledged, ${failed} failed, disks have ${writtenNumber(a)} and ${writtenNumber(b)}`,
+      );
+    return done;
+  }
+
+  /** The test of being in sync of QEMU 7.2, which has no word for it. */
+  async inSync(): Promise<boolean> {
+    const nodes = (await this.qemu.execute('query-named-block-nodes')) as Fields[];
+    const bitmaps = nodes.find((node) => node['node-name'] === 'd0')?.['dirty-bitmaps'] as
+      | Fields[]
+      | undefined;
+    const [job] = (await this.qemu.execute('query-block-jobs')) as Fields[];
+    return (
+      job !== undefined &&
+      job['status'] === 'ready' &&
+      job['paused'] === false &&
+      job['offset'] === job['len'] &&
+      (bitmaps ?? []).every((bitmap) => 'name' in bitmap || bitmap['count'] === 0)
+    );
+  }
+
+  /** Both disks are the same while the guest stands still, and it goes on afterwards. */
+  async sameImages(): Promise<boolean> {
+    await this.qemu.execute('stop');
+    const [a, b] = await this.images();
+    await this.qemu.execute('cont');
+    return a.equals(b);
+  }
+
+  async #end(): Promise<void> {
+    for (const controller of [this.primary, this.replica]) controller?.close();
+    this.qemu?.close();
+    this.#supervisor?.stdin?.end();
+    for (const child of this.#children) {
+      if (child !== this.#supervisor) child.kill('SIGKILL');
+      if (child.exitCode === null && child.signalCode === null)
+        await new Promise((resolve) => child.once('exit', resolve));
+    }
+    await rm(this.dir, { recursive: true });
+  }
+}

@@ -1,0 +1,226 @@
+/**
+ * The agent as the keeper's child: started with a duplex pipe on descriptor 3, started again when it has ended, ended
+ * when it is silent. Guarantees: at most one agent at a time, restarts bounded by restart-policy.ts. It must never
+ * touch a guest: the agent's death is no reason to.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import type { Duplex } from 'node:stream';
+import { encodeLine, LineReader } from '../runtime/json-lines.ts';
+import {
+  initial_restart,
+  mended_some_day,
+  nextRestart,
+  type RestartState,
+} from '../runtime/restart-policy.ts';
+import { runQueueWaitMs } from './proc-stat.ts';
+import { ProcessorWait } from './processor-wait.ts';
+import type { KeeperOutput } from './protocol-more.ts';
+
+export interface AgentProcessOptions {
+  readonly argv: readonly string[];
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** Further variables for the agent that is about to start. */
+  readonly startEnv?: () => Readonly<Record<string, string>>;
+  readonly now_ms: () => number;
+  /** Longest delay before a restart after an ordinary end; default {@link max_delay_ms}. */
+  readonly most_restart_delay_ms?: number;
+  /** Protected processes run, which end when nobody renews their lease. */
+  readonly guards: () => boolean;
+  /** For how long it may say nothing, if it was heard last then. */
+  readonly patienceMs: (heard_ms: number) => number;
+  /** Tests only. Default: {@link runQueueWaitMs}. */
+  readonly waitedMs?: (pid: number) => number;
+  /** Called when bytes have arrived, before any of them is looked at. */
+  readonly beforeInput: () => void;
+  readonly onLine: (line: Record<string, unknown>) => void;
+  /** It is not started again for so long; null: not before a person acts. */
+  readonly onDown: (wait_ms: number | null) => void;
+  /** Pipe closed or process ended; once an agent. */
+  readonly onGone: () => void;
+  readonly log: (message: string, fields?: Record<string, unknown>) => void;
+}
+
+/** A beat is overdue. */
+export const quiet_ms = 2_000;
+/** Until its first line: reading a large log back takes longer than a beat. */
+export const agent_start_timeout_ms = 60_000;
+/** What may wait for an agent that does not read; then it is as good as dead. */
+const max_queued_bytes = 8_388_608;
+
+interface Running {
+  readonly child: ChildProcess;
+  readonly pipe: Duplex;
+  readonly started_ms: number;
+  heard_ms: number | null;
+  readonly wait: ProcessorWait;
+  gone: boolean;
+}
+
+export class AgentProcess {
+  readonly #options: AgentProcessOptions;
+  #running: Running | null = null;
+  #restart: RestartState = initial_restart;
+  #timer: NodeJS.Timeout | null = null;
+  #stopping = false;
+  /** What only a person can mend ended it last time too: said once, since logs need space as well. */
+  #waits_for_person: string | null = null;
+
+  constructor(options: AgentProcessOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#timer = null;
+    const [program = '', ...rest] = this.#options.argv;
+    const child = spawn(program, rest, {
+      env: { ...this.#options.env, ...this.#options.startEnv?.(), SKEIN_KEEPER_FD: '3' },
+      stdio: ['ignore', 'inherit', 'inherit', 'pipe'],
+    });
+    const running: Running = {
+      child,
+      pipe: child.stdio[3] as Duplex,
+      started_ms: this.#options.now_ms(),
+      heard_ms: null,
+      wait: new ProcessorWait(() => this.#waitedMs(child)),
+      gone: false,
+    };
+    this.#running = running;
+    child.once('error', (error) => {
+      this.#options.log('agent could not be started', { program, error: error.message });
+      if (child.pid === undefined) this.#ended(running, null, null);
+    });
+    child.once('exit', (code, signal) => this.#ended(running, code, signal));
+    const reader = new LineReader((line) => {
+      running.heard_ms = this.#options.now_ms();
+      if (this.#running === running && !running.gone) this.#options.onLine(line);
+    });
+    running.pipe.on('data', (chunk: Uint8Array) => {
+      this.#options.beforeInput();
+      running.wait.heard();
+      try {
+        reader.push(chunk);
+      } catch (error) {
+        this.#options.log('agent sent an invalid message; killing it', { error: (error as Error).message });
+        this.#cut(running);
+      }
+    });
+    running.pipe.on('error', (error) =>
+      this.#options.log('error on the pipe to the agent', { error: error.message }),
+    );
+    running.pipe.once('close', () => this.#cut(running));
+    running.pipe.once('end', () => this.#cut(running));
+  }
+
+  /** Drops the line when there is no agent to read it. */
+  send(line: KeeperOutput): void {
+    const running = this.#running;
+    if (running === null || running.gone || running.pipe.destroyed) return;
+    if (running.pipe.writableLength > max_queued_bytes) {
+      this.#options.log('agent is not reading its messages; killing it', {
+        queued_bytes: running.pipe.writableLength,
+      });
+      this.#cut(running);
+      return;
+    }
+    running.pipe.write(encodeLine(line));
+  }
+
+  /** When it counts as silent; null when none runs. */
+  silentAtMs(): number | null {
+    const running = this.#running;
+    if (running === null || running.gone) return null;
+    const { started_ms, heard_ms, wait } = running;
+    const due_ms =
+      heard_ms === null ? started_ms + agent_start_timeout_ms : heard_ms + this.#options.patienceMs(heard_ms);
+    return due_ms + wait.excused_ms;
+  }
+
+  /** It is gone, or misses its beats: what is to be said it cannot be trusted to say. */
+  isQuiet(): boolean {
+    const running = this.#running;
+    if (running === null || running.gone || running.heard_ms === null) return true;
+    return this.#options.now_ms() - running.heard_ms >= quiet_ms;
+  }
+
+  /** The keeper itself stood still: silence during that time is not the agent's fault. */
+  forgive(): void {
+    if (this.#running !== null && this.#running.heard_ms !== null)
+      this.#running.heard_ms = this.#options.now_ms();
+  }
+
+  check(): void {
+    const silent_at_ms = this.silentAtMs();
+    if (silent_at_ms === null || this.#running === null || this.#options.now_ms() < silent_at_ms) return;
+    if (this.#running.wait.extend()) return;
+    this.#options.log('agent sent no heartbeat; killing it', { pid: this.#running.child.pid });
+    this.#cut(this.#running);
+  }
+
+  /** SIGTERM; it is started again when it has ended, from the files that are there then. */
+  renew(): void {
+    this.#options.log('restarting the agent', { pid: this.#running?.child.pid });
+    this.#running?.child.kill('SIGTERM');
+  }
+
+  /** SIGTERM, and SIGKILL when it has not ended in time. It is not started again. */
+  async stop(timeout_ms: number): Promise<void> {
+    this.#stopping = true;
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    const running = this.#running;
+    if (running === null || running.child.pid === undefined) return;
+    const { child } = running;
+    if (child.exitCode !== null || child.signalCode !== null) return;
+    const ended = new Promise<void>((resolve) => child.once('exit', () => resolve()));
+    child.kill('SIGTERM');
+    const timer = setTimeout(() => {
+      this.#options.log('agent did not exit in time; killing it', { timeout_ms });
+      child.kill('SIGKILL');
+    }, timeout_ms);
+    await ended;
+    clearTimeout(timer);
+  }
+
+  #waitedMs(child: ChildProcess): number {
+    return child.pid === undefined ? 0 : (this.#options.waitedMs ?? runQueueWaitMs)(child.pid);
+  }
+
+  /** Its pipe is what ties it to us: without one it is ended, whatever it still does. */
+  #cut(running: Running): void {
+    this.#gone(running);
+    // While stopping it may close its pipe first and still have something to finish.
+    if (!this.#stopping) running.child.kill('SIGKILL');
+    running.pipe.destroy();
+  }
+
+  #gone(running: Running): void {
+    if (running.gone) return;
+    running.gone = true;
+    this.#options.onGone();
+  }
+
+  #ended(running: Running, code: number | null, signal: string | null): void {
+    this.#gone(running);
+    running.pipe.destroy();
+    if (this.#running !== running) return;
+    this.#running = null;
+    if (this.#stopping) return;
+    const lived_ms = this.#options.now_ms() - running.started_ms;
+    const { guards, most_restart_delay_ms } = this.#options;
+    const decision = nextRestart(this.#restart, code, lived_ms, most_restart_delay_ms, guards());
+    this.#restart = decision.state;
+    const waits_for_person = mended_some_day.get(code) ?? null;
+    if (waits_for_person === null || this.#waits_for_person !== waits_for_person) {
+      this.#options.log('agent ended', { code, signal, lived_ms, restart_in_ms: decision.wait_ms });
+      if (waits_for_person !== null) this.#options.log(waits_for_person);
+    }
+    this.#waits_for_person = waits_for_person;
+    this.#options.onDown(decision.wait_ms);
+    if (decision.wait_ms === null) {
+      this.#options.log(
+        'agent stays down: it exited repeatedly with the same fatal error; see its log, then restart skeind',
+      );
+      return;
+    }
+    this.#timer = setTimeout(() => this.start(), decision.wait_ms);
+  }
+}

@@ -1,0 +1,62 @@
+/** A real keeper, a real gate, and its driver. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { createMirrorDriver } from '../drivers/mirror/mirror-driver.ts';
+import { findProgram } from '../drivers/process/program-path.ts';
+import { KeeperHarness, until } from './testing/keeper-harness.ts';
+
+test('who connects while the gate is dead is served by the next one; a socket that is gone is made anew', {
+  skip: (await findProgram('openssl')) === null && 'needs openssl (apt install openssl)',
+  timeout: 120_000,
+}, async (t) => {
+  const harness = await KeeperHarness.start();
+  t.after(() => harness.close());
+  const { client: keeper } = await harness.agent();
+  const driver = createMirrorDriver({
+    ...{ data_dir: harness.dir, run_dir: harness.dir, log_dir: harness.dir, keeper, patience_ms: 300 },
+    listen: { host: '127.0.0.1', port: 0 },
+    gate_argv: [process.execPath, join(import.meta.dirname, '../gate/main.ts')],
+    uniqueName: () => 'one',
+  });
+  const disk = '11111111-2222-3333-4444-555555555555';
+  const spec = {
+    cluster: 'c',
+    instance: disk,
+    disk,
+    epoch: 1,
+    replica: 'two',
+    size_bytes: 1 << 20,
+    path: '',
+  };
+  const tell = () => driver.lead(spec, null).then(() => driver.release(disk, 1));
+  async function isGreeted(meanwhile?: () => Promise<void>): Promise<void> {
+    const socket = connect(driver.socketOf(disk));
+    t.after(() => socket.destroy());
+    await once(socket, 'connect');
+    await meanwhile?.();
+    assert.match(String(await once(socket, 'data')), /^NBDMAGIC/);
+    socket.destroy();
+  }
+
+  await tell();
+  for (let deaths = 0; deaths < 2; deaths += 1) {
+    await keeper.kill('gate', 10_000);
+    await isGreeted(tell);
+  }
+
+  // Forgotten while a gate has its descriptor and does not use it.
+  await keeper.kill('gate', 10_000);
+  await driver.identity();
+  await driver.forget(disk);
+  await tell();
+  await isGreeted();
+
+  // One that ends in order takes the path away.
+  process.kill((await keeper.list())[0]!.pid, 'SIGTERM');
+  await until('the gate has ended', async () => (await keeper.list()).length === 0);
+  await tell();
+  await isGreeted();
+});

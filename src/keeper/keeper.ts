@@ -1,0 +1,570 @@
+/**
+ * The keeper: holds the lease's deadline, the guests and the master role's end, and the agent that decides about them.
+ * Guarantees: whatever the agent does or stops doing, nothing protected runs past the fence, and the fence is looked
+ * at before any line of the agent is served. It must never wait for the agent.
+ */
+import { dirname } from 'node:path';
+import type { MasterIpDriver } from '../drivers/master-ip/types.ts';
+import type { KeptProcess, ProcessSpec } from '../drivers/process/types.ts';
+import { AgentProcess } from './agent-process.ts';
+import {
+  agentPatienceMs,
+  comesTooLate,
+  type FenceLease,
+  fenceAction,
+  leaseIsLive,
+  nextLease,
+  no_lease,
+} from './fence-action.ts';
+import { type FenceTest, runFenceTest } from './fence-test.ts';
+import { type Freezer, removeFreezer } from './freezer.ts';
+import { type KeeperFile, saveKeeperFile } from './keeper-file.ts';
+import { keeper_protocol_version, keeper_revision } from './keeper-protocol.ts';
+import { MasterGuard } from './master-guard.ts';
+import { parseKeeperInput } from './parse-input.ts';
+import { type ProcessExit, ProcessTable } from './process-table.ts';
+import type { KeeperInput } from './protocol-more.ts';
+import { epochOf, flushDisks, isReleased, type Release, signRelease, tellRelease } from './release.ts';
+import { Reload } from './reload.ts';
+import { pause_variable, pauseTimeMs } from './start-guard/pause-time.ts';
+import { Watchdog } from './watchdog.ts';
+import type { WatchdogDevice } from './watchdog-device.ts';
+import { DomainRecords, domainRefusal } from './xen-domain.ts';
+
+export interface KeeperOptions {
+  readonly agent_argv: readonly string[];
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly file_path: string;
+  readonly file: KeeperFile;
+  readonly freezer: Freezer;
+  readonly watchdog: WatchdogDevice | null;
+  /** What a test of the watchdog found before this boot. */
+  readonly fence_test: FenceTest | null;
+  readonly now_ms: () => number;
+  /** Shorter than usual for tests that kill the agent again and again. */
+  readonly most_restart_delay_ms?: number;
+  readonly masterIpDriver: () => Promise<Pick<MasterIpDriver, 'stop' | 'holds'>>;
+  readonly log: (message: string, fields?: Record<string, unknown>) => void;
+}
+
+/** Exits that wait for an agent to come back; the list in `welcome` says the rest. */
+const max_kept_exits = 1000;
+/** Timers stand still while the host is suspended, the boot-time clock does not: look at least this often. */
+const guarded_look_ms = 1000;
+const idle_look_ms = 5000;
+/** Looked later than planned by this much: the keeper was stalled. */
+const stalled_ms = 2000;
+const agent_stop_timeout_ms = 10_000;
+const end_timeout_ms = 5000;
+/** Of a guest when the keeper ends: the memory of a large one is not freed sooner, and what is left has this host reset. */
+const last_kill_timeout_ms = 20_000;
+/** To tell others what they may start at once: if this host led, they elect a leader first. */
+const farewell_timeout_ms = 10_000;
+
+export class Keeper {
+  readonly #options: KeeperOptions;
+  readonly #table: ProcessTable;
+  readonly #agent: AgentProcess;
+  readonly #master: MasterGuard;
+  readonly #watchdog: Watchdog;
+  readonly #reload = new Reload();
+  /** When the lease was last extended. */
+  #leased_ms = 0;
+  /** As it is on disk. */
+  #file: KeeperFile;
+  #saving: Promise<void> = Promise.resolve();
+  /** Tags that are about to be released: from the promise's first byte on nothing is started under them. */
+  readonly #promising = new Set<string>();
+  #lease: FenceLease = no_lease;
+  #connected = false;
+  #exits: ProcessExit[] = [];
+  /** Frozen by the fence but not yet confirmed by the kernel, and until when that may take. */
+  readonly #unproven = new Map<string, number>();
+  #timer: NodeJS.Timeout | null = null;
+  #planned_ms: number | null = null;
+  /** Protected guests that this keeper has given up, and that are not proven gone yet. */
+  readonly #given_up = new Set<string>();
+  /** Tags of those that are gone, and of which nobody was told. */
+  readonly #gone: string[] = [];
+  #telling = false;
+  /** false: high availability is off for a while, and no guest is frozen or ended for want of a lease. */
+  #armed = true;
+  #peers: { readonly node: string; readonly urls: readonly string[] } = { node: '', urls: [] };
+  #ending = false;
+
+  constructor(options: KeeperOptions) {
+    this.#options = options;
+    this.#file = options.file;
+    this.#table = new ProcessTable({
+      freezer: options.freezer,
+      domains: new DomainRecords(dirname(options.file_path), options.file.boot),
+      env: options.env,
+      refusal: () => this.#refusal(),
+      onExit: (exit) => this.#onExit(exit),
+      log: options.log,
+    });
+    this.#watchdog = new Watchdog({
+      device: options.watchdog,
+      now_ms: options.now_ms,
+      after,
+      lease: () => this.#lease,
+      guarded: () => (this.#armed ? this.#table.guarded() : { present: 0, unproven: 0 }),
+      log: options.log,
+    });
+    this.#master = new MasterGuard(
+      {
+        now_ms: options.now_ms,
+        after,
+        driver: options.masterIpDriver,
+        persist: (master) => this.#save((file) => ({ ...file, master })),
+        onDropped: (params, error) => this.#agent.send({ type: 'master-dropped', params, error }),
+        log: options.log,
+      },
+      options.file.master,
+    );
+    this.#agent = new AgentProcess({
+      argv: options.agent_argv,
+      env: options.env,
+      startEnv: () => ({
+        [pause_variable]: this.#reload.is_under_way
+          ? String(pauseTimeMs(this.#leased_ms, this.#lease.deadline_ms))
+          : 'never',
+      }),
+      now_ms: options.now_ms,
+      ...(options.most_restart_delay_ms === undefined
+        ? {}
+        : { most_restart_delay_ms: options.most_restart_delay_ms }),
+      guards: () => this.#guards(),
+      patienceMs: (heard_ms) => agentPatienceMs(heard_ms, this.#lease, this.#guards()),
+      beforeInput: () => this.#poll(),
+      onLine: (line) => this.#onLine(line),
+      onDown: (wait_ms) => void this.#agentDown(wait_ms),
+      onGone: () => {
+        this.#connected = false;
+        this.#reload.agentGone();
+        this.#table.killAdopted();
+        this.#master.drop();
+      },
+      log: options.log,
+    });
+  }
+
+  start(): void {
+    this.#master.drop();
+    this.#agent.start();
+    this.#poll();
+  }
+
+  /** Another version of the agent may have been installed. Guests are paused if it is slow to start. */
+  renewAgent(): void {
+    if (this.#ending) return;
+    this.#reload.begin(this.#connected);
+    this.#agent.renew();
+    this.#poll();
+  }
+
+  /**
+   * Agent, then master address, then guests: with the keeper they die anyway. Whoever has lost its guests to this, since they
+   * had not left before, may start them elsewhere at once.
+   */
+  async end(): Promise<void> {
+    if (this.#ending) return;
+    this.#ending = true;
+    this.#options.log('shutting down: stopping the agent, the master IP and all guests');
+    await this.#agent.stop(agent_stop_timeout_ms);
+    this.#master.drop();
+    await Promise.race([this.#master.idle(), delay(end_timeout_ms)]);
+    this.#master.close();
+    const left = this.#table.list();
+    await Promise.all(
+      left.map((process) =>
+        this.#table
+          .kill(process.name, last_kill_timeout_ms)
+          .catch((error: Error) => this.#options.log('cannot stop a process', { error: error.message })),
+      ),
+    );
+    // What could not be ended leaves it running: then it resets this host.
+    this.#watchdog.tend();
+    const guarded = left.filter(isGuardedGuest).map(({ tag }) => tag);
+    if (guarded.length > 0 && this.#peers.urls.length > 0)
+      await this.#tell(guarded, farewell_timeout_ms).catch((error: Error) => this.#notReleased(error));
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    for (let left = 20; !removeFreezer(this.#options.freezer); left -= 1) {
+      if (left === 0) {
+        this.#options.log('a control group is still busy', { base: this.#options.freezer.base });
+        break;
+      }
+      await delay(25);
+    }
+  }
+
+  #guards(): boolean {
+    return this.#armed && this.#table.list().some(isGuardedGuest);
+  }
+
+  #refusal(): string {
+    if (this.#ending) return 'the keeper is shutting down';
+    const now_ms = this.#options.now_ms();
+    if (leaseIsLive(now_ms, this.#lease)) return '';
+    if (this.#lease.deadline_ms === 0)
+      return 'this host has no lease yet, so it cannot start HA-managed instances';
+    return `this host's lease ran out ${((now_ms - this.#lease.deadline_ms) / 1000).toFixed(1)} s ago, so it cannot start HA-managed instances`;
+  }
+
+  /** Everything that is due by the clock; then sleeps until the next thing is. Synchronous up to the signals sent. */
+  #poll(): void {
+    const now_ms = this.#options.now_ms();
+    const actions = fenceAction(now_ms, this.#lease, this.#armed ? this.#table.fenceView() : []);
+    for (const name of actions.kill) this.#giveUp(name);
+    const frozen = actions.freeze.filter((name) => this.#table.freezeNow(name));
+    for (const name of frozen) this.#unproven.set(name, now_ms + this.#lease.guard_slack_ms / 4);
+    const killed = [
+      ...actions.kill,
+      ...actions.freeze.filter((name) => !frozen.includes(name)),
+      ...this.#killUnproven(now_ms),
+    ];
+    const thawed = actions.thaw.filter((name) => this.#table.thawNow(name));
+    if (frozen.length + killed.length > 0) {
+      this.#options.log('lease ran out', { frozen, killed, deadline_ms: this.#lease.deadline_ms, now_ms });
+      this.#agent.send({ type: 'fenced', frozen, killed });
+    }
+    if (thawed.length > 0) {
+      this.#options.log('lease renewed; guests unfrozen', { thawed });
+      this.#agent.send({ type: 'thawed', names: thawed });
+    }
+    const hold_ms = this.#holdForReload(now_ms);
+    this.#watchdog.tend();
+    this.#master.check();
+    if (this.#planned_ms !== null && now_ms > this.#planned_ms + stalled_ms) {
+      this.#options.log('the keeper was stalled', { late_ms: now_ms - this.#planned_ms });
+      this.#agent.forgive();
+    }
+    this.#agent.check();
+    this.#arm(now_ms, hold_ms ?? actions.next_ms);
+  }
+
+  /** Returns when to call it again, which is before the fence falls. */
+  #holdForReload(now_ms: number): number | null {
+    if (!this.#armed || !this.#reload.is_under_way) return null;
+    const { hold, next_ms } = this.#reload.actions(now_ms, this.#lease, this.#table.holdable());
+    if (hold.length > 0)
+      this.#options.log('the new agent has no lease yet; pausing guests', { guests: hold });
+    for (const name of hold)
+      this.#table
+        .hold(name)
+        .catch((error: Error) => this.#options.log('cannot pause a guest', { name, error: error.message }));
+    return next_ms;
+  }
+
+  async #setArmed(armed: boolean): Promise<null> {
+    if (armed && this.#table.guarded().present > 0) this.#watchdog.begin();
+    this.#armed = armed;
+    this.#poll();
+    return null;
+  }
+
+  #giveUp(name: string): void {
+    this.#given_up.add(name);
+    this.#table.killNow(name);
+  }
+
+  /** Guests that the fence will end for certain end now, if that lets others start them sooner. */
+  async #agentDown(wait_ms: number | null): Promise<void> {
+    if (this.#reload.is_under_way) return;
+    const down_ms = this.#options.now_ms();
+    // What is proven paused is only frozen by the fence, and goes on when the lease is back.
+    const doomedNow = () => {
+      const now_ms = this.#options.now_ms();
+      const left_ms = wait_ms === null ? null : Math.max(0, down_ms + wait_ms - now_ms);
+      if (this.#ending || !this.#armed || this.#peers.urls.length === 0 || !this.#agent.isQuiet()) return [];
+      if (!comesTooLate(now_ms, this.#lease, left_ms)) return [];
+      return this.#table.fenceView().filter((process) => process.protected && !process.paused_proven);
+    };
+    if (doomedNow().length === 0) return;
+    try {
+      await this.#save((file) => file);
+    } catch (error) {
+      const fields = { error: (error as Error).message };
+      this.#options.log(
+        'cannot write to the data directory, so guests cannot be released early; they run until the lease expires',
+        fields,
+      );
+      return;
+    }
+    const doomed = doomedNow();
+    if (doomed.length === 0) return;
+    this.#options.log('the agent cannot restart before the lease expires; stopping guests for failover', {
+      guests: doomed.map(({ name }) => name),
+      wait_ms,
+    });
+    for (const { name } of doomed) this.#giveUp(name);
+    this.#poll();
+  }
+
+  /** Of what is gone: whatever was started again meanwhile is left out. Durable when it returns. */
+  async #release(tags: readonly string[]): Promise<Release> {
+    const present = new Set(this.#table.list().map(({ tag }) => tag));
+    const over = tags.filter((tag) => !present.has(tag));
+    const gone = over.map(epochOf).filter((found) => found !== null);
+    for (const tag of over) this.#promising.add(tag);
+    try {
+      await this.#save((file) => {
+        const released = { ...file.released };
+        for (const { uuid, epoch } of gone) released[uuid] = Math.max(epoch, released[uuid] ?? 0);
+        return { ...file, released };
+      });
+    } finally {
+      for (const tag of over) this.#promising.delete(tag);
+    }
+    // One that hung and is back would ask for these epochs for ever.
+    this.#agent.send({ type: 'released', released: this.#file.released ?? {} });
+    return { node: this.#peers.node, boot: this.#file.boot, epochs: gone };
+  }
+
+  /** For guests that were given up and are gone, while there is no agent that would say so. */
+  async #tellGone(): Promise<void> {
+    if (this.#telling || this.#peers.node === '') return;
+    this.#telling = true;
+    try {
+      while (this.#gone.length > 0) {
+        await this.#tell(this.#gone.splice(0));
+      }
+    } catch (error) {
+      this.#notReleased(error as Error);
+    } finally {
+      this.#telling = false;
+    }
+  }
+
+  /** @throws Error when it is not certain that these are over, or not on disk */
+  async #tell(tags: readonly string[], timeout_ms?: number): Promise<void> {
+    await flushDisks();
+    const signed = signRelease(dirname(this.#options.file_path), await this.#release(tags));
+    this.#options.log('guests stopped and their release signed', { tags });
+    const told = await tellRelease(signed, this.#peers.urls, timeout_ms);
+    this.#options.log(told ? 'released' : 'no other node accepted the release', { tags });
+  }
+
+  /** Nobody is told: they wait for T. */
+  #notReleased(error: Error): void {
+    this.#options.log('cannot release the guests; their failover waits for the timeout', {
+      error: error.message,
+    });
+  }
+
+  #killUnproven(now_ms: number): readonly string[] {
+    const killed: string[] = [];
+    for (const [name, until_ms] of this.#unproven) {
+      if (this.#table.isProvenFrozen(name)) this.#unproven.delete(name);
+      else if (now_ms >= until_ms) {
+        this.#unproven.delete(name);
+        this.#giveUp(name);
+        killed.push(name);
+      }
+    }
+    return killed;
+  }
+
+  #arm(now_ms: number, fence_ms: number | null): void {
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    const master_ms = this.#master.nextMs();
+    const due = [fence_ms, master_ms, this.#agent.silentAtMs(), ...this.#unproven.values()].filter(
+      (ms) => ms !== null,
+    );
+    if (due.length === 0) {
+      this.#timer = null;
+      this.#planned_ms = null;
+      return;
+    }
+    const longest_ms = fence_ms !== null || master_ms !== null ? guarded_look_ms : idle_look_ms;
+    const wait_ms = Math.max(1, Math.min(longest_ms, Math.min(...due) - now_ms));
+    this.#planned_ms = now_ms + wait_ms;
+    this.#timer = setTimeout(() => this.#poll(), wait_ms);
+  }
+
+  #onLine(line: Record<string, unknown>): void {
+    const parsed = parseKeeperInput(line);
+    if (!parsed.ok) {
+      this.#options.log('ignoring an invalid message from the agent', { error: parsed.error });
+      if (parsed.id !== null) this.#reply(parsed.id, Promise.reject(new Error(parsed.error)));
+      return;
+    }
+    this.#serve(parsed.input);
+    // Only these change what is due; the fence was looked at before the line already.
+    if (['lease', 'master', 'spawn', 'adopt', 'paused'].includes(parsed.input.type)) this.#poll();
+  }
+
+  #serve(input: KeeperInput): void {
+    switch (input.type) {
+      case 'hello':
+        // After a downgrade, the agent would never thaw a guest that is held from now on.
+        if (input.thaws !== true) this.#reload.agentTookOver();
+        this.#hello(input.v);
+        return;
+      case 'lease': {
+        const next = nextLease(this.#options.now_ms(), this.#lease, input);
+        if (next === this.#lease && input.deadline_ms !== this.#lease.deadline_ms) {
+          this.#options.log('ignoring a lease update', {
+            deadline_ms: input.deadline_ms,
+            held_ms: this.#lease.deadline_ms,
+          });
+        }
+        if (next !== this.#lease) {
+          this.#leased_ms = this.#options.now_ms();
+          this.#reload.agentTookOver();
+        }
+        this.#lease = next;
+        return;
+      }
+      case 'master':
+        this.#master.set(input.deadline_ms, input.params);
+        return;
+      case 'spawn':
+        this.#reply(input.id, this.#spawn(input.spec));
+        return;
+      case 'adopt':
+        this.#reply(input.id, this.#adopt(input.pid));
+        return;
+      case 'kill':
+        this.#reply(
+          input.id,
+          this.#table.kill(input.name, input.timeout_ms).then(() => null),
+        );
+        return;
+      case 'list':
+        this.#reply(input.id, Promise.resolve(this.#table.list()));
+        return;
+      case 'sync':
+        this.#reply(
+          input.id,
+          this.#master.settled().then(() => null),
+        );
+        return;
+      case 'paused':
+        this.#table.setPaused(input.name, input.proven);
+        return;
+      case 'hold':
+        this.#reply(
+          input.id,
+          this.#table.hold(input.name, input.fenced_io).then(() => null),
+        );
+        return;
+      case 'let-go':
+        this.#reply(input.id, this.#letGo(input.name));
+        return;
+      case 'arm':
+        this.#reply(input.id, this.#setArmed(input.armed));
+        return;
+      case 'peers':
+        this.#peers = input;
+        return;
+      case 'fence-test':
+        this.#reply(
+          input.id,
+          runFenceTest({
+            watchdog: this.#watchdog,
+            data_dir: dirname(this.#options.file_path),
+            boot: this.#file.boot,
+            now_ms: this.#options.now_ms,
+          }).then(() => null),
+        );
+        return;
+      case 'beat':
+        return;
+    }
+  }
+
+  #hello(version: number): void {
+    if (version !== keeper_protocol_version) {
+      this.#options.log('agent uses a different protocol version', {
+        agent: version,
+        keeper: keeper_protocol_version,
+      });
+    }
+    this.#agent.send({
+      type: 'welcome',
+      v: keeper_protocol_version,
+      revision: keeper_revision,
+      domains: true,
+      boot: this.#file.boot,
+      boot_id: this.#file.boot_id,
+      processes: this.#table.list(),
+      armed: this.#armed,
+      released: this.#file.released ?? {},
+      watchdog: this.#watchdog.facts,
+      fence_test: this.#options.fence_test,
+    });
+    this.#connected = true;
+    for (const exit of this.#exits) this.#agent.send({ type: 'exit', ...exit });
+    this.#exits = [];
+  }
+
+  async #spawn(spec: ProcessSpec): Promise<{ readonly pid: number }> {
+    if (this.#ending) throw new Error('the keeper is shutting down');
+    if (this.#promising.has(spec.tag) || isReleased(this.#file.released ?? {}, spec.tag))
+      throw new Error(`cannot start ${spec.name}: this host has already released ${spec.tag} for failover`);
+    const refusal = spec.protected && spec.domain ? domainRefusal(this.#watchdog.facts) : '';
+    if (refusal !== '') throw new Error(`cannot start ${spec.name}: ${refusal}`);
+    if (spec.protected && this.#armed) this.#watchdog.begin();
+    return this.#table.spawn(spec);
+  }
+
+  async #adopt(pid: number): Promise<null> {
+    if (this.#armed) this.#watchdog.begin();
+    this.#table.adopt(pid);
+    return null;
+  }
+
+  async #letGo(name: string): Promise<boolean> {
+    const refusal = this.#refusal();
+    if (refusal !== '') throw new Error(`${name} stays frozen: ${refusal}`);
+    return this.#table.letGo(name);
+  }
+
+  #reply(id: number, outcome: Promise<unknown>): void {
+    outcome.then(
+      (value) => this.#agent.send({ type: 'reply', id, ok: true, value, error: '' }),
+      (error: Error) => this.#agent.send({ type: 'reply', id, ok: false, value: null, error: error.message }),
+    );
+  }
+
+  #onExit(exit: ProcessExit): void {
+    this.#unproven.delete(exit.name);
+    this.#watchdog.tend();
+    if (this.#given_up.delete(exit.name) && exit.tag !== '' && this.#agent.isQuiet()) {
+      this.#gone.push(exit.tag);
+      void this.#tellGone();
+    }
+    if (this.#connected) {
+      this.#agent.send({ type: 'exit', ...exit });
+      return;
+    }
+    this.#exits.push(exit);
+    if (this.#exits.length > max_kept_exits) this.#exits.shift();
+  }
+
+  /** Resolves when it is on disk; one after the other. */
+  #save(change: (file: KeeperFile) => KeeperFile): Promise<void> {
+    const saved = this.#saving.then(async () => {
+      const file = change(this.#file);
+      await saveKeeperFile(this.#options.file_path, file);
+      this.#file = file;
+    });
+    this.#saving = saved.catch(() => undefined); // whoever asked for it is told
+    return saved;
+  }
+}
+
+/** A step's program has no epoch to release, and no other agent can save it. */
+function isGuardedGuest(process: KeptProcess): boolean {
+  return process.protected && process.tag !== '';
+}
+
+function after(delay_ms: number, fn: () => void): () => void {
+  const timer = setTimeout(fn, delay_ms);
+  return () => clearTimeout(timer);
+}
+
+function delay(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}

@@ -1,0 +1,78 @@
+/**
+ * How a guest is started so that nothing can run that nobody fences: `setpriv` ties its life to the keeper's, then a
+ * shell makes sure that the keeper was still there when that took effect, joins the guest's cgroup, gives up the keeper's
+ * protection from the OOM killer, and only then becomes the guest.
+ * The parent-death signal survives these execs, since none of them changes privileges. A sandbox sets it again.
+ */
+import { accessSync, constants, readFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { launch_marker } from '../drivers/process/launch-marker.ts';
+import { commandLine } from './proc-stat.ts';
+
+const script_name = 'skein-launch';
+
+/** Constant text: everything that varies comes as an argument. $1 keeper's pid, $2 `cgroup.procs` or '', then the guest. */
+const script = `${launch_marker}[ "$PPID" = "$1" ] || exit 125
+if [ -n "$2" ]; then echo 0 > "$2" || exit 125; fi
+read -r score < /proc/self/oom_score_adj
+case $score in -*) echo 0 > /proc/self/oom_score_adj ;; esac
+shift 2
+exec "$@"`;
+
+/** Where setpriv is; null when the host has none. */
+export function findSetpriv(path: string | undefined): string | null {
+  for (const dir of (path ?? '/usr/bin:/bin').split(delimiter)) {
+    const file = join(dir, 'setpriv');
+    try {
+      accessSync(file, constants.X_OK);
+      return file;
+    } catch (error) {
+      if (!['ENOENT', 'EACCES', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    }
+  }
+  return null;
+}
+
+export function launchArguments(
+  keeper_pid: number,
+  group_dir: string,
+  argv: readonly string[],
+): readonly string[] {
+  const procs = group_dir === '' ? '' : join(group_dir, 'cgroup.procs');
+  return [
+    '--pdeathsig',
+    'KILL',
+    '--',
+    '/bin/sh',
+    '-c',
+    script,
+    script_name,
+    String(keeper_pid),
+    procs,
+    ...argv,
+  ];
+}
+
+/** Whether the process has become the guest; false also when it is already gone. */
+export function isLaunched(pid: number): boolean {
+  const line = commandLine(pid);
+  return line !== '' && !line.includes(launch_marker);
+}
+
+/** Of the auxiliary vector: see getauxval(3). */
+const at_secure = 23n;
+
+/**
+ * Whether its exec has cleared the parent-death signal. Only a process itself can read that signal, so this reads the kernel's
+ * reason to clear it: set-user-ID, set-group-ID, file capabilities, or a security module. false when it is gone.
+ */
+export function isUntied(pid: number): boolean {
+  try {
+    const words = new BigUint64Array(Uint8Array.from(readFileSync(`/proc/${pid}/auxv`)).buffer);
+    return words.some((key, at) => at % 2 === 0 && key === at_secure && words[at + 1] !== 0n);
+  } catch (error) {
+    if (!['ENOENT', 'ESRCH', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    // One that lives and hides it has other privileges than ours.
+    return isLaunched(pid);
+  }
+}

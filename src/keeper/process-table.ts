@@ -1,0 +1,473 @@
+/**
+ * The processes that the keeper is the parent of, or has adopted.
+ * Guarantees: one process a name; nothing protected is started without
+ * a live lease; `kill` answers only when the kernel shows that nothing of it executes any more; every start is in the
+ * table before anything else can happen, so that the fence sees it.
+ */
+import { type ChildProcess, spawn as spawnChild } from 'node:child_process';
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import type { KeptProcess, ProcessSpec } from '../drivers/process/types.ts';
+import { watchAdopted } from './adopted.ts';
+import { setCpuset } from './cpusets.ts';
+import type { FenceProcess } from './fence-action.ts';
+import * as group from './freezer.ts';
+import { HeldSockets } from './held-sockets.ts';
+import { findSetpriv, isLaunched, isUntied, launchArguments } from './launch.ts';
+import { isRunning, procStat } from './proc-stat.ts';
+import type { Guarded } from './watchdog.ts';
+import { type DomainRecords, XenDomain } from './xen-domain.ts';
+
+export interface ProcessExit {
+  readonly name: string;
+  readonly tag: string;
+  readonly code: number | null;
+  readonly signal: string | null;
+  readonly log_tail: string;
+}
+
+interface Entry {
+  readonly spec: Pick<
+    ProcessSpec,
+    'name' | 'tag' | 'protected' | 'log_file' | 'untied' | 'domain' | 'needs_drain'
+  >;
+  readonly child: Pick<ChildProcess, 'pid' | 'kill'>;
+  readonly group: group.FreezerGroup;
+  readonly ready: Promise<{ readonly pid: number }>;
+  readonly domain?: XenDomain;
+  /** Resolves when its domain is gone. Set once it is dying. */
+  destroyed?: Promise<void>;
+  /** Its storage keeps its pending writes from the next owner. */
+  fenced_io?: boolean;
+  paused_proven: boolean;
+  frozen: boolean;
+  /** Thawed by `letGo` alone. */
+  held: boolean;
+  /** It is held, and was seen to run no code, although some of its threads still wait for storage that fences itself. */
+  in_kernel: boolean;
+  dying: boolean;
+  ended: { readonly code: number | null; readonly signal: string | null } | null;
+}
+
+export interface ProcessTableOptions {
+  readonly freezer: group.Freezer;
+  readonly domains: DomainRecords;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** Asked at the very moment of a start: why nothing protected may be started now; '' when it may. */
+  readonly refusal: () => string;
+  readonly onExit: (exit: ProcessExit) => void;
+  readonly log: (message: string, fields?: Record<string, unknown>) => void;
+}
+
+/** Far above any host's guests; a loop of starts must not take the host down. */
+export const max_processes = 1024;
+const launch_timeout_ms = 10_000;
+/** Between two looks whether all of a process is gone: whoever is to start it again waits for that. */
+const longest_look_ms = 50;
+/** The fence ends what is not proven to stand still by then, whatever happens here. */
+const hold_timeout_ms = 5_000;
+const hold_look_ms = 5;
+const log_tail_bytes = 2048;
+const step_prefix = 'step/';
+const untouched = {
+  paused_proven: false,
+  frozen: false,
+  held: false,
+  in_kernel: false,
+  dying: false,
+  ended: null,
+} as const;
+const inherited = ['PATH', 'HOME', 'LANG', 'TMPDIR', 'XDG_RUNTIME_DIR'];
+
+export class ProcessTable {
+  readonly #options: ProcessTableOptions;
+  readonly #entries = new Map<string, Entry>();
+  readonly #sockets = new Map<string, HeldSockets>();
+
+  constructor(options: ProcessTableOptions) {
+    this.#options = options;
+  }
+
+  /** @throws Error in words for a person: taken name, no lease, no setpriv, or what exec said. */
+  spawn(spec: ProcessSpec): Promise<{ readonly pid: number }> {
+    const present = this.#entries.get(spec.name);
+    if (present !== undefined) {
+      if (present.spec.tag === spec.tag && !present.dying) return present.ready;
+      const state = present.dying ? 'is still exiting' : 'is running';
+      return Promise.reject(
+        new Error(`${spec.name} ${state} with tag '${present.spec.tag}', wanted '${spec.tag}'`),
+      );
+    }
+    const refusal = spec.argv.length === 0 ? `${spec.name} has an empty command` : this.#refusal(spec);
+    if (refusal !== '') return Promise.reject(new Error(refusal));
+    try {
+      return this.#launch(spec);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /**
+   * A step's program, which has started nothing yet, is protected from here on, with all that it starts.
+   * @throws Error without a lease, or when there is no such process
+   */
+  adopt(pid: number): void {
+    const spec = { name: `${step_prefix}${pid}`, tag: '', protected: true, log_file: '/dev/null' };
+    const refusal = this.#entries.has(spec.name) ? `${spec.name} already exists` : this.#refusal(spec);
+    if (refusal !== '') throw new Error(refusal);
+    const stat = procStat(pid);
+    if (pid <= 1 || stat?.session !== pid)
+      throw new Error(`pid is ${pid}, expected the pid of a session leader`);
+    const { start_ticks } = stat;
+    const entry: Entry = {
+      spec,
+      child: { pid, kill: (signal) => isRunning(pid, start_ticks) && process.kill(pid, signal) },
+      group: { ...group.createGroup(this.#options.freezer, spec.name), leader: { pid, start_ticks } },
+      ready: Promise.resolve({ pid }),
+      ...untouched,
+    };
+    this.#entries.set(spec.name, entry);
+    void watchAdopted(pid, start_ticks)
+      .catch((error: Error) => this.#options.log('process error', { name: spec.name, error: error.message }))
+      .then(() => this.#ended(entry, null, null));
+    group.joinGroup(entry.group, pid);
+  }
+
+  /** Their agent is gone: the next one begins these steps anew. */
+  killAdopted(): void {
+    for (const [name, entry] of this.#entries) if (name.startsWith(step_prefix)) this.#kill(entry);
+  }
+
+  #refusal(spec: Entry['spec']): string {
+    if (this.#entries.size >= max_processes)
+      return `the keeper is already running its maximum of ${max_processes} processes`;
+    if (spec.untied && (spec.protected || this.#options.freezer.kind === 'signals'))
+      return `${spec.name} would outlive the keeper, because it changes its user; that is allowed only for instances that are not HA-managed, on hosts with cgroups`;
+    if (spec.domain && this.#options.freezer.kind === 'signals')
+      return `${spec.name} needs cgroups, as all Xen guests do`;
+    const twin = spec.domain && this.list().find(({ domain }) => domain?.uuid === spec.domain?.uuid);
+    if (twin) return `${spec.name} still has a Xen domain, as ${twin.name}`;
+    return spec.protected ? this.#options.refusal() : '';
+  }
+
+  #launch(spec: ProcessSpec): Promise<{ readonly pid: number }> {
+    const setpriv = findSetpriv(this.#options.env.PATH);
+    if (setpriv === null) {
+      throw new Error(
+        `${spec.name} needs the program setpriv, so that it is killed when the keeper exits: install util-linux`,
+      );
+    }
+    const env: Record<string, string> = {};
+    for (const key of inherited) {
+      const value = this.#options.env[key];
+      if (value !== undefined) env[key] = value;
+    }
+    const sockets = spec.holds_sockets === true ? this.#socketsOf(spec.name) : null;
+    const { stdio = [], argv = [] } = sockets?.inheritance() ?? {};
+    if (spec.domain) this.#options.domains.add(spec.domain.uuid);
+    const log_fd = openSync(spec.log_file, 'w', 0o600);
+    const freezer_group = group.createGroup(this.#options.freezer, spec.name);
+    let child: ChildProcess;
+    try {
+      setCpuset(freezer_group.dir, spec.cpuset);
+      child = spawnChild(setpriv, launchArguments(process.pid, freezer_group.dir, [...spec.argv, ...argv]), {
+        cwd: spec.cwd,
+        env: { ...env, ...spec.env },
+        detached: true,
+        stdio: ['ignore', log_fd, log_fd, ...stdio],
+      });
+    } finally {
+      closeSync(log_fd);
+    }
+    const { pid } = child;
+    if (pid === undefined) {
+      group.removeGroup(freezer_group);
+      return new Promise((_, reject) =>
+        child.once('error', (error) => reject(new Error(`${spec.name}: ${error.message}`))),
+      );
+    }
+    freezer_group.leader = { pid, start_ticks: procStat(pid)?.start_ticks ?? 0 };
+    const exited = new Promise<void>((resolve) => child.once('exit', () => resolve()));
+    const ready = this.#launched(spec, pid, exited);
+    const domain = spec.domain && { domain: new XenDomain(spec.domain.uuid, this.#options.log) };
+    const entry: Entry = { spec, child, group: freezer_group, ready, ...domain, ...untouched };
+    this.#entries.set(spec.name, entry);
+    child.once('exit', (code, signal) => this.#ended(entry, code, signal));
+    child.on('error', (error) =>
+      this.#options.log('process error', { name: spec.name, error: error.message }),
+    );
+    child.on('message', (message, handle) => {
+      try {
+        sockets?.take(message, handle);
+      } catch (error) {
+        this.#options.log('cannot keep a socket open for a process', {
+          name: spec.name,
+          error: (error as Error).message,
+        });
+      }
+    });
+    return ready;
+  }
+
+  #socketsOf(name: string): HeldSockets {
+    const sockets = this.#sockets.get(name) ?? new HeldSockets();
+    this.#sockets.set(name, sockets);
+    return sockets;
+  }
+
+  /** Resolves when exec has succeeded. Polls: a start takes a few milliseconds, and there is nothing to be told by. */
+  async #launched(spec: ProcessSpec, pid: number, exited: Promise<void>): Promise<{ readonly pid: number }> {
+    let over = false;
+    void exited.then(() => {
+      over = true;
+    });
+    let waited_ms = 0;
+    for (let step_ms = 1; !isLaunched(pid); step_ms = Math.min(step_ms * 2, 50)) {
+      if (over) {
+        const entry = this.#entries.get(spec.name);
+        const how = entry?.ended ?? null;
+        throw new Error(
+          `${spec.name} could not be started (${how?.signal ?? `status ${how?.code ?? 'unknown'}`}): ${readTail(spec.log_file)}`,
+        );
+      }
+      if (waited_ms > launch_timeout_ms) {
+        const entry = this.#entries.get(spec.name);
+        if (entry?.child.pid === pid) this.#kill(entry);
+        throw new Error(`${spec.name} did not start within ${launch_timeout_ms / 1000} s`);
+      }
+      await new Promise((resolve) => setTimeout(resolve, step_ms));
+      waited_ms += step_ms;
+    }
+    if (spec.protected && isUntied(pid)) {
+      this.killNow(spec.name);
+      throw new Error(
+        `${spec.name} would outlive the keeper: ${spec.argv[0]} changes its privileges, expected a program without set-user-ID, set-group-ID or file capabilities`,
+      );
+    }
+    return { pid };
+  }
+
+  /** SIGKILL; resolves when nothing of it executes any more. */
+  async kill(name: string, timeout_ms: number): Promise<void> {
+    const entry = this.#entries.get(name);
+    if (entry === undefined) return;
+    this.#kill(entry);
+    let waited_ms = 0;
+    for (let step_ms = 2; this.#entries.get(name) === entry; step_ms = Math.min(step_ms * 2, 100)) {
+      if (waited_ms >= timeout_ms) {
+        // Callers rely on the other message to mean that the guest runs no code.
+        if (entry.domain?.halted === false)
+          throw new Error(
+            `the Xen domain of ${name} was not destroyed within ${timeout_ms / 1000} s, and may be running`,
+          );
+        const state = procStat(entry.child.pid ?? 0)?.state ?? 'gone';
+        throw new Error(
+          `${name} still exists ${timeout_ms / 1000} s after SIGKILL (process state ${state}; D means blocked on I/O)`,
+        );
+      }
+      await new Promise((resolve) => setTimeout(resolve, step_ms));
+      waited_ms += step_ms;
+    }
+  }
+
+  list(): readonly KeptProcess[] {
+    return [...this.#entries.values()].map((entry) => ({
+      name: entry.spec.name,
+      tag: entry.spec.tag,
+      pid: entry.child.pid ?? 0,
+      protected: entry.spec.protected,
+      frozen: entry.frozen && (!entry.held || entry.paused_proven),
+      held: entry.held && entry.domain?.paused !== false,
+      ...(entry.spec.domain && { domain: entry.spec.domain }),
+    }));
+  }
+
+  /** What the fence decides over: those already sent SIGKILL are past deciding. */
+  fenceView(): readonly FenceProcess[] {
+    return [...this.#entries.values()]
+      .filter((entry) => !entry.dying)
+      .map((entry) => ({
+        name: entry.spec.name,
+        protected: entry.spec.protected,
+        paused_proven: entry.paused_proven,
+        frozen: entry.frozen,
+        held: entry.held,
+      }));
+  }
+
+  /** The guests that are safe once they are frozen, whatever they were doing. */
+  holdable(): readonly FenceProcess[] {
+    return this.fenceView().filter(({ name }) => {
+      const spec = this.#entries.get(name)?.spec;
+      return spec?.tag !== '' && spec?.needs_drain !== true;
+    });
+  }
+
+  /** For the watchdog: one that was sent SIGKILL counts until the kernel shows that it is gone. */
+  guarded(): Guarded {
+    const present = [...this.#entries.values()].filter(({ spec }) => spec.protected);
+    const unproven = present.filter(
+      (entry) => entry.dying || !entry.paused_proven || !entry.frozen || !standsStill(entry),
+    );
+    return { present: present.length, unproven: unproven.length };
+  }
+
+  setPaused(name: string, proven: boolean): void {
+    const entry = this.#entries.get(name);
+    if (entry !== undefined) entry.paused_proven = proven;
+  }
+
+  /** Freezes it until `letGo`. Resolves when the kernel shows that nothing of it executes: that is its proof. */
+  async hold(name: string, fenced_io = false): Promise<void> {
+    const entry = this.#entries.get(name);
+    if (entry === undefined) throw new Error(`${name} is not running`);
+    entry.held = true;
+    entry.fenced_io = fenced_io;
+    if (!this.freezeNow(name)) throw new Error(`${name} could not be frozen`);
+    for (
+      let waited_ms = 0;
+      !group.isGroupFrozen(entry.group) || !isDomainStill(entry);
+      waited_ms += hold_look_ms
+    ) {
+      entry.in_kernel = fenced_io && group.isGroupInKernel(entry.group);
+      if (entry.in_kernel && isDomainStill(entry)) break;
+      if (waited_ms >= hold_timeout_ms)
+        throw new Error(`${name} is not frozen after ${hold_timeout_ms / 1000} s`);
+      await new Promise((resolve) => setTimeout(resolve, hold_look_ms));
+      if (!entry.held || entry.dying) throw new Error(`${name} was unfrozen or killed in the meantime`);
+    }
+    entry.paused_proven = true;
+  }
+
+  /** It goes on as it was. false: it was not held. */
+  letGo(name: string): boolean {
+    const entry = this.#entries.get(name);
+    if (entry === undefined || !entry.held) return false;
+    if (!this.thawNow(name)) throw new Error(`${name} could not be unfrozen`);
+    entry.held = false;
+    entry.paused_proven = false;
+    return true;
+  }
+
+  /** Synchronous, for the fence: the signal is sent when it returns. */
+  killNow(name: string): void {
+    const entry = this.#entries.get(name);
+    if (entry !== undefined) this.#kill(entry);
+  }
+
+  /** What cannot even be asked to freeze is killed; false then. */
+  freezeNow(name: string): boolean {
+    const entry = this.#entries.get(name);
+    if (entry === undefined) return false;
+    try {
+      group.freezeGroup(entry.group);
+      if (!entry.frozen)
+        this.#orKill(
+          entry,
+          entry.domain?.pause(() => isGroupStill(entry)),
+        );
+      entry.frozen = true;
+      return true;
+    } catch (error) {
+      this.#options.log('cannot freeze a process; killing it', { name, error: (error as Error).message });
+      this.#kill(entry);
+      return false;
+    }
+  }
+
+  /** Whether the kernel confirms it; of one that is gone or dying there is nothing left to prove. */
+  isProvenFrozen(name: string): boolean {
+    const entry = this.#entries.get(name);
+    return entry === undefined || entry.dying || !entry.frozen || standsStill(entry);
+  }
+
+  thawNow(name: string): boolean {
+    const entry = this.#entries.get(name);
+    if (entry === undefined || entry.dying) return false;
+    try {
+      group.thawGroup(entry.group);
+      this.#orKill(entry, entry.domain?.unpause());
+      entry.frozen = false;
+      entry.in_kernel = false;
+      return true;
+    } catch (error) {
+      this.#options.log('cannot unfreeze a process', { name, error: (error as Error).message });
+      return false;
+    }
+  }
+
+  /** After a failure, it is unknown whether the domain is paused. */
+  #orKill(entry: Entry, change: Promise<void> | undefined): void {
+    change?.catch((error: Error) => {
+      if (entry.dying) return;
+      this.#options.log('cannot pause or resume a Xen domain; destroying it', {
+        name: entry.spec.name,
+        error: error.message,
+      });
+      this.#kill(entry);
+    });
+  }
+
+  #kill(entry: Entry): void {
+    entry.dying = true;
+    try {
+      group.killGroup(entry.group);
+    } catch (error) {
+      this.#options.log('cannot kill a process group; killing its leader', {
+        name: entry.spec.name,
+        error: (error as Error).message,
+      });
+      entry.child.kill('SIGKILL');
+    }
+    if (entry.domain) entry.destroyed ??= entry.domain.destroy(() => group.isGroupGone(entry.group));
+  }
+
+  #ended(entry: Entry, code: number | null, signal: string | null): void {
+    entry.ended = { code, signal };
+    this.#kill(entry); // what its leader left behind in the group
+    void this.#bury(entry);
+  }
+
+  async #bury(entry: Entry): Promise<void> {
+    for (let step_ms = 1; !group.isGroupGone(entry.group) || !group.removeGroup(entry.group); ) {
+      await new Promise((resolve) => setTimeout(resolve, step_ms));
+      step_ms = Math.min(step_ms * 2, longest_look_ms);
+    }
+    if (entry.spec.domain) {
+      await entry.destroyed;
+      this.#options.domains.remove(entry.spec.domain.uuid);
+    }
+    this.#entries.delete(entry.spec.name);
+    const { name, tag, log_file } = entry.spec;
+    const how = entry.ended ?? { code: null, signal: null };
+    this.#options.onExit({ name, tag, code: how.code, signal: how.signal, log_tail: readTail(log_file) });
+  }
+}
+
+function isGroupStill(entry: Entry): boolean {
+  return entry.in_kernel || group.isGroupFrozen(entry.group);
+}
+
+function isDomainStill({ domain, fenced_io }: Entry): boolean {
+  return domain === undefined || (fenced_io ? domain.paused : domain.drained);
+}
+
+function standsStill(entry: Entry): boolean {
+  return isGroupStill(entry) && isDomainStill(entry);
+}
+
+/** The last lines of a log; the reason it cannot be read when that is so. */
+function readTail(path: string): string {
+  try {
+    const fd = openSync(path, 'r');
+    try {
+      const { size } = fstatSync(fd);
+      const buffer = Buffer.alloc(Math.min(size, log_tail_bytes));
+      const read = readSync(fd, buffer, 0, buffer.length, size - buffer.length);
+      return buffer.toString('utf8', 0, read).trim();
+    } finally {
+      closeSync(fd);
+    }
+  } catch (error) {
+    return `(no log: ${(error as Error).message})`;
+  }
+}

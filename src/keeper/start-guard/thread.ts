@@ -1,0 +1,78 @@
+/**
+ * The thread of the start guard. Until the agent has its first lease, it sends the keeper heartbeats, and pauses the guests
+ * when their time has come. It only writes to the keeper; the agent ignores the answers, and later thaws the guests.
+ */
+import { writeSync } from 'node:fs';
+import { join } from 'node:path';
+import { parentPort, workerData } from 'node:worker_threads';
+import { needsDrain } from '../../drivers/hypervisor/kvm/disks/needs-drain.ts';
+import { guestFiles, readGuestRecord } from '../../drivers/hypervisor/kvm/guest-directory.ts';
+import { command_timeout_ms, withMonitor } from '../../drivers/hypervisor/kvm/guest-monitor.ts';
+import { guestName } from '../../drivers/hypervisor/kvm/guest-processes.ts';
+import type { KeptProcess } from '../../drivers/process/types.ts';
+import { encodeLine } from '../../runtime/json-lines.ts';
+import { agent_start_timeout_ms } from '../agent-process.ts';
+import { bootTimeMs } from '../boot-clock.ts';
+import { prepareFreeze } from '../freezer.ts';
+import type { KeeperInput } from '../protocol-more.ts';
+
+export interface GuardOrder {
+  readonly keeper_fd: number;
+  /** Of the keeper. */
+  readonly revision: number;
+  readonly data_dir: string;
+  readonly run_dir: string;
+  readonly pause_at_ms: number;
+  readonly guests: readonly KeptProcess[];
+}
+
+const beat_ms = 1_000;
+/** The agent's own requests count from 1. */
+const unused_id = 0;
+
+const order = workerData as GuardOrder;
+
+function send(line: KeeperInput): void {
+  writeSync(order.keeper_fd, encodeLine(line));
+}
+
+/** The thread's `console` would wait for the main thread. */
+function log(message: string, fields: Record<string, unknown>): void {
+  const line = { time: new Date().toISOString(), level: 'warn', agent: 'agent', message, ...fields };
+  try {
+    writeSync(2, encodeLine(line));
+  } catch {
+    // A full disk must not end this thread before the other guests are paused.
+  }
+}
+
+async function pause(guest: KeptProcess): Promise<void> {
+  const name = guestName(guest);
+  try {
+    const files = guestFiles(join(order.run_dir, 'kvm'), name);
+    const record = guest.domain ? null : await readGuestRecord(files);
+    if (record !== null && needsDrain(record.guest))
+      await withMonitor(files, command_timeout_ms, (client) =>
+        client.execute('stop', undefined, command_timeout_ms),
+      );
+    if (order.revision === 1) prepareFreeze(order.data_dir, guest.name);
+    send({ type: 'hold', id: unused_id, name: guest.name });
+    log('paused a guest: the agent has no lease yet', { guest: name });
+  } catch (error) {
+    log('cannot pause a guest while the agent starts', { guest: name, error: (error as Error).message });
+  }
+}
+
+const pauseAll = (): Promise<unknown> => Promise.all(order.guests.map(pause));
+
+const beats = setInterval(() => send({ type: 'beat' }), beat_ms);
+// After this time the keeper judges the agent by its own heartbeats, so that it still replaces one that hangs.
+const patience = setTimeout(() => clearInterval(beats), agent_start_timeout_ms);
+const wait_ms = order.pause_at_ms - bootTimeMs();
+const due = wait_ms > 0 ? setTimeout(pauseAll, wait_ms) : undefined;
+if (due === undefined) await pauseAll();
+// A pause that has begun is completed, because the agent would not notice a guest that is stopped but not held.
+parentPort?.once('message', () => {
+  for (const timer of [beats, patience, due]) clearTimeout(timer);
+});
+parentPort?.postMessage('running');

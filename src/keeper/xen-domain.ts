@@ -1,0 +1,171 @@
+/**
+ * The keeper's hold on a Xen domain, which is no process and dies with nobody (docs/internals/fencing.md, "Xen domains").
+ * Only Xen's own list counts as proof. While `xl` hangs or fails nothing is proven, and the watchdog ends the host.
+ */
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isDrained } from '../drivers/hypervisor/xen/disk-backends.ts';
+import { domainsOf, type Xl, xl } from '../drivers/hypervisor/xen/xl.ts';
+import type { WatchdogFacts } from './watchdog-device.ts';
+
+export interface XenTools {
+  readonly xl: Xl;
+  readonly isDrained: (id: number) => Promise<boolean>;
+  readonly sleep: (ms: number) => Promise<void>;
+}
+
+type Log = (message: string, fields?: Record<string, unknown>) => void;
+
+const real_tools: XenTools = { xl, isDrained, sleep };
+const look_ms = 10;
+const longest_look_ms = 1_000;
+const sweep_timeout_ms = 120_000;
+
+/** Why a protected domain must not run on a host with this watchdog; '' if it may. */
+export function domainRefusal(watchdog: Pick<WatchdogFacts, 'identity'> | null): string {
+  // softdog stops with dom0, while the other domains keep running.
+  if (watchdog !== null && !/^software watchdog/i.test(watchdog.identity)) return '';
+  return 'an HA-managed Xen instance needs a watchdog other than softdog, because it keeps running if the keeper dies; load one, such as xen_wdt, and restart skeind';
+}
+
+/** All domains with one UUID: a guest that reboots gets a new domain with a new id. */
+export class XenDomain {
+  readonly #uuid: string;
+  readonly #log: Log;
+  readonly #tools: XenTools;
+  /** What is proven since the last {@link pause}. */
+  #proof = { paused: false, drained: false };
+  /** The domains that have one pause of the keeper's. Xen counts pauses, so it undoes no other. */
+  readonly #paused_ids = new Set<number>();
+  /** A pause must not overtake an earlier `xl unpause`. */
+  #queue: Promise<void> = Promise.resolve();
+  #halted = false;
+
+  constructor(uuid: string, log: Log, tools: XenTools = real_tools) {
+    this.#uuid = uuid;
+    this.#log = log;
+    this.#tools = tools;
+  }
+
+  /** Its CPUs are proven to be stopped. */
+  get paused(): boolean {
+    return this.#proof.paused;
+  }
+
+  /** It is paused, and none of its disk requests can still complete. */
+  get drained(): boolean {
+    return this.#proof.drained;
+  }
+
+  /** {@link destroy} has seen it dying or gone, so its CPUs never run again. */
+  get halted(): boolean {
+    return this.#halted;
+  }
+
+  /**
+   * Resolves when it is drained, or when something else was asked for. If it rejects, the domain must be destroyed.
+   * @param isMonitorFrozen until then, the monitor could replace the domain with a running one
+   */
+  pause(isMonitorFrozen: () => boolean): Promise<void> {
+    const proof = { paused: false, drained: false };
+    this.#proof = proof;
+    const wanted = (): boolean => this.#proof === proof;
+    return this.#inTurn(async () => {
+      while (wanted() && !isMonitorFrozen()) await this.#tools.sleep(look_ms);
+      if (!wanted()) return;
+      const domains = await domainsOf(this.#uuid, this.#tools.xl);
+      if (domains.some(({ dying }) => dying)) throw new Error('its domain is being destroyed');
+      for (const { id } of domains.filter((domain) => !this.#paused_ids.has(domain.id))) {
+        // The hypercall returns when the CPUs have stopped.
+        await this.#tools.xl(['pause', String(id)]);
+        this.#paused_ids.add(id);
+      }
+      proof.paused = true;
+      for (const { id } of domains)
+        for (let wait_ms = look_ms; wanted() && !(await this.#tools.isDrained(id)); wait_ms = longer(wait_ms))
+          await this.#tools.sleep(wait_ms);
+      proof.drained = true;
+    });
+  }
+
+  /** The proof is withdrawn at once. If it rejects, the domain must be destroyed. */
+  unpause(): Promise<void> {
+    this.#proof = { paused: false, drained: false };
+    return this.#inTurn(async () => {
+      for (const id of this.#paused_ids) await this.#tools.xl(['unpause', String(id)]);
+      this.#paused_ids.clear();
+    });
+  }
+
+  /**
+   * Resolves when Xen no longer knows the domain, which is only after dom0 has completed its disk requests. It keeps trying.
+   * @param isMonitorGone until then, one of the monitor's programs could still create a domain
+   */
+  async destroy(isMonitorGone: () => boolean): Promise<void> {
+    this.#proof = { paused: false, drained: false };
+    let last_error = '';
+    for (let wait_ms = look_ms; ; wait_ms = longer(wait_ms)) {
+      try {
+        const is_final = isMonitorGone();
+        const domains = await domainsOf(this.#uuid, this.#tools.xl);
+        const alive = domains.filter(({ dying }) => !dying);
+        this.#halted = is_final && alive.length === 0;
+        if (is_final && domains.length === 0) return;
+        for (const { id } of alive) await this.#tools.xl(['destroy', String(id)]);
+      } catch (error) {
+        const { message } = error as Error;
+        if (message !== last_error)
+          this.#log('cannot destroy a Xen domain', { uuid: this.#uuid, error: message });
+        last_error = message;
+      }
+      await this.#tools.sleep(wait_ms);
+    }
+  }
+
+  #inTurn(act: () => Promise<void>): Promise<void> {
+    const done = this.#queue.then(act);
+    this.#queue = done.catch(() => undefined);
+    return done;
+  }
+}
+
+const longer = (wait_ms: number): number => Math.min(2 * wait_ms, longest_look_ms);
+
+/** The domains that this host's keepers may have left in this boot, as empty files. They need no sync: no domain outlives the boot. */
+export class DomainRecords {
+  readonly #dir: string;
+  readonly #prefix: string;
+
+  constructor(data_dir: string, boot: number) {
+    this.#dir = join(data_dir, 'domains');
+    this.#prefix = `${boot}.`;
+  }
+
+  add(uuid: string): void {
+    mkdirSync(this.#dir, { recursive: true });
+    writeFileSync(join(this.#dir, `${this.#prefix}${uuid}`), '');
+  }
+
+  remove(uuid: string): void {
+    try {
+      rmSync(join(this.#dir, `${this.#prefix}${uuid}`));
+    } catch {
+      // The next keeper finds no such domain.
+    }
+  }
+
+  /** Destroys what an earlier keeper left. @throws Error if it cannot: this keeper would not know that they are running */
+  async sweep(log: Log, tools: XenTools = real_tools): Promise<void> {
+    if (!existsSync(this.#dir)) return;
+    const own = readdirSync(this.#dir).filter((name) => name.startsWith(this.#prefix));
+    const destroyed = own.map((name) =>
+      new XenDomain(name.slice(this.#prefix.length), log, tools).destroy(() => true),
+    );
+    const late = Promise.withResolvers<never>();
+    const message = 'cannot destroy the Xen domains of an earlier keeper; see xl list';
+    const timer = setTimeout(() => late.reject(new Error(message)), sweep_timeout_ms);
+    await Promise.race([Promise.all(destroyed), late.promise]).finally(() => clearTimeout(timer));
+    rmSync(this.#dir, { recursive: true });
+  }
+}

@@ -1,0 +1,33 @@
+/**
+ * Queries that go to every node. A non-voter sends them through a voter, which is connected to every node already, and
+ * so saves a handshake with each. The node sees the voter as the caller, so only methods that read and that do not care
+ * who asks may be listed here.
+ */
+import { z } from 'zod';
+import type { PeerMethod } from '../node/base/peer-calls.ts';
+import { type RawMesh, RpcError, type RpcHandler } from './mesh-types.ts';
+
+export const forward_method = 'mesh.forward';
+
+export const forwarded_methods: ReadonlySet<string> = new Set<PeerMethod>([
+  'os.list',
+  'storage.providers',
+  'usage.history',
+  'usage.latest',
+]);
+
+const request_schema = z.object({
+  member: z.number(),
+  method: z.string(),
+  params: z.unknown(),
+  timeout_ms: z.number(),
+});
+
+/** The voter's side. */
+export function forwardHandler(call: RawMesh['call']): RpcHandler {
+  return async (_from, request, { signal }) => {
+    const { member, method, params, timeout_ms } = request_schema.parse(request);
+    if (!forwarded_methods.has(method)) throw new RpcError('invalid', `${method} cannot be forwarded`);
+    return call(member, method, params, { timeout_ms, signal });
+  };
+}

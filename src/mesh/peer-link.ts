@@ -1,0 +1,455 @@
+/**
+ * The link to one member: it gets a connection when its kind or a caller asks for one (docs/internals/mesh.md).
+ *
+ * In a full mesh only the lower peer ID dials. The other side may *knock*: an authenticated connection that carries
+ * nothing and means "dial me now", so that a restarted host does not wait for the end of a back-off. Otherwise either
+ * side dials. If both do, the lower peer ID greets on only one of the connections, so only one ever carries a call.
+ * A newer connection replaces the one in use, unless it is from before the peer restarted.
+ */
+
+import type { MeshPeer } from '../node/base/peer-calls.ts';
+import { Backoff } from '../runtime/backoff.ts';
+import { deadlineSignal } from '../runtime/deadline.ts';
+import {
+  type Carrier,
+  type CarrierConnection,
+  type CarrierStream,
+  DialError,
+  type MeshEnv,
+} from './carrier.ts';
+import type { DialQueue } from './dial-queue.ts';
+import { mesh_limits, raft_protocol, rpc_protocol } from './limits.ts';
+import { LinkBacklog, notConnected, type SessionUse } from './link-backlog.ts';
+import { LinkSession } from './link-session.ts';
+import type { CallOptions, MeshCluster, RpcHandler } from './mesh-types.ts';
+import type { LinkKind } from './standing-links.ts';
+import { errorText } from './wire.ts';
+
+export interface PeerLinkParts {
+  readonly env: MeshEnv;
+  readonly carrier: Carrier;
+  readonly generation: number;
+  readonly cluster: MeshCluster;
+  readonly handlers: ReadonlyMap<string, RpcHandler>;
+  readonly dials: DialQueue;
+  readonly isVoter: (member: number) => boolean;
+  /** The mean delay before a `standing` link is dialled. It keeps the dials of many hosts, and of the two ends, apart. */
+  readonly spread_ms: () => number;
+  readonly timeoutFactor: () => number;
+  readonly onRaft: (member: number, frame: Uint8Array) => void;
+  readonly onPeer: (member: number, up: boolean) => void;
+}
+
+interface Half {
+  raft: CarrierStream | null;
+  rpc: CarrierStream | null;
+}
+
+export class PeerLink {
+  readonly peer_id: string;
+  readonly member: number;
+  /** This side has the lower peer ID. */
+  readonly #lower: boolean;
+  readonly #parts: PeerLinkParts;
+  readonly #backoff: Backoff;
+  readonly #halves = new Map<CarrierConnection, Half>();
+  readonly #greeting = new Set<LinkSession>();
+  readonly #backlog: LinkBacklog;
+  #kind: LinkKind = 'on-demand';
+  #addresses: readonly string[];
+  readonly #made_ms: number;
+  #attempts = 0;
+  #current: LinkSession | null = null;
+  #dialing: { readonly abort: () => void; readonly since_ms: number } | null = null;
+  #knocking: CarrierConnection | null = null;
+  #knocked_ms = -Infinity;
+  /** When this side greeted on a connection that it had dialled; null once that connection has ended. */
+  #outbound: { readonly session: LinkSession; readonly since_ms: number } | null = null;
+  /** Since when connections have been failing; null before the first attempt, and after a release. */
+  #down_since_ms: number | null = null;
+  /** The end of the back-off. */
+  #retry_ms = 0;
+  /** Somebody has asked for the link since the last attempt. */
+  #wanted = false;
+  #timer_ms = Infinity;
+  #cancelTimer: () => void = () => undefined;
+  #cancelKnock: () => void = () => undefined;
+  #cancelPatience: () => void = () => undefined;
+  #closed = false;
+
+  constructor(peer: MeshPeer, parts: PeerLinkParts) {
+    this.peer_id = peer.peer_id;
+    this.member = peer.member;
+    this.#lower = parts.carrier.peer_id < peer.peer_id;
+    this.#addresses = peer.addresses;
+    this.#parts = parts;
+    this.#made_ms = parts.env.now_ms();
+    this.#backoff = new Backoff(mesh_limits.redial_min_ms, mesh_limits.redial_max_ms, parts.env.random);
+    this.#backlog = new LinkBacklog(parts.env, peer.member);
+  }
+
+  /** The open session; null while the link is down. */
+  get session(): LinkSession | null {
+    return this.#current;
+  }
+
+  setKind(kind: LinkKind): void {
+    if (kind === this.#kind) return;
+    this.#kind = kind;
+    this.#current?.kindChanged();
+    if (kind === 'on-demand') return;
+    if (!this.#knocks) this.#dialIn(this.#courtesy_ms());
+    else {
+      this.#backlog.fail();
+      this.#knockIn(this.#courtesy_ms());
+    }
+  }
+
+  setAddresses(addresses: readonly string[]): void {
+    // Mostly the very same array: this is called for every link whenever a member changes.
+    if (addresses === this.#addresses || addresses.join() === this.#addresses.join()) return;
+    this.#addresses = addresses;
+    this.#dialNow();
+  }
+
+  /** Runs `use` now, or when the link has opened. Rejects with `unreachable` if it never ran. */
+  use<T>(options: CallOptions, use: SessionUse<T>): Promise<T> {
+    if (this.#current?.released === false) return use(this.#current, options.timeout_ms);
+    this.want();
+    return this.#worth_waiting ? this.#backlog.add(options, use) : Promise.reject(notConnected(this.member));
+  }
+
+  sendRaft(frame: Uint8Array): void {
+    if (this.#current?.released === false) {
+      this.#current.sendRaft(frame);
+      return;
+    }
+    this.want();
+    if (this.#worth_waiting) this.#backlog.addFrame(frame);
+  }
+
+  /** Asks for one attempt to connect, as soon as the back-off allows. */
+  want(): void {
+    if (this.#current !== null) return;
+    const now_ms = this.#parts.env.now_ms();
+    if (!this.#knocks) {
+      this.#wanted = true;
+      this.#dialIn(Math.max(0, this.#retry_ms - now_ms));
+    } else if (
+      now_ms - Math.max(this.#knocked_ms, this.#down_since_ms ?? this.#made_ms) >
+      mesh_limits.knock_again_ms
+    )
+      // The peer may have missed that the feature level was lowered, and then does not dial by itself.
+      this.#knock();
+  }
+
+  /** The peer has connected. It may knock, or go on to open its streams. */
+  arrived(connection: CarrierConnection): void {
+    const now_ms = this.#parts.env.now_ms();
+    if (this.#kind === 'full') {
+      // It comes only without a link, and its coming takes one dial at most. An older session therefore ended with the
+      // peer's former life. A younger one may be what it asks for; if it is not, the peer comes again.
+      const session = this.#current;
+      if (this.#lower && session !== null && now_ms - session.opened_ms > mesh_limits.dial_timeout_ms)
+        session.end('the peer has restarted');
+      this.#dialNow();
+      return;
+    }
+    // A dial from this side would now be a second handshake.
+    this.#retry_ms = now_ms + mesh_limits.young_dial_ms;
+    const half = this.#halfOf(connection);
+    connection.onClose(() => {
+      // It was a knock, from a peer that still expects a full mesh.
+      if (this.#lower && half.raft === null && half.rpc === null) this.want();
+    });
+  }
+
+  /** This side must not dial, because a released agent would refuse its streams. */
+  get #knocks(): boolean {
+    return this.#kind === 'full' && !this.#lower;
+  }
+
+  /** A caller does not wait for a standing link that is known to be down. */
+  get #worth_waiting(): boolean {
+    if (this.#current !== null || this.#kind === 'on-demand') return true;
+    return this.#kind !== 'full' && this.#down_since_ms === null;
+  }
+
+  /** Dials at once if the link is down and needed; an attempt that already hangs is given up for it. */
+  #dialNow(): void {
+    if (this.#closed || this.#knocks || this.#current !== null) return;
+    this.#retry_ms = 0;
+    this.#backoff.reset();
+    if (this.#dialing !== null) {
+      // A young attempt may be about to get there; an old one is stuck on what was dead until now.
+      const dialing = this.#dialing;
+      const left_ms = mesh_limits.young_dial_ms - (this.#parts.env.now_ms() - dialing.since_ms);
+      this.#cancelPatience();
+      if (left_ms <= 0) dialing.abort();
+      else
+        this.#cancelPatience = this.#parts.env.after(left_ms, () => {
+          if (this.#dialing === dialing) dialing.abort();
+        });
+      return;
+    }
+    this.#dialIn(0);
+  }
+
+  /** A raft or rpc stream that the peer opened. */
+  adopt(
+    connection: CarrierConnection,
+    protocol: typeof raft_protocol | typeof rpc_protocol,
+    stream: CarrierStream,
+  ): void {
+    if (this.#closed) {
+      connection.abort('the link is closed');
+      return;
+    }
+    const half = this.#halfOf(connection);
+    const key = protocol === raft_protocol ? 'raft' : 'rpc';
+    if (half[key] !== null) {
+      connection.abort(`a second ${key} stream`);
+      return;
+    }
+    half[key] = stream;
+    if (half.raft === null || half.rpc === null) return;
+    if (this.#lower) {
+      const { env } = this.#parts;
+      if (this.#outbound !== null && env.now_ms() - this.#outbound.since_ms <= this.#dial_timeout_ms) {
+        // Both sides have dialled. The peer drops this connection when ours opens; an earlier end would fail its calls.
+        connection.onClose(
+          env.after(mesh_limits.knock_hold_ms, () => connection.abort('both sides dialled')),
+        );
+        return;
+      }
+      this.#dialing?.abort();
+    }
+    this.#begin(connection, half.raft, half.rpc);
+  }
+
+  close(reason: string): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#cancelTimer();
+    this.#cancelKnock();
+    this.#cancelPatience();
+    this.#backlog.fail();
+    this.#dialing?.abort();
+    this.#knocking?.abort(reason);
+    // One without streams may carry the request of this very peer to join again.
+    for (const [connection, { raft, rpc }] of [...this.#halves])
+      if (raft !== null || rpc !== null) connection.abort(reason);
+    for (const session of [...this.#greeting]) session.end(reason);
+    this.#current?.end(reason);
+  }
+
+  #halfOf(connection: CarrierConnection): Half {
+    const known = this.#halves.get(connection);
+    if (known !== undefined) return known;
+    const half: Half = { raft: null, rpc: null };
+    if (connection.open) this.#halves.set(connection, half);
+    connection.onClose(() => this.#halves.delete(connection));
+    return half;
+  }
+
+  #begin(connection: CarrierConnection, raft: CarrierStream, rpc: CarrierStream): LinkSession {
+    const { env, generation, cluster, handlers } = this.#parts;
+    const session = new LinkSession(connection, raft, rpc, {
+      env,
+      member: this.member,
+      peer_id: this.peer_id,
+      generation,
+      cluster,
+      handlers,
+      kind: () => this.#kind,
+      timeoutFactor: this.#parts.timeoutFactor,
+      onKept: (kept) => this.#backlog.sendOn(kept),
+      onOpen: (opened) => this.#opened(opened),
+      onRaft: (frame) => this.#parts.onRaft(this.member, frame),
+      onEnd: (ended, reason) => this.#ended(ended, reason),
+    });
+    if (session.state === 'greeting') this.#greeting.add(session);
+    return session;
+  }
+
+  #opened(session: LinkSession): void {
+    const former = this.#current;
+    if (former !== null && session.peer_generation < former.peer_generation) {
+      session.end(
+        `a connection from before the peer restarted (generation ${session.peer_generation}, now ${former.peer_generation})`,
+      );
+      return;
+    }
+    // Down before up: calls on the former connection have ended, and both sides must know.
+    former?.end('replaced by a newer connection');
+    this.#greeting.delete(session);
+    if (session.state !== 'open' || this.#closed) return;
+    this.#current = session;
+    this.#down_since_ms = null;
+    this.#wanted = false;
+    this.#dialing?.abort();
+    if (this.#outbound?.session !== session) this.#outbound?.session.end('both sides dialled');
+    this.#parts.env.log(this.#kind === 'on-demand' ? 'debug' : 'info', 'peer is up', {
+      member: this.member,
+      address: session.connection.remote_address,
+    });
+    this.#backlog.sendOn(session);
+    this.#parts.onPeer(this.member, true);
+  }
+
+  #ended(session: LinkSession, reason: string): void {
+    this.#greeting.delete(session);
+    if (this.#outbound?.session === session) this.#outbound = null;
+    const { env } = this.#parts;
+    if (this.#current !== session) {
+      env.log('debug', 'a connection ended before it was up', { member: this.member, reason });
+      this.#failed();
+      return;
+    }
+    this.#current = null;
+    if (env.now_ms() - session.opened_ms >= mesh_limits.stable_ms) this.#backoff.reset();
+    if (session.released) {
+      env.log('debug', 'closed an idle connection', { member: this.member });
+      if (!this.#backlog.empty || this.#kind !== 'on-demand') this.want();
+      return;
+    }
+    env.log('info', 'peer is down', { member: this.member, reason });
+    this.#down_since_ms = env.now_ms();
+    this.#failed();
+    this.#parts.onPeer(this.member, false);
+  }
+
+  get #dial_timeout_ms(): number {
+    return mesh_limits.dial_timeout_ms * this.#parts.timeoutFactor();
+  }
+
+  get #connecting(): boolean {
+    return this.#dialing !== null || this.#greeting.size > 0;
+  }
+
+  /** A connection or an attempt has ended. Unless another is under way, callers are told and the next is planned. */
+  #failed(): void {
+    if (this.#closed || this.#current !== null || this.#connecting) return;
+    const now_ms = this.#parts.env.now_ms();
+    this.#down_since_ms ??= now_ms;
+    this.#wanted = false;
+    this.#backlog.fail();
+    if (this.#knocks) return;
+    const backoff_ms = this.#backoff.next();
+    this.#retry_ms = now_ms + backoff_ms;
+    if (this.#kind === 'on-demand') return;
+    const { slow_redial_share, slow_redial_max_ms } = mesh_limits;
+    // A host that comes back dials by itself, so these attempts matter only after a network failure.
+    const slow_ms = Math.min((now_ms - this.#down_since_ms) * slow_redial_share, slow_redial_max_ms);
+    this.#dialIn(Math.max(backoff_ms, this.#kind === 'standing' ? slow_ms : 0) + this.#courtesy_ms());
+  }
+
+  /** How long this side leaves the dial to the other. */
+  #courtesy_ms(): number {
+    const { env, spread_ms } = this.#parts;
+    if (this.#kind === 'standing') return spread_ms() * (0.5 + env.random());
+    return this.#lower ? 0 : mesh_limits.knock_delay_ms * (0.5 + env.random());
+  }
+
+  /** Keeps an earlier appointment. */
+  #dialIn(delay_ms: number): void {
+    const { env, dials, isVoter } = this.#parts;
+    const due_ms = env.now_ms() + delay_ms;
+    if (this.#closed || this.#current !== null || this.#connecting || due_ms >= this.#timer_ms) return;
+    this.#cancelTimer();
+    this.#timer_ms = due_ms;
+    this.#cancelTimer = env.after(delay_ms, () => {
+      this.#timer_ms = Infinity;
+      const early_ms = this.#retry_ms - env.now_ms();
+      if (early_ms > 1) this.#dialIn(early_ms);
+      else if (this.#kind === 'full' || isVoter(this.member)) this.#dial(() => undefined);
+      else dials.add(this.#dial);
+    });
+  }
+
+  readonly #dial = (done: () => void): void => {
+    const needed = !this.#knocks && (this.#wanted || this.#kind !== 'on-demand');
+    if (this.#closed || this.#current !== null || this.#connecting || !needed) {
+      done();
+      return;
+    }
+    const { env, carrier } = this.#parts;
+    const address = this.#addresses[this.#attempts++ % Math.max(1, this.#addresses.length)];
+    const deadline = deadlineSignal(env, this.#dial_timeout_ms);
+    this.#dialing = { abort: deadline.abort, since_ms: env.now_ms() };
+    let connection: CarrierConnection | null = null;
+    const attempt = async () => {
+      if (address === undefined) throw new DialError('unreachable', 'the member has no address');
+      connection = await carrier.dial(this.peer_id, address, deadline.signal);
+      // One round trip for both. The rpc stream second, so that its hello finds the raft stream open.
+      const [raft, rpc] = await Promise.all([
+        connection.openStream(raft_protocol, deadline.signal),
+        connection.openStream(rpc_protocol, deadline.signal),
+      ]);
+      if (deadline.signal.aborted) throw new DialError('timeout', 'gave up connecting');
+      return { connection, raft, rpc };
+    };
+    const finish = (): void => {
+      this.#dialing = null;
+      deadline.clear();
+      done();
+    };
+    attempt().then(
+      (made) => {
+        finish();
+        this.#outbound = {
+          session: this.#begin(made.connection, made.raft, made.rpc),
+          since_ms: env.now_ms(),
+        };
+      },
+      (error: unknown) => {
+        finish();
+        connection?.abort('could not open its streams');
+        env.log('debug', 'dial failed', { member: this.member, address, error: errorText(error) });
+        this.#failed();
+      },
+    );
+  };
+
+  #knockIn(delay_ms: number): void {
+    this.#cancelKnock();
+    this.#cancelKnock = this.#parts.env.after(delay_ms, () => this.#knock());
+  }
+
+  #knock(): void {
+    const address = this.#addresses[0];
+    if (this.#closed || !this.#knocks || this.#current !== null || this.#connecting || address === undefined)
+      return;
+    const { env, carrier } = this.#parts;
+    this.#knocked_ms = env.now_ms();
+    const deadline = deadlineSignal(env, mesh_limits.dial_timeout_ms);
+    carrier.dial(this.peer_id, address, deadline.signal).then(
+      (connection) => {
+        deadline.clear();
+        // Held a moment: ending it at once could overtake the handshake's last message.
+        this.#knocking = connection;
+        if (this.#closed) connection.abort('knocked');
+        else
+          this.#cancelKnock = env.after(mesh_limits.knock_hold_ms, () => {
+            connection.abort('knocked');
+            this.#knockAgain();
+          });
+      },
+      (error: unknown) => {
+        deadline.clear();
+        env.log('debug', 'connection request failed', {
+          member: this.member,
+          address,
+          error: errorText(error),
+        });
+        this.#knockAgain();
+      },
+    );
+  }
+
+  /** Until the peer has missed a former life of this side by itself, and dials without being asked. */
+  #knockAgain(): void {
+    if (this.#closed || this.#parts.env.now_ms() - this.#made_ms > mesh_limits.silence_ms) return;
+    this.#knockIn(mesh_limits.knock_delay_ms);
+  }
+}

@@ -1,0 +1,102 @@
+/** The checks that all access rules are made of. Pure. */
+
+import {
+  isAmong,
+  namesAllowed,
+  type RightKind,
+  type RightVerb,
+  right_kinds,
+} from '../../../config/access/api-token.ts';
+import type { StateView } from '../../../config/api.ts';
+import type { ApiToken } from '../../../config/model.ts';
+import type { Role } from '../../../config/projects/project-schemas.ts';
+import { includesRole, type Roles } from '../../../config/projects/roles.ts';
+import { findNamed, findNamedInstance } from '../../../ops/engine/full-names.ts';
+import { findVisibleInstance } from '../../../ops/members/object-rules.ts';
+import type { NamedKind } from '../../../ops/rights.ts';
+import { HttpError, shortened } from './http-error.ts';
+
+/** Who asks, and the state that it is judged by. */
+export interface Bearer {
+  readonly token: Pick<ApiToken, 'name' | 'uuid' | 'rights'> & Partial<Pick<ApiToken, 'expires' | 'owner'>>;
+  /** `token` stands for a user of the cluster who has logged in. */
+  readonly is_user?: true;
+  /** Its roles in projects, which apply in addition to its rights. */
+  readonly roles?: Roles;
+  readonly state: StateView;
+}
+
+/** Whether it has at least this role in the project. Nobody has a role for an object that is in no project. */
+export function hasRole({ roles }: Bearer, project: string | undefined, needed: Role): boolean {
+  return project !== undefined && includesRole(roles?.get(project), needed);
+}
+
+/** The refusal that names the right which is lacking. */
+export function lacks({ token, is_user }: Bearer, kind: RightKind, verb: RightVerb, what: string): HttpError {
+  return new HttpError(
+    403,
+    `Forbidden: the ${is_user ? 'user' : 'token'} ${token.name} lacks ${kind}:${verb} for ${what}`,
+  );
+}
+
+/** Whether it may do that to every object of the kind. */
+export function mayAll({ token }: Bearer, kind: RightKind, verb: RightVerb): boolean {
+  return namesAllowed(token.rights, kind, verb).includes('*');
+}
+
+/** @throws HttpError 403 unless {@link mayAll} */
+export function needAll(who: Bearer, kind: RightKind, verb: RightVerb, what: string): void {
+  if (!mayAll(who, kind, verb)) throw lacks(who, kind, verb, what);
+}
+
+const find = ({ state }: Bearer, kind: NamedKind, word: string) =>
+  kind === 'instance'
+    ? findNamedInstance(state, word)
+    : findNamed<{ name: string; uuid: string }>(state.list(`${kind}s`), word);
+
+/**
+ * Answers the UUID of the object that was judged: a word may mean another one by the time the job runs. One that is not
+ * there is refused as another's is. Roles count only for instances.
+ */
+export function pinned<W>(who: Bearer, kind: NamedKind, verb: RightVerb, word: W): W | string {
+  if (mayAll(who, kind, verb)) return word;
+  const found = typeof word === 'string' ? find(who, kind, word) : undefined;
+  if (found && isAmong(found.name, namesAllowed(who.token.rights, kind, verb))) return found.uuid;
+  if (kind === 'instance' && verb !== 'move') {
+    const own = findVisibleInstance(who.state, word, ({ project }) => hasRole(who, project, 'viewer'));
+    if (own && hasRole(who, own.project, verb === 'read' ? 'viewer' : 'operator')) return own.uuid;
+  }
+  throw lacks(who, kind, verb, shortened(word));
+}
+
+/** Of a name that something is to get: nor may it be the UUID or the short name of another's. */
+export function needName(who: Bearer, kind: NamedKind, verb: RightVerb, name: unknown): void {
+  if (mayAll(who, kind, verb)) return;
+  if (typeof name !== 'string' || !isAmong(name, namesAllowed(who.token.rights, kind, verb)))
+    throw lacks(who, kind, verb, shortened(name));
+  if (find(who, kind, name)) pinned(who, kind, verb, name);
+}
+
+export function mayRead({ token }: Bearer, kind: NamedKind): (name: string) => boolean {
+  const allowed = namesAllowed(token.rights, kind, 'read');
+  return (name) => isAmong(name, allowed);
+}
+
+/** Passes a call on to the method, and resolves with its result. */
+export type Pass<P> = (params: P) => Promise<unknown>;
+
+/** Refuses a call, or passes it on. It may change the parameters and the result. It runs before validation. */
+export type AccessRule<P> = (who: Bearer, params: P, pass: Pass<P>) => Promise<unknown>;
+
+/** The rule that needs a right for all objects of these kinds. `what` completes the refusal. */
+export function needs(kinds: readonly [RightKind, ...RightKind[]] | '*', verb: RightVerb, what: string) {
+  return <P>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> => {
+    for (const kind of kinds === '*' ? right_kinds : kinds) needAll(who, kind, verb, what);
+    return pass(params);
+  };
+}
+
+export const readsPlans = needs(['node', 'instance'], 'read', 'plans and failovers');
+
+export const readsInstance: AccessRule<{ instance: string }> = (who, { instance }, pass) =>
+  pass({ instance: pinned(who, 'instance', 'read', instance) });

@@ -1,0 +1,93 @@
+/** Follows one job for a client until it ends. */
+
+import { shownJob } from '../../../config/jobs/secrets.ts';
+import { jobKey } from '../../../config/keys.ts';
+import type { Job } from '../../../config/model.ts';
+import type { Member } from '../member-types.ts';
+import { endWithCluster, isDestroyed } from '../store/destroyed.ts';
+import type { JobEvent } from './api-data.ts';
+import { ApiFailure } from './api-server.ts';
+
+/** Watchers of progress ask a new leader again after this. */
+const progress_retry_ms = 500;
+const end_timeout_ms = 5_000;
+
+export function jobOf(member: Member, id: number): Job {
+  const job = member.state.get('jobs', jobKey(id));
+  if (job) return job;
+  if (isDestroyed(member.state)) throw clusterGone(member);
+  throw new ApiFailure('not-found', `job ${id} does not exist`, 'skein job list');
+}
+
+const clusterGone = (member: Member): ApiFailure =>
+  new ApiFailure('no-cluster', `cluster ${member.file.cluster_name} was destroyed`, 'skein status');
+
+/** Resolves with the job when it has ended; shows each change, and the leader's notes of progress, meanwhile. */
+export async function watchJob(
+  member: Member,
+  id: number,
+  show: (event: JobEvent) => void,
+  signal: AbortSignal,
+): Promise<Job> {
+  let shown: Job | null = null;
+  jobOf(member, id);
+  const progress = new AbortController();
+  const follow = () => {
+    if (progress.signal.aborted) return;
+    member.leader
+      .call(
+        'lead.progress',
+        { job: id, until_end: true },
+        {
+          timeout_ms: 24 * 3600 * 1000,
+          repeat: true,
+          onNote: (note) => show({ type: 'progress', ...note }),
+          signal: progress.signal,
+        },
+      )
+      // A non-voter of a large cluster gets the job's end at once only if it asks for it.
+      .then((ended) => ended && member.replica.waitApplied(ended.index, end_timeout_ms))
+      .then(
+        () => 'the leader changed',
+        (error: Error) => error.message,
+      )
+      .then((reason) => {
+        if (progress.signal.aborted) return;
+        member.env.log('debug', 'job progress stream ended', { job: id, reason });
+        member.env.after(progress_retry_ms, follow);
+      });
+  };
+  try {
+    return await new Promise<Job>((resolve, reject) => {
+      const check = () => {
+        const job = member.state.get('jobs', jobKey(id));
+        if (!job) {
+          stop();
+          const destroyed = isDestroyed(member.state);
+          // Archived while we watched: what was shown last is its end.
+          const last = shown && destroyed ? endWithCluster(shown, member.env.wall_s()) : shown;
+          if (last) resolve(shownJob(last));
+          else if (destroyed) reject(clusterGone(member));
+          else reject(new ApiFailure('not-found', `job ${id} does not exist`));
+          return;
+        }
+        if (job === shown) return;
+        shown = job;
+        show({ type: 'job', job: shownJob(job) });
+        if (job.end_timestamp !== null) {
+          stop();
+          resolve(shownJob(job));
+        }
+      };
+      const stop = member.onApplied(check);
+      signal.addEventListener('abort', () => {
+        stop();
+        reject(new Error('the client disconnected'));
+      });
+      check();
+      if (shown && (shown as Job).end_timestamp === null) follow();
+    });
+  } finally {
+    progress.abort();
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * Notices an event loop that cannot keep up (docs/internals/fencing.md, "Rules for the leader"): a timer that comes more than a second late three
+ * times running. One long pause (a frozen process, a suspended host) is no such thing: the lease and the election
+ * timeout deal with that.
+ */
+import type { ReplicaApi } from '../../../consensus/api.ts';
+import type { Env } from '../../../runtime/env.ts';
+
+export interface EventLoopWatchDeps {
+  now_ms(): number;
+  after(delay_ms: number, fn: () => void): () => void;
+  /** Called at the third late timer running, and at every one after it. */
+  stalled(lag_ms: number): void;
+}
+
+/** Between two looks. */
+export const watch_every_ms = 500;
+/** Later than this is a lag. */
+export const most_lag_ms = 1_000;
+export const lags_running = 3;
+
+/** Returns what ends it. */
+export function watchEventLoop(deps: EventLoopWatchDeps): () => void {
+  let lags = 0;
+  let cancel: () => void = () => undefined;
+  const arm = () => {
+    const due_ms = deps.now_ms() + watch_every_ms;
+    cancel = deps.after(watch_every_ms, () => {
+      const lag_ms = deps.now_ms() - due_ms;
+      lags = lag_ms > most_lag_ms ? lags + 1 : 0;
+      arm();
+      if (lags >= lags_running) deps.stalled(lag_ms);
+    });
+  };
+  arm();
+  return () => cancel();
+}
+
+/** Watches the event loop while this node leads, and gives up the lead when it lags. Returns what ends that. */
+export function stepDownWhenOverloaded(
+  env: Pick<Env, 'now_ms' | 'after' | 'log'>,
+  replica: Pick<ReplicaApi, 'status' | 'on' | 'stepDown'>,
+): () => void {
+  let unwatch: (() => void) | null = null;
+  function stalled(lag_ms: number): void {
+    if (replica.status().role !== 'leader') return;
+    env.log('error', 'the event loop is overloaded: stepping down as leader', { lag_ms: Math.round(lag_ms) });
+    replica.stepDown(`the event loop lags by ${Math.round(lag_ms)} ms`);
+  }
+  function follow(leads: boolean): void {
+    if (leads) unwatch ??= watchEventLoop({ now_ms: env.now_ms, after: env.after, stalled });
+    else {
+      unwatch?.();
+      unwatch = null;
+    }
+  }
+  const off = replica.on('role', ({ role }) => follow(role === 'leader'));
+  follow(replica.status().role === 'leader');
+  return () => {
+    off();
+    follow(false);
+  };
+}

@@ -1,0 +1,332 @@
+/**
+ * Every call between agents, with its parameters, its result and the notes that it sends before the result.
+ *
+ * The peer may run an older release, so names and payloads never change, and a field that was added later is optional.
+ * These types describe what a member sends. They validate nothing: a handler that needs a check makes it itself.
+ */
+
+import type { Command } from '../../config/commands.ts';
+import type { Job } from '../../config/model.ts';
+import type { RemoteDirectory } from '../../drivers/backup-store/types.ts';
+import type { FilePart } from '../../drivers/commands/types.ts';
+import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
+import type { GuestDetails, MigrationEndpoint, SpiceEndpoint } from '../../drivers/hypervisor/types.ts';
+import type { MirrorPeer } from '../../drivers/mirror/types.ts';
+import type { Bridges, EnforcedNic } from '../../drivers/network/types.ts';
+import type { OsDefinition } from '../../drivers/os/types.ts';
+import type { ProviderReport } from '../../drivers/storage/types.ts';
+import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
+import type { CertificateReport, NodeVerifyReport } from '../../ops/verbs/host-verbs.ts';
+import type { VerbName } from '../../ops/verbs/node-verbs.ts';
+import type { LeaseGrant, SentRenewal } from '../cluster/ha/ha-types.ts';
+import type { Inspection, InspectionRequest } from '../local/sites/checks/types.ts';
+import type { LoginEvent } from '../services/access/login-limits.ts';
+import type { DeliveryFailure } from '../services/alerts/alert-types.ts';
+import type { Spent } from '../services/audit/allowance.ts';
+import type { AuditFilter, AuditRecord } from '../services/audit/record.ts';
+import type { FileSummary } from '../services/audit/retention.ts';
+import type { Grid } from '../services/monitor/history.ts';
+import type { InstanceUsage, LoadPart, NodeUsage, Series } from '../services/monitor/usage-types.ts';
+import type { QueryFilter } from '../services/query/types.ts';
+import type { RaftStatus } from './api/api-data.ts';
+import type { PemPair } from './secrets/make-certificate.ts';
+
+type None = Record<string, never>;
+/** `instance` is a UUID. */
+type OfInstance = { instance: string };
+type OfDraft = { name: string; attempt: string };
+
+export interface PeerMethods {
+  // Only the leader answers these; any other member rejects with the code `not-leader`.
+  /** Confirms a read index with a quorum. `lags` and `held` are missing if the leader runs an older release. */
+  'lead.read': {
+    params: { with_live: boolean };
+    result: { index: number; live: [string, LiveNode][] | null; lags?: [number, number][]; held?: string };
+  };
+  'lead.propose': { params: { command: Command }; result: { index: number; value: unknown } };
+  /** Returns the job IDs. The request ID makes it safe to repeat. */
+  'lead.submit': {
+    params: Pick<Extract<Command, { type: 'job-submit' }>, 'request_id' | 'jobs'>;
+    result: readonly number[];
+  };
+  'lead.renew': { params: { renewal: SentRenewal }; result: LeaseGrant };
+  /** Returns the nodes that are now declared down, or null if mass-failure protection was not active. */
+  'lead.lift-brake': { params: None; result: readonly string[] | null };
+  /** Records that the caller is about to switch off. Feature level 5. */
+  'lead.leave': { params: { uuid: string; boot: number }; result: { index: number } };
+  /** Records a manual fence confirmation. */
+  'lead.vouch': { params: { uuid: string; boot: number; by: string; text: string }; result: null };
+  /** `doing` is missing if the leader runs an older release. */
+  'lead.why': { params: { job: number }; result: { why: string | null; doing?: string | null } };
+  /** Sends notes until the caller cancels or the leader changes. */
+  /** With `until_end` it returns when the job has ended, with the index of that moment. Older leaders ignore the flag. */
+  'lead.progress': {
+    params: { job: number; until_end?: true };
+    note: Progress & { op: number; step: string };
+    result: { index: number } | null;
+  };
+  'lead.standings': { params: None; result: RaftStatus };
+  'lead.transfer': { params: { to: number | null }; result: null };
+
+  // Membership.
+  /** Forwards a lease renewal for a node that cannot reach the leader. */
+  'relay.renew': PeerMethods['lead.renew'];
+  /** `peers` is null unless the answering member's state is newer than `index`. */
+  'member.peers': { params: { index: number }; result: { index: number; peers: MeshPeer[] | null } };
+  /** Has the member dial these peers at new addresses. Returns those of its own `ips` that it does not have. */
+  'member.moved': {
+    params: { peers: readonly Pick<MeshPeer, 'peer_id' | 'addresses'>[]; ips: readonly string[] };
+    result: readonly string[];
+  };
+  'member.removed': { params: None; result: null };
+  'recover.ask': { params: None; result: RecoverAnswer };
+
+  // Planned shutdowns. Older releases lack these methods.
+  'shutdown.status': { params: None; result: ShutdownStatus };
+  /** The node shuts down its guests and switches its host off. It answers at once. */
+  'shutdown.begin': { params: { timeout_s: number }; result: null };
+
+  // Job steps, and what one node needs from another during a step.
+  /** The result is that of the verb in `NodeVerbs`. */
+  'node.call': { params: StepCall; note: Progress; result: unknown };
+  /** Agents of feature level 3 first apply the Raft log up to `index`, and report as much as the verb does. */
+  'node.verify': { params: { index?: number }; result: NodeVerifyReport };
+  'storage.providers': { params: None; result: readonly ProviderReport[] };
+  'storage.has-marker': { params: { name: string }; result: boolean };
+  /** These return null if the range matches the caller's hash. */
+  'disk.read': { params: ReadAsk; result: Uint8Array | null };
+  'snapshot.read': { params: ReadAsk & { snapshot: string; index: number }; result: Uint8Array | null };
+  /** See `WindowReader`. */
+  'snapshot.holes': { params: { snapshot: string; index: number; window: number }; result: Uint8Array };
+  'backup.read': { params: BackupReadAsk; result: Uint8Array | null };
+  'backup.directory': { params: DirectoryCall; result: unknown };
+  /** These write an export on the node that stores it. `export.finish` makes one file durable. */
+  'export.open': { params: OfDraft; result: null };
+  'export.put': { params: OfDraft & { file: string; offset: number; chunk: PackedChunk }; result: null };
+  'export.finish': { params: OfDraft & { file: string; size_bytes: number }; result: null };
+  /** These read a dump there, as a `ChunkReader` does. */
+  'export.map': { params: { path: string; offset: number }; result: readonly number[] };
+  'export.read': { params: { path: string; offset: number; compress: boolean }; result: PackedChunk | null };
+  /** A range of a cached image, by its UUID. */
+  'image.read': { params: { image: string; offset: number; length: number }; result: Uint8Array };
+  'mirror.hash': { params: HashAsk; result: readonly string[] };
+  /** Claims or returns the node's turn for a background comparison. False: another disk has it. */
+  'mirror.compare-turn': { params: { disk: string; is_over: boolean }; result: boolean };
+  'mirror.follow': { params: FollowAsk; result: MirrorPeer };
+  /** These copy a disk of a stopped instance to its secondary (mirror/stopped-copy.ts). */
+  'mirror.sync-begin': { params: SyncAsk; result: null };
+  'mirror.sync-holes': { params: SyncAsk & { window: number }; result: Uint8Array };
+  'mirror.sync-hash': { params: SyncAsk & { offset: number; length: number }; result: readonly string[] };
+  'mirror.sync-write': { params: SyncAsk & { offset: number; bytes: Uint8Array }; result: null };
+  /** Returns the migration endpoint on the target node. */
+  'migration.door': { params: OfInstance; result: MigrationEndpoint };
+  /** Returns why the target node could not load the state that was sent, or null. Older releases lack this method. */
+  'migration.load-problem': { params: OfInstance; result: string | null };
+  /** Gives the target node the blocks that changed since recent backups. Older releases lack this method. */
+  'migration.changes': { params: OfInstance & { changes: Uint8Array }; result: null };
+  /** Gives the target node some of a NIC's tracked connections. */
+  'migration.connections': { params: OfInstance & { nic: string; entries: readonly string[] }; result: null };
+  /** Returns the port on which an interrupted post-copy migration can resume. */
+  'migration.listen': { params: OfInstance; result: number };
+
+  // Requests that the local API forwards to another node.
+  'firewall.enforced': {
+    params: { index: number };
+    result: { nics: readonly EnforcedNic[]; problems: readonly string[] };
+  };
+  /** Whether the node sees that marker file in a backup target; null if it has no such directory. */
+  'probe.target-marker': { params: { target: string; name: string }; result: boolean | null };
+  /** What the node last saw of its bridges. With `fresh`, it looks again. */
+  'probe.bridges': { params: { fresh?: boolean }; result: Bridges };
+  'standby.inspect': { params: InspectionRequest; result: readonly Inspection[] };
+  'instance.dry-start': { params: OfInstance; result: DryStart };
+  /** An older release returns null. */
+  'console.check': { params: OfInstance; result: ConsoleCheck | null };
+  /** Returns null if the guest is not running on that node. */
+  'console.survey': { params: OfInstance; result: ConsoleSurvey | null };
+  /** Returns base64. */
+  'console.log': { params: OfInstance; result: string };
+  'guest.details': { params: None; result: readonly GuestDetails[] };
+  /** The deliveries that fail on this node as the leader, by the UUID of the target. */
+  'alerts.failures': { params: None; result: readonly (readonly [string, DeliveryFailure])[] };
+  /** Opens the port for the ACME order that is open at this index. Returns why it cannot, or null. */
+  'acme.listen': { params: { index: number }; result: string | null };
+  'os.list': { params: None; result: readonly OsDefinition[] };
+  /** The results of the node's API methods `status` and `host.check`. */
+  'agent.status': { params: None; result: unknown };
+  'agent.host-check': { params: None; result: unknown };
+  'log.read': { params: { lines: number; cursor?: LogCursor | undefined }; result: LogPage };
+  'command.run': {
+    params: { command: string; timeout_ms: number };
+    result: { code: number; output: string };
+  };
+  'file.put': { params: FilePart; result: null };
+  /** `more` lists the jobs that did not fit into this answer. */
+  'archive.read': {
+    params: { ids: readonly number[]; filter: QueryFilter | null };
+    result: { jobs: readonly Job[]; more: readonly number[] };
+  };
+
+  // Probes of paths. Older releases lack these methods.
+  /** Whether a program listens on a TCP port of `node`. Any other node passes the question on. */
+  'paths.listens': { params: { node: string; port: number; is_gate: boolean }; result: boolean };
+  /** The node accepts one connection on each of the ports that it returns, for a few seconds. */
+  'paths.hold': { params: { service: 'migration' | 'drbd-range' }; result: readonly HeldPort[] };
+  /** The node sends test packets to the caller's tunnel port, and says whether it knows its own tunnels to be broken. */
+  'paths.send-tunnel': { params: { mtu: number }; result: { is_at_fault: boolean } };
+
+  // The audit trail.
+  'audit.add': { params: { records: readonly AuditRecord[] }; result: Spent };
+  'audit.files': { params: Record<string, never>; result: readonly FileSummary[] };
+  'audit.read': {
+    params: AuditFilter;
+    result: { records: readonly AuditRecord[]; problems: readonly string[] };
+  };
+
+  // Monitoring.
+  'usage.latest': {
+    params: None;
+    result: {
+      node: Omit<NodeUsage, 'name' | 'uuid'>;
+      instances: readonly Omit<InstanceUsage, 'name' | 'node'>[];
+    };
+  };
+  /** Returns null if the node has no history of the node or instance with this UUID. */
+  'usage.history': { params: { uuid: string; grid: Grid }; result: Series | null };
+  'usage.load': { params: None; result: readonly LoadPart[] };
+  /** Counts a login on the leader. Returns the milliseconds that the client must wait, or 0. */
+  'login.note': { params: LoginEvent; result: number };
+  /** For the events `right` and `wrong`, which the `login.note` of an older release would take for `undecided`. */
+  'login.outcome': { params: LoginEvent; result: number };
+
+  // The CA of the remote API.
+  'rapi.authority': { params: None; result: PemPair | null };
+  /** Asks the leader to create or renew the CA. */
+  'rapi.tend': { params: None; result: null };
+  /** The certificate that the node serves; null if it serves none. */
+  'rapi.certificate': { params: None; result: CertificateReport | null };
+}
+
+export type PeerMethod = keyof PeerMethods;
+export type PeerParams<M extends PeerMethod> = PeerMethods[M]['params'];
+export type PeerResult<M extends PeerMethod> = PeerMethods[M]['result'];
+export type PeerNote<M extends PeerMethod> = PeerMethods[M] extends { note: infer Note } ? Note : never;
+
+/** Calls a method on the node with this UUID. Settles in bounded time. */
+export type AskNode = <M extends PeerMethod>(
+  node_uuid: string,
+  method: M,
+  params: PeerParams<M>,
+  timeout_ms?: number,
+) => Promise<PeerResult<M>>;
+
+export interface MeshPeer {
+  readonly member: number;
+  readonly peer_id: string;
+  readonly addresses: readonly string[];
+}
+
+export interface HeldPort {
+  readonly host: string;
+  readonly port: number;
+  /** All ports that its service needs. */
+  readonly range: readonly [first: number, last: number];
+}
+
+export interface StepCall {
+  readonly key: StepKey;
+  readonly term: number;
+  readonly index: number;
+  readonly verb: VerbName;
+  readonly args: unknown;
+}
+
+export interface ReadAsk {
+  readonly disk: string;
+  readonly offset: number;
+  readonly length: number;
+  /** Of what is here: the same is not sent. */
+  readonly hash: string;
+  /** The answer may be gzipped: it is if it is shorter than the range. */
+  readonly compress?: true;
+}
+
+export interface BackupReadAsk extends ReadAsk {
+  /** Of the backup. */
+  readonly name: string;
+  /** uuid of the image. */
+  readonly image: string;
+  readonly size_mib: number;
+}
+
+/** A call on the directory of a local backup target. */
+export interface DirectoryCall {
+  readonly target: string;
+  readonly call: keyof RemoteDirectory;
+  readonly args: readonly unknown[];
+}
+
+export interface PackedChunk {
+  readonly bytes: Uint8Array;
+  readonly gzip: boolean;
+}
+
+export interface HashAsk {
+  readonly disk: string;
+  readonly offset: number;
+  readonly length: number;
+  /** One hash for each so many bytes. */
+  readonly block_bytes: number;
+}
+
+export interface SyncAsk {
+  readonly disk: string;
+  readonly epoch: number;
+}
+
+export interface FollowAsk extends SyncAsk {
+  /** Of the primary's gate. */
+  readonly fingerprint: string;
+  /** The copy answered writes with errors before. */
+  readonly failed?: true;
+}
+
+/** A host's answer to one that wants to switch off. */
+export interface ShutdownStatus {
+  readonly shutting_down: boolean;
+  /** Whether its guests would be paused without a lease. */
+  readonly armed: boolean;
+  /** The names of its guests that write to secondary replicas, by the UUID of the secondary node. */
+  readonly replicating: Readonly<Record<string, readonly string[]>>;
+}
+
+export interface DryStart {
+  /** Why the instance would not start; null if nothing was found. */
+  readonly problem: string | null;
+  /** What could not be checked, as sentences. */
+  readonly unchecked: readonly string[];
+}
+
+export interface ConsoleSurvey {
+  /** Why the guest lacks that console, and what to set. Null if it has it. */
+  readonly no_serial: string | null;
+  readonly no_vnc: string | null;
+  readonly spice: SpiceEndpoint | null;
+}
+
+export interface ConsoleCheck {
+  readonly started_paused: boolean;
+}
+
+/** What a host says of its own replica. */
+export interface RecoverAnswer {
+  /** Whom it follows, or itself; 0: nobody. */
+  readonly leader: number;
+  readonly term: number;
+  readonly last_index: number;
+  readonly last_term: number;
+  /** Wall clock of its last command, in Unix seconds; null: not in its log any more. */
+  readonly last_time: number | null;
+  /** Its storage is damaged: it has no vote and its log may lack anything. */
+  readonly faulty: boolean;
+}

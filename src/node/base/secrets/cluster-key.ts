@@ -1,0 +1,196 @@
+/**
+ * What only the cluster's nodes are to read (private and secret OS parameters) is sealed by the leader before it is
+ * proposed: neither the log nor the state ever has it in the clear. It is sealed to the cluster's key. The log has that
+ * key's public half, and its private half once for each node, sealed to the node's own identity; so it is where the log
+ * is, and no host has a file of it.
+ *
+ * The key is made with the first secret, or when a domain secret is first needed, in one entry with all that may read it, and never replaced: what was sealed to
+ * it would be lost. A node that joins later is given it by the first that has it.
+ */
+import { createHash } from 'node:crypto';
+import type { StateView } from '../../../config/api.ts';
+import type { Command } from '../../../config/commands.ts';
+import {
+  cloud_init_params,
+  max_user_data_bytes,
+  user_data_params,
+} from '../../../config/instances/os-parameters.ts';
+import { mapSecrets } from '../../../config/jobs/secrets.ts';
+import { cluster_key } from '../../../config/keys.ts';
+import { limits, most_secret_bytes } from '../../../config/limits.ts';
+import type { Node, OpInput } from '../../../config/model.ts';
+import type { Env } from '../../../runtime/env.ts';
+import type { Sealer } from '../host/host.ts';
+
+export interface ClusterKeyDeps {
+  readonly env: Pick<Env, 'after' | 'log' | 'wall_s'>;
+  readonly state: Pick<StateView, 'get' | 'list'>;
+  readonly sealer: Sealer | undefined;
+  readonly node_uuid: string;
+  /** Resolves when it is applied here. */
+  propose(command: Command): Promise<void>;
+}
+
+export interface ClusterKey {
+  /** On the leader alone. @throws an error with code `invalid` that names the parameter, and not its value */
+  sealJobs<J extends { readonly ops: readonly OpInput[] }>(jobs: readonly J[]): Promise<readonly J[]>;
+  /** Makes the cluster's key if there is none yet. */
+  seal(text: string): Promise<string>;
+  unseal(sealed: string): string;
+  /** Returns 32 bytes that are the same on every node, and that nobody else can compute. */
+  deriveSecret(purpose: string): Promise<Uint8Array>;
+  /** Nodes were changed, or a lease was granted. */
+  wake(): void;
+  stop(): void;
+}
+
+const retry_ms = 2_000;
+
+const needsDomainSecret = ({ OP_ID, mode }: OpInput): boolean =>
+  (OP_ID === 'OP_BACKUP_PREPARE' && mode === 'remote') ||
+  (OP_ID === 'OP_INSTANCE_CREATE' && mode === 'remote-import');
+
+export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
+  const { env, state, sealer, node_uuid } = deps;
+  let making: Promise<void> | null = null;
+  let giving = false;
+  /** The list of nodes in which none lacked the key. It is the same array until a node changes. */
+  let all_have_key: readonly Node[] | null = null;
+  let cancel: () => void = () => undefined;
+
+  const publicKey = () => state.get('cluster', cluster_key)?.secrets_key;
+
+  function needSealer(): Sealer {
+    if (sealer === undefined) throw new Error('this host has no encryption key');
+    return sealer;
+  }
+
+  function privateKey(): string {
+    const sealed = state.get('nodes', node_uuid)?.secrets_key;
+    if (sealed === undefined)
+      throw new Error('this host has not received the cluster encryption key yet: try again');
+    return needSealer().unseal(null, sealed);
+  }
+
+  const giveTo = ({ uuid, peer_id }: Node, private_key: string): Command => ({
+    ...{ type: 'node-set', time: env.wall_s(), uuid },
+    changes: { secrets_key: needSealer().seal({ peer_id }, private_key) },
+  });
+
+  async function make(): Promise<void> {
+    const { public_key, private_key } = needSealer().makeKey();
+    const time = env.wall_s();
+    // In the key's own entry, so that it cannot replace a domain secret that somebody has given.
+    const random = createHash('sha256').update(`domain secret ${private_key}`).digest('hex');
+    const cluster_domain_secret = needSealer().seal({ public_key }, random);
+    const changes = { secrets_key: public_key, cluster_domain_secret };
+    const publish: Command = { type: 'cluster-set', time, changes };
+    const nodes = state.list('nodes').map((node) => giveTo(node, private_key));
+    await deps.propose({ type: 'batch', time, commands: [publish, ...nodes] });
+  }
+
+  /** One at a time, and none once the state has one: a second key is refused by the state as well. */
+  async function needPublicKey(): Promise<string> {
+    if (publicKey() === undefined) {
+      making ??= make().finally(() => {
+        making = null;
+      });
+      await making.catch((error: unknown) => {
+        // An earlier one, whose outcome was not known, may have been applied after all.
+        if (publicKey() === undefined) throw error;
+      });
+    }
+    return publicKey()!;
+  }
+
+  function sealed(value: unknown, name: string, key: string, public_key: string): string | null {
+    // In sets that are merged: not set any more.
+    if (value === 'default' && name !== 'osparams_secret') return null;
+    const text = needSealer().seal({ public_key }, String(value));
+    if (name === 'osparams_private' && user_data_params.includes(key)) {
+      checkUserData(key, String(value));
+      return text;
+    }
+    if (text.length <= limits.sealed_chars) return text;
+    throw Object.assign(
+      new Error(`a value in ${name} is too long: expected at most ${most_secret_bytes} bytes`),
+      { code: 'invalid' },
+    );
+  }
+
+  /** The first that has the key gives it to whoever lacks it; two who both think so do no harm. */
+  function wake(): void {
+    if (giving || publicKey() === undefined) return;
+    const nodes = state.list('nodes');
+    if (nodes === all_have_key) return;
+    const lacking = nodes.filter((node) => node.secrets_key === undefined);
+    if (lacking.length === 0) {
+      all_have_key = nodes;
+      return;
+    }
+    const [giver] = nodes
+      .filter((node) => node.secrets_key !== undefined && node.health === 'member')
+      .sort((a, b) => a.member - b.member);
+    if (giver?.uuid !== node_uuid) return;
+    giving = true;
+    Promise.resolve()
+      .then(() => {
+        const key = privateKey();
+        const commands = lacking.map((node) => giveTo(node, key));
+        return deps.propose({ type: 'batch', time: env.wall_s(), commands });
+      })
+      .then(
+        () => {
+          giving = false;
+          wake();
+        },
+        (error: Error) => {
+          env.log('info', 'cannot send the cluster encryption key to a node', { error: error.message });
+          cancel = env.after(retry_ms, () => {
+            giving = false;
+            wake();
+          });
+        },
+      );
+  }
+
+  return {
+    async sealJobs(jobs) {
+      const ops = jobs.flatMap((job) => job.ops);
+      let has_some = ops.some(needsDomainSecret);
+      for (const op of ops)
+        mapSecrets(op, (value) => {
+          has_some = true;
+          return value;
+        });
+      if (!has_some) return jobs;
+      const public_key = await needPublicKey();
+      return jobs.map((job) => ({
+        ...job,
+        ops: job.ops.map((op) => mapSecrets(op, (value, name, key) => sealed(value, name, key, public_key))),
+      }));
+    },
+    seal: async (text) => needSealer().seal({ public_key: await needPublicKey() }, text),
+    unseal: (text) => needSealer().unseal(privateKey(), text),
+    async deriveSecret(purpose) {
+      await needPublicKey();
+      // SHA-3 has no length extension, so it needs no HMAC around a key of fixed length.
+      return createHash('sha3-256').update(privateKey()).update(purpose).digest();
+    },
+    wake,
+    stop() {
+      giving = true;
+      cancel();
+    },
+  };
+}
+
+/** No job can check user data, because jobs see it only sealed. */
+function checkUserData(key: string, text: string): void {
+  const invalid = (why: string): Error =>
+    Object.assign(new Error(`OS parameter ${key} ${why}`), { code: 'invalid' });
+  const is_base64 = key === cloud_init_params.user_data_base64;
+  if (is_base64 && !/^[A-Za-z0-9+/]*={0,2}$/.test(text)) throw invalid('is not Base64 on one line');
+  if (Buffer.byteLength(text, is_base64 ? 'base64' : 'utf8') > max_user_data_bytes)
+    throw invalid(`is too long: expected at most ${max_user_data_bytes / 1024} KiB of user data`);
+}

@@ -1,0 +1,238 @@
+/**
+ * The durable image of the state: one record an object in `level`, and one meta record that says what index they stand
+ * for and what they hash to.
+ *
+ * Guarantees: objects and meta change together, in one synced batch; what is read at open hashes to what was written,
+ * or opening fails, because the store below was seen to open without an error after one flipped bit and to leave out
+ * records from the middle. Must never be used by two processes at once (the store's own lock sees to it).
+ */
+import { createHash } from 'node:crypto';
+import { access, mkdir, open } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { Level } from 'level';
+import { Packr } from 'msgpackr';
+import type { Change } from '../../../config/api.ts';
+import type { TableName, Tables } from '../../../config/model.ts';
+import { canonical } from '../../../config/store/canonical.ts';
+import { table_names } from '../../../config/tables.ts';
+import type { Configuration } from '../../../consensus/types.ts';
+import { withReserve } from '../../../drivers/process/data-reserve.ts';
+
+export const image_version = 1;
+
+/** What the objects of an image stand for. */
+export interface ImageMeta {
+  readonly version: number;
+  readonly index: number;
+  readonly term: number;
+  readonly configuration: Configuration;
+  /** `State.hash()` of the objects. */
+  readonly hash: string;
+}
+
+/** Why an image cannot be used. The member must not go on with it: its objects are not what was acknowledged. */
+export class ImageError extends Error {
+  constructor(message: string, cause?: unknown) {
+    super(message, { cause });
+    this.name = 'ImageError';
+  }
+}
+
+/** Where a machine keeps its state. The one here is on disk; a simulation brings its own. */
+export interface Image {
+  /** What was found: null when the image is new. */
+  readonly initial: { readonly meta: ImageMeta; readonly objects: readonly Change[] } | null;
+  /** Durable when it resolves; a change whose value is null removes. */
+  write(meta: ImageMeta, changes: readonly Change[]): Promise<void>;
+  /** Like `write`, but everything that is not among `objects` goes. All or nothing. */
+  replace(meta: ImageMeta, objects: readonly Change[]): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** Lease renewals and votes get their turn after this many records have been encoded. */
+const records_per_turn = 256;
+
+const packr = new Packr({ useRecords: false });
+const meta_key = 'meta';
+const object_prefix = 'object/';
+/** Sorts right after every key that begins with {@link object_prefix}. */
+const object_end = 'object0';
+/** Present once a meta record was written: from then on an image without one has lost it. */
+const marker_name = 'used';
+
+/** Opens or creates the image in `dir`. Throws {@link ImageError} when it is damaged. */
+export async function openImage(dir: string): Promise<Image> {
+  await mkdir(dir, { recursive: true, mode: 0o700 });
+  const db = new Level<string, Uint8Array>(join(dir, 'level'), {
+    keyEncoding: 'utf8',
+    valueEncoding: 'view',
+  });
+  try {
+    await withReserve(dir, () => db.open());
+  } catch (error) {
+    throw new ImageError(`the state image in ${dir} cannot be opened: ${reasonOf(error)}`, error);
+  }
+  try {
+    const used = await exists(join(dir, marker_name));
+    return new LevelImage(dir, db, used, await readAll(dir, db, used));
+  } catch (error) {
+    await db.close();
+    throw error instanceof ImageError
+      ? error
+      : new ImageError(`the state image in ${dir} cannot be read: ${reasonOf(error)}`, error);
+  }
+}
+
+class LevelImage implements Image {
+  readonly initial: Image['initial'];
+  readonly #dir: string;
+  readonly #db: Level<string, Uint8Array>;
+  #used: boolean;
+
+  constructor(dir: string, db: Level<string, Uint8Array>, used: boolean, initial: Image['initial']) {
+    this.#dir = dir;
+    this.#db = db;
+    this.#used = used;
+    this.initial = initial;
+  }
+
+  async write(meta: ImageMeta, changes: readonly Change[]): Promise<void> {
+    await this.#commit(meta, changes, []);
+  }
+
+  async replace(meta: ImageMeta, objects: readonly Change[]): Promise<void> {
+    const kept = new Set(objects.map((object) => objectKey(object.table, object.key)));
+    const removed: string[] = [];
+    for await (const key of this.#db.keys({ gt: object_prefix, lt: object_end })) {
+      if (!kept.has(key)) removed.push(key);
+    }
+    await this.#commit(meta, objects, removed);
+  }
+
+  async close(): Promise<void> {
+    await this.#db.close();
+  }
+
+  async #commit(meta: ImageMeta, changes: readonly Change[], removed: readonly string[]): Promise<void> {
+    let is_repeated = false;
+    await withReserve(this.#dir, async () => {
+      // After a failed write, LevelDB's own log may end in a torn record. Opening it again recovers as after a crash.
+      if (is_repeated) {
+        await this.#db.close();
+        await this.#db.open();
+      }
+      is_repeated = true;
+      await this.#writeBatch(meta, changes, removed);
+    });
+  }
+
+  async #writeBatch(meta: ImageMeta, changes: readonly Change[], removed: readonly string[]): Promise<void> {
+    // The store sees nothing of the batch until it is written.
+    const batch = this.#db.batch();
+    try {
+      for (const key of removed) batch.del(key);
+      for (const { table, key, value } of changes) {
+        if (value === null) batch.del(objectKey(table, key));
+        else batch.put(objectKey(table, key), packr.pack(value));
+        if (batch.length % records_per_turn === 0) await setImmediate();
+      }
+      // The meta record has its own checksum, because nothing else would notice a flipped bit in its index.
+      batch.put(meta_key, packr.pack([meta, checksum(meta)]));
+      await batch.write({ sync: true });
+    } finally {
+      await batch.close();
+    }
+    if (this.#used) return;
+    await createMarker(this.#dir);
+    this.#used = true;
+  }
+}
+
+function objectKey(table: TableName, key: string): string {
+  return `${object_prefix}${table}/${key}`;
+}
+
+function checksum(meta: unknown): string {
+  return createHash('sha256').update(canonical(meta)).digest('hex');
+}
+
+async function readAll(dir: string, db: Level<string, Uint8Array>, used: boolean): Promise<Image['initial']> {
+  const bytes = await db.get(meta_key);
+  const objects: Change[] = [];
+  for await (const [key, value] of db.iterator({ gt: object_prefix, lt: object_end })) {
+    objects.push(readObject(dir, key, value));
+  }
+  if (bytes === undefined) {
+    if (used || objects.length > 0) {
+      throw new ImageError(`the state image in ${dir} has lost its meta record: it is damaged`);
+    }
+    return null;
+  }
+  return { meta: readMeta(dir, bytes), objects };
+}
+
+function readObject(dir: string, key: string, value: Uint8Array): Change {
+  const [table, ...rest] = key.slice(object_prefix.length).split('/');
+  if (!table_names.includes(table as TableName)) {
+    throw new ImageError(
+      `the state image in ${dir} has the unknown record ${JSON.stringify(key)}: it is damaged`,
+    );
+  }
+  try {
+    return {
+      table: table as TableName,
+      key: rest.join('/'),
+      value: packr.unpack(value) as Tables[TableName],
+    };
+  } catch (error) {
+    throw new ImageError(
+      `the state image in ${dir} is damaged: record ${JSON.stringify(key)} cannot be read (${reasonOf(error)})`,
+      error,
+    );
+  }
+}
+
+function readMeta(dir: string, bytes: Uint8Array): ImageMeta {
+  let found: unknown;
+  try {
+    found = packr.unpack(bytes);
+  } catch (error) {
+    throw new ImageError(
+      `the state image in ${dir} is damaged: its meta record cannot be read (${reasonOf(error)})`,
+      error,
+    );
+  }
+  const [meta, sum] = Array.isArray(found) ? (found as [ImageMeta, unknown]) : [null, null];
+  if (meta === null || checksum(meta) !== sum) {
+    throw new ImageError(`the state image in ${dir} is damaged: its meta record fails its checksum`);
+  }
+  if (meta.version !== image_version) {
+    throw new ImageError(`the state image in ${dir} has version ${meta.version}: expected ${image_version}`);
+  }
+  return meta;
+}
+
+async function exists(path: string): Promise<boolean> {
+  try {
+    await access(path);
+    return true;
+  } catch (error) {
+    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return false;
+    throw error;
+  }
+}
+
+async function createMarker(dir: string): Promise<void> {
+  const file = await open(join(dir, marker_name), 'w', 0o600);
+  await file.sync();
+  await file.close();
+  const directory = await open(dir, 'r');
+  await directory.sync();
+  await directory.close();
+}
+
+function reasonOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  return error.cause instanceof Error ? `${error.message}: ${error.cause.message}` : error.message;
+}

@@ -1,0 +1,207 @@
+/**
+ * Jobs that have left the state, on this host's disk: a line of JSON each, in files of a hundred numbers. It is history for
+ * people, and nothing rests on it: so nothing is synced, nobody waits for a write, and what cannot be written is a warning.
+ * One write and one read at a time: a disk that hangs keeps no more than two threads.
+ */
+
+import { appendFile, mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Job } from '../../../config/model.ts';
+import type { Env } from '../../../runtime/env.ts';
+import { within } from '../../../runtime/within.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import { ApiFailure } from '../api/api-server.ts';
+import { countFileAges } from './file-ages.ts';
+
+export interface JobArchive {
+  /** Returns at once, and never throws. */
+  add(job: Job): void;
+  /** Those that are `wanted`, of all that was added before. @param ids null: any. @throws when they are too many, or it takes too long */
+  read(ids: readonly number[] | null, wanted: (job: Job) => boolean): Promise<readonly Job[]>;
+  /** Writes what is left, if that is soon done. Never rejects. */
+  close(): Promise<void>;
+}
+
+const default_limits = {
+  /** Ganeti's. */
+  keep_s: 21 * 86_400,
+  total_bytes: 256 * bytes_per_mib,
+  /** The last room is for the log. */
+  spare_bytes: 256 * bytes_per_mib,
+  job_chars: bytes_per_mib,
+  answer_chars: 16 * bytes_per_mib,
+  unwritten_jobs: 5_000,
+  waiting_reads: 256,
+};
+const jobs_per_file = 100;
+const prune_every_ms = 3_600_000;
+const read_timeout_ms = 20_000;
+const close_timeout_ms = 2_000;
+
+const fileOf = (id: number): number => Math.floor(id / jobs_per_file) * jobs_per_file;
+
+/** @param dir is made when the first job comes */
+export function openJobArchive(
+  dir: string,
+  env: Pick<Env, 'after' | 'log' | 'now_ms' | 'wall_s'>,
+  other_limits: Partial<typeof default_limits> = {},
+): JobArchive {
+  const limits = { ...default_limits, ...other_limits };
+  const pathOf = (file: number) => join(dir, `${file}.jsonl`);
+  const countAges = countFileAges(join(dir, 'ages.json'), env.now_ms);
+  const unwritten: Job[] = [];
+  let writes = Promise.resolve();
+  let reads: Promise<unknown> = Promise.resolve();
+  let waiting_reads = 0;
+  let unpruned_chars = 0;
+  let next_warning_ms = 0;
+  let closed = false;
+  let cancel = env.after(prune_every_ms, tend);
+
+  function warn({ message }: Error): void {
+    if (env.now_ms() < next_warning_ms) return;
+    next_warning_ms = env.now_ms() + prune_every_ms;
+    env.log('warn', 'the job archive is incomplete', { dir, error: message });
+  }
+
+  function tend(): void {
+    writes = writes
+      .then(prune)
+      .catch(warn)
+      .then(() => {
+        if (!closed) cancel = env.after(prune_every_ms, tend);
+      });
+  }
+
+  /** The newest first. */
+  async function files(): Promise<readonly number[]> {
+    const names = (await unlessGone(readdir(dir))) ?? [];
+    return names
+      .flatMap((name) => /^(\d+)\.jsonl$/.exec(name)?.[1] ?? [])
+      .map(Number)
+      .sort((a, b) => b - a);
+  }
+
+  async function prune(): Promise<void> {
+    unpruned_chars = 0;
+    const sizes = new Map<string, number>();
+    for (const file of await files()) sizes.set(`${file}`, (await stat(pathOf(file))).size);
+    const ageOf = await countAges(sizes);
+    let total_bytes = 0;
+    for (const [file, size] of sizes) {
+      total_bytes += size;
+      if (total_bytes > limits.total_bytes || ageOf(file) > limits.keep_s) await rm(pathOf(Number(file)));
+    }
+  }
+
+  async function write(): Promise<void> {
+    const jobs = unwritten.splice(0);
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    const { bavail, bsize } = await statfs(dir);
+    let room_bytes = bavail * bsize - limits.spare_bytes;
+    for (const job of jobs) {
+      if (closed) return;
+      // The break comes first: it ends a line that a crash has torn.
+      const line = `\n${lineOf(job, limits.job_chars)}`;
+      room_bytes -= Buffer.byteLength(line);
+      if (room_bytes < 0) throw new Error(`less than ${limits.spare_bytes / bytes_per_mib} MiB are free`);
+      await appendFile(pathOf(fileOf(job.id)), line, { mode: 0o600 });
+      unpruned_chars += line.length;
+      if (unpruned_chars > limits.total_bytes / 32) await prune();
+    }
+  }
+
+  async function scan(ids: readonly number[] | null, wanted: (job: Job) => boolean, until_ms: number) {
+    await writes;
+    const named = ids && new Set(ids);
+    const found = new Map<number, Job>();
+    let chars = 0;
+    for (const file of ids === null ? await files() : new Set(ids.map(fileOf))) {
+      if (env.now_ms() > until_ms) throw new Error('reading the job archive took too long');
+      await eachLine(pathOf(file), (line) => {
+        const job = jobOf(line);
+        if (job === null) return warn(new Error(`a line of ${pathOf(file)} is damaged`));
+        // The later one counts: a log that is replayed brings jobs again, a recovered cluster their numbers.
+        found.delete(job.id);
+        if (named?.has(job.id) === false || !wanted(job)) return;
+        found.set(job.id, job);
+        chars += line.length;
+        if (chars > limits.answer_chars)
+          throw new ApiFailure(
+            'invalid',
+            `too many archived jobs match (at least ${found.size}): use a narrower filter`,
+            `skein job list --archived 'id >= ${file + jobs_per_file}'`,
+          );
+      });
+    }
+    return [...found.values()];
+  }
+
+  return {
+    add(job) {
+      if (closed) return;
+      if (unwritten.length >= limits.unwritten_jobs) return warn(new Error('the disk is too slow'));
+      if (unwritten.push(job) === 1) writes = writes.then(write).catch(warn);
+    },
+    async read(ids, wanted) {
+      if (waiting_reads >= limits.waiting_reads)
+        throw new ApiFailure(
+          'unavailable',
+          `the job archive is busy (${waiting_reads} requests are waiting)`,
+        );
+      waiting_reads += 1;
+      const until_ms = env.now_ms() + read_timeout_ms;
+      const turn = reads.then(() => scan(ids, wanted, until_ms));
+      reads = Promise.allSettled([turn]).then(() => {
+        waiting_reads -= 1;
+      });
+      return within(env.after, turn, read_timeout_ms, 'reading the job archive');
+    },
+    async close() {
+      await within(env.after, writes, close_timeout_ms, 'writing').catch(warn);
+      closed = true;
+      cancel();
+    },
+  };
+}
+
+/** Of one that is too large: which opcodes it had, when, and how they ended. */
+function lineOf(job: Job, most_chars: number): string {
+  const whole = JSON.stringify(job);
+  if (whole.length <= most_chars) return whole;
+  const result = 'too large for the archive';
+  const ops = job.ops.map((op) => ({ ...op, input: { OP_ID: op.input.OP_ID }, log: [], result }));
+  return JSON.stringify({ ...job, ops });
+}
+
+/** null: the line is damaged. */
+function jobOf(line: string): Job | null {
+  try {
+    const job = JSON.parse(line) as Job;
+    return Number.isSafeInteger(job.id) && Array.isArray(job.ops) ? job : null;
+  } catch {
+    return null;
+  }
+}
+
+/** Piece by piece, so that the agent does other things in between. */
+async function eachLine(path: string, take: (line: string) => void): Promise<void> {
+  const handle = await unlessGone(open(path));
+  if (handle === null) return;
+  let rest = '';
+  // The stream closes the file, however the loop is left.
+  for await (const piece of handle.createReadStream({ encoding: 'utf8' })) {
+    const lines = `${rest}${piece}`.split('\n');
+    rest = lines.pop()!;
+    for (const line of lines) if (line !== '') take(line);
+  }
+  if (rest !== '') take(rest);
+}
+
+/** Resolves with null if the file does not exist. */
+export function unlessGone<T>(act: Promise<T>): Promise<T | null> {
+  return act.catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return null;
+    throw error;
+  });
+}

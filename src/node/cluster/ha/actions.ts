@@ -1,0 +1,87 @@
+/** Carries out the actions of the decider (decide.ts), as conditional entries and as jobs. */
+
+import type { Command } from '../../../config/commands.ts';
+import { failover_history_level } from '../../../config/ha/failovers.ts';
+import type { LeaseGranter } from '../lease/lease-granter.ts';
+import { settleBar } from './await-outcome.ts';
+import { type HaPorts, instanceName } from './ha-ports.ts';
+import type { HaAction } from './ha-types.ts';
+import type { RepairJobs } from './repair/repair-jobs.ts';
+
+export interface Actions {
+  act(action: HaAction): Promise<void>;
+  /** The last decision held nothing back, so the next `hold` is logged even if its reason is the same. */
+  holdEnded(): void;
+}
+
+export function createActions(
+  ports: HaPorts,
+  granter: Pick<LeaseGranter, 'bar' | 'heard'>,
+  jobs: Pick<RepairJobs, 'submit' | 'repair'>,
+): Actions {
+  const { env, state } = ports;
+  let held_reason = '';
+
+  function lastHeartbeat(node_uuid: string): { readonly last_heartbeat?: number } {
+    const heard_at_ms = granter.heard().get(node_uuid)?.heard_at_ms ?? null;
+    const level = state.get('cluster', 'cluster')?.feature_level ?? 1;
+    if (heard_at_ms === null || level < failover_history_level) return {};
+    return { last_heartbeat: Math.max(0, env.wall_s() - (env.now_ms() - heard_at_ms) / 1000) };
+  }
+
+  async function act(action: HaAction): Promise<void> {
+    switch (action.type) {
+      case 'node-health': {
+        const command: Extract<Command, { type: 'node-health' }> = {
+          type: 'node-health',
+          time: env.wall_s(),
+          uuid: action.node,
+          health: action.health,
+          reason: action.reason,
+          if_boot: action.if_boot,
+        };
+        if (action.health !== 'lost' && action.health !== 'fenced') {
+          await ports.propose(command);
+          return;
+        }
+        // Rule 4 of docs/internals/fencing.md: no lease from the proposal until it is applied or refused. Its outcome may stay
+        // unknown although the lead is kept: then the bar stays until something proposed after it is decided.
+        const release = granter.bar(action.node);
+        await settleBar(
+          { after: env.after, propose: ports.propose, stopped: ports.stopped },
+          { ...command, ...lastHeartbeat(action.node) },
+          release,
+        );
+        return;
+      }
+      case 'failover':
+      case 'remake':
+      case 'start':
+        return jobs.repair(action);
+      case 'user-down': {
+        const op = {
+          OP_ID: 'OP_INSTANCE_SHUTDOWN',
+          instance_name: instanceName(state, action.instance),
+          admin_state_source: 'user',
+          skein_if_ended: true,
+        };
+        await jobs.submit(action.instance, op, 'the guest shut itself down (user_shutdown)', 1);
+        return;
+      }
+      case 'hold':
+        if (action.reason !== held_reason)
+          env.log('warn', 'automatic failover is on hold', { reason: action.reason });
+        held_reason = action.reason;
+        return;
+      default:
+        throw new Error(`unknown action ${JSON.stringify(action satisfies never)}`);
+    }
+  }
+
+  return {
+    act,
+    holdEnded() {
+      held_reason = '';
+    },
+  };
+}

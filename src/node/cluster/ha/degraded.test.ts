@@ -1,0 +1,236 @@
+/** What is recorded of nodes that say that they are not well, and who leaves them when. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { default_ha } from '../../../config/defaults.ts';
+import { ailingNodes } from '../../../config/ha/degraded.ts';
+import { horizonMs } from '../../../config/ha/failover-timeout.ts';
+import type { Instance, Job, Node } from '../../../config/model.ts';
+import { now } from '../../../config/testing/fixtures.ts';
+import { aCluster, aGroup, aNode, anInstance } from '../../../ops/testing/placement-state.ts';
+import type { LiveNode } from '../../../ops/types.ts';
+import { degradedChanges, healthySince, toLeave } from './degraded.ts';
+import { evidenceFor } from './evidence.ts';
+import { no_memory } from './observe.ts';
+import type { HaWorld } from './world.ts';
+
+const minute = 60_000;
+const now_ms = 1_000 * minute;
+const ailing = { since: now - 120, text: 'a fan stands still' };
+
+interface Scene {
+  readonly nodes?: Readonly<Record<string, Partial<Node>>>;
+  readonly instances?: readonly Instance[];
+  /** What nodes say now. */
+  readonly says?: Readonly<Record<string, string>>;
+  readonly silent?: readonly string[];
+  readonly at_ms?: number;
+  readonly storm?: boolean;
+  readonly busy?: readonly string[];
+  readonly ended?: readonly string[];
+  readonly tags?: readonly string[];
+  /** In percent; of all, once one is given. */
+  readonly clocks?: Readonly<Record<string, number>>;
+}
+
+/** Five nodes, n1 to n5; n1 is recorded as ailing unless said otherwise, and runs web. */
+function worldOf(scene: Scene): HaWorld {
+  const given: Scene['nodes'] = scene.nodes ?? { n1: { ailing } };
+  const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => aNode(name, given[name]));
+  const instances = scene.instances ?? [anInstance('web', 'n1')];
+  const at_ms = scene.at_ms ?? now_ms;
+  const { lease_ms, guard_slack_ms, kill_ms } = default_ha;
+  const live = (node: Node): LiveNode => ({
+    ...{ boot: 1, total_memory_mib: 1, free_memory_mib: 1, cpus: 1, total_disk_mib: 1, free_disk_mib: 1 },
+    os: [],
+    age_ms: scene.silent?.includes(node.name) ? 2 * lease_ms : 100,
+    guests: instances
+      .filter(({ owner, name }) => owner.node === node.uuid && !scene.ended?.includes(name))
+      .map(({ name, uuid, owner }) => ({
+        ...{ name, uuid, epoch: owner.epoch, state: 'running', memory_mib: 1, vcpus: 1 },
+      })),
+    ...(scene.says?.[node.name] === undefined ? {} : { ailing: scene.says[node.name]! }),
+  });
+  return {
+    now_ms: at_ms,
+    leader_since_ms: 0,
+    ha: default_ha,
+    nodes,
+    instances,
+    heard: new Map(
+      nodes.map(({ uuid, name }) => {
+        const heard_at_ms = at_ms - (scene.silent?.includes(name) ? 2 * lease_ms : 100);
+        return [uuid, { uuid, heard_at_ms, boot: 1, lease_ms, guard_slack_ms, kill_ms }];
+      }),
+    ),
+    live: new Map(nodes.map((node) => [node.uuid, live(node)])),
+    busy: new Set(scene.busy ?? []),
+    failures: new Map(),
+    wall_s: now,
+    cluster: aCluster({ tags: scene.tags ?? [] }),
+    groups: [aGroup()],
+    disks: [],
+    ...(scene.clocks === undefined
+      ? {}
+      : { clocks_off: new Map(nodes.map(({ uuid, name }) => [uuid, (scene.clocks?.[name] ?? 0) / 100])) }),
+    memory: { ...no_memory, storm: { on: scene.storm ?? false, below_since_ms: null } },
+  };
+}
+
+function repairOf(name: string, id: number, status: Job['status'], ended_s: number): Job {
+  const input = { OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: name, skein_repair: true };
+  return {
+    id,
+    status,
+    ops: [{ input }],
+    end_timestamp: status === 'running' ? null : now - ended_s,
+  } as unknown as Job;
+}
+
+test('an ailing node is recorded as soon as it says so, and in new words when it has some', () => {
+  const changes = (scene: Scene) => degradedChanges(worldOf(scene), new Map());
+  assert.deepEqual(changes({ nodes: {}, says: { n2: 'smoke' } }), [{ node: 'u-n2', text: 'smoke' }]);
+  assert.deepEqual(changes({ nodes: {}, says: { n2: 'smoke' }, silent: ['n2'] }), [], 'an old report');
+  assert.deepEqual(changes({ says: { n1: ailing.text } }), [], 'it is known');
+  assert.deepEqual(changes({ says: { n1: 'fire' } }), [{ node: 'u-n1', text: 'fire' }]);
+});
+
+test('it is well again when it has said nothing for ten minutes without a gap', () => {
+  let since: ReadonlyMap<string, number> = new Map();
+  const after = (minutes: number, scene: Scene = {}) => {
+    const world = worldOf({ ...scene, at_ms: now_ms + minutes * minute });
+    since = healthySince(since, world);
+    return degradedChanges(world, since);
+  };
+  assert.deepEqual(after(0), []);
+  assert.deepEqual(after(9.9), []);
+  assert.deepEqual(after(9.95, { silent: ['n1'] }), [], 'nothing is heard');
+  assert.deepEqual(after(10), []);
+  assert.deepEqual(after(15, { says: { n1: ailing.text } }), [], 'it began again');
+  assert.deepEqual(after(16), []);
+  assert.deepEqual(after(25.9), []);
+  assert.deepEqual(after(26), [{ node: 'u-n1', text: '' }]);
+});
+
+test('a clock that is off by more than half of what is assumed makes a node ailing; at the bound it does not come and go', () => {
+  const slow = { since: now, text: 'its clock is 0.6 % too slow', clock_off: -0.006 };
+  const changes = (clocks: Scene['clocks'], scene: Scene = { nodes: {} }) => {
+    const since = new Map(scene.nodes?.['n1'] === undefined ? [] : [['u-n1', 0]]);
+    return degradedChanges(worldOf({ ...scene, ...(clocks ? { clocks } : {}) }), since);
+  };
+  assert.deepEqual(changes({ n1: -0.5 }), []);
+  assert.deepEqual(changes({ n1: -0.6 }), [{ node: 'u-n1', text: slow.text, clock_off: -0.006 }]);
+  assert.deepEqual(changes({ n1: 0.6 }, { nodes: {}, says: { n1: 'smoke' } }), [
+    { node: 'u-n1', text: 'smoke; its clock is 0.6 % too fast', clock_off: 0.006 },
+  ]);
+  const nodes = { n1: { ailing: slow } };
+  for (const percent of [-0.41, -0.5, -1.09]) assert.deepEqual(changes({ n1: percent }, { nodes }), []);
+  assert.deepEqual(changes({ n1: -1.2 }, { nodes })[0]?.text, 'its clock is 1.2 % too slow');
+  assert.deepEqual(changes(undefined, { nodes }), [], 'a new leader has not measured it yet');
+  assert.deepEqual(changes({ n1: -0.39 }, { nodes }), [{ node: 'u-n1', text: '' }]);
+});
+
+test('a node whose clock is off by more than any may be is waited for longer', () => {
+  const at_ms = now_ms;
+  const silentFor = (silent_ms: number, clock_off: number) => {
+    const world = worldOf({ nodes: { n1: { ailing: { ...ailing, clock_off } } }, at_ms });
+    const heard = new Map(world.heard).set('u-n1', {
+      ...world.heard.get('u-n1')!,
+      heard_at_ms: at_ms - silent_ms,
+    });
+    return evidenceFor({ ...world, heard }, 'u-n1')?.kind ?? null;
+  };
+  const T = horizonMs(default_ha, default_ha);
+  assert.equal(silentFor(1.01 * T, -0.006), 'horizon');
+  assert.equal(silentFor(1.2 * T, -0.2), null);
+  assert.equal(silentFor(1.26 * T, -0.2), 'horizon');
+  assert.equal(silentFor(2.8 * T, -0.65), null, 'it takes 2.9 times as long for all that it does');
+  assert.equal(silentFor(2.9 * T, -0.65), 'horizon');
+});
+
+test("by a leader's clock that is known to run too fast everybody is waited for longer, by one that is slow not less", () => {
+  const waited = (times: number, clock_off: number) => {
+    const world = worldOf({ nodes: { n2: { ailing: { ...ailing, clock_off } } }, at_ms: now_ms });
+    const heard_at_ms = now_ms - Math.ceil(times * horizonMs(default_ha, default_ha));
+    const heard = new Map(world.heard).set('u-n3', { ...world.heard.get('u-n3')!, heard_at_ms });
+    return evidenceFor({ ...world, heard, leader: 'u-n2' }, 'u-n3')?.kind ?? null;
+  };
+  assert.equal(waited(1, 0), 'horizon');
+  assert.equal(waited(1.9, 1), null);
+  assert.equal(waited(2, 1), 'horizon');
+  assert.equal(waited(0.9, -0.5), null);
+});
+
+test('one guest at a time leaves, the most important first', () => {
+  const instances = [
+    anInstance('a', 'n1'),
+    anInstance('b', 'n1', { tags: ['skein:priority:5'] }),
+    anInstance('c', 'n2', { tags: ['skein:priority:9'] }),
+  ];
+  const next = toLeave(worldOf({ instances }), []);
+  assert.deepEqual(next, {
+    instance: 'i-b',
+    reason: 'node n1 is degraded: a fan stands still',
+    count: 1,
+  });
+  assert.equal(toLeave(worldOf({ instances }), [repairOf('b', 7, 'running', 0)]), null);
+  assert.equal(toLeave(worldOf({ instances, busy: ['i-b'] }), [])?.instance, 'i-a');
+});
+
+const stays: Readonly<Record<string, Scene>> = {
+  'nobody is ailing': { nodes: {} },
+  'there is a storm': { storm: true },
+  'the node has said so for less than two minutes': {
+    nodes: { n1: { ailing: { ...ailing, since: now - 119 } } },
+  },
+  'the node is silent': { silent: ['n1'] },
+  'the node is marked offline': { nodes: { n1: { ailing, offline: true } } },
+  'its host is being shut down': { nodes: { n1: { ailing, drained: true, returns: 'undrained' } } },
+  'many nodes say so at once': { nodes: { n1: { ailing }, n2: { ailing } } },
+  'it does not run': { ended: ['web'] },
+  'it is down': { instances: [anInstance('web', 'n1', { admin_state: 'down' })] },
+  'it cannot be migrated': { instances: [anInstance('web', 'n1', { hypervisor: 'lxc' })] },
+  'its policy permits less': {
+    instances: [anInstance('web', 'n1', { tags: ['ganeti:watcher:autorepair:fix-storage'] })],
+  },
+  'repair is suspended': { tags: ['ganeti:watcher:autorepair:suspend'] },
+};
+for (const [what, scene] of Object.entries(stays))
+  test(`a guest stays where it is while ${what}`, () => assert.equal(toLeave(worldOf(scene), []), null));
+
+test('a suspension that carries a time ends with it', () => {
+  const until = (time: number) => ({ tags: [`ganeti:watcher:autorepair:suspend:${time}`] });
+  assert.equal(toLeave(worldOf(until(now + 1)), []), null);
+  assert.equal(toLeave(worldOf(until(now)), [])?.instance, 'i-web');
+});
+
+test('after a failure it is left alone for a minute, then two, up to an hour; others take their turn', () => {
+  const instances = [anInstance('a', 'n1'), anInstance('b', 'n1')];
+  const next = (...jobs: readonly Job[]) => {
+    const found = toLeave(worldOf({ instances }), jobs);
+    return found && `${found.instance} ${found.count}`;
+  };
+  assert.equal(next(repairOf('a', 1, 'error', 59)), 'i-b 1');
+  assert.equal(next(repairOf('a', 1, 'error', 60)), 'i-a 2');
+  assert.equal(next(repairOf('a', 1, 'error', 500), repairOf('a', 2, 'error', 119)), 'i-b 1');
+  assert.equal(next(repairOf('a', 1, 'error', 500), repairOf('a', 2, 'canceled', 120)), 'i-a 3');
+  assert.equal(next(repairOf('a', 1, 'error', 500), repairOf('a', 2, 'success', 1)), 'i-a 1');
+  const many = Array.from({ length: 20 }, (_, at) => repairOf('a', at + 1, 'error', 3_599));
+  assert.equal(next(...many), 'i-b 1');
+  assert.equal(next(...many, repairOf('a', 99, 'error', 3_600)), 'i-a 22');
+});
+
+test('one ailing node is believed, or a tenth of them; those marked offline do not count', () => {
+  const nodes = (count: number, of: number, offline = 0) =>
+    Array.from({ length: of }, (_, at) =>
+      aNode(`n${at}`, {
+        ...(at < count ? { ailing } : {}),
+        offline: at >= of - offline,
+      }),
+    );
+  const believed = (count: number, of: number, offline = 0) => ailingNodes(nodes(count, of, offline)).size;
+  assert.equal(believed(1, 1), 1);
+  assert.equal(believed(2, 3), 0);
+  assert.equal(believed(2, 20), 2);
+  assert.equal(believed(3, 20), 0);
+  assert.equal(believed(2, 20, 1), 0);
+});

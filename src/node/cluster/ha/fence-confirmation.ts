@@ -1,0 +1,46 @@
+/**
+ * An operator's word that a silent host is off (docs/internals/fencing.md, "Manual confirmation"): whether it may be given, and what would come of it.
+ * What it counts for is evidence.ts's to say.
+ */
+import type { StateView } from '../../../config/api.ts';
+import { isProtected, nodesInSync } from '../../../config/ha/protected.ts';
+import { givenUpWith } from '../../../config/ha/recreate.ts';
+import type { Instance, Node } from '../../../config/model.ts';
+import type { VouchLook } from '../../base/api/api-data.ts';
+import { durationText } from './duration-text.ts';
+import { type EvidenceView, silentMs } from './evidence.ts';
+
+/** Why the word is not taken now, by what this leader has heard; null: it is. Whoever renewed within a lease is not off. */
+export function confirmationRefusal(view: EvidenceView, node: Node): string | null {
+  const { lease_ms } = view.ha;
+  const silent_ms = Math.round(silentMs(view, node.uuid));
+  if (silent_ms >= lease_ms) return null;
+  return view.heard.get(node.uuid)?.heard_at_ms == null
+    ? `the leader was elected only ${durationText(silent_ms)} ago and needs ${durationText(lease_ms)} to tell whether node ${node.name} is unreachable; try again then`
+    : `node ${node.name} is not off: its last heartbeat was ${durationText(silent_ms)} ago; it must be unreachable for at least ${durationText(lease_ms)}`;
+}
+
+/** @param time Unix seconds, for suspensions that end */
+export function vouchLook(state: StateView, node: Node, time: number): VouchLook {
+  const cluster = state.get('cluster', 'cluster');
+  const group = state.get('groups', node.group) ?? null;
+  const here = state
+    .find('instances', `owner ${node.uuid}`)
+    .filter(({ admin_state }) => admin_state === 'up');
+  const moves = here.filter((instance) => {
+    const disks = instance.disks.map((uuid) => state.get('disks', uuid)).filter((disk) => disk !== undefined);
+    if (nodesInSync(disks)?.size === 1) return false;
+    return cluster !== undefined && isProtected(cluster, instance, disks, group, time, node);
+  });
+  const stays = here.filter((instance) => !moves.includes(instance));
+  const names = (of: readonly Instance[]) => of.map(({ name }) => name).sort();
+  const given_up = cluster === undefined ? [] : givenUpWith(cluster, state, node.uuid, time);
+  return {
+    name: node.name,
+    boot: node.boot,
+    moves: names(moves),
+    stays: names(stays),
+    given_up: names(given_up),
+    offline: node.offline,
+  };
+}

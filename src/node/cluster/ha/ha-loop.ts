@@ -1,0 +1,273 @@
+/**
+ * The leader's HA loop. Each pass shows the pure decider (decide.ts) what the leader knows and has its actions carried
+ * out. This file fixes the order of the steps; one pass runs at a time.
+ */
+
+import { byUuid } from '../../../config/by-uuid.ts';
+import type { Command } from '../../../config/commands.ts';
+import { endsQuorum } from '../../../config/ha/planned-shutdown.ts';
+import { meta_key } from '../../../config/keys.ts';
+import type { Cluster, Evidence, Node } from '../../../config/model.ts';
+import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
+import type { Env } from '../../../runtime/env.ts';
+import type { Machine } from '../../base/store/machine.ts';
+import { CommandRefused } from '../leader/command-refused.ts';
+import type { LeaseGranter } from '../lease/lease-granter.ts';
+import { createActions } from './actions.ts';
+import { type ColdStartDeps, createColdStartWatch } from './cold-start.ts';
+import {
+  decide,
+  evidenceFor,
+  evidenceOn,
+  type HaMemory,
+  type HaWorld,
+  no_memory,
+  observe,
+} from './decide.ts';
+import { confirmationRefusal } from './fence-confirmation.ts';
+import { attempt, attemptCommand, type HaPorts, nodeName } from './ha-ports.ts';
+import type { HaAction } from './ha-types.ts';
+import { heldText } from './held.ts';
+import { createLeaderView } from './leader-view.ts';
+import { lossesToLift } from './lift-brake.ts';
+import { awaitedPeers } from './lone-voter.ts';
+import {
+  createDegradedHandler,
+  createDisarmTimer,
+  createHeartbeatRecorder,
+  createReturnHandler,
+} from './node-duties.ts';
+import { createNodeNotes } from './node-notes.ts';
+import { createPowerOff, unfreeable } from './power/power-off.ts';
+import { createPowerWatch } from './power/power-watch.ts';
+import { knowsAllNodes, nodesToDisarm, quorumOf } from './quorum-ending.ts';
+import { createRepairJobs } from './repair/repair-jobs.ts';
+import { createRepairWaves } from './repair/repair-waves.ts';
+
+export interface HaLoop {
+  /** Why an operator's word that the node is off is not taken now; null: it is. */
+  confirmationRefusal(node: Node): string | null;
+  /** Against the node; with `instance_uuid`, or that it has given that one up. */
+  evidence(node_uuid: string, instance_uuid?: string): Evidence | null;
+  /** This host votes alone, has rebooted, and may start nothing yet (ha/lone-voter.ts). */
+  awaitsPeer(): boolean;
+  /** What holds repair back in the whole cluster, and the way on; '': nothing. */
+  held(): string;
+  /** Names of the nodes that are logged as lost by it; null: it was not on. @throws CommandRefused when it is too early */
+  liftBrake(): Promise<readonly string[] | null>;
+  /** Records that a host is about to switch off. Resolves with the index of the entry. */
+  leave(node_uuid: string, boot: number): Promise<number>;
+  stop(): void;
+}
+
+export interface HaLoopDeps {
+  readonly env: Env;
+  readonly machine: Pick<Machine, 'state'>;
+  readonly granter: Pick<LeaseGranter, 'bar' | 'heard' | 'live'>;
+  /** {@link ClockRates.off} */
+  clocksOff(): ReadonlyMap<string, number>;
+  /** The leader's. */
+  readonly self_member: number;
+  readonly self_boot: number;
+  /** Their member numbers; null while they are being changed. */
+  voters(): readonly number[] | null;
+  votesAlone(): boolean;
+  readonly term: number;
+  /** When this leader's own-term entry was applied. */
+  readonly since_ms: number;
+  /** {@link HaView.earlier_grants_ms} */
+  readonly earlier_grants_ms?: number | undefined;
+  propose(command: Command): Promise<{ index: number; value: unknown }>;
+  /** Of another host, by an out-of-band program. Ends in bounded time. */
+  isPowered(program: string, node: string): Promise<boolean>;
+  /** Switches another host off, by an out-of-band program. Ends in bounded time; rejects when the program fails. */
+  powerOff(program: string, node: string): Promise<void>;
+  /** At each look while a node is silent: time alone makes evidence then. */
+  onSilence?(): void;
+  /** Whether many nodes lack CPU time. Absent: never. */
+  isOverloaded?(): boolean;
+  /** Absent: no guest waits after a cold start. */
+  readonly cold_start?: ColdStartDeps;
+}
+
+const tick_ms = 250;
+
+export function createHaLoop(deps: HaLoopDeps): HaLoop {
+  const { env, granter, self_member, since_ms, clocksOff } = deps;
+  const { state } = deps.machine;
+  let stopped = false;
+  let memory: HaMemory = no_memory;
+  const ports: HaPorts = { env, state, propose: (command) => deps.propose(command), stopped: () => stopped };
+  const jobs = createRepairJobs(ports, deps.term);
+  const cold_start = deps.cold_start && createColdStartWatch(ports, deps.cold_start);
+  const admit = createRepairWaves();
+  const { act, holdEnded } = createActions(ports, granter, jobs);
+  const power = createPowerWatch({ now_ms: env.now_ms, log: env.log, isPowered: deps.isPowered });
+  const view = createLeaderView({
+    env,
+    state,
+    granter,
+    self_member,
+    since_ms,
+    earlier_grants_ms: deps.earlier_grants_ms,
+    clocksOff,
+    powerProofs: () => power.proofs(),
+    underRepair: jobs.tracked,
+  });
+  const power_off = createPowerOff({
+    now_ms: env.now_ms,
+    wall_s: env.wall_s,
+    log: env.log,
+    nodes: () => state.list('nodes'),
+    propose: deps.propose,
+    powerOff: deps.powerOff,
+    wanted() {
+      const cluster = state.get('cluster', 'cluster');
+      if (stopped || cluster?.ha.power_off !== 'yes') return [];
+      const seen: HaWorld = { ...view.world(cluster), failures: new Map() };
+      return unfreeable({ ...seen, memory: observe(memory, seen) }, view.silentNodes(cluster));
+    },
+    ran: (node_uuid) => power.askSoon(node_uuid),
+  });
+  const awaitsPeer = (): boolean => awaited().length > 0;
+  const recordHeartbeats = createHeartbeatRecorder(ports, {
+    since_ms,
+    heard: () => granter.heard(),
+    awaitsPeer,
+  });
+  const armWhenDue = createDisarmTimer(ports);
+  const handleReturned = createReturnHandler(ports);
+  const handleDegraded = createDegradedHandler(ports, jobs);
+  const noteNodes = createNodeNotes((command) => attemptCommand(ports, 'node conditions', command));
+
+  function awaited(): readonly Node[] {
+    const cluster = state.get('cluster', 'cluster');
+    return cluster && deps.votesAlone() ? awaitedPeers(view.nodes(cluster), deps.self_boot) : [];
+  }
+
+  async function rearmWithQuorum(cluster: Cluster): Promise<void> {
+    if (state.get('meta', meta_key)?.shutdown_disarm === undefined) return;
+    const voters = deps.voters();
+    const quorum = voters && quorumOf(view.nodes(cluster), voters);
+    if (quorum === null || endsQuorum(state, quorum)) return;
+    await attemptCommand(ports, 'arming', { type: 'shutdown-rearm', time: env.wall_s(), quorum });
+  }
+
+  async function leave(uuid: string, boot: number): Promise<number> {
+    const [seen, voters] = [view.nodes(clusterOf(state)), deps.voters()];
+    // The caller repeats a request that is refused with this code.
+    if (voters === null || !knowsAllNodes(seen))
+      throw Object.assign(new Error('the leader does not know the voters yet'), { code: 'busy' });
+    const facts = { quorum: quorumOf(seen, voters), disarm: nodesToDisarm(seen, granter.live()) };
+    const command = {
+      type: 'node-leaving',
+      time: env.wall_s(),
+      uuid,
+      boot,
+      id: env.uuid(),
+      ...facts,
+    } as const;
+    return (await deps.propose(command)).index;
+  }
+
+  const hasMoved = ({ instances }: HaWorld, uuid: string): boolean =>
+    byUuid(instances, uuid)?.owner.epoch !== state.get('instances', uuid)?.owner.epoch;
+
+  async function pass(): Promise<void> {
+    const waiting = cold_start?.isActive() ? await cold_start.look() : [];
+    await recordHeartbeats();
+    await armWhenDue();
+    const cluster = state.get('cluster', 'cluster');
+    if (!cluster) return;
+    await rearmWithQuorum(cluster);
+    const silent = view.silentNodes(cluster);
+    power.look(silent);
+    if (silent.length > 0) deps.onSilence?.();
+    const known = view.world(cluster);
+    const seen: HaWorld = { ...known, failures: jobs.review(known) };
+    memory = observe(memory, seen);
+    const actions = decide({ ...seen, memory, busy: new Set([...seen.busy, ...waiting]) });
+    power_off.look();
+    if (!actions.some((action) => action.type === 'hold')) holdEnded();
+    const perform = (action: HaAction): Promise<void> => attempt(ports, action.type, () => act(action));
+    if (stopped) return;
+    // All at once, so that each lost node is barred in the turn of its evidence.
+    await Promise.all(actions.filter((action) => !('instance' in action)).map(perform));
+    if (stopped) return;
+    // That took time, in which another job may have moved an instance.
+    const wanted = actions
+      .filter((action) => 'instance' in action)
+      .filter(({ instance }) => !hasMoved(seen, instance));
+    const admitted = admit(wanted.length, {
+      now_ms: env.now_ms(),
+      nodes: seen.nodes.length,
+      ha: cluster.ha,
+      is_overloaded: deps.isOverloaded?.() === true,
+    });
+    // Repairs that keep failing would otherwise fill every wave.
+    const failures = (uuid: string): number => seen.failures.get(uuid)?.count ?? 0;
+    if (admitted < wanted.length) wanted.sort((a, b) => failures(a.instance) - failures(b.instance));
+    await Promise.all(wanted.slice(0, admitted).map(perform));
+    await handleReturned(seen);
+    await handleDegraded({ ...seen, memory, busy: view.occupied() });
+    await jobs.replaceSecondaries({ ...seen, memory, busy: view.occupied() });
+    if (!stopped) noteNodes(seen);
+  }
+
+  let acting = false;
+  let cancel: () => void = () => undefined;
+  function run(): void {
+    if (stopped || acting) return;
+    acting = true;
+    cancel();
+    pass()
+      .catch((error: Error) => {
+        if (!stopped) env.log('error', 'the HA loop failed', { error: error.message });
+      })
+      .finally(() => {
+        acting = false;
+        if (!stopped) cancel = env.after(tick_ms, run);
+      });
+  }
+  run();
+
+  return {
+    confirmationRefusal(node) {
+      const cluster = state.get('cluster', 'cluster');
+      return cluster ? confirmationRefusal(view.nodes(cluster), node) : 'there is no cluster';
+    },
+    evidence(node_uuid, instance_uuid) {
+      const cluster = state.get('cluster', 'cluster');
+      if (!cluster) return null;
+      const instance = instance_uuid === undefined ? undefined : state.get('instances', instance_uuid);
+      return instance?.owner.node === node_uuid
+        ? evidenceOn(view.nodes(cluster), instance)
+        : evidenceFor(view.nodes(cluster), node_uuid);
+    },
+    awaitsPeer,
+    leave,
+    held() {
+      const cluster = state.get('cluster', 'cluster');
+      const peers = awaited();
+      // Asked with every read.
+      if (!cluster || (!memory.storm.on && peers.length === 0)) return '';
+      return heldText(view.nodes(cluster), peers);
+    },
+    async liftBrake() {
+      const cluster = state.get('cluster', 'cluster');
+      if (!cluster || !memory.storm.on) return null;
+      const losses = lossesToLift({ ...view.world(cluster), failures: new Map() });
+      if (typeof losses === 'string') throw new CommandRefused('denied', losses);
+      // All at once: each is barred in the turn of its evidence.
+      await Promise.all(losses.map(act));
+      memory = { ...memory, storm: no_memory.storm };
+      const lost = losses.map(({ node }) => nodeName(state, node)).sort();
+      env.log('warn', 'an operator resumed automatic failover', { lost });
+      return lost;
+    },
+    stop() {
+      stopped = true;
+      cancel();
+    },
+  };
+}

@@ -1,0 +1,127 @@
+/**
+ * Which jobs repair has to consider for each instance, and when a job last had the guest in its hands, on this leader's
+ * clock: what nodes reported before that says nothing about it. Jobs that have not started do not count, because repair
+ * overtakes them.
+ */
+import type { StateView } from '../../../config/api.ts';
+import { jobKey } from '../../../config/keys.ts';
+import type { Job } from '../../../config/model.ts';
+import { effectOf, lockedInstances, mayHaveStarted } from '../../../ops/engine/guest-effects.ts';
+import { isRepair, isUrgentRepair } from '../../../ops/engine/urgent-repairs.ts';
+import { opcodes } from '../../../ops/opcodes/registry.ts';
+import type { GuestEffect } from '../../../ops/types.ts';
+import type { HeardNode } from './ha-types.ts';
+
+export interface Holder {
+  readonly job: Job;
+  readonly effect: GuestEffect;
+}
+
+/** Each is by the UUID of the instance. */
+export interface InstanceJobs {
+  /** The running job that has its lock. */
+  readonly holders: ReadonlyMap<string, Holder>;
+  /** The job, running or not, by which repair starts its guest or records that its user has shut it down. */
+  readonly repairs: ReadonlyMap<string, Job>;
+  /** It has a holder, or any unfinished job of repair. */
+  readonly occupied: ReadonlySet<string>;
+}
+
+export interface JobWatch {
+  now(): InstanceJobs;
+  /**
+   * Call it before each decision. It also notes a job that began and ended since the last call. A busy node sends reports
+   * that it has collected long before, so a job counts as just ended until the node's report is from after its end.
+   */
+  look(now_ms: number, heard: ReadonlyMap<string, HeardNode>): ReadonlyMap<string, number>;
+}
+
+/** Bounds what is noted by uuids of instances: those that are gone are looked for only once they must be most of them. */
+export function forgetRemoved(state: Pick<StateView, 'get' | 'count'>, noted: Map<string, number>): void {
+  if (noted.size <= 2 * state.count('instances')) return;
+  for (const uuid of noted.keys()) if (!state.get('instances', uuid)) noted.delete(uuid);
+}
+
+const uuidOf = (state: StateView, ref: unknown): string =>
+  state.find('instances', `name ${ref}`)[0]?.uuid ?? String(ref);
+
+export function instanceJobs(state: StateView): InstanceJobs {
+  const holders = new Map<string, Holder>();
+  const repairs = new Map<string, Job>();
+  const occupied = new Set<string>();
+  for (const job of state.find('jobs', 'open')) {
+    for (const name of lockedInstances(job))
+      holders.set(uuidOf(state, name), { job, effect: effectOf(opcodes, state, job, name) });
+    const { instance_name, skein_if_ended } = job.ops[0]!.input;
+    if (skein_if_ended === true || isUrgentRepair(job)) repairs.set(uuidOf(state, instance_name), job);
+    else if (isRepair(job)) occupied.add(uuidOf(state, instance_name));
+  }
+  for (const uuid of [...holders.keys(), ...repairs.keys()]) occupied.add(uuid);
+  return { holders, repairs, occupied };
+}
+
+/** A job that has ended has no locks any more, so its parameters tell what it was about. */
+const namedInstances = ({ ops }: Job): readonly string[] =>
+  ops
+    .flatMap(({ input }) => [input['instance_name'], input['instance_uuid'], input['new_name']])
+    .filter((ref) => typeof ref === 'string');
+
+export function createJobWatch(state: StateView): JobWatch {
+  const ended_at_ms = new Map<string, number>();
+  /** The log index that the report of an instance's node has yet to reach. */
+  const unreported = new Map<string, number>();
+  let cached: { readonly index: number; readonly jobs: InstanceJobs } | null = null;
+  let looked_index: number | null = null;
+  let were_open: readonly Job[] = [];
+  let held_by: ReadonlyMap<string, string> = new Map();
+  let highest_job = 0;
+
+  function now(): InstanceJobs {
+    if (cached?.index !== state.index) cached = { index: state.index, jobs: instanceJobs(state) };
+    return cached.jobs;
+  }
+
+  /** For the holders that may have started or stopped a guest: a text that changes when the job or its effect does. */
+  function powerHolders(): ReadonlyMap<string, string> {
+    const found = [...now().holders].filter(([uuid, { job }]) =>
+      mayHaveStarted(opcodes, job, state.get('instances', uuid)?.name ?? ''),
+    );
+    return new Map(found.map(([uuid, { job, effect }]) => [uuid, `${job.id} ${effect}`]));
+  }
+
+  function endedJobs(): readonly Job[] {
+    const all = state.list('jobs');
+    const fresh = all.slice(all.findLastIndex((job) => job.id <= highest_job) + 1);
+    const known = were_open.flatMap(({ id }) => state.get('jobs', jobKey(id)) ?? []);
+    for (const job of fresh) highest_job = Math.max(highest_job, job.id);
+    were_open = state.find('jobs', 'open');
+    return [...known, ...fresh].filter((job) => job.end_timestamp !== null);
+  }
+
+  function noteEnds(now_ms: number): void {
+    function ended(uuid: string): void {
+      ended_at_ms.set(uuid, now_ms);
+      unreported.set(uuid, state.index);
+    }
+    looked_index = state.index;
+    const before = held_by;
+    held_by = powerHolders();
+    for (const uuid of [...before.keys(), ...held_by.keys()])
+      if (before.get(uuid) !== held_by.get(uuid)) ended(uuid);
+    for (const job of endedJobs())
+      for (const ref of namedInstances(job)) if (mayHaveStarted(opcodes, job, ref)) ended(uuidOf(state, ref));
+    forgetRemoved(state, ended_at_ms);
+  }
+
+  function look(now_ms: number, heard: ReadonlyMap<string, HeardNode>): ReadonlyMap<string, number> {
+    if (looked_index !== state.index) noteEnds(now_ms);
+    for (const [uuid, index] of unreported) {
+      const { report_index = index } = heard.get(state.get('instances', uuid)?.owner.node ?? '') ?? {};
+      if (report_index < index) ended_at_ms.set(uuid, now_ms);
+      else unreported.delete(uuid);
+    }
+    return ended_at_ms;
+  }
+
+  return { now, look };
+}

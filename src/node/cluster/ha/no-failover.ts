@@ -1,0 +1,27 @@
+/** Why automatic repair would not even try to start a guest elsewhere. The rules are those of decide.ts. Pure. */
+import type { StateView } from '../../../config/api.ts';
+import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
+import { isProtected, nodesInSync } from '../../../config/ha/protected.ts';
+import { isWatcherPaused } from '../../../config/ha/watcher-pause.ts';
+import { meta_key } from '../../../config/keys.ts';
+import type { Disk, Instance, Node } from '../../../config/model.ts';
+import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
+
+export const disksOf = (state: StateView, { disks }: Instance): readonly Disk[] =>
+  disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+
+/** Whether its disks and its repair policy call for a failover. */
+export function shouldFailOver(state: StateView, instance: Instance, node: Node, wall_s: number): boolean {
+  const group = state.get('groups', node.group) ?? null;
+  return isProtected(clusterOf(state), instance, disksOf(state, instance), group, wall_s, node);
+}
+
+/** For a guest that should fail over; null if nothing holds that back. */
+export function whyHeldBack(state: StateView, instance: Instance, node: Node, wall_s: number): string | null {
+  if (!instance.guarded) return 'it was not HA-managed when it was started; reboot or migrate it';
+  if (waitsForHost(instance, node))
+    return `${node.name} is shutting down, and the instance waits for its return`;
+  if (nodesInSync(disksOf(state, instance))?.size === 1) return 'it has no secondary replica that is in sync';
+  if (state.get('meta', meta_key)?.disarmed || node.disarmed !== undefined) return 'HA is disarmed';
+  return isWatcherPaused(clusterOf(state).tags, wall_s) ? 'the watcher is paused' : null;
+}

@@ -1,0 +1,157 @@
+/**
+ * The steps of the HA loop that concern nodes and need no evidence. Each factory returns a step, to be run once in each
+ * pass of the loop, and owns what that step remembers during the term.
+ */
+
+import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
+import { meta_key } from '../../../config/keys.ts';
+import { isOver, lifetimeKey } from '../../../config/lifetimes/lifetime.ts';
+import type { Node } from '../../../config/model.ts';
+import { backHome, backSince } from './back-home.ts';
+import { degradedChanges, healthySince, toLeave } from './degraded.ts';
+import { attempt, attemptCommand, type HaPorts, instanceName, nodeName } from './ha-ports.ts';
+import type { HeardNode } from './ha-types.ts';
+import type { RepairJobs } from './repair/repair-jobs.ts';
+import type { HaWorld } from './world.ts';
+
+export interface HeartbeatSource {
+  /** When this leader's own-term entry was applied. */
+  readonly since_ms: number;
+  heard(): ReadonlyMap<string, HeardNode>;
+  /** While a lone voter waits for its peer, no new boot is recorded (lone-voter.ts). */
+  awaitsPeer(): boolean;
+}
+
+/** Records what heartbeats prove: a node is back after a recovery, is not powered off after all, or has rebooted. */
+export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource): () => Promise<void> {
+  const { env, state } = ports;
+  /** The manual fence confirmation of each reachable node ('' for none), and since when this leader knows it. */
+  const confirmations = new Map<string, { readonly key: string; readonly since_ms: number }>();
+
+  /** A heartbeat in the same boot, after the confirmation was given, refutes it. */
+  async function dropConfirmation({ uuid, word }: Node, heard: HeardNode): Promise<void> {
+    const key = word === undefined ? '' : `${word.boot} ${word.by} ${word.time}`;
+    const known = confirmations.get(uuid);
+    // One that an earlier leader recorded counts from the election, a new one from now.
+    if (known?.key !== key)
+      confirmations.set(uuid, { key, since_ms: known === undefined ? source.since_ms : env.now_ms() });
+    if (word === undefined || word.boot !== heard.boot) return;
+    if ((heard.heard_at_ms ?? 0) <= confirmations.get(uuid)!.since_ms) return;
+    await ports.propose({ type: 'node-word-drop', time: env.wall_s(), uuid, boot: word.boot });
+    env.log('warn', 'heartbeat from a node that was confirmed off; dropping the confirmation', {
+      node: nodeName(state, uuid),
+      by: word.by,
+    });
+  }
+
+  return async () => {
+    for (const [uuid, heard] of source.heard()) {
+      const node = state.get('nodes', uuid);
+      if (ports.stopped()) return;
+      if (!node) continue;
+      if (heard.heard_at_ms !== null && unseenNodes(state.get('meta', meta_key)?.recovery).has(uuid))
+        await attemptCommand(ports, `first heartbeat of ${node.name}`, {
+          type: 'node-seen',
+          time: env.wall_s(),
+          uuid,
+        });
+      await attempt(ports, `fence confirmation of ${node.name}`, () => dropConfirmation(node, heard));
+      if (heard.boot <= node.boot || source.awaitsPeer()) continue;
+      await attemptCommand(ports, `boot of ${node.name}`, {
+        type: 'node-boot',
+        time: env.wall_s(),
+        uuid,
+        boot: heard.boot,
+      });
+    }
+  };
+}
+
+/** Arms HA again when its time is up. This leader's clock counts it, from what the wall clock says is left at first sight. */
+export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
+  const { env, state } = ports;
+  let disarming: { readonly id: string; readonly until_ms: number } | null = null;
+  return async () => {
+    const disarmed = state.get('meta', meta_key)?.disarmed;
+    if (disarmed === undefined) return;
+    const { id, time, for_s } = disarmed;
+    if (disarming?.id !== id) {
+      // A clock that is far ahead must not arm HA in the middle of the administrator's work.
+      const wall_passed_s = env.wall_s() - time;
+      const passed_s = wall_passed_s > for_s + 86_400 ? 0 : Math.min(for_s, Math.max(0, wall_passed_s));
+      disarming = { id, until_ms: env.now_ms() + (for_s - passed_s) * 1_000 };
+    }
+    const lifetime = state.get('lifetimes', lifetimeKey('disarm', id));
+    if (env.now_ms() < disarming.until_ms && !(lifetime && isOver(lifetime))) return;
+    await attempt(ports, 'arming', async () => {
+      await ports.propose({ type: 'ha-arm', time: env.wall_s(), id });
+      env.log('warn', 'HA is armed again: the disarm period has ended');
+    });
+  };
+}
+
+/** Records what hosts report of their health and clocks, then migrates one guest at a time off the degraded ones. */
+export function createDegradedHandler(
+  ports: HaPorts,
+  jobs: Pick<RepairJobs, 'submit'>,
+): (seen: HaWorld) => Promise<void> {
+  const { env, state } = ports;
+  /** For nodes that are recorded as degraded but no longer report a fault. */
+  let healthy_since_ms: ReadonlyMap<string, number> = new Map();
+  return async (seen) => {
+    healthy_since_ms = healthySince(healthy_since_ms, seen);
+    for (const { node, ...found } of degradedChanges(seen, healthy_since_ms)) {
+      if (ports.stopped()) return;
+      await attemptCommand(ports, `health of ${nodeName(state, node)}`, {
+        type: 'node-ailing',
+        time: env.wall_s(),
+        uuid: node,
+        ...found,
+      });
+    }
+    const leaves = toLeave(seen, state.list('jobs'));
+    if (leaves === null || ports.stopped()) return;
+    const { instance, reason, count } = leaves;
+    await attempt(ports, 'migrate', async () => {
+      const op = {
+        OP_ID: 'OP_INSTANCE_MIGRATE',
+        instance_name: instanceName(state, instance),
+        skein_repair: true,
+      };
+      await jobs.submit(instance, op, reason, count);
+    });
+  };
+}
+
+/** Undrains nodes that are back after a clean shutdown, and brings their guests home. */
+export function createReturnHandler(ports: HaPorts): (seen: HaWorld) => Promise<void> {
+  const { env, state } = ports;
+  let back_since_ms: ReadonlyMap<string, number> = new Map();
+  return async (seen) => {
+    back_since_ms = backSince(back_since_ms, seen, () => state.find('jobs', 'open'));
+    for (const { node, request_id } of backHome(seen, back_since_ms)) {
+      if (ports.stopped()) return;
+      const what = `return of ${node.name}`;
+      if (state.get('requests', request_id) !== undefined) {
+        if (node.awaits_instances)
+          await attemptCommand(ports, what, {
+            type: 'node-instances-recalled',
+            time: env.wall_s(),
+            uuid: node.uuid,
+          });
+        continue;
+      }
+      if (node.returns === 'drained') {
+        const changes = { returns: null };
+        await attemptCommand(ports, what, { type: 'node-set', time: env.wall_s(), uuid: node.uuid, changes });
+        continue;
+      }
+      const allow_restart = seen.ha.host_shutdown === 'failover';
+      const op = { OP_ID: 'OP_NODE_UNDRAIN', node_name: node.name, allow_restart };
+      const why = `node ${node.name} is back after a clean shutdown`;
+      const reason = [['skein:repair', why, Math.round(env.wall_s() * 1e9)] as const];
+      const jobs = [{ ops: [op], priority: 0, depends: [], reason }];
+      await attemptCommand(ports, what, { type: 'job-submit', time: env.wall_s(), request_id, jobs });
+    }
+  };
+}

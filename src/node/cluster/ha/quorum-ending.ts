@@ -1,0 +1,39 @@
+/**
+ * The leader's part when planned shutdowns end the quorum (docs/internals/shutdown.md). It reports what it can reach,
+ * and the Raft log decides, because several hosts may be leaving at once. Pure.
+ */
+
+import type { Command } from '../../../config/commands.ts';
+import type { Node } from '../../../config/model.ts';
+import { isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { type EvidenceView, isSuspect } from './evidence.ts';
+import type { HaView } from './ha-types.ts';
+
+type Leaving = Extract<Command, { type: 'node-leaving' }>;
+
+const isReachable = (view: EvidenceView, node: Node): boolean =>
+  view.heard.get(node.uuid)?.boot === node.boot && !isSuspect(view, node.uuid);
+
+/** @param voters their member numbers */
+export function quorumOf(view: EvidenceView, voters: readonly number[]): Leaving['quorum'] {
+  const reachable = view.nodes.filter((node) => voters.includes(node.member) && isReachable(view, node));
+  return { reachable: reachable.map(({ uuid }) => uuid), needed: Math.floor(voters.length / 2) + 1 };
+}
+
+/** A new leader needs a moment to learn which nodes it reaches. */
+export const knowsAllNodes = (view: EvidenceView): boolean =>
+  view.nodes.every(({ uuid }) => view.heard.has(uuid) || isSuspect(view, uuid));
+
+/**
+ * An unreachable node is not disarmed, because it may be dead, and its guests could then never fail over. Nor is one
+ * that has stopped its guests already.
+ */
+export function nodesToDisarm(view: EvidenceView, live: HaView['live']): readonly string[] {
+  return view.nodes
+    .filter((node) => isReachable(view, node) && !isLost(node))
+    .filter(
+      ({ uuid, shutdown }) =>
+        shutdown === undefined || (shutdown === 'stopping' && live.get(uuid)?.guests.length),
+    )
+    .map(({ uuid }) => uuid);
+}

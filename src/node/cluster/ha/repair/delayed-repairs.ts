@@ -1,0 +1,35 @@
+/** Says which job keeps repair from starting a guest, for `instance why`, `ha status`, the health report and alerts. Pure. */
+import type { StateView } from '../../../../config/api.ts';
+import type { Job } from '../../../../config/model.ts';
+import { jobSummary } from '../../../services/api/events.ts';
+import { type InstanceJobs, instanceJobs } from '../job-watch.ts';
+
+const named = (job: Job): string => `job ${job.id} (${jobSummary(job)})`;
+
+/** A sentence without its capital and its full stop; null if no job would delay a repair of the instance. */
+export function jobInTheWay({ holders, repairs }: InstanceJobs, uuid: string): string | null {
+  const [holder, repair] = [holders.get(uuid), repairs.get(uuid)];
+  if (holder === undefined) return repair ? `repair ${named(repair)} is waiting to start` : null;
+  const { job, effect } = holder;
+  if (job === repair) return `repair ${named(job)} is running`;
+  if (repair !== undefined)
+    return `repair ${named(repair)} waits for ${named(job)}${job.cancel_requested ? ', which is being interrupted' : ''}`;
+  if (effect === 'ownership')
+    return `${named(job)} is moving or removing the instance, and automatic repair waits for it`;
+  return effect === 'power'
+    ? `${named(job)} may have stopped the guest on purpose, so automatic repair waits for it unless the node is lost`
+    : null;
+}
+
+/** For the instances that should run, in the order of their names. */
+export function jobsInTheWay(
+  state: StateView,
+): readonly { readonly instance: string; readonly reason: string }[] {
+  const jobs = instanceJobs(state);
+  return [...jobs.occupied]
+    .flatMap((uuid) => {
+      const [instance, reason] = [state.get('instances', uuid), jobInTheWay(jobs, uuid)];
+      return instance?.admin_state === 'up' && reason !== null ? { instance: instance.name, reason } : [];
+    })
+    .sort((a, b) => a.instance.localeCompare(b.instance, 'en', { numeric: true }));
+}

@@ -1,0 +1,164 @@
+/** Whose second copies are made anew, when, and how many at a time. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { default_ha } from '../../../config/defaults.ts';
+import type { Disk, DiskMirror, Instance, Job, Node } from '../../../config/model.ts';
+import {
+  cluster,
+  group,
+  instanceAdd,
+  node,
+  stateWith,
+  three_nodes,
+} from '../../../config/testing/fixtures.ts';
+import { no_memory } from './observe.ts';
+import { type CopyAttempts, copiesToReplace, updateCopyAttempts } from './secondary-replicas.ts';
+import type { HaWorld } from './world.ts';
+
+const minute = 60_000;
+const now_ms = 100 * minute;
+
+interface Scene {
+  readonly silent_ms?: number;
+  readonly owner_silent_ms?: number;
+  readonly led_ms?: number;
+  readonly storm?: boolean;
+  readonly patience_ms?: number;
+  /** Mirrored instances of node-1 with their second copies on node-2. */
+  readonly instances?: readonly string[];
+  readonly mirror?: Partial<DiskMirror>;
+  readonly instance?: Partial<Instance>;
+  readonly second?: Partial<Node>;
+  readonly others?: Partial<Node>;
+  /** The pair whose second copy its owner's node reports. */
+  readonly keeps_failing?: number;
+  readonly runs?: boolean;
+  readonly busy?: boolean;
+  readonly attempts?: CopyAttempts;
+}
+
+/** Five nodes, of which node-2 is silent. */
+function wantedIn(scene: Scene): readonly string[] {
+  const nodes = [1, 2, 3, 4, 5].map(
+    (at): Node => ({
+      ...{ ...node, uuid: `node-${at}`, name: `node${at}` },
+      ...(at === 2 ? scene.second : at > 2 ? scene.others : {}),
+    }),
+  );
+  const like = stateWith(...three_nodes, instanceAdd('web')).list('instances')[0]!;
+  const instances = (scene.instances ?? ['web']).map(
+    (name): Instance => ({
+      ...{ ...like, uuid: name, name, disks: [`disk-${name}`], disk_template: 'mirror', admin_state: 'up' },
+      ...scene.instance,
+    }),
+  );
+  const mirror = { nodes: ['node-1', 'node-2'], in_sync: ['node-1'], epoch: 3, since: 1, ...scene.mirror };
+  const disks = instances.map(
+    (one) => ({ uuid: `disk-${one.name}`, instance: one.uuid, mirror }) as unknown as Disk,
+  );
+  const { lease_ms, guard_slack_ms, kill_ms } = default_ha;
+  const silence = (at: number) =>
+    at === 1 ? (scene.silent_ms ?? 10 * minute) : at === 0 ? (scene.owner_silent_ms ?? 100) : 100;
+  const guests = instances.map(({ uuid, name, owner }) => ({
+    ...{ uuid, name, epoch: owner.epoch, state: scene.runs === false ? 'shutdown' : 'running' },
+    ...{ memory_mib: 1, vcpus: 1 },
+  }));
+  const world: HaWorld = {
+    now_ms,
+    leader_since_ms: now_ms - (scene.led_ms ?? 60 * minute),
+    ha: { ...default_ha, fix_storage_after_ms: scene.patience_ms ?? 10 * minute },
+    nodes,
+    instances,
+    heard: new Map(
+      nodes.map(({ uuid }, at) => [
+        uuid,
+        { uuid, heard_at_ms: now_ms - silence(at), boot: 1, lease_ms, guard_slack_ms, kill_ms },
+      ]),
+    ),
+    live: new Map([
+      [
+        'node-1',
+        {
+          ...{ boot: 1, total_memory_mib: 1, free_memory_mib: 1, cpus: 1, total_disk_mib: 1 },
+          ...{ free_disk_mib: 1, guests, os: [], age_ms: 10 },
+          mirrors: [
+            { disk: 'disk-web', left_bytes: 1, problem: 'full', keeps_failing: scene.keeps_failing ?? 0 },
+          ],
+        },
+      ],
+    ]),
+    busy: new Set(scene.busy ? ['web'] : []),
+    failures: new Map(),
+    wall_s: 1_700_000_000,
+    cluster,
+    groups: [group],
+    disks,
+    memory: { ...no_memory, storm: { on: scene.storm ?? false, below_since_ms: null } },
+  };
+  return copiesToReplace(world, scene.attempts ?? new Map()).map(({ instance }) => instance);
+}
+
+const gets: Readonly<Record<string, Scene>> = {
+  'one whose host has been silent for ten minutes': {},
+  'for so long as was asked for': { silent_ms: 3 * minute, patience_ms: 3 * minute },
+  'though it is called in sync, too': { mirror: { in_sync: ['node-1', 'node-2'] } },
+  'where the policy permits no more than that': {
+    instance: { tags: ['ganeti:watcher:autorepair:fix-storage'] },
+  },
+  'one that keeps failing on a host that is well': { silent_ms: 100, keeps_failing: 1 },
+  'one that has none': { mirror: { nodes: ['node-1'] } },
+  'that failed long ago': {
+    attempts: new Map([['web', { job: 7, count: 3, failed_at_ms: now_ms - 4_000 }]]),
+  },
+};
+for (const [what, scene] of Object.entries(gets))
+  test(`another second copy: ${what}`, () => assert.deepEqual(wantedIn(scene), ['web']));
+
+const not: Readonly<Record<string, Scene>> = {
+  'for a host that may only reboot': { silent_ms: 10 * minute - 1 },
+  'before T for all that less was asked for': { silent_ms: 10_000, patience_ms: 0 },
+  'by a leader that has not waited itself': { led_ms: 10 * minute - 1 },
+  'for a host that is back': { silent_ms: 100 },
+  'for what a former copy did': { silent_ms: 100, keeps_failing: 1, mirror: { since: 3 } },
+  'for one that may be the better since a recovery': { mirror: { doubted: true, own_failed: true } },
+  'in a storm': { storm: true },
+  'while the host of the copy that counts is silent': { owner_silent_ms: 5_000 },
+  'for one whose owner was in an earlier boot': {
+    instance: { owner: { node: 'node-1', boot: 0, epoch: 1 } },
+  },
+  'for one that is down': { instance: { admin_state: 'down' } },
+  'for one that does not run': { runs: false },
+  'for one that a job works on': { busy: true },
+  'for one that is suspended': { instance: { tags: ['ganeti:watcher:autorepair:suspend'] } },
+  'where every other node is drained': { others: { drained: true } },
+  'where the others have something of it still': { mirror: { stale: ['node-3', 'node-4', 'node-5'] } },
+  'while its job runs': { attempts: new Map([['web', { job: 7, count: 1, failed_at_ms: null }]]) },
+  'soon after a failure': {
+    attempts: new Map([['web', { job: 7, count: 3, failed_at_ms: now_ms - 3_999 }]]),
+  },
+};
+for (const [what, scene] of Object.entries(not))
+  test(`no other second copy ${what}`, () => assert.deepEqual(wantedIn(scene), []));
+
+test('two at a time from a node, those on their way counted', () => {
+  const instances = ['a', 'b', 'c', 'd'];
+  assert.deepEqual(wantedIn({ instances }), ['a', 'b']);
+  const attempts = new Map([['d', { job: 7, count: 1, failed_at_ms: null }]]);
+  assert.deepEqual(wantedIn({ instances, attempts }), ['a']);
+});
+
+test('what succeeded is forgotten; what failed or is gone keeps when this leader saw it', () => {
+  const job = (id: number) =>
+    ({ 1: { status: 'success', end_timestamp: 1 }, 2: { status: 'error', end_timestamp: 1 } })[id] as Job;
+  const running = { count: 2, failed_at_ms: null };
+  const attempts = new Map([1, 2, 3].map((id) => [`i${id}`, { ...running, job: id }]));
+  const next = updateCopyAttempts(attempts, 50, job);
+  assert.deepEqual(
+    [...next].map(([uuid, { failed_at_ms }]) => [uuid, failed_at_ms]),
+    [
+      ['i2', 50],
+      ['i3', 50],
+    ],
+  );
+  assert.equal(updateCopyAttempts(next, 90, job).get('i2')?.failed_at_ms, 50);
+});

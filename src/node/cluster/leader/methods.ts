@@ -1,0 +1,190 @@
+/** The peer calls that only the leader answers, and the relay that forwards lease renewals to it. */
+
+import type { StateView } from '../../../config/api.ts';
+import { isPauseOp } from '../../../config/ha/watcher-pause.ts';
+import { jobKey, meta_key } from '../../../config/keys.ts';
+import type { OpInput } from '../../../config/model.ts';
+import type { ReplicaApi } from '../../../consensus/api.ts';
+import type { Mesh } from '../../../mesh/mesh-types.ts';
+import { fullNames } from '../../../ops/engine/full-names.ts';
+import { gatherJob, type SubmittedJob } from '../../../ops/engine/submission.ts';
+import { tell_wait_every_ms } from '../../../ops/engine/waiting.ts';
+import { opcodes } from '../../../ops/opcodes/registry.ts';
+import type { Env } from '../../../runtime/env.ts';
+import type { PeerNote, PeerParams } from '../../base/peer-calls.ts';
+import type { ClusterKey } from '../../base/secrets/cluster-key.ts';
+import type { LeaderDuties } from '../../start/leader-duties.ts';
+import { haParams } from '../lease/start.ts';
+import { lagsOf } from './lags.ts';
+import { proposeJoin } from './propose-join.ts';
+
+export interface LeaderMethodsDeps {
+  readonly env: Pick<Env, 'after' | 'wall_s'>;
+  readonly state: StateView;
+  readonly replica: ReplicaApi;
+  readonly mesh: Pick<Mesh, 'call' | 'handle'>;
+  readonly secrets: Pick<ClusterKey, 'sealJobs'>;
+  readonly node_uuid: string;
+  /** The agent's name, for messages. */
+  readonly name: string;
+  /** Null while this member does not lead. */
+  duties(): LeaderDuties | null;
+  /** {@link Leadership.takingOver} */
+  takingOver(): Promise<void> | null;
+}
+
+class NotLeader extends Error {
+  readonly code = 'not-leader';
+}
+
+function dutiesOf({ duties, name }: LeaderMethodsDeps): LeaderDuties {
+  const current = duties();
+  if (!current) throw new NotLeader(`${name} is not the leader`);
+  return current;
+}
+
+export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
+  const { state, replica, mesh, node_uuid, duties } = deps;
+  const led = () => dutiesOf(deps);
+  /** A caller that a new leader refused would back off for longer than the takeover lasts. */
+  const afterTakeover = <T>(act: () => Promise<T>): Promise<T> => deps.takingOver()?.then(act) ?? act();
+
+  mesh.handle('lead.read', async (_from, { with_live }) => {
+    const { index } = await afterTakeover(() => {
+      led();
+      return replica.readIndex();
+    });
+    return {
+      index,
+      live: with_live ? [...(duties()?.live() ?? [])] : null,
+      held: duties()?.held() ?? '',
+      lags: with_live ? [...lagsOf(replica.status().commit, replica.progress())] : [],
+    };
+  });
+  mesh.handle('lead.propose', (_from, { command }) =>
+    afterTakeover(() =>
+      command.type === 'node-join' ? proposeJoin(led(), state, command) : led().propose(command),
+    ),
+  );
+  mesh.handle('lead.lift-brake', () => led().liftBrake());
+  mesh.handle('lead.leave', async (_from, { uuid, boot }) => ({ index: await led().leave(uuid, boot) }));
+  mesh.handle('lead.vouch', async (_from, { uuid, ...confirmation }) => {
+    await led().vouch(uuid, confirmation);
+    return null;
+  });
+  mesh.handle('lead.submit', (_from, params) => afterTakeover(() => submit(deps, params)));
+  mesh.handle('lead.renew', (_from, { renewal }) => afterTakeover(() => led().granter.renew(renewal)));
+  mesh.handle('relay.renew', (from, params) => {
+    const status = replica.status();
+    if (status.leader === 0 || status.leader === from)
+      throw new NotLeader('cannot forward the lease renewal: no other leader is known');
+    return mesh.call(status.leader, 'lead.renew', params, { timeout_ms: haParams(state).lease_ms });
+  });
+  mesh.handle('lead.why', async (_from, { job }) => {
+    return { why: led().engine.why(job), doing: led().engine.doing(job) };
+  });
+  mesh.handle('lead.standings', async () => {
+    const { term, standings, votersReason } = led();
+    return {
+      term,
+      leader: state.get('nodes', node_uuid)?.name ?? node_uuid,
+      waits_for: votersReason(),
+      members: standings(),
+    };
+  });
+  mesh.handle('lead.transfer', async (_from, { to }) => {
+    led();
+    await replica.transferLeadership(to ?? undefined);
+    return null;
+  });
+  mesh.handle('lead.progress', (_from, params, ctx) => streamProgress(deps, params, ctx));
+}
+
+async function submit(
+  deps: LeaderMethodsDeps,
+  { request_id, jobs }: PeerParams<'lead.submit'>,
+): Promise<readonly number[]> {
+  const { env, state, secrets } = deps;
+  const inFull = fullNames(
+    state,
+    jobs.flatMap(({ ops }) => ops),
+  );
+  // The names in a member's job were resolved within its project.
+  const named = jobs.map((job) => (job.project === undefined ? { ...job, ops: job.ops.map(inFull) } : job));
+  // Encryption comes before the checks: it may need a log entry, and the leader or the queue may change meanwhile.
+  const sealed = await secrets.sealJobs(named.map(readJob));
+  const is_known = state.get('requests', request_id) !== undefined;
+  const is_pause = jobs.every(({ ops }) => ops.every(isPauseOp));
+  if (state.get('meta', meta_key)?.queue_drained === true && !is_known && !is_pause)
+    throw Object.assign(new Error('the job queue is drained and does not accept new jobs'), {
+      code: 'denied',
+    });
+  const { value } = await dutiesOf(deps).propose({
+    type: 'job-submit',
+    time: env.wall_s(),
+    request_id,
+    jobs: sealed,
+  });
+  return value as readonly number[];
+}
+
+/** @throws an error with code `invalid` that names the parameter, its value and what was expected. */
+function checkOpcode(op: OpInput): void {
+  try {
+    opcodes.get(op.OP_ID)?.parse(op);
+  } catch (error) {
+    const { message } = error as Error;
+    const text = message.startsWith(`${op.OP_ID}:`) ? message : `${op.OP_ID}: ${message}`;
+    throw Object.assign(new Error(text), { code: 'invalid' });
+  }
+}
+
+/** @throws an error with code `invalid` that says what is wrong */
+function readJob(job: SubmittedJob): SubmittedJob {
+  for (const op of job.ops) checkOpcode(op);
+  try {
+    return gatherJob(job);
+  } catch (error) {
+    throw Object.assign(new Error((error as Error).message), { code: 'invalid' });
+  }
+}
+
+/** Sends a job's progress as notes until the caller cancels or this member's term as leader ends. */
+function streamProgress(
+  deps: LeaderMethodsDeps,
+  { job, until_end }: PeerParams<'lead.progress'>,
+  ctx: { readonly signal: AbortSignal; note(note: PeerNote<'lead.progress'>): void },
+): Promise<{ index: number } | null> {
+  const { env, state, replica, duties } = deps;
+  const { engine } = dutiesOf(deps);
+  if (ctx.signal.aborted) return Promise.resolve(null);
+  return new Promise((resolve) => {
+    const off = engine.onProgress((note) => {
+      if (note.job === job) ctx.note({ op: note.op, step: note.step, ...note.progress });
+    });
+    // A job that has not begun has no steps to report.
+    const reportQueued = (): void => {
+      const text = engine.why(job)?.replace(/^waits /, 'waiting ');
+      if (text) ctx.note({ op: 0, step: '', text, done: null, total: null, unit: '', eta_s: null });
+      cancelTimer = env.after(tell_wait_every_ms, reportQueued);
+    };
+    let cancelTimer = env.after(tell_wait_every_ms, reportQueued);
+    const offRole = replica.on('role', () => {
+      // Duties of a later term have another engine: the caller asks again.
+      if (duties()?.engine !== engine) finish();
+    });
+    const hasEnded = () => until_end === true && state.get('jobs', jobKey(job))?.end_timestamp !== null;
+    const offApplied = replica.on('applied', () => {
+      if (hasEnded()) finish();
+    });
+    function finish(): void {
+      off();
+      offApplied();
+      cancelTimer();
+      offRole();
+      resolve(hasEnded() ? { index: state.index } : null);
+    }
+    ctx.signal.addEventListener('abort', finish);
+    if (hasEnded()) finish();
+  });
+}

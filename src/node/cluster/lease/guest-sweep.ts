@@ -1,0 +1,66 @@
+import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import type { Env } from '../../../runtime/env.ts';
+import { within } from '../../../runtime/within.ts';
+import type { Drivers } from '../../base/host/drivers.ts';
+
+export const list_timeout_ms = 5_000;
+
+export interface Found {
+  readonly driver: HypervisorDriver;
+  readonly guest: GuestInfo;
+}
+
+export interface GuestSweep {
+  /** Something has failed since the guard last cleared this, so the list may be incomplete and acts are to be repeated. */
+  failed: boolean;
+  list(): Promise<readonly Found[]>;
+  forEach(found: readonly Found[], act: (one: Found) => Promise<void>): Promise<void>;
+}
+
+export function createGuestSweep(env: Env, drivers: Pick<Drivers, 'hypervisors'>): GuestSweep {
+  const sweep: GuestSweep = { failed: false, list, forEach };
+
+  /** A driver that cannot list says nothing of its guests, and must not hide those of the others. */
+  async function list(): Promise<readonly Found[]> {
+    const lists = await Promise.all(
+      [...drivers.hypervisors.values()].map(async (driver): Promise<readonly Found[]> => {
+        try {
+          const found = await within(
+            env.after,
+            driver.list(),
+            list_timeout_ms,
+            `listing ${driver.name} guests`,
+          );
+          return found.map((guest) => ({ driver, guest }));
+        } catch (error) {
+          sweep.failed = true;
+          env.log('error', 'the lease guard cannot list guests', {
+            hypervisor: driver.name,
+            error: (error as Error).message,
+          });
+          return [];
+        }
+      }),
+    );
+    return lists.flat();
+  }
+
+  /** Does `act` for each, side by side; what fails with one is said and tried again. */
+  async function forEach(found: readonly Found[], act: (one: Found) => Promise<void>): Promise<void> {
+    await Promise.all(
+      found.map(async (one) => {
+        try {
+          await act(one);
+        } catch (error) {
+          sweep.failed = true;
+          env.log('error', 'the lease guard cannot act on a guest', {
+            guest: one.guest.name,
+            error: (error as Error).message,
+          });
+        }
+      }),
+    );
+  }
+
+  return sweep;
+}

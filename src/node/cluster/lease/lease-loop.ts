@@ -1,0 +1,220 @@
+/**
+ * The node's side of the lease: renews every H, directly or through any peer that still reaches the leader, tells the
+ * keeper each new deadline, and answers whether a guest may start now.
+ */
+
+import type { HaParams } from '../../../config/model.ts';
+import type { ReplicaApi } from '../../../consensus/api.ts';
+import type { Mesh } from '../../../mesh/mesh-types.ts';
+import type { LeaseGrant, LeaseRenewal, LeaseStage, SentRenewal } from '../ha/ha-types.ts';
+import { createHostReport, type HostReportDeps } from './host-report.ts';
+import { createNodeLease, nextHarmAtMs } from './node-lease.ts';
+
+export interface LeaseLoopDeps extends HostReportDeps {
+  readonly replica: Pick<ReplicaApi, 'status' | 'on'>;
+  readonly mesh: Pick<Mesh, 'call' | 'isUp'>;
+  readonly node_uuid: string;
+  readonly boot: number;
+  readonly self_member: number;
+  peers(): readonly number[];
+  ha(): HaParams;
+  /** Whether every leader accepts a renewal without a report. Absent: no. */
+  mayOmitReport?(): boolean;
+  /** Whether the cluster uses adaptive timing. Absent: no. */
+  isAdaptive?(): boolean;
+  setLease(deadline_ms: number, guard_slack_ms: number): void;
+  /** The stage may have changed. */
+  changed(): void;
+  /** A routine renewal begins, and the next one follows after `interval_ms`. Other periodic work may share this wake-up. */
+  onRoutine?(interval_ms: number): void;
+}
+
+export interface LeaseLoop {
+  stage(): LeaseStage;
+  /** null: yes. */
+  mayStart(): string | null;
+  left_ms(): number;
+  /** Until guests are next to be paused or killed if no grant comes; null: no such stage is ahead. */
+  nextHarm_ms(): number | null;
+  /** What this host has last reported about itself; null before the first report. */
+  lastReport(): LeaseRenewal['live'] | null;
+  /** Renews now: the live data changed. */
+  renewSoon(): void;
+  /** Entries were applied. Renews now if they have shortened the interval, as the first ones after a join may. */
+  wake(): void;
+  stop(): void;
+}
+
+interface InFlight {
+  readonly abort: AbortController;
+  readonly at_ms: number;
+}
+
+/** Renewals without an answer that one member may have from us. */
+const max_calls_per_member = 3;
+/** Peers asked at a time to pass a renewal on. */
+const max_relays = 4;
+/** With more peers than this only one is asked, because many late nodes would otherwise flood an overloaded cluster. */
+const many_peers = 32;
+
+export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
+  const { env, replica, mesh } = deps;
+  const lease = createNodeLease();
+  const host_report = createHostReport(deps);
+  let sequence = 0;
+  let relay_turn = 0;
+  let stopped = false;
+  /** Calls without an answer, oldest first, by the member asked. */
+  const in_flight = new Map<number, readonly InFlight[]>();
+  let cancel: () => void = () => undefined;
+  /** What the timer of the next renewal was set with. */
+  let interval_ms = 0;
+  let timer_delay_ms = 0;
+  /** The report that was sent last, and the term of the leader that is known to have it. */
+  let reported: { readonly live: LeaseRenewal['live']; term: number | null } | null = null;
+
+  function renewal(live: LeaseRenewal['live'] | null, urgent: boolean): SentRenewal {
+    sequence += 1;
+    const ha = deps.ha();
+    const held = lease.state();
+    return {
+      node: deps.node_uuid,
+      boot: deps.boot,
+      sequence,
+      sent_at_ms: env.now_ms(),
+      wall_s: env.wall_s(),
+      applied: deps.applied(),
+      report_index: host_report.index(),
+      timer_delay_ms,
+      urgent,
+      lease_ms: Math.max(ha.lease_ms, held.lease_ms),
+      guard_slack_ms: Math.max(ha.guard_slack_ms, held.guard_slack_ms),
+      ...(live && { live }),
+    };
+  }
+
+  function take(grant: LeaseGrant, sent: SentRenewal): void {
+    const { deadline_ms } = lease.state();
+    if (stopped || !lease.take(grant, sent)) return;
+    const late_ms = Math.round(env.now_ms() - deadline_ms);
+    if (deadline_ms > 0 && late_ms >= 0)
+      env.log('warn', 'the lease had expired before it was renewed', { late_ms });
+    const now = lease.state();
+    deps.setLease(now.deadline_ms, now.guard_slack_ms);
+    deps.changed();
+  }
+
+  /** Whom to ask: the leader; when that path is in doubt, some peers that are up, others each time, to pass it on. */
+  function targets(): readonly { member: number; method: 'lead.renew' | 'relay.renew' }[] {
+    const { leader } = replica.status();
+    const direct = leader === 0 ? [] : [{ member: leader, method: 'lead.renew' as const }];
+    if (stage() === 'ok' && leader !== 0 && (leader === deps.self_member || mesh.isUp(leader))) return direct;
+    const up = deps.peers().filter((peer) => peer !== deps.self_member && peer !== leader && mesh.isUp(peer));
+    const is_large = deps.peers().length > many_peers && deps.isAdaptive?.() === true;
+    const first = up.length === 0 ? 0 : (is_large ? relay_turn++ : sequence * max_relays) % up.length;
+    const relays = [...up.slice(first), ...up.slice(0, first)].slice(0, is_large ? 1 : max_relays);
+    return [...direct, ...relays.map((member) => ({ member, method: 'relay.renew' as const }))];
+  }
+
+  /**
+   * Room for one more call to a member, or null: it has its share, and the oldest is young enough to be answered yet. An
+   * old one (a frozen leader's) makes room, so that whoever leads next is asked at once.
+   */
+  function room(member: number): AbortController | null {
+    const calls = in_flight.get(member) ?? [];
+    const oldest = calls[0];
+    if (oldest && calls.length >= max_calls_per_member) {
+      if (env.now_ms() - oldest.at_ms < deps.ha().renew_ms) return null;
+      oldest.abort.abort('superseded by a newer renewal');
+      answered(member, oldest.abort);
+    }
+    const abort = new AbortController();
+    in_flight.set(member, [...(in_flight.get(member) ?? []), { abort, at_ms: env.now_ms() }]);
+    return abort;
+  }
+
+  function answered(member: number, abort: AbortController): void {
+    const left = (in_flight.get(member) ?? []).filter((call) => call.abort !== abort);
+    if (left.length > 0) in_flight.set(member, left);
+    else in_flight.delete(member);
+  }
+
+  async function renew(urgent: boolean): Promise<void> {
+    const { renew_ms, lease_ms } = deps.ha();
+    await host_report.refresh(renew_ms / 2);
+    const live = host_report.last();
+    if (stopped || live === null) return;
+    if (reported?.live !== live) reported = { live, term: null };
+    const report = reported;
+    for (const { member, method } of targets()) {
+      const abort = room(member);
+      if (abort === null) continue;
+      const is_urgent = urgent || stage() !== 'ok';
+      const is_known = method === 'lead.renew' && report.term === replica.status().term;
+      const sent = renewal(is_known && !is_urgent && deps.mayOmitReport?.() ? null : live, is_urgent);
+      mesh
+        .call(
+          member,
+          method,
+          { renewal: sent },
+          { timeout_ms: Math.max(lease_ms, renew_ms), signal: abort.signal },
+        )
+        .then((grant) => {
+          report.term = grant.term;
+          return grant;
+        })
+        .then((grant) => take(grant, sent))
+        .catch((error: Error) => {
+          report.term = null;
+          env.log('debug', 'lease renewal failed', { member, method, error: error.message });
+        })
+        .finally(() => answered(member, abort));
+    }
+  }
+
+  // Before the first grant of this agent's life nothing is known of an earlier agent's lease: nothing is started, and
+  // what runs is left to the keeper, whose deadline still stands.
+  const stage = (): LeaseStage => (lease.state().deadline_ms === 0 ? 'suspect' : lease.stage(env.now_ms()));
+
+  function tick(urgent: boolean, thorough = urgent): void {
+    if (stopped) return;
+    cancel();
+    if (thorough) host_report.makeNextThorough();
+    renew(urgent).catch((error: Error) => env.log('error', 'lease renewal failed', { error: error.message }));
+    interval_ms = deps.ha().renew_ms;
+    const due_ms = env.now_ms() + interval_ms;
+    cancel = env.after(interval_ms, () => {
+      timer_delay_ms = Math.round(env.now_ms() - due_ms);
+      tick(false);
+    });
+    if (!urgent) deps.onRoutine?.(interval_ms);
+    deps.changed();
+  }
+  // The host has not changed with the leader. While nobody leads, the routine renewals look for a path.
+  const off = replica.on('role', ({ leader }) => {
+    if (leader !== 0 || !deps.isAdaptive?.()) tick(true, false);
+  });
+  tick(true);
+
+  return {
+    stage,
+    mayStart: () => lease.mayStart(env.now_ms(), deps.applied()),
+    left_ms: () => Math.max(0, lease.state().deadline_ms - env.now_ms()),
+    nextHarm_ms() {
+      const now_ms = env.now_ms();
+      const at_ms = nextHarmAtMs(now_ms, lease.state());
+      return at_ms === null ? null : at_ms - now_ms;
+    },
+    lastReport: host_report.last,
+    renewSoon: () => tick(true),
+    wake() {
+      if (deps.ha().renew_ms < interval_ms) tick(true);
+    },
+    stop() {
+      stopped = true;
+      off();
+      cancel();
+      for (const { abort } of [...in_flight.values()].flat()) abort.abort('the agent is stopping');
+    },
+  };
+}

@@ -1,0 +1,101 @@
+/** Starts this node's lease, and the records that keep the Raft log and the keeper in agreement about fencing. */
+
+import type { StateView } from '../../../config/api.ts';
+import type { Command } from '../../../config/commands.ts';
+import { default_ha } from '../../../config/defaults.ts';
+import { usesDrbd } from '../../../config/disk-templates.ts';
+import { levelHas } from '../../../config/levels.ts';
+import type { HaParams } from '../../../config/model.ts';
+import type { KeeperClient } from '../../../keeper/keeper-client.ts';
+import type { Drivers } from '../../base/host/drivers.ts';
+import type { Disarm } from './disarm.ts';
+import { createDisarm } from './disarm.ts';
+import { createGuard, type Guard } from './guard.ts';
+import type { LeaseLoop, LeaseLoopDeps } from './lease-loop.ts';
+import { createLeaseLoop } from './lease-loop.ts';
+import type { ReleaseRecord } from './release-record.ts';
+import { createReleaseRecord } from './release-record.ts';
+import type { WatchdogRecord } from './watchdog-record.ts';
+import { createWatchdogRecord } from './watchdog-record.ts';
+import { releaseUrl } from './who-server.ts';
+
+export const haParams = (state: Pick<StateView, 'get'>): HaParams =>
+  state.get('cluster', 'cluster')?.ha ?? default_ha;
+
+export interface NodeLeaseDeps
+  extends Pick<
+    LeaseLoopDeps,
+    'env' | 'replica' | 'mesh' | 'node_uuid' | 'self_member' | 'peers' | 'facts' | 'changed'
+  > {
+  readonly state: StateView;
+  readonly keeper: KeeperClient;
+  readonly drivers: Pick<Drivers, 'hypervisors' | 'storage'>;
+  propose(command: Command): Promise<void>;
+}
+
+export interface NodeLease {
+  readonly lease: LeaseLoop;
+  readonly watchdog: WatchdogRecord;
+  readonly disarm: Disarm;
+  readonly releases: ReleaseRecord;
+  /** Gives the keeper the addresses to which it reports that it has stopped the guests. */
+  updateKeeperPeers(): void;
+  /** Starts pausing and stopping guests as the lease requires. */
+  startGuard(): Guard;
+}
+
+export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
+  const { env, state, keeper, drivers, replica, node_uuid, propose } = deps;
+  let guard: Guard | null = null;
+  const level = (): number => state.get('cluster', 'cluster')?.feature_level ?? 1;
+  const lease = createLeaseLoop({
+    ...deps,
+    onRoutine: (interval_ms) => guard?.lookEarly(interval_ms),
+    boot: keeper.boot,
+    applied: () => replica.status().applied,
+    ha: () => haParams(state),
+    mayOmitReport: () => levelHas(level(), 'a lease renewal without a report'),
+    isAdaptive: () => levelHas(level(), 'adaptive timing'),
+    setLease: (deadline_ms, slack_ms) => keeper.setLease(deadline_ms, slack_ms, false),
+  });
+  const record_deps = { env, state, keeper, node_uuid, propose, isCurrent: () => lease.mayStart() === null };
+  const watchdog = createWatchdogRecord(record_deps);
+  const disarm = createDisarm(record_deps);
+  const releases = createReleaseRecord(record_deps);
+
+  function updateKeeperPeers(): void {
+    const others = state.list('nodes').filter(({ uuid }) => uuid !== node_uuid);
+    keeper.setPeers(
+      node_uuid,
+      others.map(({ primary_ip }) => releaseUrl(primary_ip)),
+    );
+  }
+  updateKeeperPeers();
+
+  function startGuard(): Guard {
+    guard = createGuard({
+      env,
+      state,
+      drivers,
+      node_uuid,
+      boot: keeper.boot,
+      stage: () => lease.stage(),
+      left_ms: () => lease.left_ms(),
+      nextHarm_ms: () => lease.nextHarm_ms(),
+      mayStart: () => lease.mayStart(),
+      isProtected: (instance) => instance.guarded,
+      isArmed: () => disarm.isArmed(),
+      setPaused: (name, proven) => keeper.setPaused(`guest/${name}`, proven),
+      hold: (name) =>
+        keeper.hold(
+          `guest/${name}`,
+          usesDrbd(state.find('instances', `name ${name}`)[0]?.disk_template ?? ''),
+        ),
+      letGo: (name) => keeper.letGo(`guest/${name}`),
+      changed: () => lease.renewSoon(),
+    });
+    return guard;
+  }
+
+  return { lease, watchdog, disarm, releases, updateKeeperPeers, startGuard };
+}

@@ -1,0 +1,67 @@
+/** Logs a wrong address of this node, and restarts the agent if it has to listen on another one. */
+
+import type { AddressProblem } from '../../../ops/verbs/host-verbs.ts';
+import type { Env } from '../../../runtime/env.ts';
+import type { AgentOptions } from '../../base/agent-options.ts';
+import type { Host } from '../../base/host/host.ts';
+import { type AddressCheckDeps, addressProblems } from './address-check.ts';
+import { listenAddresses } from './listen-addresses.ts';
+
+export interface AddressWatchDeps extends AddressCheckDeps {
+  readonly env: Pick<Env, 'after' | 'log'>;
+  readonly options: Pick<AgentOptions, 'listen' | 'given_listen'>;
+  readonly host: Host;
+  restart(reason: string): void;
+}
+
+export interface AddressWatch {
+  problems(): Promise<readonly AddressProblem[]>;
+  /** Call when `member.json` has new peers. */
+  wake(): void;
+  stop(): void;
+}
+
+/** The first check also waits this long, so that the log has been replayed. */
+const problem_interval_ms = 3_000;
+const interval_ms = 60_000;
+
+export function watchAddresses(deps: AddressWatchDeps): AddressWatch {
+  const { env, options, host } = deps;
+  let logged: readonly string[] = [];
+  let is_stopped = false;
+  let cancel: () => void = () => undefined;
+
+  async function check(): Promise<void> {
+    const problems = await addressProblems(deps);
+    for (const { text, fix } of problems) if (!logged.includes(text)) env.log('error', text, { next: fix });
+    logged = problems.map(({ text }) => text);
+    if (options.given_listen === undefined) return;
+    const wanted = await listenAddresses(options.given_listen, host);
+    const added = wanted.find((address) => !options.listen.includes(address));
+    if (added === undefined || is_stopped) return;
+    is_stopped = true;
+    deps.restart(`it has to listen on ${added}`);
+  }
+
+  function checkIn(delay_ms: number): void {
+    cancel();
+    if (is_stopped) return;
+    cancel = env.after(delay_ms, () => {
+      check()
+        .catch((error: Error) =>
+          env.log('warn', 'cannot check the addresses of this host', { error: error.message }),
+        )
+        .finally(() => checkIn(logged.length > 0 ? problem_interval_ms : interval_ms));
+    });
+  }
+  checkIn(problem_interval_ms);
+
+  return {
+    problems: () => addressProblems(deps),
+    wake: () => checkIn(0),
+    stop() {
+      is_stopped = true;
+      cancel();
+    },
+  };
+}

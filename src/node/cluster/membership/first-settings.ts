@@ -1,0 +1,56 @@
+/** What a cluster is founded with, and a node joins with: read by the opcodes that would set it later. Pure. */
+import type { Cluster, JoinSettings } from '../../../config/model.ts';
+import { changesOf, clusterSetParams } from '../../../ops/opcodes/cluster/cluster-set-params.ts';
+import { mergeParams } from '../../../ops/opcodes/common/param-check.ts';
+import { changedState } from '../../../ops/opcodes/common/static-state.ts';
+import { nodeSetParams } from '../../../ops/opcodes/node/node-set-params.ts';
+import { wrongInput } from '../../../ops/params.ts';
+import { OpError } from '../../../ops/types.ts';
+import { ApiFailure } from '../../base/api/api-server.ts';
+
+type Settings = Readonly<Record<string, unknown>>;
+
+/** There is no key yet that secrets could be sealed to, and the others need their job. */
+const not_at_founding = [
+  'osparams_private_cluster',
+  'cluster_domain_secret',
+  'ha',
+  'admission_loss',
+  'instance_communication_network',
+];
+const at_joining = ['secondary_ip', 'ndparams', 'hv_state', 'disk_state'];
+
+function reading<T>(command: string, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof OpError
+      ? new ApiFailure('invalid', error.message, `skein ${command} --help`)
+      : error;
+  }
+}
+
+/** @param settings parameters of OP_CLUSTER_SET_PARAMS @throws ApiFailure `invalid` */
+export function foundedWith(settings: Settings, cluster: Cluster): Cluster {
+  return reading('cluster init', () => {
+    const later = not_at_founding.find((key) => key in settings);
+    if (later !== undefined)
+      throw wrongInput(`setting ${later} can only be changed after the cluster is created`);
+    const given = clusterSetParams.parse({ ...settings, OP_ID: clusterSetParams.id });
+    return { ...cluster, ...changesOf(cluster, given), ha: cluster.ha };
+  });
+}
+
+/** @param settings some parameters of OP_NODE_SET_PARAMS @throws ApiFailure `invalid` */
+export function joinSettings(settings: Settings): JoinSettings {
+  return reading('node add', () => {
+    const other = Object.keys(settings).find((key) => !at_joining.includes(key));
+    if (other !== undefined) throw wrongInput(`setting ${other}: expected one of ${at_joining.join(', ')}`);
+    const given = nodeSetParams.parse({ ...settings, OP_ID: nodeSetParams.id, node_name: 'new' });
+    return {
+      ...(given.secondary_ip === null ? {} : { secondary_ip: given.secondary_ip }),
+      ...(given.ndparams === null ? {} : { ndparams: mergeParams({}, given.ndparams) }),
+      ...changedState({}, given),
+    };
+  });
+}

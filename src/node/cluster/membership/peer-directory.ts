@@ -1,0 +1,224 @@
+/**
+ * Whom this host's links are with: as its own state has it, or as a peer with a later state says.
+ *
+ * A host that was away may know too little. Whoever leads now joined meanwhile, or was given a new member number: it is not
+ * let in here, or its words are dropped, and from nobody else can this host learn of it, since only a leader sends entries.
+ * So a host that hears no leader, or whose replica is faulty, asks the members that it does know for the nodes of their
+ * state. What is applied is committed: whoever answers, it is true, if perhaps not the latest; of two answers the one of the
+ * higher index counts, and of none any more once the own state is as far.
+ *
+ * What it must never do: act on a list in which this host is not. Links are all that an answer changes; who votes and what
+ * is committed is told by the log alone.
+ */
+
+import * as z from 'zod';
+import type { StateView } from '../../../config/api.ts';
+import { cluster_key, meta_key } from '../../../config/keys.ts';
+import { levelHas } from '../../../config/levels.ts';
+import type { Node } from '../../../config/model.ts';
+import type { ReplicaStatus } from '../../../consensus/api.ts';
+import type { Configuration } from '../../../consensus/types.ts';
+import type { Mesh } from '../../../mesh/mesh-types.ts';
+import type { Env } from '../../../runtime/env.ts';
+import type { MeshPeer } from '../../base/peer-calls.ts';
+import { timeoutFactor } from '../lease/timeout-factor.ts';
+
+export interface PeerDirectoryDeps {
+  readonly env: Pick<Env, 'after' | 'log'>;
+  readonly mesh: Pick<Mesh, 'call' | 'handle' | 'setPeers' | 'setTopology' | 'isUp' | 'peer_id'>;
+  readonly state: Pick<StateView, 'index' | 'list' | 'get'>;
+  /** Of `member.json`. They count while the state is from before this host joined. */
+  readonly remembered: readonly MeshPeer[];
+  /** This host's number in `member.json`. */
+  readonly member: number;
+  status(): Pick<ReplicaStatus, 'id' | 'faulty' | 'leader'>;
+  /** This node's number, as somebody with a later state says. */
+  ownNumber(member: number): void;
+}
+
+export type PeerAddresses = Pick<MeshPeer, 'peer_id' | 'addresses'>;
+
+export interface PeerDirectory {
+  peers(): readonly MeshPeer[];
+  /** For a time, these peers are also dialled at these addresses, which the state does not have yet. */
+  tryAddresses(moved: readonly PeerAddresses[]): void;
+  /** Admits no other member for this long and returns null, or returns why that could end the quorum. */
+  disconnect(duration_ms: number): string | null;
+  /** The nodes changed. */
+  wake(): void;
+  /** The feature level may have changed. */
+  clusterChanged(): void;
+  setConfiguration(configuration: Configuration): void;
+  stop(): void;
+}
+
+/** Between two questions, and how long one may take. */
+const ask_every_ms = 1_000;
+/** Looks in a row at which nobody led: most elections are over before that. */
+const polls_without_leader = 2;
+
+/** While some peer is connected, only one question in so many may cost a new connection. */
+const questions_per_dial = 30;
+
+/** Long enough for an election, and for every host to apply the new addresses. */
+const try_addresses_ms = 600_000;
+
+const asked = z.object({ index: z.number().int().nonnegative() });
+const answered = z.object({
+  index: z.number().int().nonnegative(),
+  /** null: what the asker has is as new. */
+  peers: z
+    .array(
+      z.object({
+        member: z.number().int().positive(),
+        peer_id: z.string().min(1),
+        addresses: z.array(z.string()),
+      }),
+    )
+    .nullable(),
+});
+
+type Answer = z.infer<typeof answered>;
+
+export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
+  const { env, mesh, state } = deps;
+  let told: { readonly index: number; readonly peers: readonly MeshPeer[] } = { index: 0, peers: [] };
+  let voters: readonly number[] = [];
+  let questions = 0;
+  let dials = 0;
+  let without_leader = 0;
+  let stopped = false;
+  /** It is set while this node is disconnected on purpose. */
+  let cancelReconnect: (() => void) | null = null;
+  const tried = new Map<string, readonly string[]>();
+  let cancelTried: () => void = () => undefined;
+
+  /** The same object for the same node: whoever compares two lists sees at once what differs. */
+  const peer_of = new WeakMap<Node, MeshPeer>();
+  const peerOf = (node: Node): MeshPeer => {
+    const known = peer_of.get(node);
+    if (known !== undefined) return known;
+    const peer = { member: node.member, peer_id: node.peer_id, addresses: node.addresses };
+    peer_of.set(node, peer);
+    return peer;
+  };
+
+  const own = (): readonly MeshPeer[] => state.list('nodes').map(peerOf);
+
+  function peers(): readonly MeshPeer[] {
+    if (told.index > state.index) return told.peers;
+    const known = own();
+    // Replaying the log would otherwise close the links to all who joined later than the entry at hand.
+    const is_early = (state.get('meta', meta_key)?.next_member ?? Number.POSITIVE_INFINITY) <= deps.member;
+    return known.length === 0 || (is_early && deps.remembered.length > 0) ? deps.remembered : known;
+  }
+
+  /** A wrong address does no harm, because the handshake proves who answers. */
+  function withTried(peer: MeshPeer): MeshPeer {
+    const addresses = tried.get(peer.peer_id);
+    if (addresses?.join() === peer.addresses.join()) tried.delete(peer.peer_id);
+    return addresses ? { ...peer, addresses: [...new Set([...addresses, ...peer.addresses])] } : peer;
+  }
+
+  function setPeers(): void {
+    if (cancelReconnect) mesh.setPeers(peers().filter(({ peer_id }) => peer_id === mesh.peer_id));
+    else mesh.setPeers(tried.size === 0 ? peers() : peers().map(withTried));
+  }
+
+  function disconnect(duration_ms: number): string | null {
+    const { id, leader } = deps.status();
+    if (leader === id) return 'it is the leader';
+    if (stopped || cancelReconnect || voters.some((voter) => voter !== id && !mesh.isUp(voter)))
+      return 'it is not connected to every voter';
+    cancelReconnect = env.after(duration_ms, () => {
+      cancelReconnect = null;
+      setPeers();
+    });
+    setPeers();
+    return null;
+  }
+
+  mesh.handle('member.peers', (_from, params) => {
+    const { index } = asked.parse(params);
+    const answer: Answer = {
+      index: state.index,
+      peers: state.index > index ? own().map((peer) => ({ ...peer, addresses: [...peer.addresses] })) : null,
+    };
+    return Promise.resolve(answer);
+  });
+
+  function take({ index, peers: theirs }: Answer): void {
+    if (stopped || theirs === null || index <= Math.max(told.index, state.index)) return;
+    const self = theirs.find((peer) => peer.peer_id === mesh.peer_id);
+    if (self === undefined) return;
+    told = { index, peers: theirs };
+    setPeers();
+    deps.ownNumber(self.member);
+  }
+
+  /** A host without any state has just joined. It learns the level from the leader, and must not dial every node first. */
+  function setTopology(): void {
+    const level = state.get('cluster', cluster_key)?.feature_level;
+    const is_sparse = level === undefined || levelHas(level, 'a sparse mesh');
+    mesh.setTopology(
+      is_sparse ? { kind: 'sparse', voters, timeout_factor: timeoutFactor(state) } : { kind: 'full' },
+    );
+  }
+
+  function nextToAsk(): MeshPeer | undefined {
+    const all = peers();
+    // Each host begins behind itself, so that they do not all dial the same one.
+    const at = all.findIndex((peer) => peer.peer_id === mesh.peer_id);
+    const others = [...all.slice(at + 1), ...all.slice(0, Math.max(0, at))];
+    const connected = others.filter(({ member }) => mesh.isUp(member));
+    const rest = others.filter(({ member }) => !mesh.isUp(member));
+    const turn = questions++;
+    const may_dial = connected.length === 0 || questions % questions_per_dial === 0;
+    return may_dial && rest.length > 0 ? rest[dials++ % rest.length] : connected[turn % connected.length];
+  }
+
+  async function ask(): Promise<void> {
+    const peer = nextToAsk();
+    if (peer === undefined) return;
+    const params = { index: Math.max(told.index, state.index) };
+    take(answered.parse(await mesh.call(peer.member, 'member.peers', params, { timeout_ms: ask_every_ms })));
+  }
+
+  function tick(): void {
+    if (stopped) return;
+    cancel = env.after(ask_every_ms, tick);
+    const { id, faulty, leader } = deps.status();
+    without_leader = leader === 0 ? without_leader + 1 : 0;
+    if (without_leader < polls_without_leader && !faulty.some((of) => of.id === id)) return;
+    ask().catch((error: Error) => env.log('debug', 'cannot fetch the peer list', { error: error.message }));
+  }
+  let cancel = env.after(ask_every_ms, tick);
+  setTopology();
+  setPeers();
+
+  return {
+    peers,
+    disconnect,
+    wake: setPeers,
+    tryAddresses(moved) {
+      for (const { peer_id, addresses } of moved) tried.set(peer_id, addresses);
+      setPeers();
+      cancelTried();
+      cancelTried = env.after(try_addresses_ms, () => {
+        tried.clear();
+        setPeers();
+      });
+    },
+    clusterChanged: setTopology,
+    setConfiguration(configuration) {
+      voters = [...configuration.voters, ...configuration.voters_outgoing];
+      setTopology();
+    },
+    stop() {
+      stopped = true;
+      cancelReconnect?.();
+      cancelTried();
+      cancel();
+    },
+  };
+}

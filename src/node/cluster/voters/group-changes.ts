@@ -1,0 +1,181 @@
+/** The single changes of the Raft group that the deciders of this folder ask for, each kind with its own back-off. */
+import type { ReplicaApi } from '../../../consensus/api.ts';
+import type { MemberId } from '../../../consensus/types.ts';
+import { adjustVoters } from './adjust.ts';
+import { admitMembers } from './admit.ts';
+import { MemberWatch } from './member-watch.ts';
+import { memberToRenew } from './renew.ts';
+import type { VoterStep } from './step.ts';
+import { type VoterNode, type VoterView, voterLimits } from './view.ts';
+
+export interface VoterReconcilerDeps {
+  readonly env: {
+    now_ms(): number;
+    after(delay_ms: number, fn: () => void): () => void;
+    log(level: 'info' | 'warn', message: string, fields?: Record<string, unknown>): void;
+  };
+  readonly replica: Pick<ReplicaApi, 'status' | 'progress' | 'changeMembers' | 'transferLeadership'>;
+  readonly self: MemberId;
+  /** Whether the connection to a member is up. */
+  isUp(member: MemberId): boolean;
+  /** Empty as long as the cluster is not founded. */
+  nodes(): readonly VoterNode[];
+  candidatePoolSize(): number;
+  leaseMs(): number;
+  /** Gives the node that has this number another one, by a command of the log. */
+  renew(member: MemberId): Promise<void>;
+}
+
+/** `admit`, `renew` and `adjust` make at most one change, and resolve with whether they tried one. */
+export interface GroupChanges {
+  /** When the removal of each member was requested. These members are not admitted again. */
+  readonly leaving: Map<MemberId, number>;
+  takeView(): VoterView;
+  perform(step: Exclude<VoterStep, { type: 'none' }>): Promise<void>;
+  /** Adds and removes learners as nodes join and leave. */
+  admit(): Promise<boolean>;
+  /** Gives a member with damaged storage a new member ID. */
+  renew(): Promise<boolean>;
+  /** Changes who votes or leads. */
+  adjust(): Promise<boolean>;
+  /** What the last `adjust` did or waited for; '' if nothing. */
+  reason(): string;
+}
+
+/** A removed member's node stays in the configuration for a moment; it is not taken in again meanwhile. */
+const leaving_for_ms = 30_000;
+/** So many leases pass before a node is given a new number again. */
+const renewal_rest_leases = 60;
+
+class Backoff {
+  #delay_ms = 0;
+  #until_ms = 0;
+
+  refused(now_ms: number): void {
+    this.#delay_ms = Math.min(30_000, Math.max(500, 2 * this.#delay_ms));
+    this.#until_ms = now_ms + this.#delay_ms;
+  }
+
+  accepted(): void {
+    this.#delay_ms = 0;
+  }
+
+  holds(now_ms: number): boolean {
+    return now_ms < this.#until_ms;
+  }
+}
+
+export function createGroupChanges(deps: VoterReconcilerDeps): GroupChanges {
+  const { env, replica } = deps;
+  const began_ms = env.now_ms();
+  const watch = new MemberWatch(voterLimits(deps.leaseMs()).caught_up_entries);
+  const leaving = new Map<MemberId, number>();
+  const admissions = new Backoff();
+  const voters = new Backoff();
+  const renewals = new Backoff();
+  /** When a node was last given a new number, by its name: the number changes. */
+  const renewed = new Map<string, number>();
+  let changed_ms = began_ms;
+  let reason = '';
+
+  function takeView(): VoterView {
+    const now_ms = env.now_ms();
+    const status = replica.status();
+    const sights = replica
+      .progress()
+      .filter(({ id }) => id !== deps.self)
+      .map(({ id, active, match, state }) => ({
+        id,
+        active: active && deps.isUp(id),
+        // Few entries may be many bytes of snapshot: nobody is to wait for such an heir.
+        lag: match === 0 || state === 'snapshot' ? Number.POSITIVE_INFINITY : status.last_index - match,
+      }));
+    const faulty = new Map(status.faulty.map(({ id, reason: fault }) => [id, fault]));
+    return {
+      self: deps.self,
+      configuration: status.configuration,
+      nodes: deps.nodes().map((node) => {
+        const fault = faulty.get(node.member);
+        return fault === undefined ? node : { ...node, trouble: `has damaged storage (${fault})` };
+      }),
+      progress: watch.look(now_ms, sights),
+      candidate_pool_size: deps.candidatePoolSize(),
+      since_change_ms: now_ms - changed_ms,
+      leads_for_ms: now_ms - began_ms,
+      limits: voterLimits(deps.leaseMs()),
+    };
+  }
+
+  async function perform(step: Exclude<VoterStep, { type: 'none' }>): Promise<void> {
+    if (step.type === 'hand-over') {
+      env.log('info', 'transferring leadership', { reason: step.reason, to: step.to });
+      await replica.transferLeadership(step.to);
+      return;
+    }
+    env.log('info', 'changing the voters', { reason: step.reason, changes: step.changes });
+    // Whatever becomes of it: it may have come about.
+    changed_ms = env.now_ms();
+    await replica.changeMembers(step.changes);
+    changed_ms = env.now_ms();
+  }
+
+  /** @returns whether there was something to do */
+  async function attempt(backoff: Backoff, what: string, act: () => Promise<void>): Promise<boolean> {
+    if (backoff.holds(env.now_ms())) return false;
+    try {
+      await act();
+      backoff.accepted();
+    } catch (error) {
+      backoff.refused(env.now_ms());
+      env.log('info', `${what} failed; retrying later`, { error: (error as Error).message });
+    }
+    return true;
+  }
+
+  async function admit(): Promise<boolean> {
+    const { configuration, nodes } = takeView();
+    if (nodes.length === 0) return false;
+    const now_ms = env.now_ms();
+    const members = nodes.map((node) => node.member);
+    for (const [id, at_ms] of leaving)
+      if (!members.includes(id) || now_ms - at_ms > leaving_for_ms) leaving.delete(id);
+    const changes = admitMembers(configuration, members, new Set(leaving.keys()));
+    if (changes.length === 0) return false;
+    return attempt(admissions, 'changing the learners', async () => {
+      env.log('info', 'changing the learners', { changes });
+      await replica.changeMembers(changes);
+    });
+  }
+
+  async function adjust(): Promise<boolean> {
+    const view = takeView();
+    if (view.nodes.length === 0) return false;
+    const step = adjustVoters(view);
+    reason = step.reason;
+    if (step.type === 'none') return false;
+    return attempt(voters, 'changing the voters', () => perform(step));
+  }
+
+  async function renew(): Promise<boolean> {
+    const view = takeView();
+    const now_ms = env.now_ms();
+    const rest_ms = renewal_rest_leases * deps.leaseMs();
+    const names = new Map(view.nodes.map(({ member, name }) => [member, name]));
+    const member = memberToRenew(
+      view,
+      replica.status().faulty.map(({ id }) => {
+        const last_ms = renewed.get(names.get(id) ?? '') ?? Number.NEGATIVE_INFINITY;
+        return { id, answers: deps.isUp(id), rested: now_ms - last_ms >= rest_ms };
+      }),
+    );
+    if (member === undefined) return false;
+    return attempt(renewals, 'assigning a new member ID', async () => {
+      const name = names.get(member) ?? '';
+      env.log('warn', 'a member with damaged storage rejoins with a new member ID', { name, member });
+      renewed.set(name, env.now_ms());
+      await deps.renew(member);
+    });
+  }
+
+  return { leaving, takeView, perform, admit, renew, adjust, reason: () => reason };
+}

@@ -1,0 +1,30 @@
+/** Verbs about certificates of the remote API, which takes up a new one by itself (rapi/rapi.ts). */
+import { pemProblem } from '../../base/secrets/make-certificate.ts';
+import type { Actions } from '../../base/steps/types.ts';
+
+const timeout_ms = 90_000;
+const poll_ms = 200;
+
+/** Waits until it has. Fails when it has not in time, or never will. */
+export const awaitCertificate: Actions['node.certificate'] = async (
+  { env, certificate },
+  _args,
+  { signal },
+) => {
+  const until_ms = env.now_ms() + timeout_ms;
+  while (env.now_ms() < until_ms) {
+    signal.throwIfAborted();
+    const now = await certificate();
+    if (now?.state === 'unusable') throw new Error(`${now.path} cannot be used: ${now.problem}`);
+    if (now?.state !== 'former') return { given: now?.state === 'given' ? now.path : '' };
+    await new Promise<void>((resolve) => void env.after(poll_ms, resolve));
+  }
+  throw new Error(
+    `the remote API still serves the old certificate after ${timeout_ms / 1000} s; see the agent log on that node`,
+  );
+};
+
+/** Only a host can open it. */
+export const checkCertificate: Actions['node.check-certificate'] = async ({ env, unseal }, { sealed }) => ({
+  problem: pemProblem(unseal(sealed), env.wall_s()),
+});

@@ -1,0 +1,50 @@
+/**
+ * What an operator on another member has done on this host: a command line, a file that is put here. The mesh lets in
+ * members only, and their agents take such orders from root alone (docs/reference/hooks.md).
+ */
+import type { CommandDriver } from '../../../drivers/commands/types.ts';
+import type { Mesh } from '../../../mesh/mesh-types.ts';
+import type { Env } from '../../../runtime/env.ts';
+
+export interface CommandServerDeps {
+  readonly env: Pick<Env, 'log'>;
+  readonly mesh: Pick<Mesh, 'handle'>;
+  readonly driver: CommandDriver;
+  /** The operator's switch for this host. */
+  readonly allowed: boolean;
+}
+
+/** At once; more would starve what the host is for. */
+const most_running = 8;
+
+export function serveCommands({ env, mesh, driver, allowed }: CommandServerDeps): void {
+  let running = 0;
+
+  function check(): void {
+    if (allowed) return;
+    const why = 'remote commands and file copies are disabled on this host (SKEIN_REMOTE_COMMANDS=no)';
+    throw Object.assign(new Error(why), { code: 'denied' });
+  }
+
+  mesh.handle('command.run', async (from, { command, timeout_ms }, { signal }) => {
+    check();
+    if (running >= most_running)
+      throw Object.assign(new Error(`${running} commands are already running on this host`), {
+        code: 'busy',
+      });
+    running += 1;
+    env.log('info', 'running a command for another node', { from, command: command.slice(0, 200) });
+    try {
+      return await driver.shell(command, timeout_ms, signal);
+    } finally {
+      running -= 1;
+    }
+  });
+
+  mesh.handle('file.put', async (from, part) => {
+    check();
+    if (part.offset === 0) env.log('info', 'receiving a file from another node', { from, path: part.path });
+    await driver.writePart(part);
+    return null;
+  });
+}

@@ -1,0 +1,145 @@
+/** What the configuration counts on and this host may lack: links of NICs, OS definitions, out-of-band programs. */
+
+import { default_nicparams } from '../../../config/defaults.ts';
+import { nicLink } from '../../../config/firewall/nic-link.ts';
+import { hypervisorHas } from '../../../config/hypervisors/index.ts';
+import type { Nic } from '../../../config/model.ts';
+import { type RateParams, ratesIn } from '../../../config/networks/nic-rates.ts';
+import { switchOfNode } from '../../../config/nodes/node-switch.ts';
+import { fillNdParams, oobProgram } from '../../../config/params.ts';
+import { sameData } from '../../../config/store/canonical.ts';
+import type { NicLink } from '../../../drivers/network/types.ts';
+import { takesParameter } from '../../../drivers/os/os-definition.ts';
+import { DriverError } from '../../../drivers/types.ts';
+import { clusterOf, needGroup, needNode } from '../../../ops/opcodes/common/lookup.ts';
+import type { NodeVerifyReport } from '../../../ops/verbs/host-verbs.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+import { switchProblem } from '../guests/host-switch.ts';
+
+/** @throws DriverError when a NIC cannot be connected here */
+export async function checkLink(
+  { drivers, measures }: ActionWorld,
+  hypervisor: string,
+  nic: NicLink & RateParams,
+): Promise<void> {
+  // Ganeti checks bridges even for a hypervisor that connects no NICs.
+  if (!hypervisorHas(hypervisor, 'network') && nic.mode !== 'bridged') return;
+  const driver = drivers.network.get(nic.mode);
+  if (driver !== undefined && nic.mode !== 'user' && hypervisorHas(hypervisor, 'qemu'))
+    measures.facts?.checkTun();
+  const rates = ratesIn(nic);
+  // Such a hypervisor needs no filter or DHCP server either.
+  const { filtered: _filtered, dhcp: _dhcp, ...plain } = nic;
+  const link = hypervisorHas(hypervisor, 'network') ? nic : plain;
+  if (driver !== undefined) return driver.check({ ...link, ...(rates && { rates }) });
+  throw new DriverError(
+    'unsupported',
+    nic.mode === ''
+      ? 'the network of a NIC is not connected to the group of this node'
+      : `NIC mode "${nic.mode}": expected one of ${[...drivers.network.keys()].join(', ')}`,
+  );
+}
+
+/** Why that OS definition, `NAME` or `NAME+VARIANT`, cannot be installed here with parameters of these names; null: it can. */
+export async function osProblem(
+  { drivers }: ActionWorld,
+  os: string,
+  parameters: readonly string[] = [],
+): Promise<string | null> {
+  const [name = '', variant = ''] = os.split('+');
+  const definitions = await drivers.os.list();
+  const definition = definitions.find((candidate) => candidate.name === name);
+  if (!definition)
+    return `OS "${name}" is not installed on this node; available: ${definitions.map((known) => known.name).join(', ') || 'none'}`;
+  if (!definition.valid) return `OS "${name}" is not usable: ${definition.reason}`;
+  const taken = definition.parameters.map((one) => one.name);
+  const unknown = parameters.find((key) => !takesParameter(definition, key));
+  if (unknown !== undefined)
+    return `OS "${name}" has no parameter "${unknown}"; available: ${taken.join(', ') || 'none'}`;
+  if (variant === '' || definition.variants.includes(variant)) return null;
+  return `OS "${name}" has no variant "${variant}"; available: ${definition.variants.join(', ') || 'none'}`;
+}
+
+/** Whether that OS definition is installed by a helper guest. */
+export async function isUntrusted({ drivers }: ActionWorld, os: string): Promise<boolean> {
+  const [wanted] = os.split('+');
+  return (await drivers.os.list()).some(({ name, untrusted }) => name === wanted && untrusted);
+}
+
+/** Of all instances of its group, since a failover may bring them here; each link once. */
+async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
+  const { state } = world;
+  const cluster = clusterOf(state);
+  const group = needGroup(state, needNode(state, world.node_uuid).group);
+  const keyOf = (hypervisor: string, nic: NicLink & RateParams) =>
+    `${hypervisor} ${nic.mode} ${nic.link} ${nic.vlan === ''} ${nic.filtered} ${nic.dhcp} ${Object.keys(ratesIn(nic) ?? {})}`;
+  const seen = new Set<string>();
+  const found: string[] = [];
+  let last: ({ readonly hypervisor: string } & Pick<Nic, 'network' | 'nicparams'>) | undefined;
+  for (const { name, nics, owner, hypervisor } of state.list('instances')) {
+    if (state.get('nodes', owner.node)?.group !== group.uuid) continue;
+    for (const own of nics) {
+      // Most NICs of a large cluster are set up like the one before.
+      if (
+        hypervisor === last?.hypervisor &&
+        own.network === last.network &&
+        sameData(own.nicparams, last.nicparams)
+      )
+        continue;
+      last = { hypervisor, network: own.network, nicparams: own.nicparams };
+      const nic = nicLink(state, own, group);
+      const key = keyOf(hypervisor, nic);
+      if (seen.has(key)) continue;
+      seen.add(key);
+      await checkLink(world, hypervisor, nic).catch((error: Error) =>
+        found.push(`cannot connect instances such as ${name}: ${error.message}`),
+      );
+    }
+  }
+  // What new instances get unless they ask for another.
+  const usual = { ...default_nicparams, ...cluster.nicparams };
+  const [hypervisor = ''] = cluster.enabled_hypervisors;
+  if (!seen.has(keyOf(hypervisor, usual)))
+    await checkLink(world, hypervisor, usual).catch((error: Error) =>
+      found.push(
+        `cannot connect new instances to the default link: ${error.message}${error instanceof DriverError && error.hint ? ` (${error.hint})` : ''}`,
+      ),
+    );
+  return found;
+}
+
+async function lackedOs(world: ActionWorld): Promise<readonly string[]> {
+  const own = world.state.find('instances', `owner ${world.node_uuid}`).filter(({ os }) => os !== '');
+  const found: string[] = [];
+  for (const [os, name] of new Map(own.map((instance) => [instance.os, instance.name]))) {
+    const problem = await osProblem(world, os).catch((error: Error) => error.message);
+    if (problem !== null) found.push(`cannot install instances such as ${name}: ${problem}`);
+  }
+  return found;
+}
+
+/** Of every node: whoever leads may have to switch it off. */
+export async function lackedOobPrograms({ state, measures }: ActionWorld): Promise<readonly string[]> {
+  const paths = state
+    .list('nodes')
+    .map((node) => oobProgram(fillNdParams(clusterOf(state), needGroup(state, node.group), node)));
+  const found: string[] = [];
+  for (const path of new Set(paths)) if (path !== '' && !(await measures.isProgram(path))) found.push(path);
+  return found;
+}
+
+/** For `cluster verify`. */
+export async function lacksOf(world: ActionWorld): Promise<NonNullable<NodeVerifyReport['lacks']>> {
+  const node = world.state.get('nodes', world.node_uuid);
+  const no_switch = await switchProblem(world.drivers, switchOfNode(world.state, world.node_uuid));
+  const guest_networks = world.drivers.guest_networks?.problems.list() ?? [];
+  return {
+    ...(guest_networks.length > 0 && { guest_networks }),
+    links: [
+      ...(no_switch === null ? [] : [`cannot set up its switch: ${no_switch}`]),
+      ...(node?.vm_capable ? await lackedLinks(world) : []),
+    ],
+    os: await lackedOs(world),
+    oob_programs: node?.master_capable ? await lackedOobPrograms(world) : [],
+  };
+}

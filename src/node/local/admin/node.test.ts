@@ -1,0 +1,108 @@
+/** From what hosts have to what `cluster verify` says of it. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Disk } from '../../../config/model.ts';
+import type { DiskSpec } from '../../../drivers/storage/types.ts';
+import { verifyNodes } from '../../../ops/opcodes/verify/verify-checks.ts';
+import { aCluster, aNode, sceneState } from '../../../ops/testing/placement-state.ts';
+import type { ActionContext, ActionWorld } from '../../base/steps/types.ts';
+import { ballooning_off } from '../memory/testing/off.ts';
+import { checkNode, storageOfNode, verifyReport } from './node.ts';
+
+const detached = (uuid: string, node: string | null): Disk => ({
+  ...{ uuid, name: null, serial_no: 1, ctime: 0, mtime: 0, size: 1, instance: '', iv_name: '' },
+  mode: 'rw',
+  dev_type: node === null ? 'sharedfile' : 'file',
+  logical_id: ['loop', `/srv/${uuid}`],
+  detached: { node, from: 'gone' },
+});
+const state = sceneState({
+  cluster: aCluster({ file_storage_dir: '/srv', shared_file_storage_dir: '' }),
+  nodes: [aNode('n1'), aNode('n2'), aNode('witness', { vm_capable: false })],
+  disks: [detached('own', 'u-n1'), detached('shared', null)],
+});
+
+async function host(name: string, files: readonly string[], wall_s = 0, version = '1') {
+  const info = async ({ logical_id: [, path] }: DiskSpec) => ({ path, exists: files.includes(String(path)) });
+  const { file_storage_dir, shared_file_storage_dir } = state.get('cluster', 'cluster')!;
+  const pools = async () =>
+    [file_storage_dir, shared_file_storage_dir].map((location) => ({ location, free_mib: 1_000 }));
+  const storage = new Map(
+    ['file', 'sharedfile'].map((template) => [template, { info, pools, list: async () => files }]),
+  );
+  const hypervisor = {
+    capabilities: () => ({ available: true }),
+    list: () => [],
+    resources: () => ({ free_memory_mib: 1_000 }),
+  };
+  const report = await verifyReport({
+    ...{ state, version, node_uuid: `u-${name}`, hash: () => ({ index: 1, hash: '' }) },
+    env: { wall_s: () => wall_s },
+    drivers: {
+      storage,
+      hypervisors: new Map([['fake', hypervisor]]),
+      network: new Map([['bridged', { check: async () => undefined }]]),
+    },
+    measures: {},
+  } as unknown as ActionWorld);
+  return { uuid: `u-${name}`, name, report, problem: '' };
+}
+
+const said = async (...hosts: ReturnType<typeof host>[]) =>
+  verifyNodes(state, await Promise.all(hosts), 0).map(([, , , name, text]) => `${name} ${text}`);
+
+test('the file of a detached disk is missed where it should be, and is no leftover', async () => {
+  assert.deepEqual(await said(host('n1', ['/srv/shared']), host('n2', ['/srv/stray']), host('witness', [])), [
+    'n1 is missing the detached disk own: /srv/own',
+    'n2 has the orphaned file /srv/stray, which belongs to no known disk',
+    'n2 is missing the detached disk shared: /srv/shared',
+  ]);
+});
+
+test('a clock that is off, and versions that differ', async () => {
+  assert.deepEqual(await said(host('n2', ['/srv/shared'], 150), host('witness', [], -151, '2')), [
+    'witness clock is off by 151 s (maximum: 150 s)',
+    'n2 runs version 1; the cluster has 1, 2',
+    'witness runs version 2; the cluster has 1, 2',
+  ]);
+});
+
+test('a node refuses new disks whose volumes it could not create with exactly their size', async () => {
+  const capabilities = () => ({ available: true });
+  const plain = {
+    capabilities,
+    info: () => ({ exists: false }),
+    fit: (_disks: unknown, round: boolean) => (round ? [32] : Promise.reject(new Error('not whole extents'))),
+  };
+  const fake = {
+    capabilities,
+    validate: () => undefined,
+    list: () => [],
+    resources: () => ({ free_memory_mib: 1 }),
+  };
+  const drivers = { storage: new Map([['plain', plain]]), hypervisors: new Map([['fake', fake]]) };
+  const new_disks = [{ template: 'plain', spec: { size: 16 } as DiskSpec }];
+  const needs = {
+    hypervisor: 'fake',
+    disk_template: 'plain',
+    os: '',
+    memory_mib: 0,
+    hvparams: {},
+    nics: [],
+    new_disks,
+  };
+  const { problems } = await checkNode(
+    { drivers, memory: ballooning_off } as unknown as ActionWorld,
+    needs,
+    {} as ActionContext,
+  );
+  assert.deepEqual(problems, ['not whole extents']);
+});
+
+test("the directory of one instance reports its file system's space, although it is not a pool", async () => {
+  const measures = { disk: async () => ({ total: 900, free: 700 }), usedBy: async () => 16 };
+  const world = { state, drivers: { storage: new Map() }, measures } as unknown as ActionWorld;
+  const space = await storageOfNode(world, { directory: '/srv/web1' }, {} as ActionContext);
+  assert.deepEqual(space, { size: 900, used: 16, free: 700 });
+});

@@ -1,0 +1,28 @@
+/**
+ * Verbs that take hosts down and up. What ends a host names the boot that is to end: done again after a crash, it finds
+ * that it has ended and leaves the host alone.
+ */
+import type { Actions } from '../../base/steps/types.ts';
+
+export const rebootNode: Actions['node.reboot'] = async (world, { boot, hard }) => {
+  if (world.boot > boot) return { rebooted: true };
+  const name = world.state.get('nodes', world.node_uuid)?.name ?? '';
+  await world.drivers.power.reboot(name, hard === true);
+  return { rebooted: false };
+};
+
+export const testFence: Actions['node.fence-test'] = async (world, { boot }) => {
+  if (world.boot === boot) await world.fenceTest();
+  return null;
+};
+
+export const runOutOfBand: Actions['node.oob'] = async (
+  world,
+  { program, command, node, boot, timeout_ms },
+) => {
+  const target = world.state.get('nodes', node);
+  if (target === undefined) throw new Error(`node ${node} is no longer in the configuration`);
+  if (boot !== null && target.boot > boot) return { ran: false, payload: null };
+  const payload = await world.drivers.power.outOfBand(program, command, target.name, timeout_ms);
+  return { ran: true, payload };
+};

@@ -1,0 +1,25 @@
+/** Whether this host could start a guest. Jobs and the background checks share these, and each rejects with its reason. */
+import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
+import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+
+type Host = Pick<ActionWorld, 'drivers'>;
+type Guest = Pick<NodeVerbs['node.check']['args'], 'hypervisor' | 'hvparams' | 'paths_of' | 'platform'>;
+
+export async function checkHypervisor({ drivers }: Host, hypervisor: string): Promise<void> {
+  const { available, reason } = await hypervisorOf(drivers, hypervisor).capabilities();
+  if (!available) throw new Error(`hypervisor ${hypervisor}: ${reason}`);
+}
+
+/** Covers the files, the firmware, the machine type and the CPU that the parameters name. */
+export async function checkParameters({ drivers }: Host, guest: Guest): Promise<void> {
+  const driver = hypervisorOf(drivers, guest.hypervisor);
+  driver.validate(guest.hvparams);
+  if (guest.paths_of) await driver.checkPaths?.(guest.paths_of);
+  await driver.checkPlatform?.(guest.hvparams, guest.platform);
+}
+
+export async function checkStorage({ drivers }: Host, template: string): Promise<void> {
+  const { available, reason } = await storageOf(drivers, template).capabilities();
+  if (!available) throw new Error(`disk template ${template}: ${reason}`);
+}

@@ -1,0 +1,41 @@
+/** Decides how an incremental backup finds the changes of each disk: with a bitmap, or else by comparing checksums. */
+
+import type { Changes, Layer } from '../../../drivers/backup-store/types.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+import type { Capture, CapturedDisk } from '../disks/capture.ts';
+import { diskFileName, disksOf, type Manifest } from './manifest.ts';
+import type { OpenSeries } from './series.ts';
+import { storeDriver } from './stores.ts';
+
+export type Chains = readonly (readonly Layer[])[];
+
+/** The chains of `base`, with good checksums for each disk that has no bitmap, or why the backup `id` must be full. */
+export async function usableChains(
+  world: ActionWorld,
+  series: OpenSeries,
+  id: string,
+  { disks }: Capture,
+  base: Manifest,
+): Promise<Chains | string> {
+  const driver = storeDriver(world.drivers);
+  const chains: (readonly Layer[])[] = [];
+  for (const [at, { chain, size_bytes }] of disksOf(base).entries()) {
+    if (disks[at]!.nbd?.bitmap !== undefined || disks[at]!.changed !== undefined) {
+      chains.push(chain);
+      continue;
+    }
+    const task = series.task(`reading the checksums of disk ${at}`);
+    const complete = await driver.completeChecksums(series, chain, size_bytes, diskFileName(id, at), task);
+    if (typeof complete === 'string') return complete;
+    chains.push(complete);
+  }
+  return chains;
+}
+
+/** @param chain from {@link usableChains} */
+export function changesOf({ nbd, changed }: CapturedDisk, chain: readonly Layer[]): Changes {
+  const backing = chain.at(-1)!.name;
+  if (nbd?.bitmap !== undefined) return { backing, bitmap: nbd.bitmap };
+  if (changed !== undefined) return { backing, ranges: changed };
+  return { backing, checksums: chain.map(({ checksums }) => checksums!) };
+}

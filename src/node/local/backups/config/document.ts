@@ -1,0 +1,126 @@
+/**
+ * The document that holds a cluster's configuration. Later releases must read every version of it, so a stored object
+ * that changes its shape needs a new version and a conversion here. testing/version-1.json pins the first.
+ */
+
+import * as z from 'zod';
+import type { StateView } from '../../../../config/api.ts';
+import { identityOf } from '../../../../config/backups/backup-owner.ts';
+import { runOfName } from '../../../../config/burnin/names.ts';
+import { cluster_key } from '../../../../config/keys.ts';
+import type { Cluster, Instance } from '../../../../config/model.ts';
+import { whyReserved } from '../../../../config/sites/site-target.ts';
+import type { TableName, Tables } from '../../../../config/tables.ts';
+
+export const saved_tables = [
+  'groups',
+  'networks',
+  'security_groups',
+  'users',
+  'realms',
+  'api_tokens',
+  'projects',
+  'filters',
+  'alert_targets',
+  'backup_targets',
+  'backup_schedules',
+] as const;
+export type SavedTable = (typeof saved_tables)[number];
+
+/** Why each other table is not saved whole. A new table belongs in one of the two lists. */
+export const other_tables: Readonly<Record<Exclude<TableName, SavedTable>, string>> = {
+  cluster: 'It is saved without its keys and certificates.',
+  nodes: 'The hosts are lost. Their names, groups and tags are noted.',
+  instances: 'They have their own backups. Their names, NICs and private OS parameters are noted.',
+  images: 'Their files are lost. Their names are noted.',
+  acme: 'The new cluster orders its own certificate. The document notes that ACME was in use.',
+  disks: 'They are in the backups of their instances.',
+  snapshots: 'They are lost with the disks.',
+  tokens: 'Join tokens lead to the lost cluster.',
+  sessions: 'Users log in again.',
+  lifetimes: 'A restored token begins a new one.',
+  external_users: 'Their provider must confirm them again.',
+  replica_comparisons: 'They describe the lost disks.',
+  jobs: 'They are history.',
+  steps: 'They are history.',
+  requests: 'They are history.',
+  failovers: 'They are history.',
+  alerts: 'They are history.',
+  backup_status: 'It is history.',
+  sites: 'A new cluster must be paired again.',
+  replication_rules: 'They belong to a pairing.',
+  site_replicas: 'They belong to a pairing.',
+  meta: 'Each cluster has its own counters.',
+};
+
+export interface SavedInstance extends Pick<Instance, 'name' | 'nics' | 'admin_state'> {
+  readonly identity: string;
+  readonly project: string | null;
+  readonly osparams_private: Instance['osparams'];
+}
+
+export type ConfigDocument = { readonly [T in SavedTable]: readonly Tables[T][] } & {
+  readonly format: 'skein-configuration';
+  readonly version: 1;
+  readonly time: number;
+  /** What the cluster called the target that holds this document. */
+  readonly target: string;
+  readonly cluster: Cluster;
+  readonly nodes: readonly Pick<Tables['nodes'], 'uuid' | 'name' | 'group' | 'tags'>[];
+  readonly instances: readonly SavedInstance[];
+  readonly images: readonly string[];
+  readonly acme: boolean;
+};
+
+/** Its secrets are still sealed. */
+export function documentOf(state: StateView, target: string, time: number): ConfigDocument {
+  const {
+    secrets_key: _key,
+    cluster_domain_secret: _secret,
+    rapi_pem: _pem,
+    rapi_authority: _ca,
+    ...cluster
+  } = state.get('cluster', cluster_key)!;
+  const tables: object = Object.fromEntries(saved_tables.map((table) => [table, state.list(table)]));
+  return {
+    format: 'skein-configuration',
+    version: 1,
+    time,
+    target,
+    cluster,
+    ...(tables as Pick<ConfigDocument, SavedTable>),
+    // A new pairing would adopt the target of a site, although its directory was lost with the hosts.
+    backup_targets: state
+      .list('backup_targets')
+      .filter(({ name }) => whyReserved(state.list('sites'), name) === null),
+    nodes: state.list('nodes').map(({ uuid, name, group, tags }) => ({ uuid, name, group, tags })),
+    instances: state
+      .list('instances')
+      .filter(({ burnin }) => !burnin)
+      .map((instance) => {
+        const { name, nics, admin_state, project = null, osparams_private = {} } = instance;
+        return { name, identity: identityOf(instance), project, admin_state, nics, osparams_private };
+      }),
+    images: state.list('images').flatMap(({ name }) => (runOfName(name) === null ? name : [])),
+    acme: state.count('acme') > 0,
+  };
+}
+
+const header = z.object({ format: z.literal('skein-configuration'), version: z.int() });
+
+/** The text must be authenticated. The commands that restore its objects validate them. @throws Error */
+export function parseDocument(text: string): ConfigDocument {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    // The parser's message would quote the text, which has secrets.
+  }
+  const { data } = header.safeParse(value);
+  if (data === undefined) throw new Error('the file is not a configuration backup');
+  if (data.version !== 1)
+    throw new Error(
+      `the configuration backup has format version ${data.version}; install a newer release of Skein`,
+    );
+  return value as ConfigDocument;
+}

@@ -1,0 +1,57 @@
+/** Decides which commands rebuild a saved configuration. They only add, so a rebuild can be repeated. */
+
+import type { State } from '../../../../../config/api.ts';
+import type { Command } from '../../../../../config/commands.ts';
+import { projects, realms, tokens, users } from './access.ts';
+import { schedules, targets } from './backups.ts';
+import { alertTargets, clusterTags, filters, nodeGroups, privateParameters } from './cluster.ts';
+import type { Context } from './item.ts';
+import { forwards, networks, projectSecurityGroups, sharedSecurityGroups } from './networks.ts';
+import { parameters } from './parameters.ts';
+
+export interface Outcome {
+  readonly kind: string;
+  readonly name: string;
+  readonly result: 'restored' | 'present' | 'skipped';
+  /** Why it was skipped, or how it differs from the saved object. */
+  readonly note: string;
+}
+
+/** Each part refers only to those before it. */
+const parts = [
+  parameters,
+  clusterTags,
+  nodeGroups,
+  sharedSecurityGroups,
+  networks,
+  targets,
+  users,
+  realms,
+  projects,
+  projectSecurityGroups,
+  tokens,
+  schedules,
+  alertTargets,
+  filters,
+  privateParameters,
+  forwards,
+];
+
+/** @param context its state is a copy, on which each command is tried before it is yielded */
+export function* rebuild(
+  context: Context & { readonly state: State },
+): Iterable<{ outcome: Outcome; command: Command | null }> {
+  const { state, time } = context;
+  for (const part of parts)
+    for (const [kind, name, { commands, note = '' }] of part(context)) {
+      if (commands === undefined) {
+        yield { outcome: { kind, name, result: note ? 'skipped' : 'present', note }, command: null };
+        continue;
+      }
+      const command: Command = { type: 'batch', time, commands };
+      const tried = state.apply(state.index + 1, command);
+      yield tried.ok
+        ? { outcome: { kind, name, result: 'restored', note }, command }
+        : { outcome: { kind, name, result: 'skipped', note: tried.error.message }, command: null };
+    }
+}

@@ -1,0 +1,59 @@
+/** Finds another target that has the same files, also behind a link, a second mount or another name of the S3 server. */
+
+import { type BackupTarget, duplicatesOf } from '../../../config/backups/backups.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+import { marker_name } from './marker.ts';
+import { openStore } from './stores.ts';
+
+type Target = Omit<BackupTarget, 'ctime'>;
+
+/** A target that is dead must not hold up the jobs on the others for long. */
+const lookup_timeout_s = 10;
+
+/** Null if the file is missing, or the target cannot be read. */
+async function textIn(world: ActionWorld, target: Target, name: string): Promise<string | null> {
+  const timeout_s = Math.min(target.timeout_s, lookup_timeout_s);
+  try {
+    return (await openStore(world, { ...target, timeout_s }).readTexts('', [name]))[0] ?? null;
+  } catch {
+    return null;
+  }
+}
+
+async function havingText(
+  world: ActionWorld,
+  targets: readonly Target[],
+  name: string,
+  text: string,
+): Promise<readonly Target[]> {
+  const texts = await Promise.all(targets.map((each) => textIn(world, each, name)));
+  return targets.filter((_each, at) => texts[at] === text);
+}
+
+/**
+ * Resolves to its name, or to null. A copy of a target has the same marker as the original, so only a new file tells the
+ * two apart.
+ * @param may_write false if the target belongs to another cluster; a copy then counts as a duplicate
+ */
+export async function findDuplicate(
+  world: ActionWorld,
+  target: Target,
+  may_write: boolean,
+): Promise<string | null> {
+  const others = world.state.list('backup_targets').filter(({ name }) => name !== target.name);
+  const [known] = duplicatesOf(target, others);
+  if (known !== undefined || others.length === 0) return known ?? null;
+  const store = openStore(world, target);
+  const [marker] = await store.readTexts('', [marker_name]);
+  const suspects = marker ? await havingText(world, others, marker_name, marker) : [];
+  if (suspects.length === 0 || !may_write) return suspects[0]?.name ?? null;
+  const token = world.env.uuid();
+  const probe_name = `_skein-probe-${token}.txt`;
+  try {
+    // Nothing can be deleted through a copy that is read-only, such as a snapshot of the file system.
+    await store.writeText('', probe_name, token).catch(() => undefined);
+    return (await havingText(world, suspects, probe_name, token))[0]?.name ?? null;
+  } finally {
+    await store.remove('', [probe_name]).catch(() => undefined);
+  }
+}

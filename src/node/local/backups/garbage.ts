@@ -1,0 +1,31 @@
+/** Removes the files that no backup needs. */
+
+import type { ActionWorld } from '../../base/steps/types.ts';
+import { type Catalog, garbageOf } from './catalog.ts';
+import type { OpenSeries } from './series.ts';
+
+const poll_ms = 100;
+const lease_timeout_ms = 30_000;
+
+/**
+ * The files of a running backup look like garbage, so the listing must have been made under this step's lock. That is
+ * certain if the step is still open afterwards, on a node whose state is current. Otherwise a later job removes the files.
+ * @returns the names of the removed files
+ */
+export async function removeGarbage(
+  world: Pick<ActionWorld, 'env' | 'mayStart'>,
+  { store, folder }: OpenSeries,
+  catalog: Catalog,
+  started_s: number,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const garbage = garbageOf(catalog, started_s);
+  for (let waited_ms = 0; garbage.length > 0 && world.mayStart() !== null; waited_ms += poll_ms) {
+    signal.throwIfAborted();
+    if (waited_ms >= lease_timeout_ms) return [];
+    await new Promise<void>((resolve) => void world.env.after(poll_ms, resolve));
+  }
+  signal.throwIfAborted();
+  await store.remove(folder, garbage);
+  return garbage;
+}

@@ -1,0 +1,162 @@
+/**
+ * The files of a backup, and the manifest that describes it. A backup exists once its manifest does. A manifest names every
+ * file that a restore needs, so it depends on no other manifest. It is untrusted when it is read. Pure.
+ */
+
+import * as z from 'zod';
+import { disk_roles } from '../../../config/disks/state-disks.ts';
+import * as is from '../../../config/field-schemas.ts';
+import { osParams, privateOsParams } from '../../../config/instances/cloud-init-values.ts';
+import { type GuestSettings, guest_settings } from '../../../config/sites/guest-settings.ts';
+import { file_suffixes } from '../../../drivers/backup-store/encoding/types.ts';
+import type { Layer, Verification } from '../../../drivers/backup-store/types.ts';
+import type { InstanceBackup } from '../../../ops/verbs/export-verbs.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import { position } from './order.ts';
+
+/** A longer chain would make restores slow, and would put many backups at the mercy of one file. */
+export const max_incrementals = 30;
+export const max_manifest_bytes = 1 << 20;
+const max_disk_mib = 64 << 20;
+
+const file_name = /^(\d{8}T\d{6}Z-[0-9a-f]{6})\.(.+)$/;
+
+/** `20260301T021500Z`. Every id begins with it. */
+export const timeStamp = (time_s: number): string =>
+  new Date(time_s * 1000).toISOString().replace(/[-:]|\.\d+/g, '');
+
+export const timeOfId = (id: string): number =>
+  Date.parse(id.replace(/^(....)(..)(..)T(..)(..)(..)Z.*/, '$1-$2-$3T$4:$5:$6Z')) / 1000 || 0;
+
+export const newBackupId = (time_s: number, uuid: string): string =>
+  `${timeStamp(time_s)}-${uuid.slice(0, 6)}`;
+export const manifestName = (id: string): string => `${id}.json`;
+export const verificationName = (id: string): string => `${id}.verified.json`;
+export const diskFileName = (id: string, index: number): string => `${id}.disk${index}.qcow2`;
+
+/** The backup that wrote a file. Undefined for a file that is not Skein's. */
+export function idOfFile(name: string): string | undefined {
+  const [, id, rest = ''] = file_name.exec(name) ?? [];
+  return /^((verified\.)?json(\.new)?|disk\d+\.qcow2((\.\d+)?\.sums)?)$/.test(rest) ? id : undefined;
+}
+
+const label = z.nullable(is.name);
+const settings = z.object({
+  version: z.literal(1),
+  name: is.instanceName,
+  time: is.time,
+  disk_template: is.name,
+  os: is.text,
+  hypervisor: is.name,
+  hvparams: is.params,
+  beparams: is.params,
+  osparams: osParams,
+  osparams_private: z.exactOptional(privateOsParams),
+  tags: is.tags,
+  description: z.exactOptional(is.text),
+  nics: z
+    .array(
+      z.object({
+        name: label,
+        mac: is.name,
+        ips: z.array(is.ip).max(16),
+        network: label,
+        nicparams: is.params,
+      }),
+    )
+    .max(64),
+  disks: z
+    .array(
+      z.object({
+        uuid: is.id,
+        size: is.ordinal.max(max_disk_mib),
+        params: z.exactOptional(is.params),
+        role: z.exactOptional(z.enum(disk_roles)),
+        mode: z.enum(['rw', 'ro']),
+        name: label,
+      }),
+    )
+    .max(64),
+}) satisfies z.ZodType<InstanceBackup>;
+
+const hashedFile = (suffix: string) =>
+  z.object({
+    name: z.string().refine((name) => name.endsWith(suffix) && idOfFile(name) !== undefined),
+    size_bytes: is.count,
+    sha256: z.string().regex(/^[0-9a-f]{64}$/),
+  });
+
+/** Earlier releases ignore `checksums`, and leave those files alone. */
+const layer = hashedFile('.qcow2').extend({
+  checksums: z.exactOptional(hashedFile('.sums')),
+  disk_bytes: z.exactOptional(is.ordinal.max(max_disk_mib * bytes_per_mib)),
+  stored: z.exactOptional(z.object({ suffix: z.enum(file_suffixes), size_bytes: is.count })),
+});
+
+const manifest = z
+  .object({
+    format: z.literal('skein-backup-1'),
+    id: is.id,
+    time: is.time,
+    /** Its place in the folder, and in the Raft log of the cluster that made it. Earlier releases ignore these two. */
+    position: z.exactOptional(position),
+    log_index: z.exactOptional(is.count),
+    /** Null if it is incremental. */
+    full_reason: z.nullable(is.text),
+    consistency: z.enum(['stopped', 'frozen', 'crash']),
+    cluster_uuid: is.id,
+    instance_uuid: is.id,
+    original_uuid: z.exactOptional(is.id),
+    /** The UUID of the instance's project. Earlier releases ignore it. */
+    project: z.exactOptional(is.id),
+    /** StoredBackup describes these two. */
+    pending_disks: z.exactOptional(z.array(is.id).max(64)),
+    inherited_params: z.exactOptional(z.array(z.array(is.name).max(64)).max(64)),
+    instance: settings,
+    guest: z.exactOptional(guest_settings),
+    /** For each of the instance's disks, its files from the full backup to this one. */
+    chains: z.array(z.array(layer).min(1).max(1_000)),
+  })
+  .refine(
+    ({ instance, chains }) => chains.length === instance.disks.length,
+    'expected one chain for each disk',
+  );
+
+export type Manifest = Omit<z.infer<typeof manifest>, 'instance' | 'guest'> & {
+  readonly instance: InstanceBackup;
+  readonly guest?: GuestSettings;
+};
+
+const verification = z.object({ time: is.time, booted: z.boolean(), error: z.nullable(is.text) });
+
+export function parsed<T>(schema: z.ZodType<T>, text: string): T | string {
+  try {
+    const result = schema.safeParse(JSON.parse(text.replace(/^\uFEFF/, '')));
+    if (result.success) return result.data;
+    const [{ path, message }] = result.error.issues as [z.core.$ZodIssue];
+    return [path.join('.'), message].filter(Boolean).join(': ').slice(0, 200);
+  } catch {
+    return 'it is not JSON';
+  }
+}
+
+/** The manifest, or why it is not valid. */
+export function parseManifest(id: string, text: string): Manifest | string {
+  const found = parsed(manifest, text);
+  return typeof found === 'string' || found.id === id ? found : 'it describes another backup';
+}
+
+export function parseVerification(text: string): Verification | null {
+  const found = parsed(verification, text);
+  return typeof found === 'string' ? null : found;
+}
+
+/** Each disk with its size and its files. */
+export const disksOf = ({ instance, chains }: Manifest) =>
+  instance.disks.map((disk, at) => ({ ...disk, size_bytes: disk.size * bytes_per_mib, chain: chains[at]! }));
+
+export const storedBytes = (file: Layer): number => (file.stored ?? file).size_bytes;
+
+/** Of the files that this backup wrote itself. */
+export const ownBytes = ({ chains }: Manifest): number =>
+  chains.reduce((sum, chain) => sum + storedBytes(chain.at(-1)!), 0);

@@ -1,0 +1,27 @@
+/** The file that marks a directory or bucket as a backup target. It tells a target from the mount point of a share that is not mounted. */
+
+import type { BackupTarget } from '../../../config/backups/backups.ts';
+import type { BackupStore } from '../../../drivers/backup-store/types.ts';
+
+/** No instance has a name that begins with an underscore. */
+export const marker_name = '_skein-target.txt';
+
+/** The files that say which cluster owns the target (target-owner.ts). */
+export const owner_prefix = '_skein-owner-';
+export const ownerFileName = (cluster_uuid: string): string => `${owner_prefix}${cluster_uuid}.txt`;
+
+export const markerText = (
+  token: string,
+): string => `This is a backup target of Skein (${token}). Do not delete this file.
+Each folder holds the backups of one instance, and each ID.json describes one backup.
+Its "chains" list the qcow2 files of each disk, with their SHA-256 sums.
+To restore a disk: qemu-img convert -f qcow2 -O raw ID.disk0.qcow2 disk0.raw
+`;
+
+/** @throws Error for a directory without the marker */
+export async function needMounted(store: BackupStore, { kind, location }: BackupTarget): Promise<void> {
+  if (kind === 's3' || (await store.readTexts('', [marker_name]))[0] !== null) return;
+  throw new Error(
+    `${location}/${marker_name} is missing; mount the target's file system, or remove the target and add it again`,
+  );
+}

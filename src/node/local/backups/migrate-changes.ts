@@ -1,0 +1,29 @@
+/** Tells the target of a migration which blocks the guest has changed since its recent backups. */
+
+import type { Instance } from '../../../config/model.ts';
+import { hypervisorOf } from '../../base/host/drivers.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+
+/** The guest is paused meanwhile. */
+const longest_wait_ms = 500;
+
+/** Call it once the guest was sent. It never rejects: without the changes, the next backup compares checksums. */
+export async function sendChanges(
+  world: ActionWorld,
+  { uuid, name, hypervisor }: Instance,
+  target: string,
+  migration_key: string,
+): Promise<void> {
+  const changes = await hypervisorOf(world.drivers, hypervisor).capture?.carried?.ofSent(name, migration_key);
+  if (!changes) return;
+  const sent = world.ask(target, 'migration.changes', { instance: uuid, changes }).catch((error: Error) =>
+    world.env.log('info', 'the target node did not take the dirty bitmaps', {
+      instance: name,
+      error: error.message,
+    }),
+  );
+  const timeout = Promise.withResolvers<void>();
+  const cancel = world.env.after(longest_wait_ms, timeout.resolve);
+  await Promise.race([sent, timeout.promise]);
+  cancel();
+}

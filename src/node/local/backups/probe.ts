@@ -1,0 +1,40 @@
+/** Tries a target that is being added, or that gets a new key. */
+
+import { duplicateRefusal } from '../../../config/backups/backups.ts';
+import type { Actions } from '../../base/steps/types.ts';
+import { findDuplicate } from './duplicates.ts';
+import { marker_name, markerText, needMounted } from './marker.ts';
+import { openStore, storeDriver } from './stores.ts';
+import { installKey } from './target-key.ts';
+import { whyReadOnly } from './target-owner.ts';
+
+/** A target that has its marker already need not be writable. This never claims a target. */
+export const probeTarget: Actions['backup.probe'] = async (world, { target, mode, token }) => {
+  const { name, kind, location, timeout_s } = target;
+  if (mode === 'create' && kind !== 's3')
+    await storeDriver(world.drivers).directory(location, timeout_s).create();
+  const store = openStore(world, target);
+  if (mode === 'undo') {
+    // The marker may be on a bare mount point, where it would later pass for the share.
+    if (kind === 'shared' && (await store.readTexts('', [marker_name]))[0] === markerText(token))
+      await store.remove('', [marker_name]);
+    return null;
+  }
+  await store.checkEncoding?.();
+  if (mode === 'encrypt') {
+    await needMounted(store, { ...target, ctime: 0 });
+    await installKey(world, target, true, await whyReadOnly(world, store, name));
+    return null;
+  }
+  const has_marker = (await store.files('')).some((file) => file.name === marker_name);
+  if (mode === 'check') {
+    if (has_marker || kind === 's3') return null;
+    throw new Error(`${location} is not shared: a file that another node wrote there is missing on this one`);
+  }
+  if (!has_marker) await store.writeText('', marker_name, markerText(token));
+  const read_only = await whyReadOnly(world, store, name);
+  const duplicate = await findDuplicate(world, target, read_only === null);
+  if (duplicate !== null) throw new Error(duplicateRefusal(duplicate));
+  await installKey(world, target, false, read_only);
+  return read_only === null ? null : { read_only };
+};

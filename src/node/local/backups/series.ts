@@ -1,0 +1,45 @@
+/** What the verbs on an instance's backups in one target have in common. */
+
+import type { BackupTarget } from '../../../config/backups/backups.ts';
+import type { Series, TransferTask } from '../../../drivers/backup-store/types.ts';
+import type { SeriesRef } from '../../../ops/verbs/backup-verbs.ts';
+import type { ActionContext } from '../../base/steps/types.ts';
+import { needMounted } from './marker.ts';
+import { needTarget, openStore, type StoreWorld } from './stores.ts';
+import { checkKey } from './target-key.ts';
+
+export interface OpenSeries extends Series {
+  readonly target: BackupTarget;
+  /** @param text what the job's watchers are told */
+  task(text: string): TransferTask;
+}
+
+export async function openSeries(
+  world: StoreWorld,
+  { target, name }: SeriesRef,
+  ctx: Pick<ActionContext, 'signal' | 'progress'>,
+): Promise<OpenSeries> {
+  const found = needTarget(world.state, target);
+  const store = openStore(world, found, ctx.signal);
+  await needMounted(store, found);
+  await checkKey(store, found);
+  return {
+    target: found,
+    store,
+    folder: name,
+    task: (text) => transferTask(ctx, found.timeout_s, text),
+  };
+}
+
+export function transferTask(
+  { signal, progress }: ActionContext,
+  timeout_s: number,
+  text: string,
+): TransferTask {
+  return {
+    signal,
+    timeout_s,
+    progress: (done, total) =>
+      progress({ text, done: total > 0 ? done : null, total: total || null, unit: 'bytes', eta_s: null }),
+  };
+}

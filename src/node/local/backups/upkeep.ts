@@ -1,0 +1,70 @@
+/** The verbs that list and delete backups. */
+
+import { isOfAnother, otherInstanceRefusal, ownerOf } from '../../../config/backups/backup-owner.ts';
+import { duplicateWarning } from '../../../config/backups/backups.ts';
+import type { BackupEntry } from '../../../drivers/backup-store/types.ts';
+import type { Actions } from '../../base/steps/types.ts';
+import { entriesOf, entriesOfProject, hintsOf, readCatalog } from './catalog.ts';
+import { findDuplicate } from './duplicates.ts';
+import { removeGarbage } from './garbage.ts';
+import { manifestName } from './manifest.ts';
+import { openSeries } from './series.ts';
+import { needWritable } from './target-owner.ts';
+
+export const listBackups: Actions['backup.list'] = async (world, args, ctx) => {
+  const series = await openSeries(world, args, ctx);
+  return entriesOfProject(await readCatalog(series, hintsOf(world.state, args.target)), args.project);
+};
+
+const isGood = ({ problem, verified }: BackupEntry): boolean => problem === null && !verified?.error;
+
+/** Retention counts the backups of each instance separately in each project. */
+const groupOf = (entry: BackupEntry): string => `${ownerOf(entry)} ${entry.project ?? ''}`;
+
+/** The backups that retention chose to keep may have been lost since it listed them. */
+function takesLastGood(entries: readonly BackupEntry[], ids: readonly string[]): boolean {
+  const good = entries.filter(isGood);
+  const kept = new Set(good.filter(({ id }) => !ids.includes(id)).map(groupOf));
+  return good.some((entry) => !kept.has(groupOf(entry)));
+}
+
+/** A leader of an earlier release sorts by date, so it may take the newest backup for the oldest. */
+function takesNewest(entries: readonly BackupEntry[], ids: readonly string[]): boolean {
+  const groups = Map.groupBy(entries.filter(isGood), groupOf);
+  return [...groups.values()].some((group) => ids.includes(group.at(-1)!.id));
+}
+
+/** The manifests go first, so an interruption leaves only files that the next backup or deletion removes. */
+export const deleteBackups: Actions['backup.delete'] = async (world, args, ctx) => {
+  const { ids, owner, pruning, other_names = [] } = args;
+  const started_s = world.env.wall_s();
+  const series = await openSeries(world, args, ctx);
+  const { store, folder, target } = series;
+  if (pruning) {
+    await needWritable(world, series);
+    const duplicate = await findDuplicate(world, target, true);
+    if (duplicate !== null) return { freed_bytes: 0, skipped: duplicateWarning(target.name, duplicate) };
+  }
+  const before = await readCatalog(series, hintsOf(world.state, target.name));
+  const entries = entriesOf(before);
+  const foreign = entries.find((entry) => ids.includes(entry.id) && isOfAnother(entry, owner));
+  if (foreign !== undefined) throw new Error(otherInstanceRefusal(foreign.id, folder));
+  const elsewhere = await Promise.all(other_names.map((name) => readCatalog({ store, folder: name })));
+  if (pruning && takesLastGood([...entries, ...elsewhere.flatMap(entriesOf)], ids))
+    return {
+      freed_bytes: 0,
+      skipped: `nothing was pruned, because no good backup of ${folder} would remain`,
+    };
+  if (pruning && other_names.length === 0 && takesNewest(entries, ids))
+    return {
+      freed_bytes: 0,
+      skipped: `nothing was pruned, because the newest good backup of ${folder} would be deleted`,
+    };
+  await needWritable(world, series, before);
+  ctx.signal.throwIfAborted();
+  await store.remove(folder, ids.map(manifestName));
+  const catalog = await readCatalog(series);
+  await needWritable(world, series);
+  const garbage = await removeGarbage(world, series, catalog, started_s, ctx.signal);
+  return { freed_bytes: garbage.reduce((sum, name) => sum + catalog.files.get(name)!, 0) };
+};

@@ -1,0 +1,127 @@
+/** Real images, both on this host: what is copied, what is not sent, and that it goes on after a while without an answer. */
+
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { mkdir, mkdtemp, open, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { createImageFileDriver } from '../../../drivers/storage/file/image-file.ts';
+import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
+import { type CopyOptions, chunk_bytes, copyDiskHere, readRange } from './disk-copy.ts';
+
+const uuid = '0b9b5f6a-53a8-47f3-a0a2-6d5b1d1d7c02';
+const size = 6;
+
+interface Side {
+  readonly storage: StorageDriver;
+  readonly disk: DiskSpec;
+}
+
+async function side(t: TestContext): Promise<Side> {
+  const top = await mkdtemp(join(tmpdir(), 'copy-'));
+  t.after(() => rm(top, { recursive: true }));
+  const base = join(top, 'base');
+  await mkdir(base);
+  const storage = createImageFileDriver('file', { allowedDirs: () => [base] });
+  const logical_id = ['loop', `${base}/web1/${uuid}`];
+  const disk: DiskSpec = { uuid, instance_name: 'web1', index: 0, size, mode: 'rw', logical_id };
+  await storage.create(disk);
+  return { storage, disk };
+}
+
+async function writeAt(disk: DiskSpec, offset: number, text: string): Promise<void> {
+  const handle = await open(String(disk.logical_id[1]), 'r+');
+  await handle.write(text, offset);
+  await handle.close();
+}
+
+/** Answers as the other host does. */
+function optionsFor(from: Side, asked: number[], fail: (count: number) => Error | null): CopyOptions {
+  let count = 0;
+  let now_ms = 0;
+  return {
+    async ask({ offset, length, hash }) {
+      const failure = fail(++count);
+      if (failure !== null) throw failure;
+      const [own] = await from.storage.hash(from.disk, offset, length, length);
+      if (own === hash) return null;
+      asked.push(offset / chunk_bytes);
+      return from.storage.read(from.disk, offset, length);
+    },
+    now_ms: () => now_ms,
+    pause(delay_ms) {
+      now_ms += delay_ms;
+      return Promise.resolve();
+    },
+    progress: () => undefined,
+  };
+}
+
+const code = (name: string) => Object.assign(new Error(name), { code: name });
+
+test('what differs is copied, and nothing else is sent', async (t) => {
+  const [from, to] = [await side(t), await side(t)];
+  await writeAt(from.disk, 5, 'first');
+  await writeAt(from.disk, size * chunk_bytes - 4, 'last');
+  await writeAt(to.disk, 3 * chunk_bytes, 'left over');
+  const sent: number[] = [];
+  const copied = await copyDiskHere(
+    to.storage,
+    to.disk,
+    optionsFor(from, sent, () => null),
+  );
+  assert.deepEqual(sent.sort(), [0, 3, 5]);
+  assert.equal(copied, 3 * chunk_bytes);
+  const [one, two] = await Promise.all([from, to].map(({ disk }) => readFile(String(disk.logical_id[1]))));
+  assert.ok(one!.equals(two!));
+});
+
+test('a host that does not answer for a while is asked again; what it refuses ends the copy', async (t) => {
+  const [from, to] = [await side(t), await side(t)];
+  await writeAt(from.disk, 0, 'first');
+  const flaky = optionsFor(from, [], (count) => (count % 2 === 1 ? code('broken') : null));
+  assert.equal(await copyDiskHere(to.storage, to.disk, flaky), chunk_bytes);
+  const refusing = optionsFor(from, [], () => code('remote'));
+  await assert.rejects(copyDiskHere(to.storage, to.disk, refusing), /remote/);
+  const silent = optionsFor(from, [], () => code('unreachable'));
+  await assert.rejects(copyDiskHere(to.storage, to.disk, silent), /unreachable/);
+});
+
+test('compressed, a range is sent shorter, or as it is where that gains nothing', async (t) => {
+  const [from, to] = [await side(t), await side(t)];
+  await writeAt(from.disk, 5, 'first');
+  await from.storage.write(from.disk, chunk_bytes, randomBytes(chunk_bytes));
+  let sent_bytes = 0;
+  await copyDiskHere(to.storage, to.disk, {
+    ...optionsFor(from, [], () => null),
+    compress: true,
+    async ask(params) {
+      const bytes = await readRange(from.storage, from.disk, params);
+      sent_bytes += bytes?.byteLength ?? 0;
+      return bytes;
+    },
+  });
+  assert.ok(sent_bytes < 1.1 * chunk_bytes, `${sent_bytes}`);
+  const [one, two] = await Promise.all([from, to].map(({ disk }) => readFile(String(disk.logical_id[1]))));
+  assert.ok(one!.equals(two!));
+});
+
+test('a large copy is flushed as it goes, so that no flush has much to write', async (t) => {
+  const to = await side(t);
+  const unflushed_mib = [0];
+  const storage: StorageDriver = {
+    ...to.storage,
+    hash: async () => [''],
+    write: async () => void unflushed_mib.push(unflushed_mib.pop()! + 1),
+    sync: async () => void unflushed_mib.push(0),
+  };
+  const chunk = new Uint8Array(chunk_bytes);
+  await copyDiskHere(
+    storage,
+    { ...to.disk, size: 1_000 },
+    { ...optionsFor(to, [], () => null), ask: async () => chunk },
+  );
+  assert.ok(Math.max(...unflushed_mib) < 256, String(unflushed_mib));
+  assert.equal(unflushed_mib.at(-1), 0);
+});

@@ -1,0 +1,149 @@
+/**
+ * Disk verbs. Both are idempotent in their drivers.
+ */
+
+import { levelHasCommand } from '../../../config/commands.ts';
+import { usesDiskGate, volumePath } from '../../../config/disk-templates.ts';
+import { volumeSpec } from '../../../config/disks/volume.ts';
+import type { DiskSpec } from '../../../drivers/storage/types.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
+import type { HashAsk } from '../../base/peer-calls.ts';
+import type { ActionContext, Actions, ActionWorld } from '../../base/steps/types.ts';
+import { diskSpecs } from '../guests/guest-spec.ts';
+import { compareCopies, type Hasher, hash_method, hasherOf, mayDiscard } from '../mirror/compare.ts';
+import { otherNode, replicatedDisks, resyncRate } from '../mirror/disks.ts';
+import { withFencedStorage } from '../steps/fence-program.ts';
+import { type CopyOptions, copyDiskHere, read_method } from './disk-copy.ts';
+import { ownerFence } from './provider-disks.ts';
+
+export const createDisk: Actions['disk.create'] = async (world, args) => {
+  const disk = world.state.get('disks', args.disk);
+  if (!disk) throw new Error(`disk ${args.disk} does not exist in the configuration`);
+  const instance = world.state.get('instances', disk.instance);
+  if (!instance)
+    throw new Error(`disk ${args.disk} belongs to instance ${disk.instance}, which does not exist`);
+  const spec = diskSpecs(world.state, instance).find((candidate) => candidate.uuid === args.disk);
+  if (!spec) throw new Error(`instance ${instance.name} has no disk ${args.disk}`);
+  await storageOf(world.drivers, disk.dev_type).create(spec);
+  return null;
+};
+
+export function specOf(
+  world: ActionWorld,
+  uuid: string,
+): { readonly spec: DiskSpec; readonly template: string } {
+  const disk = world.state.get('disks', uuid);
+  if (disk?.detached !== undefined) return { spec: volumeSpec(disk, '', 0), template: disk.dev_type };
+  const instance = disk && world.state.get('instances', disk.instance);
+  const spec = instance && diskSpecs(world.state, instance).find((one) => one.uuid === uuid);
+  if (!spec) throw new Error(`disk ${uuid} does not exist in the configuration`);
+  return { spec, template: disk.dev_type };
+}
+
+export const infoOfDisk: Actions['disk.info'] = async (world, args) => {
+  const { spec, template } = specOf(world, args.disk);
+  const storage = storageOf(world.drivers, template);
+  const instance = world.state.get('instances', world.state.get('disks', args.disk)?.instance ?? '');
+  if (storage.checkUsable && instance !== undefined && instance.owner.node !== world.node_uuid) {
+    await storage.checkUsable(spec);
+    return { exists: true, path: volumePath(template, spec.logical_id), size_mib: spec.size };
+  }
+  const { exists, path, size } = await storage.info(spec);
+  return { exists, path, size_mib: size };
+};
+
+/** How a copy waits and tells of itself; it ends with its step. */
+export function copying(
+  { env }: ActionWorld,
+  ctx: ActionContext,
+  text: string,
+  total: number,
+): Omit<CopyOptions, 'ask'> {
+  return {
+    now_ms: env.now_ms,
+    pause: (delay_ms) => new Promise((resolve) => void env.after(delay_ms, resolve)),
+    progress(done) {
+      ctx.signal.throwIfAborted();
+      ctx.progress({ text, done, total, unit: 'bytes', eta_s: null });
+    },
+  };
+}
+
+export const copyDisk: Actions['disk.copy'] = async (world, { disk, from, compress = false }, ctx) => {
+  const { spec, template } = specOf(world, disk);
+  const total = spec.size * bytes_per_mib;
+  const copied_bytes = await withFencedStorage(world, template, [spec], ctx.signal, (storage) =>
+    copyDiskHere(storage, spec, {
+      ...copying(world, ctx, `copying disk ${spec.index}`, total),
+      compress,
+      ask(params) {
+        // Also before it asks again a host that does not answer.
+        ctx.signal.throwIfAborted();
+        return world.ask(from, read_method, params);
+      },
+    }),
+  );
+  return { copied_bytes };
+};
+
+export const growDisk: Actions['disk.grow'] = async (world, args) => {
+  const disk = world.state.get('disks', args.disk);
+  const instance = disk && world.state.get('instances', disk.instance);
+  const spec = instance && diskSpecs(world.state, instance).find(({ uuid }) => uuid === args.disk);
+  if (!spec) throw new Error(`disk ${args.disk} does not exist in the configuration`);
+  await storageOf(world.drivers, disk.dev_type).grow(spec, ownerFence(world, instance));
+  // The mirror loop tells the guest about a mirrored disk when it restarts the mirror job.
+  if (usesDiskGate(disk.dev_type)) return null;
+  const driver = hypervisorOf(world.drivers, instance.hypervisor);
+  const guest = (await driver.list()).find(({ uuid }) => uuid === instance.uuid);
+  if (guest !== undefined) await driver.growDisk?.(guest.name, spec.uuid, spec.size * bytes_per_mib);
+  return null;
+};
+
+export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => {
+  const { env, state } = world;
+  const disk = state.get('disks', args.disk);
+  const instance = disk && state.get('instances', disk.instance);
+  const mirrored = instance && replicatedDisks(state, instance).find((one) => one.disk.uuid === args.disk);
+  if (!mirrored) throw new Error(`disk ${args.disk} does not exist in the configuration, or is not mirrored`);
+  const other = otherNode(mirrored, world.node_uuid);
+  const size_bytes = mirrored.spec.size * bytes_per_mib;
+  const own = hasherOf(storageOf(world.drivers, mirrored.disk.dev_type), mirrored.spec);
+  const there: Hasher = async (range) => {
+    const ask: HashAsk = { ...range, disk: args.disk };
+    return await world.ask(other, hash_method, ask);
+  };
+  const found = await compareCopies(own, there, {
+    size_bytes,
+    bytes_per_s: resyncRate(state, mirrored, world.node_uuid),
+    now_ms: env.now_ms,
+    pause: (delay_ms) => new Promise((resolve) => void env.after(delay_ms, resolve)),
+    progress(done) {
+      ctx.signal.throwIfAborted();
+      ctx.progress({ text: 'comparing', done, total: size_bytes, unit: 'bytes', eta_s: null });
+    },
+  });
+  // The administrator is shown every difference, but blocks that the guest has discarded must raise no alert.
+  const is_certain = found.differing.length === 0 || !mayDiscard(state, mirrored.instance);
+  if (is_certain && levelHasCommand(state.get('cluster', 'cluster')!.feature_level, 'mirror-compared')) {
+    const outcome = { differs_at: found.differing[0]?.offset ?? null };
+    await world
+      .propose({
+        type: 'mirror-compared',
+        time: env.wall_s(),
+        disk: args.disk,
+        if_epoch: mirrored.mirror.epoch,
+        outcome,
+      })
+      .catch(({ message }: Error) => env.log('info', 'cannot record a comparison', { error: message }));
+  }
+  return found;
+};
+
+export const removeDisk: Actions['disk.remove'] = async (world, { template, disk }, { signal }) => {
+  // The job's locks protect the disk only while the step is open.
+  await world.volumes.delete({ template, spec: disk }, () => !signal.aborted);
+  signal.throwIfAborted();
+  return null;
+};

@@ -1,0 +1,211 @@
+/**
+ * What steps of a job left behind on this host. A job that is rolled back while this host is lost takes back nothing
+ * here: once the applied state says that the job has ended, this host does it by itself, and then forgets the job's keys.
+ *
+ * It removes a disk only if a step of a job that is over began to make it here, and the state has neither the disk nor its
+ * path. The disk was in the configuration before that step began, and no uuid is given twice: a disk that is not there
+ * when its job has ended belongs to no instance and never will. The state must be of the generation of the cluster in
+ * which the step was begun: a recovered one may lack instances that were there.
+ *
+ * A new replica of an existing disk is the exception: the state has that disk whether or not the job has succeeded. It is
+ * removed if the current state lists no replica of any kind on this node, and no later job is creating one here.
+ *
+ * A step that puts other disks in the place of an instance's names both: whichever the state does not have goes.
+ *
+ * Of the disks of a guest that was migrated, or was to be, one copy counts, the owner's. Another one is removed when the
+ * state, as it is now, gives the instance to another node; a state that is still being replayed may be of a time before
+ * the instance came here.
+ */
+
+import * as z from 'zod';
+import type { StateView } from '../../../config/api.ts';
+import { cluster_key, jobKey, meta_key } from '../../../config/keys.ts';
+import type { DiskSpec } from '../../../drivers/storage/types.ts';
+import type { Env } from '../../../runtime/env.ts';
+import { type Drivers, storageOf } from '../../base/host/drivers.ts';
+import type { VolumeGuard } from '../../base/host/volume-guard.ts';
+import type { Journal, Undo } from '../../base/steps/journal.ts';
+import { deactivateIfElsewhere } from '../guests/disk-activation.ts';
+import { adoptionOf } from './adoption.ts';
+import { settleDisks } from './live-conversion.ts';
+
+export interface LeftoversDeps {
+  readonly env: Pick<Env, 'after' | 'log' | 'fatal'>;
+  readonly journal: Pick<Journal, 'jobs' | 'undos' | 'forget'>;
+  readonly state: Pick<StateView, 'get' | 'find' | 'list'>;
+  readonly drivers: Pick<Drivers, 'storage' | 'hypervisors'>;
+  readonly volumes: Pick<VolumeGuard, 'delete'>;
+  readonly node_uuid: string;
+  /** The applied state is that of now: a lease lives that names an index applied here. */
+  isCurrent(): boolean;
+}
+
+export interface Leftovers {
+  /** Entries were applied. */
+  tidy(): void;
+  stop(): void;
+}
+
+/** Whether the configuration has it, detached or not, or another one in its place. */
+export function isKnownDisk(
+  state: Pick<StateView, 'get' | 'find'>,
+  { uuid, logical_id }: Pick<DiskSpec, 'uuid' | 'logical_id'>,
+): boolean {
+  return state.get('disks', uuid) !== undefined || state.find('disks', `path ${logical_id[1]}`).length > 0;
+}
+
+/** After a storage that could not be reached. */
+const retry_ms = 30_000;
+/** A step that runs on although its job is over; it may make now what was not there to be removed. */
+const still_running_ms = 1_000;
+
+/** Until the state is that of now. */
+const wait_ms = 1_000;
+
+const disk_spec = z.object({
+  uuid: z.string(),
+  instance_name: z.string(),
+  index: z.number(),
+  size: z.number(),
+  mode: z.enum(['rw', 'ro']),
+  logical_id: z.array(z.union([z.string(), z.number()])),
+  params: z.exactOptional(z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()]))),
+  name: z.exactOptional(z.string()),
+});
+const adopted = z.object({
+  disk: z.object({ template: z.string(), spec: disk_spec }),
+  volume: disk_spec.shape.logical_id,
+});
+const removal = z.object({ template: z.string(), disk: disk_spec });
+const creation = z.object({ disk: z.string() });
+const several = z.object({ disks: z.array(z.object({ template: z.string(), spec: disk_spec })) });
+const migrated = z.object({ instance: z.string().optional() });
+const helper = z.object({ name: z.string(), hypervisor: z.string(), id: z.string() });
+const moved = z.object({ instance: z.string(), volumes: z.array(z.string()) });
+const migration_verbs: ReadonlySet<string> = new Set(['instance.stay', 'instance.unreceive']);
+
+class NotYet extends Error {}
+
+export function createLeftovers(deps: LeftoversDeps): Leftovers {
+  const { env, journal, state, drivers } = deps;
+  /** Jobs that are being tidied up after, or wait for another try. */
+  const busy = new Set<number>();
+  const cancels = new Map<number, () => void>();
+  let stopped = false;
+
+  function isOver(job: number): boolean {
+    const recorded = state.get('jobs', jobKey(job));
+    // After a start the log is replayed: a job that this replica has not heard of yet is not over.
+    if (recorded) return recorded.end_timestamp !== null;
+    return job < (state.get('meta', meta_key)?.next_job ?? 1);
+  }
+
+  async function takeBack({ verb, args, generation }: Undo): Promise<void> {
+    if (verb === 'helper.end') {
+      const { name, hypervisor, id } = helper.parse(args);
+      await drivers.hypervisors.get(hypervisor)?.endHelper?.(name, id, 0);
+    }
+    if (state.get('cluster', cluster_key)?.generation !== generation) return;
+    if (migration_verbs.has(verb)) {
+      const { instance } = migrated.parse(args);
+      if (instance !== undefined && deps.isCurrent()) await deactivateIfElsewhere(deps, instance);
+      for (const { template, spec } of several.parse(args).disks)
+        await remove(template, spec, () => belongsElsewhere(spec.uuid) || !isKnownDisk(state, spec));
+    } else if (verb === 'disk.settle') {
+      await settleDisks(deps, moved.parse(args));
+    } else if (verb === 'disk.remove') {
+      const { template, disk } = removal.parse(args);
+      await remove(template, disk, () => !isKnownDisk(state, disk) || isUnlistedReplica(disk.uuid));
+    } else if (verb === 'disk.give-back') {
+      const { disk, volume } = adopted.parse(args);
+      if (!isKnownDisk(state, disk.spec))
+        await adoptionOf(drivers, disk.template).giveBack(disk.spec, volume);
+    } else if (verb === 'disk.discard') {
+      for (const { template, spec } of several.parse(args).disks)
+        await remove(template, spec, () => !isKnownDisk(state, spec));
+    }
+  }
+
+  /** It is another node's, and does not come here. */
+  function belongsElsewhere(disk: string): boolean {
+    const known = state.get('disks', disk);
+    const instance = state.get('instances', known?.instance ?? '');
+    const holder = instance?.owner.node ?? known?.detached?.node;
+    if (!holder) return false;
+    if (!deps.isCurrent()) throw new NotYet();
+    return holder !== deps.node_uuid && instance?.migration?.node !== deps.node_uuid;
+  }
+
+  /** Kept replicas are listed as stale too, and mirror/stale-replicas.ts decides on both. */
+  function isUnlistedReplica(disk: string): boolean {
+    const mirror = state.get('disks', disk)?.mirror;
+    if (mirror === undefined || [...mirror.nodes, ...(mirror.stale ?? [])].includes(deps.node_uuid))
+      return false;
+    if (!deps.isCurrent() || isBeingCreated(disk)) throw new NotYet();
+    return true;
+  }
+
+  /** A job creates a replica before it lists it. Its step stays in the state for all that time. */
+  function isBeingCreated(disk: string): boolean {
+    return state
+      .list('steps')
+      .some(
+        ({ node, verb, args }) =>
+          node === deps.node_uuid && verb === 'disk.create' && creation.parse(args).disk === disk,
+      );
+  }
+
+  async function remove(template: string, disk: DiskSpec, isLeftover: () => boolean): Promise<void> {
+    if (!isLeftover()) return;
+    const { exists } = await storageOf(drivers, template).info(disk);
+    // Also when there is none: its making may have ended halfway.
+    const deleted = await deps.volumes.delete({ template, spec: disk }, isLeftover);
+    if (deleted && exists)
+      env.log('warn', 'removing a leftover disk of a job: it belongs to no instance on this node', {
+        disk: disk.uuid,
+        path: disk.logical_id[1],
+      });
+  }
+
+  async function tidyAfter(job: number): Promise<void> {
+    try {
+      // A guest must close a volume before it is removed.
+      const rank = ({ verb }: Undo): number => (verb === 'disk.settle' ? 0 : 1);
+      for (const undo of journal.undos(job).toSorted((a, b) => rank(a) - rank(b))) await takeBack(undo);
+    } catch (error) {
+      if (error instanceof NotYet) return again(job, wait_ms);
+      env.log('warn', 'cannot remove the leftovers of a job', { job, error: (error as Error).message });
+      again(job, retry_ms);
+      return;
+    }
+    const gone = await journal
+      .forget(job)
+      .catch((error: Error) => env.fatal(`the step journal cannot be written: ${error.message}`, error));
+    if (gone) busy.delete(job);
+    else again(job, still_running_ms);
+  }
+
+  function again(job: number, delay_ms: number): void {
+    if (stopped) return;
+    const cancel = env.after(delay_ms, () => {
+      cancels.delete(job);
+      void tidyAfter(job);
+    });
+    cancels.set(job, cancel);
+  }
+
+  return {
+    tidy() {
+      if (stopped) return;
+      for (const job of journal.jobs()) {
+        if (busy.has(job) || !isOver(job)) continue;
+        busy.add(job);
+        void tidyAfter(job);
+      }
+    },
+    stop() {
+      stopped = true;
+      for (const cancel of cancels.values()) cancel();
+    },
+  };
+}

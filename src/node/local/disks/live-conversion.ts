@@ -1,0 +1,70 @@
+/** The verbs that move the disks of a running guest to new volumes (docs/internals/live-conversion.md). */
+
+import { isShared } from '../../../config/disk-templates.ts';
+import { featureOf, unsupportedText } from '../../../drivers/hypervisor/features.ts';
+import type { GuestDisk } from '../../../drivers/hypervisor/types.ts';
+import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
+import { hypervisorOf } from '../../base/host/drivers.ts';
+import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
+import { activateDisk } from '../guests/disk-activation.ts';
+import { limitsOfDisk } from '../guests/guest-spec.ts';
+import { checkOwner } from '../guests/instance.ts';
+import { clientRecorder } from './disk-clients.ts';
+
+const poll_ms = 200;
+
+export const mayMirror: Actions['disk.may-mirror'] = async (world, args) => {
+  const { name, hypervisor, disks } = instanceOf(world, args.instance);
+  const driver = hypervisorOf(world.drivers, hypervisor);
+  if (!driver.diskMoves) return { problem: unsupportedText(driver, 'diskMoves') };
+  const guest = (await driver.list()).find(({ uuid }) => uuid === args.instance);
+  if (guest === undefined || guest.state === 'shutdown')
+    return { problem: 'its guest is not running on its node' };
+  return { problem: await driver.diskMoves.problem(name, disks) };
+};
+
+export const mirrorDisks: Actions['disk.mirror'] = async (world, { instance: uuid, epoch, disks }, ctx) => {
+  const instance = instanceOf(world, uuid);
+  checkOwner(world, instance, epoch);
+  const moves = featureOf(hypervisorOf(world.drivers, instance.hypervisor), 'diskMoves');
+  const volumes = new Map<string, GuestDisk>();
+  for (const [index, disk] of disks.entries()) {
+    const volume = { path: await activateDisk(world, disk), mode: disk.spec.mode, uuid: disk.spec.uuid };
+    volumes.set(instance.disks[index]!, { ...volume, ...(isShared(disk.template) && { shared: true }) });
+  }
+  ctx.signal.throwIfAborted();
+  await moves.begin(instance.name, volumes);
+  await clientRecorder(world, disks)?.();
+  for (;;) {
+    const { done_bytes: done, total_bytes: total, ready } = await moves.progress(instance.name);
+    ctx.signal.throwIfAborted();
+    // Without a lease the job may have been rolled back, and another node may be removing the new volumes.
+    if (ready && world.mayStart() === null) break;
+    ctx.progress({ text: 'copying', done, total, unit: 'bytes', eta_s: null });
+    await new Promise<void>((resolve) => void world.env.after(poll_ms, resolve));
+  }
+  await moves.join(instance.name);
+  return null;
+};
+
+/** The applied state must be past the entry that switches the disks, or past the point at which it could still come. */
+export async function settleDisks(
+  {
+    state,
+    drivers,
+    node_uuid,
+  }: Pick<ActionWorld, 'node_uuid'> & {
+    readonly state: Pick<ActionWorld['state'], 'get'>;
+    readonly drivers: Pick<ActionWorld['drivers'], 'hypervisors'>;
+  },
+  { instance: uuid, volumes }: NodeVerbs['disk.settle']['args'],
+): Promise<true> {
+  const instance = state.get('instances', uuid);
+  const driver = drivers.hypervisors.get(instance?.hypervisor ?? '');
+  if (instance === undefined || driver?.diskMoves === undefined) return true;
+  const switched = volumes.some((volume) => state.get('disks', volume) !== undefined);
+  const limits = new Map(volumes.map((volume) => [volume, limitsOfDisk(state, volume, node_uuid)]));
+  if (await driver.diskMoves.settle(instance.name, volumes, switched ? 'new' : 'old'))
+    await driver.limitDisks?.(instance.name, limits);
+  return true;
+}

@@ -1,0 +1,129 @@
+/** What a node finds in its storage directories for `cluster verify`. A directory that hangs or fails is a finding. */
+
+import { basename } from 'node:path';
+import { sharedPoolKey, storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
+import { sharedPoolTemplates, templateOf, volumePath } from '../../../config/disk-templates.ts';
+import { probe_file_prefix } from '../../../drivers/health/types.ts';
+import type { NodeVerifyReport, StorageReport } from '../../../ops/verbs/host-verbs.ts';
+import { storageOf } from '../../base/host/drivers.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+import { diskSpecs } from '../guests/guest-spec.ts';
+import { driverOfPool, spaceOfPool } from '../guests/pools.ts';
+import { lookAtVolumeGroups } from './volume-groups.ts';
+
+/** Asks a node whether it sees a marker file in the shared directory. */
+export const marker_method = 'storage.has-marker';
+const most_peers_asked = 2;
+
+export function hasMarker({ state, measures }: ActionWorld, name: string): Promise<boolean> {
+  const directory = state.get('cluster', 'cluster')?.shared_file_storage_dir ?? '';
+  if (measures.storage === undefined || directory === '')
+    throw new Error('no shared storage directory is configured');
+  return measures.storage.hasMarker(directory, name);
+}
+
+/**
+ * The other hosts of its group, beginning after itself. If each sees the files of the next, all share the directory.
+ * They are in the order of member numbers, because neighbours in that order are always connected.
+ */
+function peersOf({ state, node_uuid }: ActionWorld): readonly string[] {
+  const { group, member = 0 } = state.get('nodes', node_uuid) ?? {};
+  const peers = state
+    .list('nodes')
+    .filter((node) => node.group === group && node.vm_capable && !node.offline && node.health === 'member')
+    .sort((a, b) => a.member - b.member);
+  return [
+    ...peers.filter((node) => node.member > member),
+    ...peers.filter((node) => node.member < member),
+  ].map(({ uuid }) => uuid);
+}
+
+/** The uuid of a node that does not see a file written here; undefined if it does, or if none can tell. */
+async function notSharedWith(world: ActionWorld, directory: string): Promise<string | undefined> {
+  const peers = peersOf(world).slice(0, most_peers_asked);
+  if (peers.length === 0) return undefined;
+  const asked = world.measures.storage?.withMarker(directory, async (name) => {
+    for (const peer of peers) {
+      // An older agent does not know the question, and a node whose share hangs reports that itself.
+      const seen = await world.ask(peer, marker_method, { name }).catch(() => null);
+      if (seen !== null) return seen ? undefined : peer;
+    }
+    return undefined;
+  });
+  // A directory that is full takes no marker, and is reported for that.
+  return asked?.catch(() => undefined);
+}
+
+/** Instances of its group that run elsewhere and could not be failed over to it. */
+async function unseenInstances(world: ActionWorld, files: readonly string[]): Promise<readonly string[]> {
+  const { state, node_uuid } = world;
+  const group = state.get('nodes', node_uuid)?.group;
+  const listed = new Set(files);
+  const unseen: string[] = [];
+  for (const instance of state.list('instances')) {
+    const { disk_template, owner, forthcoming } = instance;
+    if (templateOf(disk_template).pool !== 'shared-dir' || forthcoming || owner.node === node_uuid) continue;
+    if (state.get('nodes', owner.node)?.group !== group) continue;
+    for (const spec of diskSpecs(state, instance)) {
+      // The listing may be older than the disk.
+      if (listed.has(String(spec.logical_id[1]))) continue;
+      if ((await storageOf(world.drivers, disk_template).info(spec)).exists) continue;
+      unseen.push(instance.name);
+      break;
+    }
+  }
+  return unseen;
+}
+
+export interface DirectoriesReport extends Pick<NodeVerifyReport, 'orphan_files' | 'free_mib'> {
+  readonly storage: Readonly<Record<string, StorageReport>>;
+}
+
+export async function lookAtDirectories(world: ActionWorld): Promise<DirectoriesReport> {
+  const { state, measures } = world;
+  const known_paths = new Set(
+    [...state.list('disks'), ...state.list('snapshots').flatMap(({ volumes }) => volumes)].map((volume) =>
+      volumePath(volume.dev_type, volume.logical_id),
+    ),
+  );
+  const orphan_files: string[] = [];
+  const free_mib: Record<string, number> = {};
+  const storage: Record<string, StorageReport> = {};
+  for (const { path, shared } of storageDirsOf(state, world.node_uuid)) {
+    // An older leader knows only this sign of a directory that does not work.
+    free_mib[path] = 0;
+    const problem = measures.storage && (await measures.storage.problemOf(path));
+    if (problem) {
+      storage[path] = { problem };
+      continue;
+    }
+    try {
+      free_mib[path] = (await spaceOfPool(world, path)).free_mib;
+      const files = (await driverOfPool(world, path)?.list()) ?? [];
+      for (const file of files)
+        if (!known_paths.has(file) && !basename(file).startsWith(probe_file_prefix)) orphan_files.push(file);
+      if (!shared || measures.storage === undefined) continue;
+      const not_shared_with = await notSharedWith(world, path);
+      const unseen = await unseenInstances(world, files);
+      storage[path] = {
+        ...(not_shared_with !== undefined && { not_shared_with }),
+        ...(unseen.length > 0 && { unseen: { count: unseen.length, first: unseen.slice(0, 3) } }),
+      };
+    } catch (error) {
+      storage[path] = { problem: { kind: 'fails', text: `cannot be read: ${(error as Error).message}` } };
+    }
+  }
+  const cluster = state.get('cluster', 'cluster');
+  const has_guests = state.get('nodes', world.node_uuid)?.vm_capable;
+  for (const template of cluster && has_guests ? sharedPoolTemplates(cluster) : []) {
+    const [usage] = await storageOf(world.drivers, template).pools();
+    if (usage?.problem !== undefined)
+      storage[sharedPoolKey(template)] = { problem: { kind: 'fails', text: usage.problem } };
+  }
+  const groups = await lookAtVolumeGroups(world);
+  return {
+    orphan_files: [...orphan_files, ...groups.orphans],
+    free_mib,
+    storage: { ...storage, ...groups.storage },
+  };
+}

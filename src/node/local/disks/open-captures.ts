@@ -1,0 +1,34 @@
+/**
+ * The captures that are under way on this node. A canceled job ends without waiting for its steps, and a capture of a
+ * stopped guest reads the volumes themselves and deactivates them afterwards. So a start waits until it has ended.
+ */
+import type { Instance } from '../../../config/model.ts';
+import type { Env } from '../../../runtime/env.ts';
+
+const end_timeout_ms = 10_000;
+
+export interface OpenCaptures {
+  run<T>(instance_uuid: string, capture: () => Promise<T>): Promise<T>;
+  /** @throws Error if one is still under way after the timeout */
+  awaitEnd(instance: Pick<Instance, 'uuid' | 'name'>): Promise<void>;
+}
+
+export function createOpenCaptures(after: Env['after']): OpenCaptures {
+  const open = new Map<Promise<unknown>, string>();
+  return {
+    run(instance_uuid, capture) {
+      const ended: ReturnType<typeof capture> = capture().finally(() => open.delete(ended));
+      open.set(ended, instance_uuid);
+      return ended;
+    },
+    async awaitEnd({ uuid, name }) {
+      const captures = [...open].flatMap(([ended, of]) => (of === uuid ? [ended] : []));
+      if (captures.length === 0) return;
+      const late = Promise.withResolvers<never>();
+      const cancel = after(end_timeout_ms, () =>
+        late.reject(new Error(`an interrupted job is still reading the disks of ${name}; try again`)),
+      );
+      await Promise.race([Promise.allSettled(captures), late.promise]).finally(cancel);
+    },
+  };
+}

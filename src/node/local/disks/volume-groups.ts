@@ -1,0 +1,100 @@
+/** Verbs for the logical volumes, physical volumes and volume groups of this node, and what `cluster verify` learns of them. */
+
+import { volumeGroupOf } from '../../../config/cluster/storage-dirs.ts';
+import { isLocal, templateOf } from '../../../config/disk-templates.ts';
+import { reservedBy } from '../../../config/disks/reserved-volumes.ts';
+import { isDiskVolumeName, volumeOwners } from '../../../config/disks/volume-owners.ts';
+import type { LvmReport, VolumeManager } from '../../../drivers/storage/lvm/types.ts';
+import { DriverError } from '../../../drivers/types.ts';
+import type { PlacedDisk } from '../../../ops/verbs/disk-verbs.ts';
+import type { StorageReport } from '../../../ops/verbs/host-verbs.ts';
+import { storageOf } from '../../base/host/drivers.ts';
+import type { Actions, ActionWorld } from '../../base/steps/types.ts';
+import { volumeManagerOf } from '../guests/pools.ts';
+import { specOf } from './disk.ts';
+
+function managerOf(world: ActionWorld): VolumeManager {
+  const manager = volumeManagerOf(world);
+  if (manager === undefined) throw new DriverError('unsupported', 'this node does not support LVM');
+  return manager;
+}
+
+export const reportLvm: Actions['lvm.report'] = (world) => managerOf(world).read();
+
+export const setAllocatable: Actions['lvm.allocatable'] = async (world, { device, allocatable }) => {
+  await managerOf(world).setAllocatable(device, allocatable);
+  return null;
+};
+
+export const repairGroup: Actions['lvm.repair'] = async (world, { group, may_delete }) => {
+  await managerOf(world).removeMissing(group, may_delete);
+  return null;
+};
+
+export const tagDisk: Actions['disk.tag'] = async (world, { disk }) => {
+  const { spec, template } = specOf(world, disk);
+  await storageOf(world.drivers, template).tag?.(spec);
+  return null;
+};
+
+/** The sizes that these disks, which have one template, would get here. */
+export async function sizesHere(
+  { drivers }: ActionWorld,
+  disks: readonly PlacedDisk[],
+  round: boolean,
+): Promise<readonly number[]> {
+  const specs = disks.map(({ spec }) => spec);
+  const sizes = disks[0] && (await storageOf(drivers, disks[0].template).fit?.(specs, round));
+  return sizes ?? specs.map(({ size }) => size);
+}
+
+export const fitDisks: Actions['disk.fit'] = async (world, { disks }) => {
+  try {
+    return { sizes_mib: await sizesHere(world, disks, true) };
+  } catch (error) {
+    if (!(error instanceof DriverError)) throw error;
+    return { problem: error.hint === '' ? error.message : `${error.message} (${error.hint})` };
+  }
+};
+
+/** In the cluster's group, as in Ganeti, every unknown volume counts. Another group may be mostly the host's own. */
+function orphansIn({ state }: ActionWorld, { groups }: LvmReport, cluster_group: string): readonly string[] {
+  const ownerOf = volumeOwners(state.list('disks'), state.list('snapshots'));
+  const isReserved = reservedBy(state.get('cluster', 'cluster')?.reserved_lvs);
+  return groups.flatMap(({ name: group, volumes }) =>
+    volumes
+      .filter(({ name, pool }) => (group === cluster_group ? pool === undefined : isDiskVolumeName(name)))
+      .filter(({ name }) => ownerOf(group, name) === undefined && !isReserved(`${group}/${name}`))
+      .map(({ name }) => `/dev/${group}/${name}`),
+  );
+}
+
+export interface VolumeGroupsReport {
+  readonly orphans: readonly string[];
+  /** By volume group. */
+  readonly storage: Readonly<Record<string, StorageReport>>;
+}
+
+export async function lookAtVolumeGroups(world: ActionWorld): Promise<VolumeGroupsReport> {
+  const name = volumeGroupOf(world.state, world.node_uuid);
+  const manager = volumeManagerOf(world);
+  if (name === undefined || manager === undefined) return { orphans: [], storage: {} };
+  const report = await manager.read().catch((error: Error) => error);
+  if (report instanceof Error) {
+    // The disks in other groups must not be looked at either.
+    const others = world.state
+      .list('disks')
+      .filter(({ dev_type }) => templateOf(dev_type).pool === 'volume-group' && isLocal(dev_type))
+      .map(({ logical_id }) => String(logical_id[0]));
+    const problem = { kind: 'fails', text: `cannot be read: ${report.message}` } as const;
+    return { orphans: [], storage: Object.fromEntries([name, ...others].map((each) => [each, { problem }])) };
+  }
+  const sizes = report.groups.find((group) => group.name === name)?.physical.map(({ size_mib }) => size_mib);
+  const found: StorageReport = sizes
+    ? { physical_mib: { least: Math.min(...sizes), most: Math.max(...sizes) } }
+    : { problem: { kind: 'fails', text: `does not exist; create it: vgcreate ${name} DEVICE` } };
+  return {
+    orphans: orphansIn(world, report, name),
+    storage: { [name]: { ...found, findings: manager.findings(report) } },
+  };
+}

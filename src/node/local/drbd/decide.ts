@@ -1,0 +1,196 @@
+/** Chooses the next step for this host's replica of a DRBD disk (docs/internals/drbd.md). Pure. */
+
+import type { ReplicaLink, ReplicationStatus } from '../../../drivers/storage/replication.ts';
+import type { DiskUse } from '../../../drivers/storage/types.ts';
+
+export type LinkOptions = Pick<ReplicaLink, 'two_primaries' | 'discard_local' | 'discard_peer'>;
+
+/** What the applied Raft log says about this replica. */
+export interface ReplicaRecord {
+  /** `target`: the node that the recorded migration goes to. */
+  readonly part: 'owner' | 'target' | 'secondary';
+  readonly migrating: boolean;
+  readonly in_sync: boolean;
+  /** `none`: the disk has no other replica. */
+  readonly peer: 'in-sync' | 'out-of-sync' | 'none';
+  /** The owner's replica is recorded as failed. */
+  readonly owner_failed: boolean;
+  /** The cluster was recovered while that was so, and an operator has to choose one of the replicas. */
+  readonly contested?: boolean;
+}
+
+export interface ReplicaView {
+  /** It must have been read before `status`. */
+  readonly record: ReplicaRecord;
+  readonly status: ReplicationStatus | null;
+  /** The last attempt to bring the device up found no volume, and no job has removed it. */
+  readonly is_missing: boolean;
+  /** The node has a lease, so the record is recent. */
+  readonly is_current: boolean;
+  /** The device has the disk's current size and parameters. */
+  readonly configured: boolean;
+  /** A connection can only be to the replica that the log names, and not to one that it replaced. */
+  readonly knows_peer: boolean;
+  /** The log has the disk, and no permission to write alone is on its way to DRBD. */
+  readonly may_record_sync: boolean;
+  /** The options that DRBD was last given; null if they are unknown. */
+  readonly link: LinkOptions | null;
+  /** The other replica's host is about to be switched off, or the quorum is about to end. */
+  readonly peer_leaves?: boolean;
+  /** What a job step is waiting to use the disk for. */
+  readonly wanted: DiskUse | null;
+}
+
+export type Step =
+  | { readonly kind: 'connect'; readonly link: LinkOptions }
+  | { readonly kind: 'wait'; readonly reason: string }
+  | {
+      readonly kind:
+        | 'up'
+        | 'reattach'
+        | 'disconnect'
+        | 'initialize'
+        | 'promote'
+        | 'demote'
+        /** Kills the guest of a former owner, and lets its frozen writes end so that it can exit. */
+        | 'abandon-writes'
+        | 'record-alone'
+        /** Commits a new `mirror-alone` entry, and then resumes the frozen writes. */
+        | 'resume-alone'
+        /** Commits a new `mirror-alone` entry, and then disconnects, so that no write freezes when the peer goes. */
+        | 'leave-peer'
+        | 'record-in-sync'
+        | 'record-failed'
+        /** Nothing is to be done, and the disk can be used as wanted. */
+        | 'done';
+    };
+
+const wait = (reason: string): Step => ({ kind: 'wait', reason });
+
+export function isConnected({ connection }: ReplicationStatus): boolean {
+  return connection !== 'standalone' && connection !== 'connecting';
+}
+
+export function decide(view: ReplicaView): Step {
+  const { record, status } = view;
+  const owns = record.part === 'owner';
+  // These entries are conditional on the epochs, so an outdated record does no harm.
+  const urgent = status && (owns ? reportLoss(record, status) : reportFailedVolume(record, status));
+  if (urgent !== null) return urgent;
+  if (!view.is_current) return wait('this node has no lease');
+  if (status === null) {
+    const is_news = owns && view.is_missing && record.peer === 'in-sync' && !record.owner_failed;
+    return { kind: is_news ? 'record-failed' : 'up' };
+  }
+  if (view.peer_leaves && owns && status.role === 'primary' && !record.owner_failed && !record.migrating)
+    return status.connection === 'standalone' ? useStep(view, status) : { kind: 'leave-peer' };
+  return (
+    (owns ? null : stepDown(record, status)) ??
+    repairDevice(view, status) ??
+    (owns ? ownerStep(view, status) : null) ??
+    linkStep(view, status) ??
+    useStep(view, status)
+  );
+}
+
+/** DRBD freezes writes only if it loses a peer that was up to date, so the other ways to lose one are checked here. */
+function reportLoss(record: ReplicaRecord, status: ReplicationStatus): Step | null {
+  const peer_counts = record.peer === 'in-sync';
+  if (status.data === 'detached')
+    return peer_counts && !record.owner_failed ? { kind: 'record-failed' } : null;
+  // Only the peer has all writes. It is not given up, and the instance fails over.
+  if (record.owner_failed && peer_counts && !status.frozen) return null;
+  if (status.frozen && !isConnected(status)) return { kind: 'resume-alone' };
+  const is_lost = isConnected(status)
+    ? status.peer_data === 'detached' || status.peer_data === 'inconsistent'
+    : status.role === 'primary';
+  return peer_counts && is_lost ? { kind: 'record-alone' } : null;
+}
+
+/** The owner reports these too, but may be lost before it does. The next guest would then start without the writes since. */
+function reportFailedVolume(record: ReplicaRecord, status: ReplicationStatus): Step | null {
+  if (!record.in_sync || record.owner_failed) return null;
+  if (status.data === 'detached') return { kind: 'record-alone' };
+  return status.peer_data === 'detached' ? { kind: 'record-failed' } : null;
+}
+
+function stepDown(record: ReplicaRecord, status: ReplicationStatus): Step | null {
+  if (status.role !== 'primary' || (record.part === 'target' && record.in_sync)) return null;
+  if (record.in_sync || isConnected(status)) return { kind: 'demote' };
+  // A connection would send its frozen writes to the owner.
+  if (status.connection !== 'standalone') return { kind: 'disconnect' };
+  return { kind: status.frozen ? 'abandon-writes' : 'demote' };
+}
+
+function repairDevice({ record, configured }: ReplicaView, status: ReplicationStatus): Step | null {
+  if (status.data !== 'detached') return configured ? null : { kind: 'up' };
+  if (status.role === 'primary') return null;
+  // It has missed writes, and would look complete again once it is attached.
+  if (record.in_sync && record.peer === 'in-sync') return wait('the local volume has failed');
+  return { kind: 'reattach' };
+}
+
+function ownerStep(
+  { record, knows_peer, may_record_sync, link, wanted }: ReplicaView,
+  status: ReplicationStatus,
+): Step | null {
+  if (status.connection !== 'standalone' && !knows_peer) return { kind: 'disconnect' };
+  if (isConnected(status)) {
+    if (status.data === 'inconsistent' && status.peer_data === 'inconsistent') return { kind: 'initialize' };
+    const is_equal = status.connection === 'connected' && status.peer_data === 'up-to-date';
+    const is_rival = status.peer_role === 'primary' && !record.migrating;
+    if (is_equal && record.peer === 'out-of-sync' && may_record_sync && !is_rival)
+      return { kind: 'record-in-sync' };
+    // A former owner that is cut off from the cluster cannot know that it has to step down.
+    const is_blocked = wanted === 'exclusive' && is_rival;
+    return is_blocked && (status.role === 'secondary' || record.peer !== 'in-sync')
+      ? { kind: 'disconnect' }
+      : null;
+  }
+  // If this host crashed as the primary, DRBD resyncs the peer on connecting, and the peer is of no use until that ends.
+  if (status.data === 'consistent' && record.peer === 'in-sync' && !record.owner_failed)
+    return { kind: 'record-alone' };
+  // Promoting first keeps a former owner, which may still be primary, from connecting in between.
+  const may_promote = status.connection === 'standalone' || link?.two_primaries === false;
+  const is_whole = status.data === 'up-to-date' || status.data === 'consistent';
+  const is_first = record.peer !== 'in-sync' && is_whole && may_promote;
+  return wanted !== null && status.role === 'secondary' && is_first ? { kind: 'promote' } : null;
+}
+
+function linkStep({ record, link, knows_peer }: ReplicaView, status: ReplicationStatus): Step | null {
+  if (status.connection !== 'standalone' && (record.peer === 'none' || !knows_peer))
+    return { kind: 'disconnect' };
+  if (record.peer === 'none') return null;
+  const connected = isConnected(status);
+  // A new connection would overwrite the replica that may be the only good one.
+  if (record.contested && !connected)
+    return status.connection === 'standalone' ? null : { kind: 'disconnect' };
+  const wanted: LinkOptions = {
+    // DRBD refuses to drop the option while both sides are primary.
+    two_primaries: record.migrating || (status.role === 'primary' && status.peer_role === 'primary'),
+    discard_local: !connected && !record.in_sync,
+    discard_peer: !connected && record.peer === 'out-of-sync',
+  };
+  const is_set =
+    status.connection !== 'standalone' &&
+    link?.two_primaries === wanted.two_primaries &&
+    link.discard_local === wanted.discard_local &&
+    link.discard_peer === wanted.discard_peer;
+  return is_set ? null : { kind: 'connect', link: wanted };
+}
+
+function useStep({ record, wanted }: ReplicaView, status: ReplicationStatus): Step {
+  if (wanted === null) return { kind: 'done' };
+  if (record.part !== (wanted === 'migration' ? 'target' : 'owner'))
+    return wait('another node is its primary node');
+  if (wanted === 'migration') {
+    const is_equal =
+      status.connection === 'connected' && status.data === 'up-to-date' && status.peer_data === 'up-to-date';
+    if (!is_equal || !record.in_sync) return wait('its replicas are not connected and in sync');
+  }
+  if (status.role === 'primary') return status.frozen ? wait('its writes are frozen') : { kind: 'done' };
+  if (status.data === 'up-to-date' || status.data === 'consistent') return { kind: 'promote' };
+  return wait(
+    `the local replica is ${status.data}${isConnected(status) ? '' : ' and not connected to the other one'}`,
+  );
+}

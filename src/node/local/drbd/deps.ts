@@ -1,0 +1,30 @@
+/** What the parts of the DRBD loop share. */
+
+import type { StateView } from '../../../config/api.ts';
+import type { Command } from '../../../config/commands.ts';
+import type { Replication } from '../../../drivers/storage/replication.ts';
+import type { StorageDriver } from '../../../drivers/storage/types.ts';
+import type { Env } from '../../../runtime/env.ts';
+import type { Drivers } from '../../base/host/drivers.ts';
+
+export interface DrbdLoopDeps {
+  readonly env: Pick<Env, 'after' | 'now_ms' | 'wall_s' | 'log'>;
+  readonly state: StateView;
+  readonly drivers: Pick<Drivers, 'hypervisors' | 'storage'>;
+  readonly node_uuid: string;
+  /** null if the node has a valid lease whose index is applied here. */
+  mayStart(): string | null;
+  /** Resolves when the entry is applied here. Rejects if it was refused or its outcome is unknown. */
+  propose(command: Command): Promise<void>;
+}
+
+export interface ReplicaDeps extends DrbdLoopDeps {
+  readonly template: string;
+  readonly storage: StorageDriver;
+  readonly replication: Replication;
+  isStopped(): boolean;
+}
+
+export function pause({ env }: Pick<DrbdLoopDeps, 'env'>, delay_ms: number): Promise<void> {
+  return new Promise((resolve) => void env.after(delay_ms, resolve));
+}

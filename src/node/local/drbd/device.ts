@@ -1,0 +1,261 @@
+/** Keeps one DRBD device in line with the Raft log. Everything that changes the device takes turns. */
+
+import { default_ha } from '../../../config/defaults.ts';
+import { failed_volume } from '../../../config/disks/drbd.ts';
+import { isKeptOn } from '../../../config/disks/kept-replicas.ts';
+import { volumeSpec } from '../../../config/disks/volume.ts';
+import { secondaryLeaves } from '../../../config/ha/planned-shutdown.ts';
+import type { ReplicationStatus } from '../../../drivers/storage/replication.ts';
+import type { DiskSpec, DiskUse } from '../../../drivers/storage/types.ts';
+import { copyPatienceMs } from '../../cluster/ha/secondary-replicas.ts';
+import type { MirrorLeft } from '../mirror/disk-memory.ts';
+import { type Failing, failedAgain, keepsFailing } from '../mirror/failing.ts';
+import { decide, isConnected, type ReplicaView, type Step } from './decide.ts';
+import { pause, type ReplicaDeps } from './deps.ts';
+import { type LocalReplica, localSpec, recordedReplica, unrecordedReplica } from './records.ts';
+import { carryOut, type DeviceMemory, pairOf, recordAlone, settingsOf } from './steps.ts';
+
+/** More steps than any sequence needs, in case DRBD keeps undoing one. */
+const steps_per_pass = 8;
+const retry_min_ms = 500;
+const retry_max_ms = 4_000;
+const reattach_max_ms = 300_000;
+const activate_timeout_ms = 30_000;
+const poll_ms = 100;
+const alone_attempts = 3;
+
+export class DrbdDevice {
+  readonly #deps: ReplicaDeps;
+  readonly #uuid: string;
+  readonly #memory: DeviceMemory = {
+    settings: null,
+    pair: null,
+    link: null,
+    volume: 'present',
+    resume_until_ms: 0,
+  };
+  /** The disk, if a job has used it before the Raft log had it. */
+  #unrecorded: DiskSpec | null = null;
+  #queue: Promise<unknown> = Promise.resolve();
+  #turns = 0;
+  /** Calls of the fence-peer handler that are not answered yet. */
+  #questions = 0;
+  #status: ReplicationStatus | null = null;
+  #problem = '';
+  /** The replica is kept, and its device has been taken down. */
+  #is_down = false;
+  /** null if the peer's volume has not failed since it was last in sync. */
+  #failing: Failing | null = null;
+  /** Steps that were taken since the device was last settled, and when each may be repeated. */
+  readonly #retries = new Map<string, { readonly at_ms: number; readonly wait_ms: number }>();
+
+  constructor(deps: ReplicaDeps, uuid: string) {
+    this.#deps = deps;
+    this.#uuid = uuid;
+  }
+
+  /** Nothing is under way, and no job is preparing the disk. */
+  get is_idle(): boolean {
+    return this.#turns === 0 && this.#questions === 0 && this.#unrecorded === null;
+  }
+
+  inTurn<T>(act: () => Promise<T>): Promise<T> {
+    this.#turns += 1;
+    const result = this.#queue.then(act).finally(() => {
+      this.#turns -= 1;
+    });
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+
+  /** Starts a pass, unless something is under way. */
+  check(): void {
+    if (this.#turns === 0) void this.inTurn(() => this.#pass(null));
+  }
+
+  /** Call it when the volumes were created, or with null before they are removed. */
+  reset(spec: DiskSpec | null): void {
+    this.#unrecorded = this.#deps.state.get('disks', this.#uuid) === undefined ? spec : null;
+    Object.assign(this.#memory, {
+      settings: null,
+      pair: null,
+      link: null,
+      volume: spec ? 'present' : 'removed',
+    });
+    this.#retries.clear();
+  }
+
+  /** Makes this side primary, if the log allows that. */
+  async activate(spec: DiskSpec, use: DiskUse): Promise<void> {
+    const { env, state } = this.#deps;
+    if (state.get('disks', spec.uuid) === undefined) this.#unrecorded = spec;
+    this.#retries.clear();
+    const end_ms = env.now_ms() + activate_timeout_ms;
+    for (;;) {
+      const may_use = this.#replica()?.record.part === (use === 'migration' ? 'target' : 'owner');
+      const reason = may_use ? await this.inTurn(() => this.#pass(use)) : 'this is not its primary node';
+      if (reason === null) return;
+      if (!may_use || env.now_ms() >= end_ms || this.#deps.isStopped())
+        throw new Error(`cannot activate disk ${spec.index} of ${spec.instance_name}: ${reason}`);
+      await pause(this.#deps, poll_ms);
+    }
+  }
+
+  /** Answers the fence-peer handler. It does not wait for a turn, because `promote` asks during its own. */
+  async mayWriteAlone(): Promise<boolean> {
+    this.#questions += 1;
+    try {
+      for (let attempt = 1; attempt <= alone_attempts; attempt += 1) {
+        const replica = this.#replica();
+        if (replica?.record.part !== 'owner' || this.#deps.isStopped()) return false;
+        try {
+          await recordAlone(this.#deps, replica);
+          return this.#replica()?.record.part === 'owner';
+        } catch (error) {
+          this.#report('record-alone', error as Error);
+        }
+        await pause(this.#deps, poll_ms);
+      }
+      return false;
+    } finally {
+      this.#questions -= 1;
+    }
+  }
+
+  /** Whether this side is primary, and would freeze its writes if it lost the other side. */
+  get is_replicating(): boolean {
+    return this.#status?.role === 'primary' && isConnected(this.#status);
+  }
+
+  /** null unless this is the owner, and the other replica is out of sync. */
+  progress(): MirrorLeft | null {
+    const [replica, status] = [this.#replica(), this.#status];
+    if (replica?.record.part !== 'owner' || replica.record.peer !== 'out-of-sync' || status === null)
+      return null;
+    const left = { disk: this.#uuid, left_bytes: status.out_of_sync_bytes };
+    if (!this.#peerHasFailed(replica, status))
+      return isConnected(status) ? left : { ...left, problem: 'DRBD is not connected' };
+    const { env, state } = this.#deps;
+    const patience_ms = copyPatienceMs(state.get('cluster', 'cluster')?.ha ?? default_ha);
+    const { since } = replica.mirror;
+    const lasts = keepsFailing(this.#failing, since, env.now_ms(), patience_ms);
+    return { ...left, problem: failed_volume, ...(lasts && { keeps_failing: since }) };
+  }
+
+  #replica(): LocalReplica | null {
+    const { state, node_uuid } = this.#deps;
+    const disk = state.get('disks', this.#uuid);
+    if (disk === undefined) return this.#unrecorded && unrecordedReplica(this.#unrecorded, node_uuid);
+    this.#unrecorded = null;
+    return recordedReplica(state, disk, node_uuid);
+  }
+
+  /** Resolves to null if the device is as it should be, and otherwise to the reason why not. Never rejects. */
+  async #pass(wanted: DiskUse | null): Promise<string | null> {
+    let step: Step = { kind: 'done' };
+    try {
+      for (let count = 0; count < steps_per_pass && !this.#deps.isStopped(); count += 1) {
+        const replica = this.#replica();
+        if (replica === null) {
+          await this.#takeDownIfKept();
+          return 'this node has no replica of it';
+        }
+        this.#is_down = false;
+        step = await this.#nextStep(replica, wanted);
+        if (step.kind === 'wait') return step.reason;
+        if (step.kind === 'done') return this.#settled(replica);
+        if (!this.#mayTake(step)) break;
+        await carryOut(this.#deps, replica, this.#memory, step);
+      }
+    } catch (error) {
+      this.#report(step.kind, error as Error);
+    }
+    return this.#problem || `DRBD has not completed the step "${step.kind}"`;
+  }
+
+  /** A kept replica must not connect: the owner would overwrite it, and take it for its successor. */
+  async #takeDownIfKept(): Promise<void> {
+    const { state, node_uuid, replication } = this.#deps;
+    const disk = state.get('disks', this.#uuid);
+    if (this.#is_down || !disk || !isKeptOn(disk.mirror, node_uuid) || this.#deps.mayStart() !== null) return;
+    if (!this.#mayTake({ kind: 'disconnect' })) return;
+    Object.assign(this.#memory, { settings: null, pair: null, link: null });
+    await replication.down(localSpec(volumeSpec(disk, '', 0), node_uuid));
+    this.#is_down = true;
+  }
+
+  async #nextStep(replica: LocalReplica, wanted: DiskUse | null): Promise<Step> {
+    const [deps, memory] = [this.#deps, this.#memory];
+    const is_current = deps.mayStart() === null;
+    const was_asked = this.#questions > 0;
+    const status = await deps.replication.status(replica.spec);
+    this.#note(replica, status);
+    const pair = pairOf(deps, replica);
+    // Replicas that are both in sync were connected to each other by an earlier agent.
+    if (is_current && replica.mirror.in_sync.length > 1) memory.pair ??= pair;
+    const view: ReplicaView = {
+      ...{ record: replica.record, status, is_current, wanted, link: memory.link },
+      is_missing: memory.volume === 'missing',
+      configured: memory.settings === settingsOf(deps, replica),
+      knows_peer: memory.pair === pair,
+      peer_leaves:
+        replica.instance !== null &&
+        replica.peer_node !== null &&
+        secondaryLeaves(deps.state, replica.peer_node),
+      // A permission to write alone that is still on its way could take effect after the next loss of the peer.
+      may_record_sync:
+        replica.instance !== null &&
+        !was_asked &&
+        this.#questions === 0 &&
+        deps.env.now_ms() >= memory.resume_until_ms,
+    };
+    const step = decide(view);
+    const is_answering = step.kind === 'resume-alone' && this.#questions > 0;
+    return is_answering ? { kind: 'wait', reason: 'its writes are frozen' } : step;
+  }
+
+  #note(replica: LocalReplica, status: ReplicationStatus | null): void {
+    const { since, in_sync } = replica.mirror;
+    this.#status = status;
+    if (status !== null && this.#peerHasFailed(replica, status))
+      this.#failing = failedAgain(this.#failing, since, this.#deps.env.now_ms());
+    else if (in_sync.length > 1) this.#failing = null;
+  }
+
+  /** A peer that cannot attach its failed volume again stays down, so it does not connect either. */
+  #peerHasFailed({ mirror }: LocalReplica, status: ReplicationStatus): boolean {
+    return isConnected(status) ? status.peer_data === 'detached' : this.#failing?.pair === mirror.since;
+  }
+
+  /** A step that has to be repeated, because it failed or did not last, is repeated less and less often. */
+  #mayTake(step: Step): boolean {
+    const now_ms = this.#deps.env.now_ms();
+    const key = JSON.stringify(step);
+    const last = this.#retries.get(key);
+    if (last !== undefined && now_ms < last.at_ms) return false;
+    const limits: Partial<Record<Step['kind'], number>> = {
+      reattach: reattach_max_ms,
+      up: retry_max_ms,
+      connect: retry_max_ms,
+    };
+    const wait_ms = Math.min(limits[step.kind] ?? retry_min_ms, last ? last.wait_ms * 2 : retry_min_ms);
+    this.#retries.set(key, { at_ms: now_ms + wait_ms, wait_ms });
+    return true;
+  }
+
+  #settled({ mirror }: LocalReplica): null {
+    this.#problem = '';
+    if (mirror.in_sync.length > 1 && this.#status?.connection === 'connected') this.#retries.clear();
+    return null;
+  }
+
+  #report(step: string, { message }: Error): void {
+    if (message !== this.#problem && !this.#deps.isStopped())
+      this.#deps.env.log('info', 'a DRBD step failed and will be retried', {
+        disk: this.#uuid,
+        step,
+        error: message,
+      });
+    this.#problem = message;
+  }
+}

@@ -1,0 +1,115 @@
+/** The order of Raft entries and calls to DRBD, which the pure decider cannot show. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import type { Command } from '../../../config/commands.ts';
+import { volumeSpec } from '../../../config/disks/volume.ts';
+import type { Replication, ReplicationStatus } from '../../../drivers/storage/replication.ts';
+import type { StorageDriver } from '../../../drivers/storage/types.ts';
+import { createFakeWorld, node_uuid } from '../../../ops/testing/fake-world.ts';
+import { createDrbdLoop } from './loop.ts';
+
+const healthy: ReplicationStatus = {
+  ...{ role: 'primary', data: 'up-to-date', connection: 'connected', peer_role: 'secondary' },
+  ...{ peer_data: 'up-to-date', frozen: false, out_of_sync_bytes: 0 },
+};
+const frozen: ReplicationStatus = {
+  ...healthy,
+  connection: 'connecting',
+  peer_role: null,
+  peer_data: null,
+  frozen: true,
+};
+
+/** A loop whose proposals wait until the test commits them. */
+async function start(node: number) {
+  const world = createFakeWorld();
+  world.addInstance('web', { template: 'drbd' });
+  const host = { status: healthy, resumed: 0, now_ms: 0, ask: async (_disk: string) => false };
+  const replication = {
+    status: async () => host.status,
+    up: async () => undefined,
+    connect: async () => undefined,
+    async resume() {
+      host.resumed += 1;
+      host.status = { ...host.status, frozen: false };
+    },
+    onPeerLost(ask: typeof host.ask) {
+      host.ask = ask;
+      return () => undefined;
+    },
+  } as unknown as Replication;
+  const storage = {
+    replication,
+    info: async () => ({ exists: true, size: 128, path: '' }),
+  } as unknown as StorageDriver;
+  const proposals: { readonly type: Command['type']; commit(): void }[] = [];
+  const timers: (() => void)[] = [];
+  const after = (_delay_ms: number, fn: () => void) => {
+    timers.push(fn);
+    return () => undefined;
+  };
+  const loop = createDrbdLoop({
+    env: { after, now_ms: () => host.now_ms, wall_s: () => 1, log: () => undefined },
+    ...{ state: world.state, node_uuid: node_uuid(node), mayStart: () => null },
+    drivers: { hypervisors: new Map(), storage: new Map([['drbd', storage]]) },
+    propose: (command) =>
+      new Promise<void>((commit) => void proposals.push({ type: command.type, commit })).then(
+        () => void world.apply(command),
+      ),
+  });
+  const tick = async () => {
+    host.now_ms += 10_000;
+    for (const fn of timers.splice(0)) fn();
+    await setImmediate();
+  };
+  const commit = async (type: Command['type']) => {
+    const proposal = proposals.shift();
+    assert.equal(proposal?.type, type);
+    proposal.commit();
+    await setImmediate();
+  };
+  loop.wake();
+  await setImmediate();
+  return { host, loop, proposals, tick, commit, disk: () => world.state.get('disks', 'disk-web')! };
+}
+
+test('frozen writes resume only after a new entry, also if the peer is out of sync already', async () => {
+  const { host, tick, commit, disk } = await start(1);
+  for (const round of [1, 2]) {
+    host.status = frozen;
+    await tick();
+    assert.equal(host.resumed, round - 1);
+    await commit('mirror-alone');
+    assert.deepEqual([host.resumed, disk().mirror?.epoch], [round, round + 1]);
+  }
+});
+
+test('the handler outlasts a mirror-in-sync that is in flight', async () => {
+  const { host, tick, commit, disk } = await start(1);
+  host.status = frozen;
+  await tick();
+  await commit('mirror-alone');
+  host.status = healthy;
+  await tick();
+  host.status = frozen;
+  let answer: boolean | null = null;
+  void host.ask('disk-web').then((allowed) => {
+    answer = allowed;
+  });
+  await commit('mirror-in-sync');
+  assert.equal(answer, null);
+  await commit('mirror-alone');
+  assert.deepEqual([answer, disk().mirror?.in_sync], [true, [node_uuid(1)]]);
+});
+
+test('a secondary may neither write alone nor be activated', async () => {
+  const { host, loop, proposals, disk } = await start(2);
+  assert.equal(await host.ask('disk-web'), false);
+  for (const use of ['exclusive', 'migration'] as const)
+    await assert.rejects(
+      loop.storage.get('drbd')!.activate(volumeSpec(disk(), 'web', 0), use),
+      /not its primary node/,
+    );
+  assert.deepEqual(proposals, []);
+});

@@ -1,0 +1,126 @@
+/** Keeps this host's DRBD devices in line with the Raft log, whether or not their guests run (docs/internals/drbd.md). */
+
+import { templatesWhere, usesDrbd } from '../../../config/disk-templates.ts';
+import { isKeptOn } from '../../../config/disks/kept-replicas.ts';
+import type { Disk } from '../../../config/model.ts';
+import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
+import type { MirrorLeft } from '../mirror/disk-memory.ts';
+import type { DrbdLoopDeps, ReplicaDeps } from './deps.ts';
+import { DrbdDevice } from './device.ts';
+import { localSpec } from './records.ts';
+
+export interface DrbdLoop {
+  /** The host's storage drivers. The one for DRBD activates a disk only if the Raft log allows it. */
+  readonly storage: ReadonlyMap<string, StorageDriver>;
+  progress(): readonly MirrorLeft[];
+  /** The UUIDs of the disks that are primary here and connected. */
+  replicating(): readonly string[];
+  /** Call it when entries were applied. */
+  wake(): void;
+  stop(): void;
+}
+
+const tick_ms = 500;
+
+export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
+  const { env, state, node_uuid, drivers } = given;
+  const [template = ''] = templatesWhere(usesDrbd);
+  const storage = drivers.storage.get(template);
+  if (storage?.replication === undefined)
+    return {
+      storage: drivers.storage,
+      progress: () => [],
+      replicating: () => [],
+      wake: () => undefined,
+      stop: () => undefined,
+    };
+  let stopped = false;
+  let cancel: (() => void) | null = null;
+  let unregister: (() => void) | null = null;
+  const deps: ReplicaDeps = {
+    ...given,
+    template,
+    storage,
+    replication: storage.replication,
+    isStopped: () => stopped,
+  };
+  const devices = new Map<string, DrbdDevice>();
+  const localDisks = (): readonly Disk[] =>
+    [
+      ...state.find('disks', `copy ${node_uuid}`),
+      ...state.find('disks', `stale ${node_uuid}`).filter(({ mirror }) => isKeptOn(mirror, node_uuid)),
+    ].filter(({ dev_type }) => usesDrbd(dev_type));
+
+  function deviceOf(uuid: string): DrbdDevice {
+    // A host without DRBD disks does not listen for the handler.
+    if (!stopped) unregister ??= deps.replication.onPeerLost((disk) => deviceOf(disk).mayWriteAlone());
+    const device = devices.get(uuid) ?? new DrbdDevice(deps, uuid);
+    devices.set(uuid, device);
+    return device;
+  }
+
+  function tick(): void {
+    const uuids = new Set(localDisks().map(({ uuid }) => uuid));
+    for (const [uuid, device] of devices) if (!uuids.has(uuid) && device.is_idle) devices.delete(uuid);
+    for (const uuid of uuids) deviceOf(uuid).check();
+    cancel = uuids.size === 0 ? null : env.after(tick_ms, tick);
+  }
+
+  return {
+    storage: new Map([...drivers.storage, [template, guardedDriver(deps, storage, deviceOf)]]),
+    progress: () => [...devices.values()].flatMap((device) => device.progress() ?? []),
+    replicating: () => [...devices].flatMap(([uuid, device]) => (device.is_replicating ? uuid : [])),
+    wake() {
+      if (stopped) return;
+      if (cancel === null) tick();
+      // The target of a migration waits until the source allows two primaries.
+      else
+        for (const { uuid, instance } of localDisks())
+          if (state.get('instances', instance)?.migration) deviceOf(uuid).check();
+    },
+    stop() {
+      stopped = true;
+      cancel?.();
+      unregister?.();
+    },
+  };
+}
+
+/** Job steps use this driver, so that they take turns with the loop. */
+function guardedDriver(
+  deps: ReplicaDeps,
+  storage: StorageDriver,
+  deviceOf: (uuid: string) => DrbdDevice,
+): StorageDriver {
+  const local = (spec: DiskSpec): DiskSpec => localSpec(spec, deps.node_uuid);
+  const inTurn = (spec: DiskSpec, act: (spec: DiskSpec) => Promise<void>): Promise<void> =>
+    deviceOf(spec.uuid).inTurn(() => act(local(spec)));
+  const make = async (spec: DiskSpec, act: (spec: DiskSpec) => Promise<void>): Promise<void> => {
+    const device = deviceOf(spec.uuid);
+    await device.inTurn(() => act(local(spec)));
+    device.reset(spec);
+    device.check();
+  };
+  const { fenced } = storage;
+  return {
+    ...storage,
+    info: (spec) => storage.info(local(spec)),
+    create: (spec) => make(spec, (own) => storage.create(own)),
+    copy: (spec, source, options) => make(spec, (own) => storage.copy(own, source, options)),
+    grow: (spec) => inTurn(spec, (own) => storage.grow(own)),
+    deactivate: (spec) => inTurn(spec, (own) => storage.deactivate(own)),
+    remove: (spec) =>
+      inTurn(spec, (own) => {
+        deviceOf(spec.uuid).reset(null);
+        return storage.remove(own);
+      }),
+    async activate(spec, use) {
+      const device = deviceOf(spec.uuid);
+      await device.activate(spec, use);
+      return device.inTurn(() => storage.activate(spec, use));
+    },
+    ...(fenced && {
+      fenced: (fence, use) => storage.fenced!(fence, (inner) => use(guardedDriver(deps, inner, deviceOf))),
+    }),
+  };
+}

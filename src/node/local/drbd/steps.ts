@@ -1,0 +1,157 @@
+/** Carries out the steps that decide.ts chooses. */
+
+import type { Instance } from '../../../config/model.ts';
+import { within } from '../../../runtime/within.ts';
+import type { LinkOptions, Step } from './decide.ts';
+import type { ReplicaDeps } from './deps.ts';
+import { type LocalReplica, replicationIp } from './records.ts';
+
+/** What this agent has told DRBD about a disk. A new agent knows nothing, and tells it again. */
+export interface DeviceMemory {
+  /** See {@link settingsOf}. */
+  settings: string | null;
+  /** See {@link pairOf}. */
+  pair: string | null;
+  link: LinkOptions | null;
+  /** `missing` is a failure, and `removed` is the work of a job. */
+  volume: 'present' | 'missing' | 'removed';
+  /** A `resume` that failed may still take effect until then. */
+  resume_until_ms: number;
+}
+
+const late_resume_ms = 60_000;
+/** Longer than the hypervisor waits for the memory of a large guest to be freed. */
+const kill_timeout_ms = 360_000;
+
+/** Changes whenever the device needs other parameters or another size. */
+export function settingsOf({ state, node_uuid, template }: ReplicaDeps, { spec }: LocalReplica): string {
+  const group = state.get('groups', state.get('nodes', node_uuid)?.group ?? '');
+  const inherited = [state.get('cluster', 'cluster')?.diskparams[template], group?.diskparams[template]];
+  return JSON.stringify([spec.size, spec.params, inherited]);
+}
+
+/** Changes whenever the other replica is replaced or an address changes. */
+export function pairOf({ state, node_uuid }: ReplicaDeps, { mirror, peer_node }: LocalReplica): string {
+  return [mirror.since, replicationIp(state, node_uuid), replicationIp(state, peer_node)].join(' ');
+}
+
+/** Raises the epoch even if the peer is out of sync already, which defeats a `mirror-in-sync` that is still in flight. */
+export async function recordAlone(
+  { env, propose }: ReplicaDeps,
+  { instance, spec, mirror }: LocalReplica,
+): Promise<void> {
+  if (instance === null) return;
+  const disks = [{ uuid: spec.uuid, if_epoch: mirror.epoch }];
+  await propose({ type: 'mirror-alone', ...entryOf(env.wall_s(), instance), disks });
+}
+
+function entryOf(time: number, { uuid, owner }: Instance): { time: number; uuid: string; if_epoch: number } {
+  return { time, uuid, if_epoch: owner.epoch };
+}
+
+async function bringUp(deps: ReplicaDeps, replica: LocalReplica, memory: DeviceMemory): Promise<void> {
+  const { spec } = replica;
+  const settings = settingsOf(deps, replica);
+  const { exists, path, size } = await deps.storage.info(spec);
+  if (memory.volume !== 'removed') memory.volume = exists ? 'present' : 'missing';
+  if (!exists) throw new Error(`volume ${path} is missing`);
+  // A disk grows while its secondary node is away. The owner's device grows in a job step, or when it is promoted.
+  if (size < spec.size && replica.record.part !== 'owner') await deps.storage.grow(spec);
+  await deps.replication.up(spec);
+  memory.settings = settings;
+  // The parameters include network options.
+  memory.link = null;
+}
+
+async function connect(
+  deps: ReplicaDeps,
+  replica: LocalReplica,
+  memory: DeviceMemory,
+  link: LinkOptions,
+): Promise<void> {
+  const { state, node_uuid } = deps;
+  const addresses = {
+    local_ip: replicationIp(state, node_uuid),
+    peer_ip: replicationIp(state, replica.peer_node),
+  };
+  memory.link = null;
+  memory.pair = pairOf(deps, replica);
+  await deps.replication.connect(replica.spec, { ...addresses, ...link });
+  memory.link = link;
+}
+
+/** Resolves when no guest of the instance can learn of a write any more. */
+async function silenceGuest({ env, drivers }: ReplicaDeps, instance: Instance): Promise<void> {
+  const driver = drivers.hypervisors.get(instance.hypervisor);
+  const guests = (await driver?.list()) ?? [];
+  const guest = guests.find(({ uuid }) => uuid === instance.uuid);
+  // A held guest is thawed only on its owner.
+  if (driver === undefined || guest === undefined || guest.held) return;
+  // The signal is sent at once, but the process cannot exit before its writes end, which the keeper reports.
+  const killed = driver.stop(guest.name, 0).catch((error: Error) => {
+    if (!error.message.includes('after SIGKILL')) throw error;
+  });
+  await within(env.after, killed, kill_timeout_ms, `killing the guest of ${instance.name}`);
+}
+
+async function resume(
+  { env, replication }: ReplicaDeps,
+  { spec }: LocalReplica,
+  memory: DeviceMemory,
+): Promise<void> {
+  try {
+    await replication.resume(spec);
+  } catch (error) {
+    memory.resume_until_ms = env.now_ms() + late_resume_ms;
+    throw error;
+  }
+}
+
+export async function carryOut(
+  deps: ReplicaDeps,
+  replica: LocalReplica,
+  memory: DeviceMemory,
+  step: Step,
+): Promise<void> {
+  const { env, replication } = deps;
+  const { spec, instance, mirror } = replica;
+  switch (step.kind) {
+    case 'reattach':
+      await replication.down(spec);
+      return bringUp(deps, replica, memory);
+    case 'up':
+      return bringUp(deps, replica, memory);
+    case 'connect':
+      return connect(deps, replica, memory, step.link);
+    case 'disconnect':
+    case 'initialize':
+    case 'promote':
+    case 'demote':
+      return replication[step.kind](spec);
+    case 'abandon-writes':
+      if (instance !== null) await silenceGuest(deps, instance);
+      return resume(deps, replica, memory);
+    case 'record-alone':
+      return recordAlone(deps, replica);
+    case 'leave-peer':
+      await recordAlone(deps, replica);
+      return replication.disconnect(spec);
+    case 'resume-alone':
+      await recordAlone(deps, replica);
+      return resume(deps, replica, memory);
+    case 'record-in-sync':
+      if (instance === null) return;
+      return deps.propose({
+        type: 'mirror-in-sync',
+        ...entryOf(env.wall_s(), instance),
+        disk: spec.uuid,
+        if_disk_epoch: mirror.epoch,
+      });
+    case 'record-failed':
+      if (instance === null) return;
+      return deps.propose({ type: 'mirror-failed', ...entryOf(env.wall_s(), instance), disk: spec.uuid });
+    case 'wait':
+    case 'done':
+      return;
+  }
+}

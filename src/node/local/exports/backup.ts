@@ -1,0 +1,104 @@
+/** The verbs that write and restore exports below feature level 3. The export-*.ts files have their successors. */
+
+import type { StateView } from '../../../config/api.ts';
+import { unfitSource } from '../../../config/ha/good-replica.ts';
+import type { Instance } from '../../../config/model.ts';
+import { addressesOf } from '../../../config/networks/pool.ts';
+import type { DiskSpec } from '../../../drivers/storage/types.ts';
+import type { InstanceBackup } from '../../../ops/verbs/export-verbs.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import { storageOf } from '../../base/host/drivers.ts';
+import { type Actions, instanceOf } from '../../base/steps/types.ts';
+import { copying, specOf } from '../disks/disk.ts';
+import { copyDiskHere, read_method, readRange } from '../disks/disk-copy.ts';
+import { activateDisk } from '../guests/disk-activation.ts';
+import { diskSpecs } from '../guests/guest-spec.ts';
+import { withFencedStorage } from '../steps/fence-program.ts';
+import { backup_read_method, readBackup } from './backup-read.ts';
+
+export function backupOf(state: StateView, instance: Instance, wall_s: number): InstanceBackup {
+  const { name, disk_template, os, hypervisor, hvparams, beparams, osparams, osparams_private, tags } =
+    instance;
+  return {
+    version: 1,
+    time: wall_s,
+    ...{ name, disk_template, os, hypervisor, hvparams, beparams, osparams, tags },
+    ...(osparams_private === undefined ? {} : { osparams_private }),
+    ...(instance.description && { description: instance.description }),
+    nics: instance.nics.map((nic) => ({
+      name: nic.name,
+      mac: nic.mac,
+      ips: addressesOf(nic),
+      network: nic.network === null ? null : (state.get('networks', nic.network)?.name ?? null),
+      nicparams: nic.nicparams,
+    })),
+    disks: instance.disks.flatMap((id) => {
+      const disk = state.get('disks', id);
+      if (disk === undefined) return [];
+      const { size, mode, params, role } = disk;
+      return [{ uuid: id, size, mode, name: disk.name, ...(params && { params }), ...(role && { role }) }];
+    }),
+  };
+}
+
+export const writeBackup: Actions['backup.write'] = async (
+  world,
+  { instance: uuid, from, compress = false },
+  ctx,
+) => {
+  const { state, drivers, env } = world;
+  const { backup } = drivers;
+  const instance = instanceOf(world, uuid);
+  const { name, disk_template } = instance;
+  // It may have failed while its guest was stopped for this.
+  const unfit = unfitSource(state, instance);
+  if (unfit !== null) throw new Error(unfit);
+  await backup.begin(name);
+  try {
+    let copied_bytes = 0;
+    for (const spec of diskSpecs(state, instance)) {
+      const image: DiskSpec = { ...spec, logical_id: backup.imageOf(name, spec.uuid, false) };
+      await backup.images.create(image);
+      if (from === world.node_uuid) await activateDisk(world, { template: disk_template, spec });
+      const total = spec.size * bytes_per_mib;
+      copied_bytes += await copyDiskHere(backup.images, image, {
+        ...copying(world, ctx, `copying disk ${spec.index}`, total),
+        compress: compress && from !== world.node_uuid,
+        ask(params) {
+          ctx.signal.throwIfAborted();
+          if (from !== world.node_uuid) return world.ask(from, read_method, params);
+          return readRange(storageOf(drivers, disk_template), spec, params);
+        },
+      });
+    }
+    await backup.complete(name, JSON.stringify(backupOf(state, instance, env.wall_s()), null, 2));
+    return { copied_bytes };
+  } catch (error) {
+    await backup.giveUp(name);
+    throw error;
+  }
+};
+
+export const restoreBackup: Actions['backup.restore'] = async (world, args, ctx) => {
+  const { disk, from, name, image, image_mib, compress = false } = args;
+  const { spec: whole, template } = specOf(world, disk);
+  const spec = { ...whole, size: image_mib ?? whole.size };
+  const more = { name, image, size_mib: spec.size };
+  const copied_bytes = await withFencedStorage(world, template, [spec], ctx.signal, (storage) =>
+    copyDiskHere(storage, spec, {
+      ...copying(world, ctx, `restoring disk ${spec.index}`, spec.size * bytes_per_mib),
+      compress: compress && from !== world.node_uuid,
+      ask(params) {
+        ctx.signal.throwIfAborted();
+        return from === world.node_uuid
+          ? readBackup(world.drivers.backup, { ...params, ...more })
+          : world.ask(from, backup_read_method, { ...params, ...more });
+      },
+    }),
+  );
+  return { copied_bytes };
+};
+
+export const removeBackup: Actions['backup.remove'] = async ({ drivers }, { name }) => ({
+  was_there: await drivers.backup.remove(name),
+});

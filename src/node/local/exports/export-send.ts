@@ -1,0 +1,123 @@
+/** Sends the disks of an instance of this node, as they were at one instant, to the node that stores the export. */
+
+import type { Instance } from '../../../config/model.ts';
+import { accessPath } from '../../../drivers/storage/types.ts';
+import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
+import { hypervisorOf } from '../../base/host/drivers.ts';
+import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
+import { type Capture, type CapturedDisk, withCapture } from '../disks/capture.ts';
+import { copying } from '../disks/disk.ts';
+import { dump_timeout_ms, osRunOf, resumeInCapture } from '../guests/instance.ts';
+import { type Chunk, cutIntoChunks, dataChunks, overlapped, packChunk, patientAsk } from './export-chunks.ts';
+
+type SendArgs = NodeVerbs['export.send']['args'];
+
+/** One attempt to fill an export. A step that is repeated begins again, because its disks are of another instant. */
+class Upload {
+  copied_bytes = 0;
+  readonly #world: ActionWorld;
+  readonly #args: SendArgs;
+  readonly #ctx: ActionContext;
+  readonly #draft: { readonly name: string; readonly attempt: string };
+  readonly #ask: ActionWorld['ask'];
+
+  constructor(world: ActionWorld, args: SendArgs, ctx: ActionContext) {
+    this.#world = world;
+    this.#args = args;
+    this.#ctx = ctx;
+    this.#draft = { name: args.name, attempt: world.env.uuid() };
+    this.#ask = patientAsk(world, ctx);
+  }
+
+  /** Resolves with the size of each dump, once all are durable. */
+  async sendAll({ disks }: Capture): Promise<readonly number[]> {
+    const { to, by_script } = this.#args;
+    await this.#ask(to, 'export.open', this.#draft);
+    const sizes: number[] = [];
+    for (const disk of disks) {
+      const is_state = this.#world.state.get('disks', disk.spec.uuid)?.role !== undefined;
+      const size_bytes = await (by_script && !is_state ? this.#sendDump(disks, disk) : this.#sendRaw(disk));
+      await this.#ask(to, 'export.finish', { ...this.#draft, file: disk.spec.uuid, size_bytes });
+      sizes.push(size_bytes);
+    }
+    return sizes;
+  }
+
+  async #sendRaw({ spec, source }: CapturedDisk): Promise<number> {
+    const size_bytes = spec.size * 2 ** 20;
+    const { progress } = copying(this.#world, this.#ctx, `copying disk ${spec.index}`, size_bytes);
+    await this.#world.drivers.backup.withChunks(source, size_bytes, this.#ctx.signal, (reader) =>
+      this.#put(spec.uuid, dataChunks(reader, size_bytes, progress), () => undefined),
+    );
+    return size_bytes;
+  }
+
+  async #sendDump(all: readonly CapturedDisk[], { spec }: CapturedDisk): Promise<number> {
+    const disks = all.map(({ spec: { uuid, mode, size }, source }) => ({
+      ...{ uuid, mode, size_mib: size },
+      path: accessPath(source),
+    }));
+    const args = {
+      instance: this.#args.instance,
+      reinstall: false,
+      force_variant: true,
+      osparams: {},
+    } as const;
+    const run = { ...osRunOf(this.#world, args, disks, 'export'), timeout_ms: dump_timeout_ms };
+    const text = `exporting disk ${spec.index}`;
+    let total: number | null = null;
+    let done = 0;
+    const onSent = (end: number): void => {
+      done = end;
+      this.#ctx.progress({ text, done, total: total && Math.max(total, done), unit: 'bytes', eta_s: null });
+    };
+    const sink = {
+      expect(bytes: number) {
+        total = bytes;
+      },
+      take: (dump: AsyncIterable<Uint8Array>) => this.#put(spec.uuid, cutIntoChunks(dump), onSent),
+    };
+    await this.#world.drivers.os.exportDisk(run, spec.index, sink, this.#ctx.signal);
+    return done;
+  }
+
+  async #put(file: string, chunks: AsyncIterable<Chunk>, onSent: (end: number) => void): Promise<void> {
+    const { to, compress } = this.#args;
+    const put = async ({ offset, bytes }: Chunk): Promise<number> => {
+      const chunk = await packChunk(this.#world.drivers, bytes, compress && to !== this.#world.node_uuid);
+      await this.#ask(to, 'export.put', { ...this.#draft, file, offset, chunk });
+      this.copied_bytes += bytes.length;
+      return offset + bytes.length;
+    };
+    for await (const end of overlapped(chunks, put)) onSent(end);
+  }
+}
+
+/** Whether the guest that was started paused has still not run. It has if this step is being repeated. */
+async function isUntouched({ drivers }: ActionWorld, { uuid, name, hypervisor }: Instance): Promise<boolean> {
+  const driver = hypervisorOf(drivers, hypervisor);
+  const guest = (await driver.list()).find((each) => each.uuid === uuid);
+  if (guest === undefined) throw new Error(`instance ${name} ended after it was restarted for the export`);
+  return (await driver.isStartedPaused?.(name)) ?? guest.state === 'paused';
+}
+
+export const sendDisks: Actions['export.send'] = async (world, args, ctx) => {
+  const instance = instanceOf(world, args.instance);
+  const { paused_epoch: epoch } = args;
+  const untouched = epoch !== null && (await isUntouched(world, instance));
+  let time: number | undefined;
+  async function atInstant(): Promise<void> {
+    time = world.env.wall_s();
+    // A start lets a guest run that was started paused, and checks that it is still this node's.
+    if (epoch !== null)
+      await resumeInCapture(world, { instance: instance.uuid, epoch, hvparams: {}, paused: false }, ctx);
+  }
+  const options = { freeze: !untouched, whole: args.by_script, signal: ctx.signal, atInstant };
+  return await withCapture(world, instance, options, async (capture) => {
+    time ??= world.env.wall_s();
+    const upload = new Upload(world, args, ctx);
+    const dump_bytes = await upload.sendAll(capture);
+    const consistency = untouched ? 'stopped' : capture.consistency;
+    return { time, consistency, dump_bytes, copied_bytes: upload.copied_bytes };
+  });
+};

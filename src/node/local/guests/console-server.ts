@@ -1,0 +1,61 @@
+/**
+ * The consoles of this host's guests, for the other members. Whether there is one is answered by a call, before a
+ * stream is opened: a refusal in the stream itself would look like something the guest has said.
+ */
+import type { StateView } from '../../../config/api.ts';
+import type { Mesh } from '../../../mesh/mesh-types.ts';
+import type { Env } from '../../../runtime/env.ts';
+import { type Drivers, hypervisorOf } from '../../base/host/drivers.ts';
+import {
+  checkLocalConsole,
+  localConsoleLog,
+  openLocalConsole,
+  openLocalScreen,
+  pipeStreams,
+} from './console.ts';
+import { surveyLocalConsoles } from './console-survey.ts';
+
+export interface ConsoleServerDeps {
+  readonly env: Pick<Env, 'after'>;
+  readonly state: StateView;
+  readonly drivers: Drivers;
+  readonly mesh: Pick<Mesh, 'handle' | 'handleStream'>;
+}
+
+export function serveConsoles({ env, state, drivers, mesh }: ConsoleServerDeps): void {
+  const named = (params: unknown) => state.get('instances', (params as { instance: string }).instance);
+
+  mesh.handle('console.check', async (_from, params) => {
+    const instance = named(params);
+    if (!instance) throw new Error('the instance is not in the configuration of its node');
+    return await checkLocalConsole(env, hypervisorOf(drivers, instance.hypervisor), instance.name);
+  });
+  mesh.handle('console.log', async (_from, params) => {
+    const instance = named(params);
+    if (!instance) throw new Error('the instance is not in the configuration of its node');
+    return await localConsoleLog(hypervisorOf(drivers, instance.hypervisor), instance.name);
+  });
+  mesh.handle('console.survey', async (_from, params) => {
+    const instance = named(params);
+    return instance ? surveyLocalConsoles({ env, state, drivers }, instance) : null;
+  });
+  mesh.handleStream('screen', (_from, hello, stream) => {
+    const instance = named(hello);
+    if (!instance) return stream.close();
+    openLocalScreen(hypervisorOf(drivers, instance.hypervisor), instance.name).then(
+      (local) => pipeStreams(local, stream),
+      () => stream.close(),
+    );
+  });
+  mesh.handleStream('console', (_from, hello, stream) => {
+    const instance = named(hello);
+    if (!instance) return stream.close();
+    openLocalConsole(hypervisorOf(drivers, instance.hypervisor), instance.name).then(
+      (local) => pipeStreams(local, stream),
+      (error: Error) => {
+        stream.write(Buffer.from(`${error.message}\r\n`));
+        stream.close();
+      },
+    );
+  });
+}

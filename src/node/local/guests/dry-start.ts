@@ -1,0 +1,38 @@
+/** Whether an instance could be started on its node, found out there without touching its disks or a running guest. */
+import type { StateView } from '../../../config/api.ts';
+import type { Instance } from '../../../config/model.ts';
+import { DriverError } from '../../../drivers/types.ts';
+import type { Mesh } from '../../../mesh/mesh-types.ts';
+import { type Drivers, hypervisorOf } from '../../base/host/drivers.ts';
+import type { DryStart } from '../../base/peer-calls.ts';
+import { guestSpec } from './guest-spec.ts';
+
+interface Host {
+  readonly state: Pick<StateView, 'get'>;
+  readonly drivers: Drivers;
+}
+
+export async function dryStartHere({ state, drivers }: Host, instance: Instance): Promise<DryStart> {
+  const paths = instance.disks.map(() => '');
+  const guest = guestSpec(state, instance, {}, paths);
+  try {
+    const unchecked = (await hypervisorOf(drivers, instance.hypervisor).dryStart?.(guest)) ?? [];
+    return { problem: null, unchecked };
+  } catch (error) {
+    // A timeout says nothing about the guest's settings.
+    if (!(error instanceof DriverError) || error.code === 'timeout') throw error;
+    return { problem: error.hint ? `${error.message} (${error.hint})` : error.message, unchecked: [] };
+  }
+}
+
+/** @param host `catchUp` waits until this node has applied the changes that the caller may just have made */
+export function serveDryStarts(
+  host: Host & { readonly mesh: Pick<Mesh, 'handle'>; readonly catchUp: () => Promise<unknown> },
+): void {
+  host.mesh.handle('instance.dry-start', async (_from, params) => {
+    await host.catchUp();
+    const instance = host.state.get('instances', params.instance);
+    if (!instance) throw new Error('the instance is not in the configuration of its node yet');
+    return await dryStartHere(host, instance);
+  });
+}

@@ -1,0 +1,117 @@
+/**
+ * What this host is and has. The guests are listed for every lease renewal, so that must be cheap.
+ */
+
+import { sameData } from '../../../config/store/canonical.ts';
+import type { BackupDriver } from '../../../drivers/export/types.ts';
+import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import type { OsDefinition, OsDriver } from '../../../drivers/os/types.ts';
+import type { LiveNode } from '../../../ops/types.ts';
+import type { Env } from '../../../runtime/env.ts';
+import type { Measures, Space } from '../../base/host/host.ts';
+import { lastKnown } from '../../base/host/last-known.ts';
+import type { EndedGuests } from './ended-guests.ts';
+import { hostAccelerator, hostResources } from './host-resources.ts';
+
+/** How old the lists may be. Reading the OS definitions takes hundreds of calls, and jobs read them for themselves. */
+const os_max_age_ms = 120_000;
+const backups_max_age_ms = 2_000;
+
+export interface Facts {
+  /** @param thorough false: the host's resources are read only if the guests have changed */
+  collect(hypervisor: string, thorough?: boolean): Promise<Omit<LiveNode, 'age_ms' | 'boot'>>;
+}
+
+/** Of the valid ones: `debian`, or `debian+small` for each of its variants. */
+export function usableNames(definitions: readonly OsDefinition[]): readonly string[] {
+  return definitions
+    .filter(({ valid }) => valid)
+    .flatMap(({ name, variants }) =>
+      variants.length > 0 ? variants.map((variant) => `${name}+${variant}`) : [name],
+    );
+}
+
+export function createFacts(
+  env: Pick<Env, 'now_ms' | 'after' | 'log'>,
+  measures: Measures,
+  hypervisors: ReadonlyMap<string, HypervisorDriver>,
+  os: OsDriver,
+  backup: Pick<BackupDriver, 'list' | 'changes'>,
+  ailing: () => string,
+  pollEnded: EndedGuests['look'],
+  diskSpace: () => Promise<Space>,
+): Facts {
+  const { now_ms } = env;
+  const patience_ms = measures.storage_patience_ms;
+  const listBackups = lastKnown(env, patience_ms, 'the list of backups', [], () => backup.list());
+  const listOs = lastKnown(env, patience_ms, 'the OS definitions', [], () => os.list());
+  const lastDiskSpace = lastKnown(env, patience_ms, 'the free disk space', { total: 0, free: 0 }, diskSpace);
+  let names: readonly string[] = [];
+  let backups: readonly string[] = [];
+  let backups_at_ms = Number.NEGATIVE_INFINITY;
+  let backup_changes = 0;
+  let names_at_ms = Number.NEGATIVE_INFINITY;
+  let host: Awaited<ReturnType<typeof readHost>> | null = null;
+
+  let guests: LiveNode['guests'] = [];
+
+  async function readLists(): Promise<void> {
+    if (now_ms() - backups_at_ms > backups_max_age_ms || backup.changes() !== backup_changes) {
+      backup_changes = backup.changes();
+      backups_at_ms = now_ms();
+      backups = await listBackups();
+    }
+    if (now_ms() - names_at_ms > os_max_age_ms) {
+      names_at_ms = now_ms();
+      names = usableNames(await listOs());
+    }
+  }
+
+  async function readHost(hypervisor: string) {
+    const { topology, ...resources } = await hostResources(hypervisors, hypervisor);
+    const disk = await lastDiskSpace();
+    return { ...resources, ...topology, total_disk_mib: disk.total, free_disk_mib: disk.free };
+  }
+
+  return {
+    async collect(hypervisor, thorough = true) {
+      if (thorough || backup.changes() !== backup_changes) await readLists();
+      const ended = pollEnded();
+      const lists = await Promise.all([...hypervisors.values()].map((driver) => driver.list()));
+      const listed = lists.flat().map(reportedGuest);
+      // Free memory is only meaningful together with the guests that ran when it was read.
+      if (thorough || host === null || !sameData(listed, guests)) {
+        host = await readHost(hypervisor);
+        guests = listed;
+      }
+      const wrong = ailing();
+      const accelerator = hostAccelerator(hypervisors);
+      // After the guests were listed: what is missing there has told of its end by now.
+      const gone = ended(new Set(guests.map(({ uuid }) => uuid)));
+      return {
+        ...host,
+        os: names,
+        ...(accelerator && { accelerator }),
+        ...(backups.length === 0 ? {} : { backups }),
+        ...(wrong === '' ? {} : { ailing: wrong }),
+        ...(gone.length === 0 ? {} : { ended: gone }),
+        guests,
+      };
+    },
+  };
+}
+
+function reportedGuest(guest: GuestInfo): LiveNode['guests'][number] {
+  return {
+    name: guest.name,
+    uuid: guest.uuid,
+    epoch: guest.epoch,
+    state: guest.state,
+    memory_mib: guest.memory_mib,
+    vcpus: guest.vcpus,
+    ...(guest.assignment && { assignment: guest.assignment }),
+    ...(guest.accel && { accel: guest.accel }),
+    ...(guest.screen_port === undefined ? {} : { screen_port: guest.screen_port }),
+    ...(guest.full_disks === undefined ? {} : { full_disks: guest.full_disks }),
+  };
+}

@@ -1,0 +1,94 @@
+/**
+ * An instance is installed by a helper guest, which fetches the OS definition from the metadata service, runs it and powers off.
+ * That it did both is all that the host can know.
+ */
+
+import { fillPrivateOsParams } from '../../../config/params.ts';
+import type { HelperRun, Installation } from '../../../drivers/os/types.ts';
+import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
+import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
+import { hypervisorOf } from '../../base/host/drivers.ts';
+import { type ActionContext, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
+import { deactivateInstance } from './disk-activation.ts';
+import { bootInstance, needNoGuest, osRunOf, ownDisks } from './instance.ts';
+
+const poll_interval_ms = 250;
+/** Its script is told that the disks are /dev/vdb and so on. */
+const hvparams = { disk_type: 'paravirtual' };
+
+type Args = Required<NodeVerbs['helper.run']['args']>;
+
+async function helperRunOf(world: ActionWorld, { instance: uuid, install }: Args): Promise<HelperRun> {
+  const instance = instanceOf(world, uuid);
+  const { nic, startup_ms: _, ...given } = install;
+  const args = { ...given, instance: uuid, reinstall: false, osparams: {} };
+  const run = osRunOf(world, args, await ownDisks(world, instance), 'create');
+  const visibility = Object.fromEntries([
+    ...Object.keys(fillPrivateOsParams(clusterOf(world.state), instance)).map(
+      (key) => [key, 'private'] as const,
+    ),
+    ...Object.keys(install.secrets ?? {}).map((key) => [key, 'secret'] as const),
+  ]);
+  return {
+    ...run,
+    guest: { ...run.guest, hvparams: { ...run.guest.hvparams, ...hvparams } },
+    visibility,
+    nic,
+  };
+}
+
+/** @param poweredOff undefined while it runs @throws unless it has fetched its work and powered off, each in time */
+async function follow(
+  { env }: ActionWorld,
+  { install, timeout_ms }: Args,
+  ctx: ActionContext,
+  installation: Installation,
+  poweredOff: () => boolean | undefined,
+): Promise<void> {
+  async function until(text: string, most_ms: number, holds: () => boolean): Promise<boolean> {
+    ctx.progress({ text, done: null, total: null, unit: '', eta_s: null });
+    const end_ms = env.now_ms() + most_ms;
+    for (;;) {
+      if (ctx.signal.aborted) throw new Error('the helper VM was stopped');
+      if (holds()) return true;
+      if (env.now_ms() >= end_ms) return false;
+      await new Promise<void>((resolve) => void env.after(poll_interval_ms, resolve));
+    }
+  }
+  const hasEnded = () => poweredOff() !== undefined;
+  await until('booting the helper VM', install.startup_ms, () => installation.isFetched() || hasEnded());
+  if (!installation.isFetched()) {
+    const how = hasEnded()
+      ? 'before it stopped'
+      : `within ${install.startup_ms / 1000} s (helper_startup_timeout)`;
+    throw new Error(`the helper VM did not fetch the OS definition from the metadata service ${how}`);
+  }
+  if (!(await until('installing the OS in the helper VM', timeout_ms, hasEnded)))
+    throw new Error(
+      `the helper VM did not power off within ${timeout_ms / 1000} s (helper_shutdown_timeout)`,
+    );
+  if (poweredOff() === false) throw new Error('the helper VM crashed or was killed');
+}
+
+/** After a restart of the agent it begins anew, as a script does: nobody knows what the former helper has fetched. */
+export async function installByHelper(world: ActionWorld, args: Args, ctx: ActionContext): Promise<void> {
+  const { instance: uuid, epoch, helper } = args;
+  const instance = instanceOf(world, uuid);
+  const end = () => hypervisorOf(world.drivers, instance.hypervisor).endHelper?.(instance.name, helper.id, 0);
+  await end();
+  await needNoGuest(world, instance);
+  const installation = await world.drivers.os.offer(await helperRunOf(world, args), ctx.signal);
+  let powered_off: boolean | undefined;
+  const unwatch = world.watchEnd(uuid, (well) => {
+    powered_off = well;
+  });
+  try {
+    await bootInstance(world, { instance: uuid, epoch, hvparams, paused: false }, helper, true);
+    await follow(world, args, ctx, installation, () => powered_off);
+  } finally {
+    unwatch();
+    installation.close();
+    await end();
+    await deactivateInstance(world, uuid);
+  }
+}

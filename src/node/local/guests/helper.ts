@@ -1,0 +1,43 @@
+/**
+ * An instance that is booted from another image for the length of one step. A helper that outlives its step, since the agent
+ * died, is ended by the step's undo, or when the job is over (leftovers.ts).
+ */
+
+import { hypervisorOf } from '../../base/host/drivers.ts';
+import { type Actions, instanceOf } from '../../base/steps/types.ts';
+import { deactivateInstance } from './disk-activation.ts';
+import { installByHelper } from './helper-install.ts';
+import { bootInstance, stateOfInstance } from './instance.ts';
+
+const poll_interval_ms = 1_000;
+/** To unmount what it has mounted; less than an undo waits for an act. */
+const canceled_shutdown_ms = 10_000;
+
+/** After a restart of the agent it finds its helper or starts it again, and the time begins anew. */
+export const runHelper: Actions['helper.run'] = async (world, args, ctx) => {
+  const { instance, epoch, helper, shutdown_ms, install } = args;
+  if (install !== undefined) {
+    await installByHelper(world, { ...args, install }, ctx);
+    return { in_time: true };
+  }
+  const { name, hypervisor } = instanceOf(world, instance);
+  await bootInstance(world, { instance, epoch, hvparams: {}, paused: false }, helper);
+  // That it powers off is not the wish of the instance's user.
+  world.stopping(instance);
+  const end_ms = world.env.now_ms() + args.timeout_ms;
+  const runs = async () => (await stateOfInstance(world, { instance, hypervisor }, ctx)).runs;
+  while (!ctx.signal.aborted && world.env.now_ms() < end_ms && (await runs()))
+    await new Promise<void>((resolve) => world.env.after(poll_interval_ms, resolve));
+  const in_time = !(await runs());
+  const grace_ms = ctx.signal.aborted ? Math.min(shutdown_ms, canceled_shutdown_ms) : shutdown_ms;
+  await hypervisorOf(world.drivers, hypervisor).endHelper?.(name, helper.id, grace_ms);
+  await deactivateInstance(world, instance);
+  if (ctx.signal.aborted) throw new Error('the helper VM was stopped');
+  return { in_time };
+};
+
+/** Leaves any other guest of that name alone. */
+export const endHelper: Actions['helper.end'] = async (world, { name, hypervisor, id }) => {
+  await hypervisorOf(world.drivers, hypervisor).endHelper?.(name, id, 0);
+  return null;
+};

@@ -1,0 +1,351 @@
+/**
+ * Guest verbs. A start looks at the node's own applied state, not at what it was told: it happens only if the
+ * configuration names this node, this boot and the epoch of the call, under a live lease (docs/internals/fencing.md).
+ */
+
+import { join } from 'node:path';
+import { isLocal, usesDiskGate } from '../../../config/disk-templates.ts';
+import { halfWritten } from '../../../config/disks/overwrite.ts';
+import { waitForSite } from '../../../config/ha/cold-start.ts';
+import { limits } from '../../../config/limits.ts';
+import type { Instance, Params } from '../../../config/model.ts';
+import { withheldGateways } from '../../../config/networks/way-out.ts';
+import { fillBeParams, fillOsParams, fillPrivateOsParams } from '../../../config/params.ts';
+import { inactiveReason } from '../../../config/sites/standby.ts';
+import type { GuestDisk, Helper, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import type { OsRun } from '../../../drivers/os/types.ts';
+import type { DiskSpec } from '../../../drivers/storage/types.ts';
+import { disksOf, secondariesOf } from '../../../ops/hooks/hook-environment.ts';
+import { leastMemory } from '../../../ops/planning/ballooning.ts';
+import type { PlacedDisk } from '../../../ops/verbs/disk-verbs.ts';
+import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
+import { isSecretName } from '../../../text/redact.ts';
+import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
+import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
+import { clientRecorder, evictClients, hasClients, placedDisks } from '../disks/disk-clients.ts';
+import { ownerFence } from '../disks/provider-disks.ts';
+import { hasMedia, withMedia } from '../images/media.ts';
+import { recordEven } from '../mirror/clean-stop.ts';
+import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
+import { fenceProgram } from '../steps/fence-program.ts';
+import { activateDisk, deactivateDisks, deactivateInstance, heldDisks } from './disk-activation.ts';
+import { prepareVariableStore } from './firmware.ts';
+import { diskSpecs, guestSpec, withGroupCpus } from './guest-spec.ts';
+
+/** Longest that a script of an OS definition may take. */
+const os_create_timeout_ms = 60 * 60 * 1000;
+/** For the scripts `export` and `import`, which handle a whole disk. */
+export const dump_timeout_ms = 86_400_000;
+
+/** Activates the instance's disks on this host, and resolves to their paths. */
+export async function diskPaths(world: ActionWorld, instance: Instance): Promise<readonly string[]> {
+  const paths: string[] = [];
+  for (const spec of diskSpecs(world.state, instance)) {
+    const storage = storageOf(world.drivers, instance.disk_template);
+    const info = await storage.info(spec);
+    if (!info.exists) throw new Error(`disk ${spec.index} of ${instance.name} is missing: ${info.path}`);
+    paths.push(await activateDisk(world, { template: instance.disk_template, spec }));
+    // It was to grow when this host was away.
+    if (info.size < spec.size || info.unfinished) await storage.grow(spec, ownerFence(world, instance));
+  }
+  return paths;
+}
+
+/** @throws unless the instance is this node's, in this boot, under `epoch` */
+export function checkOwner(world: ActionWorld, instance: Instance, epoch: number): void {
+  const { owner } = instance;
+  if (owner.node !== world.node_uuid)
+    throw new Error(`${instance.name} belongs to node ${owner.node}, not to this one`);
+  if (owner.boot !== world.boot) {
+    throw new Error(
+      `${instance.name} was assigned to this node before it rebooted (boot ${owner.boot}; the current boot is ${world.boot})`,
+    );
+  }
+  if (owner.epoch !== epoch)
+    throw new Error(
+      `${instance.name} was moved or restarted in the meantime (it is in epoch ${owner.epoch}; the call was for epoch ${epoch})`,
+    );
+}
+
+function mayStart(world: ActionWorld, instance: Instance): void {
+  const obstacle = inactiveReason(world.state, instance) ?? halfWritten(instance);
+  if (obstacle !== null) throw new Error(obstacle);
+  const refusal = world.mayStart() ?? waitForSite(world.state, instance);
+  if (refusal) throw new Error(`cannot start ${instance.name} on this node now: ${refusal}`);
+}
+
+/** null: it is here already, and its disks are in use. */
+async function mirrorsForStart(
+  world: ActionWorld,
+  instance: Instance,
+  driver: HypervisorDriver,
+  check: () => void,
+): Promise<MirrorSockets | null> {
+  if (!usesDiskGate(instance.disk_template)) return new Map();
+  const { uuid } = instance;
+  // One that has powered off is only waiting to be ended.
+  const here = (await driver.list()).find((guest) => guest.uuid === uuid);
+  if (here?.state === 'shutdown') await driver.stop(here.name, 0);
+  else if (here !== undefined) return null;
+  return await prepareMirrors(world, uuid, check);
+}
+
+export const startInstance: Actions['instance.start'] = (world, args, { signal }) =>
+  bootInstance(world, args, undefined, false, signal);
+
+/** Lets a paused guest run during a capture of its own step. The start that paused it has waited for earlier captures. */
+export const resumeInCapture: Actions['instance.start'] = (world, args, ctx) =>
+  startInstance({ ...world, captures: { ...world.captures, awaitEnd: async () => undefined } }, args, ctx);
+
+/**
+ * @param helper what it boots in place of its own system, without NICs unless `with_nics`
+ * @param signal its step is over: a stop that has found nothing since may be the evidence of a failover
+ */
+export async function bootInstance(
+  world: ActionWorld,
+  args: NodeVerbs['instance.start']['args'],
+  helper?: Helper,
+  with_nics = false,
+  signal?: AbortSignal,
+): Promise<null> {
+  const instance = instanceOf(world, args.instance);
+  checkOwner(world, instance, args.epoch);
+  mayStart(world, instance);
+  await world.captures.awaitEnd(instance);
+  if (hasClients(instance)) await evictClients(world, instance, signal);
+  const paths = await diskPaths(world, instance);
+  const driver = hypervisorOf(world.drivers, instance.hypervisor);
+  const check = () => {
+    if (signal?.aborted) throw new Error(`the start of ${instance.name} was canceled`);
+    checkOwner(world, instanceOf(world, args.instance), args.epoch);
+    mayStart(world, instance);
+  };
+  await prepareVariableStore(world, instance, args.hvparams, check, signal);
+  const mirrors = await mirrorsForStart(world, instance, driver, check);
+  const now = instanceOf(world, args.instance);
+  const beparams = { ...now.beparams, ...args.beparams };
+  const own = guestSpec(world.state, { ...now, beparams }, args.hvparams, paths, mirrors ?? new Map());
+  const bare = withGroupCpus(world.state, world.node_uuid, own);
+  const spec = helper === undefined && hasMedia(now) ? await withMedia(world, now, bare, signal) : bare;
+  // The configuration may have moved on while the disks were looked up.
+  check();
+  const opened = clientRecorder(world, placedDisks(world, instance), check);
+  const wanted = helper ? { ...spec, helper, nics: with_nics ? spec.nics : [] } : spec;
+  const least_mib = leastMemory(world.state, { ...now, beparams }, world.node_uuid);
+  await world.memory.launch(driver, wanted, least_mib, signal, (guest) => {
+    // The wait for memory may have outlived the lease, or the epoch.
+    check();
+    // If it has ended since, another would run without its second copies, which the log believes in.
+    return driver.start(guest, { paused: args.paused, here: mirrors === null, ...(opened && { opened }) });
+  });
+  return null;
+}
+
+export const stopInstance = async (
+  world: ActionWorld,
+  args: NodeVerbs['instance.stop']['args'],
+): Promise<NodeVerbs['instance.stop']['result']> => {
+  const driver = hypervisorOf(world.drivers, args.hypervisor);
+  const guest = (await driver.list()).find((candidate) => candidate.name === args.name);
+  if (guest && guest.uuid !== args.instance) return { was_running: false };
+  // Its keeper may have ended it while the agent was away: its taps and sockets are there still.
+  world.stopping(args.instance);
+  const timeout_ms = guest ? args.timeout_ms : 0;
+  // Even a forced stop keeps the replicas in sync, because an instance cannot fail over during a resync.
+  const pause_first = timeout_ms > 0 || (guest?.state === 'running' && args.cleanup !== true);
+  const replicas = await driver.stop(args.name, timeout_ms, pause_first, args.stop_token);
+  if (guest) await recordEven(world, guest, replicas);
+  await deactivateInstance(world, args.instance);
+  const was_running = guest !== undefined;
+  if (args.cleanup !== true) return { was_running };
+  // Why not is said by `instance.cleanup`, which whoever asked for it tries next.
+  const cleaned = await driver.cleanup(args.name).then(
+    () => true,
+    () => false,
+  );
+  return { was_running, cleaned };
+};
+
+export const stateOfInstance: Actions['instance.state'] = async (world, args) => {
+  const guests = await hypervisorOf(world.drivers, args.hypervisor).list();
+  return { runs: guests.some((guest) => guest.uuid === args.instance && guest.state !== 'shutdown') };
+};
+
+export const resetInstance: Actions['instance.reset'] = async (world, args) => {
+  const driver = hypervisorOf(world.drivers, args.hypervisor);
+  const guest = (await driver.list()).find((candidate) => candidate.name === args.name);
+  if (guest?.uuid !== args.instance || guest.state === 'shutdown') return 'not-running';
+  await driver.reset(args.name, args.key ?? world.env.uuid());
+  return null;
+};
+
+export const cleanupInstance: Actions['instance.cleanup'] = async (world, args) => {
+  const driver = hypervisorOf(world.drivers, args.hypervisor);
+  const guest = (await driver.list()).find((candidate) => candidate.name === args.name);
+  // Another instance of the same name may run by now: it is not ours to end.
+  if (guest && guest.uuid !== args.instance) return null;
+  if (guest) world.stopping(args.instance);
+  if (guest) await driver.stop(args.name, 0);
+  await driver.cleanup(args.name);
+  await deactivateInstance(world, args.instance);
+  return null;
+};
+
+/** Parameters as a script's environment takes them; null: not set. */
+function asText(params: Params): Record<string, string> {
+  const text: Record<string, string> = {};
+  for (const [key, value] of Object.entries(params)) if (value !== null) text[key] = String(value);
+  return text;
+}
+
+function unsealed(
+  world: ActionWorld,
+  sealed: Readonly<Record<string, string>>,
+): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    Object.entries(sealed).map(([key, text]) => [key, openParameter(world, key, text)]),
+  );
+}
+
+function openParameter(world: ActionWorld, key: string, sealed: string): string {
+  try {
+    return world.unseal(sealed);
+  } catch (error) {
+    throw new Error(`OS parameter ${key}: ${(error as Error).message}`);
+  }
+}
+
+export const testSecrets: Actions['test.secrets'] = async (world, { secrets }) => ({
+  found: Object.entries(unsealed(world, secrets)).map(
+    ([key, value]) => `${key} (${value.length} characters)`,
+  ),
+});
+
+type WritableDisk = GuestDisk & { readonly size_mib: number };
+
+/** Its disks, made ready to be written by a step: of mirrored ones only this host's copies count from here on. */
+export async function ownDisks(world: ActionWorld, instance: Instance): Promise<readonly WritableDisk[]> {
+  const paths = await diskPaths(world, instance);
+  await prepareMirrors(world, instance.uuid, () => void instanceOf(world, instance.uuid));
+  return diskSpecs(world.state, instance).map((spec, at) => writable(spec, paths[at]!));
+}
+
+/** Which no instance has yet, nor has any a second copy that would have to follow. */
+async function newDisks(world: ActionWorld, disks: readonly PlacedDisk[]): Promise<readonly WritableDisk[]> {
+  const found: WritableDisk[] = [];
+  for (const { template, spec } of disks) {
+    const { exists, path } = await storageOf(world.drivers, template).info(spec);
+    if (!exists) throw new Error(`disk ${spec.index} of ${spec.instance_name} is missing: ${path}`);
+    found.push(writable(spec, await activateDisk(world, { template, spec })));
+  }
+  return found;
+}
+
+function writable({ uuid, mode, size }: DiskSpec, path: string): WritableDisk {
+  return { path, mode, uuid, size_mib: size };
+}
+
+export const createOs: Actions['os.create'] = (world, args, ctx) =>
+  runOs(world, args, ctx, 'create', (run, onLine) => world.drivers.os.create(run, onLine, ctx.signal));
+
+export const renameOs: Actions['os.rename'] = (world, { instance, old_name }, ctx) =>
+  runOs(
+    world,
+    { instance, reinstall: false, force_variant: true, osparams: {} },
+    ctx,
+    'rename',
+    (run, onLine) => world.drivers.os.rename(run, old_name, onLine, ctx.signal),
+  );
+
+/** @throws if its guest runs here. One that has powered off is only waiting to be ended, and has its disks open until then. */
+export async function needNoGuest(
+  { drivers }: ActionWorld,
+  { uuid, name, hypervisor }: Pick<Instance, 'uuid' | 'name' | 'hypervisor'>,
+): Promise<void> {
+  const driver = hypervisorOf(drivers, hypervisor);
+  const guest = (await driver.list()).find((candidate) => candidate.uuid === uuid);
+  if (guest?.state === 'shutdown') await driver.stop(guest.name, 0);
+  else if (guest !== undefined)
+    throw new Error(`${name} is still running on this host and must be shut down first`);
+}
+
+/** Only user data can be this large. It is meant for the guest, and Linux starts no program with a variable of 128 KiB. */
+function withoutLargeValues(params: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    Object.entries(params).filter(([, value]) => value.length <= limits.sealed_chars),
+  );
+}
+
+/** What a script of its OS definition is told, with the private and secret parameters opened. */
+export function osRunOf(
+  world: ActionWorld,
+  args: NodeVerbs['os.create']['args'],
+  all_disks: readonly WritableDisk[],
+  script: 'create' | 'rename' | 'export' | 'import',
+): OsRun {
+  const instance = instanceOf(world, args.instance);
+  // The disks may be new ones that replace the instance's, in the same order.
+  const disks = all_disks.filter((_disk, at) => !world.state.get('disks', instance.disks[at] ?? '')?.role);
+  const cluster = world.state.get('cluster', 'cluster');
+  if (!cluster) throw new Error('this host has no cluster configuration');
+  const kept = withoutLargeValues(unsealed(world, asText(fillPrivateOsParams(cluster, instance))));
+  const secret = withoutLargeValues(unsealed(world, args.secrets ?? {}));
+  const osparams = { ...asText(fillOsParams(cluster, instance)), ...kept, ...args.osparams, ...secret };
+  const secret_by_name = Object.entries(osparams).flatMap(([name, value]) =>
+    isSecretName(name) ? [value] : [],
+  );
+  return {
+    guest: { ...guestSpec(world.state, { ...instance, disks: [] }, {}, []), disks },
+    os: instance.os,
+    osparams,
+    hidden: [...new Set([...Object.values(kept), ...Object.values(secret), ...secret_by_name])],
+    hypervisor: instance.hypervisor,
+    disk_sizes_mib: disks.map(({ size_mib }) => size_mib),
+    beparams: { ...fillBeParams(cluster, instance) },
+    primary_node: world.state.get('nodes', world.node_uuid)?.name ?? '',
+    secondary_nodes: secondariesOf(instance, disksOf(world.state, instance)).map(
+      (uuid) => world.state.get('nodes', uuid)?.name ?? uuid,
+    ),
+    disk_names: disks.map(({ uuid }) => world.state.get('disks', uuid)?.name ?? null),
+    no_route: withheldGateways(world.state, instance.nics),
+    ctime: instance.ctime,
+    mtime: instance.mtime,
+    reinstall: args.reinstall,
+    force_variant: args.force_variant === true,
+    log_file: join(world.log_dir, `os-${script}-${instance.os}-${instance.name}.log`),
+    timeout_ms: os_create_timeout_ms,
+  };
+}
+
+/** A script that writes to the instance's disks: never while its guest is here. */
+export async function runOs(
+  world: ActionWorld,
+  args: NodeVerbs['os.create']['args'],
+  ctx: ActionContext,
+  script: 'create' | 'rename' | 'import',
+  act: (run: OsRun, onLine: (line: string) => void) => Promise<void>,
+): Promise<null> {
+  const instance = instanceOf(world, args.instance);
+  await needNoGuest(world, instance);
+  try {
+    if (!args.disks && hasClients(instance)) await evictClients(world, instance, ctx.signal);
+    const disks = args.disks ? await newDisks(world, args.disks) : await ownDisks(world, instance);
+    // No other host can be given a local disk: that is not worth a reset.
+    const is_fenced = disks.length > 0 && !isLocal(instance.disk_template);
+    let lines = 0;
+    await act(
+      {
+        ...osRunOf(world, args, disks, script),
+        admit: is_fenced ? (pid) => fenceProgram(world, pid, ctx.signal) : undefined,
+        opened: clientRecorder(world, args.disks ?? placedDisks(world, instance)),
+      },
+      (line) => {
+        lines += 1;
+        ctx.progress({ text: line.slice(0, 200), done: lines, total: null, unit: '', eta_s: null });
+      },
+    );
+  } finally {
+    await deactivateDisks(world, args.disks ?? heldDisks(world.state, instance));
+  }
+  return null;
+}

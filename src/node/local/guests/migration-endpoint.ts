@@ -1,0 +1,67 @@
+/**
+ * Tells the host of a guest that is to be migrated here where its copy waits, and the key. Only that host is told, and
+ * only while the applied state has the migration: the key goes over the mesh, which is private, and nowhere else.
+ * A copy that goes on while its memory still comes listens once more when that host asks, which has the key already.
+ */
+
+import type { StateView } from '../../../config/api.ts';
+import { featureOf } from '../../../drivers/hypervisor/features.ts';
+import type { Migration } from '../../../drivers/hypervisor/types.ts';
+import type { Mesh } from '../../../mesh/mesh-types.ts';
+import { type Drivers, hypervisorOf } from '../../base/host/drivers.ts';
+
+/** It is shorter than the timeout of the call, so that the source gets an answer. */
+const load_timeout_ms = 8_000;
+
+export interface MigrationEndpointDeps {
+  readonly state: StateView;
+  readonly drivers: Drivers;
+  readonly mesh: Pick<Mesh, 'handle'>;
+  readonly node_uuid: string;
+  readonly boot: number;
+}
+
+export function serveMigrationEndpoints({
+  state,
+  drivers,
+  mesh,
+  node_uuid,
+  boot,
+}: MigrationEndpointDeps): void {
+  function incoming(from: number, uuid: string): { readonly name: string; readonly driver: Migration } {
+    const instance = state.get('instances', uuid);
+    const migration = instance?.migration;
+    if (!instance || migration?.node !== node_uuid || migration.boot !== boot)
+      throw new Error('the instance is not being migrated to this node');
+    if (state.get('nodes', instance.owner.node)?.member !== from)
+      throw new Error(`member ${from} is not the primary node of ${instance.name}`);
+    return {
+      name: instance.name,
+      driver: featureOf(hypervisorOf(drivers, instance.hypervisor), 'migration'),
+    };
+  }
+
+  mesh.handle('migration.door', async (from, params) => {
+    const { name, driver } = incoming(from, params.instance);
+    return driver.endpoint(name);
+  });
+  mesh.handle('migration.load-problem', async (from, params) => {
+    const { name, driver } = incoming(from, params.instance);
+    return (await driver.loadProblem?.(name, load_timeout_ms)) ?? null;
+  });
+  mesh.handle('migration.changes', async (from, { instance, changes }) => {
+    const { name } = incoming(from, instance);
+    const { capture } = hypervisorOf(drivers, state.get('instances', instance)!.hypervisor);
+    await capture?.carried?.receive(name, changes);
+    return null;
+  });
+  mesh.handle('migration.listen', async (from, params) => {
+    const instance = state.get('instances', params.instance);
+    const { owner, memory_from } = instance ?? {};
+    if (!instance || !memory_from || owner?.node !== node_uuid || owner.boot !== boot)
+      throw new Error('no post-copy migration of the instance to this node is in progress');
+    if (state.get('nodes', memory_from.node)?.member !== from)
+      throw new Error(`member ${from} does not have the memory of ${instance.name}`);
+    return featureOf(hypervisorOf(drivers, instance.hypervisor), 'postcopy').listenAgain(instance.name);
+  });
+}

@@ -1,0 +1,322 @@
+/**
+ * The verbs of a live migration (docs/internals/fencing.md). Who may do what is in the log: while a migration is recorded, the
+ * copy may wait and be sent its state, and nobody lets the guest go on, here or there; once the instance was given to
+ * the copy it goes on there; once the migration is over without that, it goes on here.
+ */
+
+import { usesDiskGate } from '../../../config/disk-templates.ts';
+import type { Instance, Migration } from '../../../config/model.ts';
+import { featureOf, mirrorJobs } from '../../../drivers/hypervisor/features.ts';
+import type { HypervisorDriver, MigrationEndpoint } from '../../../drivers/hypervisor/types.ts';
+import type { NicSpec } from '../../../drivers/network/types.ts';
+import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
+import { RpcError } from '../../../mesh/mesh-types.ts';
+import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
+import { isRunningAs } from '../../../ops/opcodes/instance/retired-devices.ts';
+import { exclusiveOn } from '../../../ops/planning/exclusive.ts';
+import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
+import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
+import { sendChanges } from '../backups/migrate-changes.ts';
+import { clientRecorder, hasClients } from '../disks/disk-clients.ts';
+import { withOwnMedia, withoutOwnMedia } from '../images/media.ts';
+import { withSeedContents } from '../images/seed-volume.ts';
+import { checkReplicas, proveDrained } from '../mirror/drained.ts';
+import { leadTogether } from '../mirror/migration-handover.ts';
+import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
+import { sendConnections } from '../networks/migrate-connections.ts';
+import { activateDisk, deactivateInstance, heldDisks } from './disk-activation.ts';
+import { diskSpecs, nicSpecs } from './guest-spec.ts';
+import { checkOwner } from './instance.ts';
+
+/** Only the last of it can still be on its way when the sending side says that all is sent. */
+const arrive_timeout_ms = 30_000;
+/** All was sent, or no more will be. */
+const whole_timeout_ms = 5_000;
+const stay_poll_ms = 100;
+const endpoint_timeout_ms = 5_000;
+const endpoint_poll_ms = 250;
+/** A host without a lease for so long has lost the instance, or is about to. */
+const stay_timeout_ms = 90_000;
+
+/** @throws unless its migration goes to this node, in this boot */
+function migrationHere(world: ActionWorld, uuid: string, epoch: number): Migration {
+  const { name, migration } = instanceOf(world, uuid);
+  const here = migration?.node === world.node_uuid && migration.boot === world.boot;
+  if (here && migration.epoch === epoch) return migration;
+  throw new Error(
+    `${name} is not being migrated to this node (epoch ${epoch}), or the node has rebooted since`,
+  );
+}
+
+export const describeInstance: Actions['instance.describe'] = async (world, args) => {
+  const driver = hypervisorOf(world.drivers, args.hypervisor);
+  const guest = withoutOwnMedia(await withSeedContents(world, await driver.describe(args.name)));
+  return driver.platformOf ? { guest, platform: await driver.platformOf(args.name) } : { guest };
+};
+
+/** Returns the uuids of the new thin volumes. A volume that was already there may hold the data of an earlier attempt. */
+async function createVolumes(storage: StorageDriver, specs: readonly DiskSpec[]): Promise<readonly string[]> {
+  const blank: string[] = [];
+  for (const spec of specs) {
+    const may_be_blank = storage.isThin !== undefined && !(await storage.info(spec)).exists;
+    await storage.create(spec);
+    if (may_be_blank && (await storage.isThin?.(spec))) blank.push(spec.uuid);
+  }
+  return blank;
+}
+
+export const receiveInstance: Actions['instance.receive'] = async (
+  world,
+  { guest, with_disks, port, postcopy = false, least_mib },
+  { signal },
+) => {
+  const instance = instanceOf(world, guest.uuid);
+  const { hypervisor, disk_template } = instance;
+  migrationHere(world, guest.uuid, guest.epoch);
+  const storage = storageOf(world.drivers, disk_template);
+  const held = [...instance.disks, ...(instance.retired?.disks ?? []).map(({ uuid }) => uuid)];
+  const blank_disks = with_disks
+    ? await createVolumes(storage, diskSpecs(world.state, { ...instance, disks: held }))
+    : [];
+  // A volume can have another path here than on the source.
+  const paths = new Map<string, string>();
+  for (const disk of heldDisks(world.state, instance))
+    if (guest.disks.some(({ uuid }) => uuid === disk.spec.uuid))
+      paths.set(disk.spec.uuid, await activateDisk(world, disk, 'migration'));
+  const node = world.state.get('nodes', world.node_uuid);
+  if (!node) throw new Error('this node is not in the configuration');
+  const address = node.secondary_ip || node.primary_ip;
+  // Where its host writes replicas to is of no use here; where this one does is known once the instance is its own.
+  const disks = guest.disks.map(({ mirror: _there, ...disk }) => ({
+    ...disk,
+    path: paths.get(disk.uuid) ?? disk.path,
+  }));
+  const nics = nicsHere(world, instance, guest.nics);
+  const { uid_pool = [] } = clusterOf(world.state);
+  // This node's group may have other tags than that of the source.
+  const { exclusive: _cpus, exclusive_memory: _memory, ...shared } = guest;
+  const bare = {
+    ...shared,
+    ...exclusiveOn(world.state, instance, world.node_uuid),
+    disks,
+    nics,
+    ...(guest.uid_pool && { uid_pool }),
+  };
+  const copy = guest.media ? await withOwnMedia(world, instance, bare) : bare;
+  // Copying an ISO can take minutes.
+  if (guest.media) migrationHere(world, guest.uuid, guest.epoch);
+  const driver = hypervisorOf(world.drivers, hypervisor);
+  const refusal = await world.memory.launch(driver, copy, least_mib ?? guest.memory_mib, signal, (sized) =>
+    featureOf(driver, 'migration').receive(sized, with_disks, address, port, postcopy, blank_disks),
+  );
+  // The copy stays paused until after this step.
+  const opened = heldDisks(world.state, instance).filter(({ spec }) => paths.has(spec.uuid));
+  if (hasClients(instance)) await clientRecorder(world, opened)?.();
+  const result = refusal === null ? null : { no_postcopy: refusal };
+  const found = least_mib === undefined ? undefined : await driver.balloon?.automatic?.inspect(guest.name);
+  return found ? { ...result, memory_mib: found.most_mib - (found.setting?.withheld_mib ?? 0) } : result;
+};
+
+/** The guest's NICs; those in a network may reach it by another link here than where it comes from. */
+function nicsHere(world: ActionWorld, instance: Instance, nics: readonly NicSpec[]): readonly NicSpec[] {
+  return nics.map((nic) => {
+    // A change that waits for the next start does not take effect here.
+    const configured =
+      instance.retired?.nics.find((each) => isRunningAs(each, nic)) ??
+      instance.nics.find(({ uuid }) => uuid === nic.uuid);
+    const [spec] = nicSpecs(world.state, { nics: configured ? [configured] : [] }, world.node_uuid);
+    if (spec === undefined) return nic;
+    // The group of this node may have other rate limits too.
+    const { rates: _there, ...rest } = nic;
+    const limited = { ...rest, ...(spec.rates && { rates: spec.rates }) };
+    if (spec.network === undefined) return limited;
+    return { ...limited, mode: spec.mode, link: spec.link, vlan: spec.vlan };
+  });
+}
+
+export const unreceiveInstance: Actions['instance.unreceive'] = async (
+  world,
+  { instance, name, epoch, disks },
+  { signal },
+) => {
+  const isOwner = (): boolean => world.state.get('instances', instance)?.owner.node === world.node_uuid;
+  if (isOwner()) return null;
+  let is_in_use = false;
+  for (const driver of world.drivers.hypervisors.values()) {
+    const guest = (await driver.list()).find((candidate) => candidate.name === name);
+    is_in_use ||= guest?.uuid === instance && guest.epoch !== epoch;
+    if (guest && (guest.uuid !== instance || guest.epoch !== epoch)) continue;
+    if (guest) await driver.stop(name, 0);
+    await driver.cleanup(name);
+  }
+  if (!is_in_use) await deactivateInstance(world, instance);
+  for (const disk of disks) await world.volumes.delete(disk, () => !signal.aborted && !isOwner());
+  signal.throwIfAborted();
+  return null;
+};
+
+/** The other host's agent may be starting anew: the copy has outlived the last one. */
+async function askEndpoint(
+  world: ActionWorld,
+  node: string,
+  instance: string,
+  signal: AbortSignal,
+): Promise<MigrationEndpoint> {
+  for (let waited_ms = 0; ; waited_ms += endpoint_poll_ms) {
+    try {
+      return await world.ask(node, 'migration.door', { instance });
+    } catch (error) {
+      const away = error instanceof RpcError && error.code === 'unreachable';
+      if (!away || signal.aborted || waited_ms >= endpoint_timeout_ms) throw error;
+    }
+    await new Promise<void>((resolve) => void world.env.after(endpoint_poll_ms, resolve));
+  }
+}
+
+export const sendInstance: Actions['instance.send'] = async (
+  world,
+  { instance: uuid, epoch, limits },
+  ctx,
+) => {
+  const instance = instanceOf(world, uuid);
+  checkOwner(world, instance, epoch);
+  const { migration } = instance;
+  if (!migration) throw new Error(`${instance.name} is not being migrated`);
+  const endpoint = await askEndpoint(world, migration.node, uuid, ctx.signal);
+  checkOwner(world, instanceOf(world, uuid), epoch);
+  const driver = hypervisorOf(world.drivers, instance.hypervisor);
+  await checkReplicas(world, instance);
+  const sent = await featureOf(driver, 'migration').send(
+    instance.name,
+    endpoint,
+    limits,
+    ({ what, sent_bytes, left_bytes }) =>
+      ctx.progress({
+        text: `${what} sent`,
+        done: sent_bytes,
+        total: sent_bytes + left_bytes,
+        unit: 'bytes',
+        eta_s: null,
+      }),
+    ctx.signal,
+  );
+  const [differs, problem] = await Promise.all([
+    // Both need the guest's monitor, and the replicas matter more.
+    proveDrained(world, instance, driver).then(async (found) => {
+      await sendChanges(world, instance, migration.node, endpoint.key);
+      return found;
+    }),
+    // Without an answer the migration goes on, and a copy that has failed is restarted by its new owner.
+    sent.postcopy
+      ? null
+      : world.ask(migration.node, 'migration.load-problem', { instance: uuid }).catch(() => null),
+    sendConnections(world, instanceOf(world, uuid), migration.node),
+  ]);
+  // The result of this step changes the owner, so this is the last moment at which the guest can continue here.
+  if (problem !== null)
+    throw new Error(`the target node could not load the state of ${instance.name}: ${problem}`);
+  return differs ? { ...sent, differs } : sent;
+};
+
+/** This node's, in this boot, under `epoch`; or null. */
+export function ours(world: ActionWorld, uuid: string, epoch: number): Instance | null {
+  const instance = world.state.get('instances', uuid);
+  const { node, boot, epoch: now } = instance?.owner ?? {};
+  return instance && node === world.node_uuid && boot === world.boot && now === epoch ? instance : null;
+}
+
+export const stayInstance: Actions['instance.stay'] = async (world, { instance: uuid, epoch }) => {
+  const instance = ours(world, uuid, epoch);
+  // Given to somebody else meanwhile: the guard ends what is left of it here.
+  if (!instance) return null;
+  const driver = hypervisorOf(world.drivers, instance.hypervisor);
+  const lives = async () =>
+    (await driver.list()).some((guest) => guest.uuid === uuid && guest.epoch === epoch);
+  if (!(await lives())) return null;
+  const state = await featureOf(driver, 'migration').abort(instance.name);
+  if (state === 'running') return null;
+  if (state === 'lost') {
+    // It should run and does not: it is started again from its disks, as any guest that has ended.
+    world.env.log('error', 'a guest cannot be resumed: the connection broke during post-copy migration', {
+      guest: instance.name,
+    });
+    await driver.stop(instance.name, 0);
+    await driver.cleanup(instance.name);
+    await deactivateInstance(world, uuid);
+    return null;
+  }
+  for (let waited_ms = 0; ; waited_ms += stay_poll_ms) {
+    const now = ours(world, uuid, epoch);
+    if (!now) return null;
+    const reason = now.migration === undefined ? world.mayStart() : 'its migration has not finished';
+    if (reason === null) break;
+    if (waited_ms >= stay_timeout_ms) throw new Error(`${instance.name} remains paused: ${reason}`);
+    await new Promise<void>((resolve) => void world.env.after(stay_poll_ms, resolve));
+  }
+  if (await lives()) await driver.resume(instance.name);
+  return null;
+};
+
+export const sendRest: Actions['instance.send-rest'] = async (world, { instance: uuid, epoch }, ctx) => {
+  const instance = instanceOf(world, uuid);
+  const { memory_from, owner, name, hypervisor } = instance;
+  if (memory_from?.node !== world.node_uuid || memory_from.epoch !== epoch)
+    throw new Error(`no post-copy migration of ${name} (epoch ${epoch}) from this node is in progress`);
+  await featureOf(hypervisorOf(world.drivers, hypervisor), 'postcopy').sendRest(
+    name,
+    async () => Number(await world.ask(owner.node, 'migration.listen', { instance: uuid })),
+    ({ sent_bytes, left_bytes }) =>
+      ctx.progress({
+        text: 'memory sent (post-copy)',
+        done: sent_bytes,
+        total: sent_bytes + left_bytes,
+        unit: 'bytes',
+        eta_s: null,
+      }),
+    ctx.signal,
+  );
+  return null;
+};
+
+export const isWholeInstance: Actions['instance.is-whole'] = async (world, { instance: uuid, epoch }) => {
+  const instance = instanceOf(world, uuid);
+  checkOwner(world, instance, epoch);
+  const driver = hypervisorOf(world.drivers, instance.hypervisor);
+  return { whole: await featureOf(driver, 'postcopy').isWhole(instance.name, whole_timeout_ms) };
+};
+
+/** Empty: it has no mirrored disks, or writes them already. */
+async function mirrorsForArrival(
+  world: ActionWorld,
+  { uuid, name, disk_template }: Instance,
+  driver: HypervisorDriver,
+  check: () => void,
+): Promise<MirrorSockets> {
+  if (!usesDiskGate(disk_template)) return new Map();
+  const jobs = await mirrorJobs(driver, name);
+  // An agent that died had begun.
+  if (jobs.length > 0 && jobs.every(({ state }) => state !== 'none')) return new Map();
+  // Only of one that has never written here are both copies known to be the same.
+  const both = jobs.length === 0 ? await leadTogether(world, uuid) : null;
+  return both ?? (await prepareMirrors(world, uuid, check, jobs.length === 0));
+}
+
+export const arriveInstance: Actions['instance.arrive'] = async (world, { instance: uuid, epoch }) => {
+  const instance = instanceOf(world, uuid);
+  const check = () => {
+    checkOwner(world, instanceOf(world, uuid), epoch);
+    const refusal = world.mayStart();
+    if (refusal) throw new Error(`cannot resume ${instance.name} on this node now: ${refusal}`);
+  };
+  check();
+  const driver = hypervisorOf(world.drivers, instance.hypervisor);
+  const begun_ms = world.env.now_ms();
+  const mirrors = await mirrorsForArrival(world, instance, driver, check);
+  await featureOf(driver, 'migration').arrive(instance.name, arrive_timeout_ms, mirrors);
+  const disks_ms = Math.round(world.env.now_ms() - begun_ms);
+  // The wait may have outlived the lease, or the epoch.
+  check();
+  const warnings: string[] = [];
+  await driver.resume(instance.name, (text) => warnings.push(text));
+  return warnings.length === 0 ? { disks_ms } : { disks_ms, warnings };
+};

@@ -1,0 +1,149 @@
+/** What this node reports to the leader with each lease renewal: resources, guests, health and storage problems. */
+
+import type { StateView } from '../../../config/api.ts';
+import { storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
+import { known_levels } from '../../../config/levels.ts';
+import type { ProbeReport } from '../../../ops/host-problems.ts';
+import type { Env } from '../../../runtime/env.ts';
+import type { AgentOptions } from '../../base/agent-options.ts';
+import type { Drivers } from '../../base/host/drivers.ts';
+import type { Measures, Space } from '../../base/host/host.ts';
+import type { LeaseRenewal } from '../../cluster/ha/ha-types.ts';
+import { haParams } from '../../cluster/lease/start.ts';
+import type { EventLog } from '../../services/api/events.ts';
+import type { HostMemory } from '../memory/host-memory.ts';
+import type { MirrorLoop } from '../mirror/loop.ts';
+import { createStallWatch } from '../mirror/stalls.ts';
+import type { EndedGuests } from './ended-guests.ts';
+import { createFacts } from './facts.ts';
+import { createFullDisks } from './full-disks.ts';
+import { followGuestLimits } from './guest-limits.ts';
+import { createHealthWatch } from './health-watch.ts';
+import { defaultHypervisor } from './host-resources.ts';
+import { followSwitch } from './host-switch.ts';
+import { spaceOfPool, watchVolumeGroup } from './pools.ts';
+import { watchSharedPools } from './shared-pools.ts';
+import { createStorageWatch } from './storage-watch.ts';
+
+export interface NodeReportDeps {
+  readonly env: Env;
+  readonly options: Pick<AgentOptions, 'data_dir' | 'reboot_program'>;
+  readonly version: string;
+  readonly state: StateView;
+  readonly drivers: Drivers;
+  readonly measures: Measures;
+  readonly events: Pick<EventLog, 'note'>;
+  readonly ended_guests: Pick<EndedGuests, 'look'>;
+  readonly memory: Pick<HostMemory, 'report'>;
+  readonly node_uuid: string;
+  readonly boot: number;
+  mayStart(): string | null;
+  isShuttingDown(): boolean;
+  probes(): ProbeReport | undefined;
+  storageChanged(): void;
+  mirrorProgress(): ReturnType<MirrorLoop['progress']>;
+}
+
+export interface NodeReporter {
+  /** @param thorough false: the host's resources and storage may be reported as an earlier call found them */
+  collect(thorough?: boolean): Promise<LeaseRenewal['live']>;
+  storageProblems(): readonly string[];
+  stop(): void;
+}
+
+export function startNodeReport(deps: NodeReportDeps): NodeReporter {
+  const { env, options, state, drivers, measures, events, ended_guests, node_uuid, boot, mayStart } = deps;
+  const name = () => state.get('nodes', node_uuid)?.name ?? node_uuid;
+  const health = createHealthWatch({
+    env,
+    driver: drivers.health,
+    name,
+    directories: () => ['/', options.data_dir, state.get('cluster', 'cluster')?.file_storage_dir || '/'],
+    leaseMs: () => haParams(state).lease_ms,
+  });
+  const noteStorage = (text: string): void =>
+    void events.note(state.index, env.wall_s(), 'storage', name(), text);
+  const storage = createStorageWatch({
+    env,
+    probe: measures.storage,
+    directories: () => storageDirsOf(state, node_uuid),
+    onChange(text) {
+      noteStorage(text);
+      deps.storageChanged();
+    },
+  });
+  const markStalled = createStallWatch(env.now_ms);
+  let pool_problem: string | undefined;
+  async function diskSpace(): Promise<Space> {
+    const directory = state.get('cluster', 'cluster')?.file_storage_dir;
+    // A node that has just joined does not know its pools yet.
+    if (directory === undefined) return await measures.disk(options.data_dir);
+    const { total_mib, free_mib, problem } = await spaceOfPool({ state, drivers }, directory);
+    if (problem !== undefined && pool_problem === undefined)
+      env.log('warn', 'cannot read the free space of a storage directory', { directory, error: problem });
+    pool_problem = problem;
+    return { total: total_mib, free: free_mib };
+  }
+  const facts = createFacts(
+    env,
+    measures,
+    drivers.hypervisors,
+    drivers.os,
+    drivers.backup,
+    health.ailing,
+    ended_guests.look,
+    diskSpace,
+  );
+
+  const volumes = watchVolumeGroup({ env, state, drivers, node_uuid }, noteStorage);
+  const storageProblems = (): readonly string[] => [...storage.problems(), ...volumes.warnings()];
+  const sharedPoolSpace = watchSharedPools({ state, drivers }, node_uuid);
+  const tryFullDisks = createFullDisks({ env, state, drivers, node_uuid, boot, mayStart });
+  const limitGuests = followGuestLimits({ env, state, drivers, node_uuid, mayStart });
+  const keepSwitch = followSwitch({ env, state, drivers, node_uuid, mayStart });
+
+  const { reboot_program } = options;
+  let can_reboot = true;
+  /** What the guests' limits and the switch were last compared with. */
+  let followed_index = -1;
+
+  return {
+    async collect(thorough = true) {
+      const progress = markStalled(deps.mirrorProgress());
+      const storage_problems = storageProblems();
+      const network_problems = drivers.guest_networks?.problems.list() ?? [];
+      if (thorough) can_reboot = await measures.isProgram(reboot_program);
+      const volume_group = volumes.space();
+      const shared_pools = sharedPoolSpace();
+      const found = {
+        ...(await facts.collect(defaultHypervisor(state), thorough)),
+        levels: env.levels ?? known_levels,
+        version: deps.version,
+        ...(volume_group && { volume_group }),
+        ...(shared_pools && { shared_pools }),
+        ...(!can_reboot && { no_reboot_program: reboot_program }),
+        ...(storage_problems.length > 0 && { storage_problems }),
+        ...(network_problems.length > 0 && { network_problems }),
+      };
+      void tryFullDisks(found.guests);
+      if (thorough || state.index !== followed_index) {
+        followed_index = mayStart() === null ? state.index : -1;
+        void limitGuests(found.guests);
+        void keepSwitch();
+      }
+      const probes = deps.probes();
+      return {
+        ...found,
+        ...(probes && { probes }),
+        ...deps.memory.report(found.guests),
+        ...(deps.isShuttingDown() && { shutting_down: true }),
+        ...(progress.length > 0 && { mirrors: progress }),
+      };
+    },
+    storageProblems,
+    stop() {
+      health.stop();
+      storage.stop();
+    },
+  };
+}

@@ -1,0 +1,58 @@
+/**
+ * Tests this node's storage directories regularly, and reports those that hang or fail. It does not make the node ailing:
+ * a share fails on all nodes at once, and moving guests would not help.
+ */
+import type { StorageDir } from '../../../config/cluster/storage-dirs.ts';
+import type { StorageProbe } from '../../../drivers/health/types.ts';
+import type { Env } from '../../../runtime/env.ts';
+
+export interface StorageWatch {
+  /** One sentence for each directory that does not work. */
+  problems(): readonly string[];
+  stop(): void;
+}
+
+export interface StorageWatchDeps {
+  readonly env: Pick<Env, 'after' | 'log'>;
+  /** undefined: there is nothing to watch, as in simulations. */
+  readonly probe: Pick<StorageProbe, 'problemOf'> | undefined;
+  directories(): readonly StorageDir[];
+  onChange(text: string): void;
+}
+
+/** With the 30 s that a test may take, a directory that hangs is reported within a minute. */
+const every_ms = 15_000;
+
+export function createStorageWatch({ env, probe, directories, onChange }: StorageWatchDeps): StorageWatch {
+  const problems = new Map<string, string>();
+  let stopped = false;
+  let cancel: () => void = () => undefined;
+
+  async function test({ path, label, needed }: StorageDir): Promise<void> {
+    const problem = await probe?.problemOf(path);
+    const text = problem && (needed || problem.kind === 'hangs') ? `${label} ${problem.text}` : undefined;
+    if (stopped || text === problems.get(path)) return;
+    if (text === undefined) problems.delete(path);
+    else problems.set(path, text);
+    const change = text ?? `${label} works again`;
+    env.log(text === undefined ? 'info' : 'warn', change);
+    onChange(change);
+  }
+
+  // It does not wait for the tests: one directory that hangs must not delay the report of another.
+  function tick(): void {
+    const now = directories();
+    for (const path of problems.keys()) if (!now.some((each) => each.path === path)) problems.delete(path);
+    for (const directory of now) void test(directory);
+    cancel = env.after(every_ms, tick);
+  }
+
+  if (probe !== undefined) cancel = env.after(every_ms, tick);
+  return {
+    problems: () => [...problems.values()],
+    stop() {
+      stopped = true;
+      cancel();
+    },
+  };
+}

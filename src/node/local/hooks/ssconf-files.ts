@@ -1,0 +1,104 @@
+/**
+ * Keeps Ganeti's `ssconf_*` files in `ssconf/` of the run directory: lost in a reboot, so that none tells of a cluster that this
+ * host has not heard of since. They follow what this node knows; nothing of Skein reads them.
+ */
+import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { cluster_key } from '../../../config/keys.ts';
+import type { Member } from '../../base/member-types.ts';
+import { ssconfOf } from './ssconf.ts';
+
+/** Between two rounds: a busy cluster changes many times a second. */
+const pause_ms = 500;
+/** A round costs more in a large cluster, so the pause is at least this much for each node and each instance. */
+const pause_for_each_ms = { node: 80, instance: 1 };
+const retry_ms = 30_000;
+
+export const ssconfDir = (run_dir: string): string => join(run_dir, 'ssconf');
+
+/** Of a host that is in no cluster. */
+export const removeSsconf = (run_dir: string): Promise<void> =>
+  rm(ssconfDir(run_dir), { recursive: true, force: true });
+
+/** @returns what ends it */
+export function keepSsconf(member: Member): () => void {
+  const { env, state, replica, options } = member;
+  const dir = ssconfDir(options.run_dir);
+  let written: Readonly<Record<string, string>> = {};
+  /** What they were made of. */
+  let sources: readonly unknown[] = [];
+  /** Of the instances: read anew only when one of them has changed. */
+  let names: { readonly of: unknown; readonly text: string } | null = null;
+  let master = '';
+  let changed = false;
+  let busy = false;
+  let closed = false;
+  let cancel: () => void = () => undefined;
+
+  async function write(): Promise<void> {
+    // While nobody leads the last one stays.
+    const leader = replica.status().leader;
+    master = state.list('nodes').find((node) => node.member === leader)?.name ?? master;
+    const of = state.list('instances');
+    if (names?.of !== of) names = { of, text: of.map(({ name }) => name).join('\n') };
+    const now = [
+      master,
+      state.get('cluster', cluster_key),
+      ...(['groups', 'nodes', 'networks'] as const).map((table) => state.list(table)),
+      names.text,
+    ];
+    // Most changes are those of jobs, or of instances that keep their names.
+    if (now.length === sources.length && now.every((source, at) => source === sources[at])) return;
+    const wanted = ssconfOf(state, master);
+    await mkdir(dir, { recursive: true, mode: 0o755 });
+    for (const [name, text] of Object.entries(wanted)) {
+      if (written[name] === text) continue;
+      const path = join(dir, `ssconf_${name}`);
+      await writeFile(`${path}.new`, text, { mode: 0o644 });
+      await rename(`${path}.new`, path);
+      written = { ...written, [name]: text };
+    }
+    sources = now;
+  }
+
+  function run(): void {
+    busy = true;
+    changed = false;
+    write()
+      .then(
+        () =>
+          Math.max(
+            pause_ms,
+            pause_for_each_ms.node * state.count('nodes') +
+              pause_for_each_ms.instance * state.count('instances'),
+          ),
+        (error: Error) => {
+          env.log('warn', 'cannot update the ssconf files', { dir, error: error.message });
+          changed = true;
+          return retry_ms;
+        },
+      )
+      .then((delay_ms) => {
+        if (closed) return;
+        cancel = env.after(delay_ms, () => {
+          busy = false;
+          if (changed) run();
+        });
+      });
+  }
+
+  function wake(): void {
+    changed = true;
+    if (!busy && !closed) run();
+  }
+
+  const offApplied = member.onApplied(wake);
+  const offRole = replica.on('role', wake);
+  wake();
+  return () => {
+    closed = true;
+    cancel();
+    offApplied();
+    offRole();
+  };
+}

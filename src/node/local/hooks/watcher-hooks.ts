@@ -1,0 +1,37 @@
+/** The scripts that Ganeti's watcher runs on every node at each of its passes, unless it is paused. Nothing waits for them. */
+import type { StateView } from '../../../config/api.ts';
+import { isWatcherPaused } from '../../../config/ha/watcher-pause.ts';
+import { cluster_key } from '../../../config/keys.ts';
+import type { HookDriver } from '../../../drivers/hooks/types.ts';
+import type { Env } from '../../../runtime/env.ts';
+
+const pause_ms = 5 * 60_000;
+const never = new AbortController().signal;
+
+/** Returns what is to be called at every turn of the lease: it runs them now and then. */
+export function createWatcherHooks(
+  env: Pick<Env, 'log' | 'now_ms' | 'wall_s'>,
+  state: Pick<StateView, 'get'>,
+  driver: Pick<HookDriver, 'run'>,
+): () => void {
+  // Not at once: the log, and a pause in it, may not be read yet.
+  let next_ms = env.now_ms() + pause_ms;
+
+  async function run(): Promise<void> {
+    next_ms = Number.POSITIVE_INFINITY;
+    const hook = 'watcher';
+    try {
+      for (const { script, problem } of await driver.run(hook, null, {}, never))
+        if (problem !== '') env.log('warn', 'hook failed', { hook, script, problem });
+    } catch (error) {
+      env.log('warn', 'cannot run hooks', { hook, error: (error as Error).message });
+    }
+    next_ms = env.now_ms() + pause_ms;
+  }
+
+  return () => {
+    if (env.now_ms() < next_ms) return;
+    const cluster = state.get('cluster', cluster_key);
+    if (cluster && !isWatcherPaused(cluster.tags, env.wall_s())) void run();
+  };
+}

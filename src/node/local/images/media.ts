@@ -1,0 +1,103 @@
+/**
+ * The CD-ROMs that Skein provides: an ISO from the catalog in the first drive, and another or the cloud-init volume in the second.
+ * Each host has its own files, so their paths are filled in at every start and migration.
+ */
+
+import {
+  os_iso_param,
+  os_iso_params,
+  os_iso2_param,
+  usesCloudInit,
+} from '../../../config/instances/os-parameters.ts';
+import type { Instance, Params } from '../../../config/model.ts';
+import type { GuestSpec } from '../../../drivers/hypervisor/types.ts';
+import { hypervisorOf } from '../../base/host/drivers.ts';
+import type { Actions, ActionWorld } from '../../base/steps/types.ts';
+import { cachedImage, imageDriver } from './images.ts';
+import { writeSeed } from './seed-volume.ts';
+
+async function isoPath(world: ActionWorld, name: string, signal?: AbortSignal): Promise<string> {
+  const task = { signal: signal ?? new AbortController().signal, progress: () => undefined };
+  return imageDriver(world.drivers).cache.pathOf((await cachedImage(world, name, task)).uuid);
+}
+
+/** Gives a guest this host's files of its `media`. */
+export async function withOwnMedia(
+  world: ActionWorld,
+  instance: Instance,
+  guest: GuestSpec,
+  signal?: AbortSignal,
+): Promise<GuestSpec> {
+  const { iso, iso2, seed } = guest.media ?? {};
+  const paths = {
+    ...(iso !== undefined && { cdrom_image_path: await isoPath(world, iso, signal) }),
+    ...(iso2 !== undefined && { cdrom2_image_path: await isoPath(world, iso2, signal) }),
+    ...(seed && { cdrom2_image_path: await writeSeed(world, instance, guest) }),
+  };
+  const { seed_contents: _written, ...rest } = guest;
+  return { ...rest, hvparams: { ...guest.hvparams, ...paths } };
+}
+
+/** Removes the paths that {@link withOwnMedia} has added, for a guest that is described to another host. */
+export function withoutOwnMedia(guest: GuestSpec): GuestSpec {
+  const { iso, iso2, seed } = guest.media ?? {};
+  const paths = {
+    ...(iso !== undefined && { cdrom_image_path: '' }),
+    ...((seed || iso2 !== undefined) && { cdrom2_image_path: '' }),
+  };
+  return { ...guest, hvparams: { ...guest.hvparams, ...paths } };
+}
+
+/** The kernels of cloud images often lack the driver for the SATA controller of q35, but they all have virtio. */
+function seedBus(hvparams: Params, has_iso: boolean): Params {
+  const is_chosen = has_iso || hvparams['cdrom_image_path'] || hvparams['cdrom_disk_type'];
+  if (is_chosen || hvparams['disk_type'] !== 'paravirtual') return {};
+  return { cdrom_disk_type: 'scsi-cd', scsi_controller_type: 'virtio-scsi-pci' };
+}
+
+/** An empty disk cannot boot, so the ISO boots until its installer has finished. */
+function isoBootOrder({ boot_order }: Params): Params {
+  return String(boot_order).includes('cdrom') ? {} : { boot_order: `${boot_order},cdrom` };
+}
+
+export function hasMedia({ osparams }: Instance): boolean {
+  return os_iso_params.some((name) => osparams[name]) || usesCloudInit(osparams);
+}
+
+/** Adds the media that an instance is configured with to a guest that is about to boot. */
+export async function withMedia(
+  world: ActionWorld,
+  instance: Instance,
+  guest: GuestSpec,
+  signal?: AbortSignal,
+): Promise<GuestSpec> {
+  const { hvparams } = guest;
+  const availableIso = async (param: string, drive: string): Promise<string> => {
+    // A path that was given for this start takes the drive.
+    const name = hvparams[drive] ? '' : String(instance.osparams[param] ?? '');
+    try {
+      if (name !== '') await isoPath(world, name, signal);
+      return name;
+    } catch (error) {
+      // An ISO that was never ejected must not prevent a failover.
+      world.env.log('warn', 'starting a guest without its ISO', {
+        instance: guest.name,
+        error: (error as Error).message,
+      });
+      return '';
+    }
+  };
+  const seed = usesCloudInit(instance.osparams) && !hvparams['cdrom2_image_path'];
+  const iso = await availableIso(os_iso_param, 'cdrom_image_path');
+  const iso2 = seed ? '' : await availableIso(os_iso2_param, 'cdrom2_image_path');
+  const media = { ...(iso !== '' && { iso }), ...(iso2 !== '' && { iso2 }), ...(seed && { seed }) };
+  const more = { ...(seed && seedBus(hvparams, iso !== '')), ...(iso !== '' && isoBootOrder(hvparams)) };
+  return withOwnMedia(world, instance, { ...guest, media, hvparams: { ...hvparams, ...more } }, signal);
+}
+
+export const ejectMedium: Actions['instance.eject'] = async ({ drivers }, { instance, name, hypervisor }) => {
+  const driver = hypervisorOf(drivers, hypervisor);
+  if ((await driver.list()).some(({ uuid, state }) => uuid === instance && state !== 'shutdown'))
+    await driver.eject?.(name);
+  return null;
+};

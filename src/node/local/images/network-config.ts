@@ -1,0 +1,89 @@
+/** Writes a guest's network in the formats of cloud-init's `network-config`. Pure. */
+
+import { isIPv6 } from 'node:net';
+import {
+  type GuestAddress,
+  type GuestInterface,
+  on_link,
+  type Resolver,
+} from '../../../ops/opcodes/image/guest-network.ts';
+
+/** It is above the defaults of all DHCP clients, so a further NIC does not take the default route. */
+const fallback_metric = 2000;
+
+const withPrefix = ({ ip, prefix_length }: GuestAddress): string => `${ip}/${prefix_length}`;
+
+/** The DNS settings of a subnet in version 1. The instance's own name servers replace those of its network. */
+export function subnetDns(dns: readonly string[], resolver: Resolver | undefined): object {
+  if (dns.length > 0) return { dns_nameservers: dns };
+  return resolver ? { dns_nameservers: resolver.servers, dns_search: [resolver.domain] } : {};
+}
+
+function version1(interfaces: readonly GuestInterface[], dns: readonly string[]): object {
+  const config = interfaces.map(({ mac, mtu, addresses, resolver }, index) => ({
+    type: 'physical',
+    name: `eth${index}`,
+    mac_address: mac,
+    mtu,
+    subnets: addresses.map((address) => ({
+      type: isIPv6(address.ip) ? 'static6' : 'static',
+      address: withPrefix(address),
+      gateway: address.gateway,
+      ...(address.routes.length > 0 && {
+        routes: address.routes.map(({ to, via }) => ({ network: to, gateway: via })),
+      }),
+      ...subnetDns(dns, resolver),
+    })),
+  }));
+  return { version: 1, config };
+}
+
+function dhcpSettings(index: number, dns: readonly string[]): object {
+  const overrides = {
+    ...(dns.length > 0 && { 'use-dns': false }),
+    ...(index > 0 && { 'route-metric': fallback_metric + index }),
+  };
+  return {
+    dhcp4: true,
+    // The default comes from /etc/machine-id, which a clone shares with its source.
+    'dhcp-identifier': 'mac',
+    ...(Object.keys(overrides).length > 0 && { 'dhcp4-overrides': overrides }),
+  };
+}
+
+function staticSettings(addresses: readonly GuestAddress[]): object {
+  const gateways = addresses.flatMap(({ gateway }) => gateway ?? []);
+  const routes = addresses.flatMap((address) => address.routes);
+  return {
+    addresses: addresses.map(withPrefix),
+    // For ifupdown, cloud-init turns a default route in `routes` into a call of a program that many images lack.
+    gateway4: gateways.find((gateway) => !isIPv6(gateway)),
+    gateway6: gateways.find((gateway) => isIPv6(gateway)),
+    ...(routes.length > 0 && {
+      routes: routes.map((route) => ({ ...route, ...(route.via === on_link && { scope: 'link' }) })),
+    }),
+  };
+}
+
+function version2(interfaces: readonly GuestInterface[], dns: readonly string[]): object {
+  const ethernets = interfaces.map(({ mac, mtu, dhcp, addresses, resolver }, index) => [
+    `eth${index}`,
+    {
+      match: { macaddress: mac },
+      'set-name': `eth${index}`,
+      mtu,
+      ...(dhcp && dhcpSettings(index, dns)),
+      ...(addresses.length > 0 && staticSettings(addresses)),
+      ...(resolver &&
+        addresses.length > 0 && { nameservers: { addresses: resolver.servers, search: [resolver.domain] } }),
+      ...(dns.length > 0 && (dhcp || addresses.length > 0) && { nameservers: { addresses: dns } }),
+    },
+  ]);
+  return { version: 2, ethernets: Object.fromEntries(ethernets) };
+}
+
+/** More programs read version 1, but only version 2 can give a DHCP client its identity and name servers. */
+export function networkConfigText(interfaces: readonly GuestInterface[], dns: readonly string[]): string {
+  const write = interfaces.some(({ dhcp }) => dhcp) ? version2 : version1;
+  return JSON.stringify(write(interfaces, dns));
+}

@@ -1,0 +1,83 @@
+/**
+ * A guest's cloud-init volume. Its contents are decided when the guest starts, and travel with it in a live migration:
+ * the guest may have read a part of them, and the configuration or the link's MTU may have changed since.
+ */
+
+import { identityOf } from '../../../config/backups/backup-owner.ts';
+import { cloud_init_params, user_data_params } from '../../../config/instances/os-parameters.ts';
+import type { Instance } from '../../../config/model.ts';
+import { fillOsParams, fillPrivateOsParams } from '../../../config/params.ts';
+import type { GuestSpec } from '../../../drivers/hypervisor/types.ts';
+import type { SeedContents } from '../../../drivers/image/types.ts';
+import type { NicSpec } from '../../../drivers/network/types.ts';
+import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
+import type { GuestNic } from '../../../ops/opcodes/image/guest-network.ts';
+import { hypervisorOf } from '../../base/host/drivers.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+import { seedFiles, withNetworkSettings } from '../guests/cloud-init.ts';
+import { imageDriver } from './images.ts';
+
+const ethernet_mtu = 1500;
+
+async function withMtu({ drivers, env }: ActionWorld, nic: NicSpec): Promise<NicSpec & GuestNic> {
+  const mtu = await drivers.network
+    .get(nic.mode)
+    ?.mtuOf?.(nic.link)
+    .catch((error: Error) => {
+      // This must not prevent a failover.
+      env.log('warn', 'cannot read the MTU of a link', { link: nic.link, error: error.message });
+      return undefined;
+    });
+  // The default is left out, so that a DHCP server can still announce another value.
+  return mtu === ethernet_mtu ? nic : { ...nic, mtu };
+}
+
+async function newContents(world: ActionWorld, instance: Instance, guest: GuestSpec): Promise<SeedContents> {
+  const cluster = clusterOf(world.state);
+  const nics = await Promise.all(
+    guest.nics.map(async (nic) =>
+      withNetworkSettings(await withMtu(world, nic), world.state.get('networks', nic.network?.uuid ?? '')),
+    ),
+  );
+  // With a new instance ID, cloud-init would repeat the first boot of a re-created instance and replace its host keys.
+  const files = seedFiles(
+    {
+      name: instance.rehearsal?.name ?? guest.name,
+      uuid: instance.rehearsal?.identity ?? identityOf(instance),
+      nics,
+    },
+    fillOsParams(cluster, instance),
+  );
+  for (const sealed of [instance.osparams_private ?? {}, fillPrivateOsParams(cluster, instance)]) {
+    const name = user_data_params.find((each) => sealed[each]);
+    const encoding = name === cloud_init_params.user_data_base64 ? 'base64' : 'utf8';
+    if (name !== undefined) return { files, user_data: { sealed: String(sealed[name]), encoding } };
+  }
+  return { files };
+}
+
+/** Starting a guest that is already running leaves it with the volume that it has. */
+async function contentsInUse({ drivers }: ActionWorld, instance: Instance): Promise<SeedContents | null> {
+  const contents = await imageDriver(drivers).seedContents(instance.uuid);
+  if (contents === null) return null;
+  const guests = await hypervisorOf(drivers, instance.hypervisor).list();
+  return guests.some(({ uuid, state }) => uuid === instance.uuid && state !== 'shutdown') ? contents : null;
+}
+
+/** Resolves to the path of the volume on this host. */
+export async function writeSeed(world: ActionWorld, instance: Instance, guest: GuestSpec): Promise<string> {
+  const contents =
+    guest.seed_contents ??
+    (await contentsInUse(world, instance)) ??
+    (await newContents(world, instance, guest));
+  const { files, user_data } = contents;
+  const text = user_data ? world.unseal(user_data.sealed) : '';
+  const opened = text === '' ? {} : { 'user-data': Buffer.from(text, user_data?.encoding) };
+  return imageDriver(world.drivers).writeSeed(guest.uuid, { ...files, ...opened }, contents);
+}
+
+/** For a guest that is described to another host. Older versions kept no contents; the target then uses the configuration. */
+export async function withSeedContents({ drivers }: ActionWorld, guest: GuestSpec): Promise<GuestSpec> {
+  const seed_contents = guest.media?.seed && (await imageDriver(drivers).seedContents(guest.uuid));
+  return seed_contents ? { ...guest, seed_contents } : guest;
+}

@@ -1,0 +1,166 @@
+/**
+ * Compares the two copies of a mirrored disk, while its guest writes. Both hosts hash the same range; where that differs, its
+ * blocks are looked at again. A block that is being written differs for a moment: it counts as different only when the own
+ * copy stood still and the other was another, several times with a pause between. Nothing is changed.
+ */
+import type { StateView } from '../../../config/api.ts';
+import type { Instance } from '../../../config/model.ts';
+import { fillHvParams } from '../../../config/params.ts';
+import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
+import type { Mesh } from '../../../mesh/mesh-types.ts';
+import { type Drivers, storageOf } from '../../base/host/drivers.ts';
+import type { HashAsk } from '../../base/peer-calls.ts';
+import { replicatedDisks } from './disks.ts';
+
+export const hash_method = 'mirror.hash';
+
+export interface Range {
+  readonly offset: number;
+  readonly length: number;
+}
+
+export interface Comparison {
+  readonly compared_bytes: number;
+  /** The first {@link most_told}, neighbours joined. */
+  readonly differing: readonly Range[];
+  readonly differing_bytes: number;
+  /** In blocks that the guest wrote whenever they were looked at. */
+  readonly restless_bytes: number;
+}
+
+export const chunk_bytes = 4 << 20;
+const block_bytes = 4096;
+const sector_bytes = 512;
+/** The hashes of a block and of a sector of zeros. */
+const zero_hashes: readonly unknown[] = [
+  'rX+sslhvxulmwATX0dFrAk9YBf98tHx6hdq9i0iJLKc=',
+  'B2onx55azio9R/ndLoPk/26ohys8Ihj2bJK4m1XzZWA=',
+];
+const looks = 6;
+/** Of so many looks at a block that stood still. */
+const needed = 3;
+const look_again_ms = 250;
+const most_told = 20;
+
+/** Hashes of a range, one for each `block_bytes`. */
+export type Hasher = (ask: Omit<HashAsk, 'disk'>) => Promise<readonly string[]>;
+
+export interface CompareOptions {
+  readonly size_bytes: number;
+  /** 0: no limit. */
+  readonly bytes_per_s: number;
+  /** The guest may discard data, which then reads as zeros on only one replica. That is no difference. */
+  readonly discards?: boolean;
+  now_ms(): number;
+  pause(delay_ms: number): Promise<void>;
+  /** Throws when it is to end. */
+  progress(done_bytes: number): void;
+}
+
+export async function compareCopies(
+  own: Hasher,
+  other: Hasher,
+  options: CompareOptions,
+): Promise<Comparison> {
+  const { size_bytes, bytes_per_s, now_ms, pause } = options;
+  const differing: Range[] = [];
+  let restless_bytes = 0;
+  const begun_ms = now_ms();
+  for (let offset = 0; offset < size_bytes; offset += chunk_bytes) {
+    const length = Math.min(chunk_bytes, size_bytes - offset);
+    const whole = { offset, length, block_bytes: length };
+    const [one, two] = await Promise.all([own(whole), other(whole)]);
+    if (one[0] !== two[0]) {
+      const found = await lookAgain(own, other, { offset, length }, options);
+      for (const at of found.differing) join(differing, { offset: at, length: block_bytes });
+      restless_bytes += found.restless * block_bytes;
+    }
+    options.progress(offset + length);
+    const due_ms = bytes_per_s === 0 ? 0 : begun_ms + ((offset + length) / bytes_per_s) * 1000;
+    if (due_ms > now_ms()) await pause(due_ms - now_ms());
+  }
+  const differing_bytes = differing.reduce((sum, { length }) => sum + length, 0);
+  return {
+    compared_bytes: size_bytes,
+    differing: differing.slice(0, most_told),
+    differing_bytes,
+    restless_bytes,
+  };
+}
+
+const agreeOrZero = (a: string, b: string | undefined): boolean =>
+  a === b || zero_hashes.includes(a) || zero_hashes.includes(b);
+
+/** The value for {@link CompareOptions.discards}. */
+export const mayDiscard = (state: StateView, instance: Instance): boolean =>
+  fillHvParams(state.get('cluster', 'cluster')!, instance)['disk_discard'] === 'unmap';
+
+async function lookAgain(
+  own: Hasher,
+  other: Hasher,
+  range: Range,
+  { pause, discards }: CompareOptions,
+): Promise<{ readonly differing: readonly number[]; readonly restless: number }> {
+  const ask = { ...range, block_bytes };
+  /** How often each block stood still and differed; one that was the same once is well. */
+  const suspects = new Map<number, number>();
+  for (let look = 0; look < looks; look += 1) {
+    const before = await own(ask);
+    const there = await other(ask);
+    const after = await own(ask);
+    for (const [at, hash] of there.entries()) {
+      if (look > 0 && !suspects.has(at)) continue;
+      if (hash === before[at] || hash === after[at]) suspects.delete(at);
+      else if (discards && agreeOrZero(hash, after[at])) suspects.delete(at);
+      else suspects.set(at, (suspects.get(at) ?? 0) + (before[at] === after[at] ? 1 : 0));
+    }
+    if (suspects.size === 0) break;
+    await pause(look_again_ms);
+  }
+  // The guest may have discarded or rewritten only a part of a block.
+  for (const at of discards ? [...suspects.keys()] : []) {
+    const sectors = {
+      offset: range.offset + at * block_bytes,
+      length: block_bytes,
+      block_bytes: sector_bytes,
+    };
+    const [here, there] = await Promise.all([own(sectors), other(sectors)]);
+    if (here.every((hash, sector) => agreeOrZero(hash, there[sector]))) suspects.delete(at);
+  }
+  const differing = [...suspects].filter(([, times]) => times >= needed).map(([at]) => at);
+  return {
+    differing: differing.sort((a, b) => a - b).map((at) => range.offset + at * block_bytes),
+    restless: suspects.size - differing.length,
+  };
+}
+
+function join(ranges: Range[], next: Range): void {
+  const last = ranges.at(-1);
+  if (last !== undefined && last.offset + last.length === next.offset)
+    ranges[ranges.length - 1] = { offset: last.offset, length: last.length + next.length };
+  else ranges.push(next);
+}
+
+export function hasherOf(storage: StorageDriver, spec: DiskSpec): Hasher {
+  return ({ offset, length, block_bytes: each }) => storage.hash(spec, offset, length, each);
+}
+
+/** Answers {@link hash_method} for copies that this host has. */
+export function serveHashes(deps: {
+  readonly state: StateView;
+  readonly drivers: Pick<Drivers, 'storage'>;
+  readonly mesh: Pick<Mesh, 'handle'>;
+  readonly node_uuid: string;
+}): void {
+  const { state, drivers, mesh, node_uuid } = deps;
+  mesh.handle(hash_method, async (_from, { disk: uuid, offset, length, block_bytes: each }) => {
+    const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
+    const found = instance && replicatedDisks(state, instance).find(({ disk }) => disk.uuid === uuid);
+    if (!found?.mirror.nodes.includes(node_uuid)) throw new Error(`disk ${uuid} has no replica on this node`);
+    if (!(length > 0 && length <= chunk_bytes && each > 0 && length / each <= chunk_bytes / block_bytes))
+      throw new Error(
+        `invalid range of ${length} bytes in blocks of ${each}: expected at most ${chunk_bytes}`,
+      );
+    return await storageOf(drivers, found.disk.dev_type).hash(found.spec, offset, length, each);
+  });
+}

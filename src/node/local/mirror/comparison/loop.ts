@@ -1,0 +1,192 @@
+/**
+ * Compares the replicas of this host's mirrored disks in the background (docs/internals/mirror.md). It only reads, holds
+ * no lock, and gives way to every job on the instance. The leader takes no part, except to record the result.
+ */
+import { clusterParameter } from '../../../../config/cluster/cluster-parameters.ts';
+import { levelHasCommand } from '../../../../config/commands.ts';
+import { comparisonOf } from '../../../../config/disks/comparisons.ts';
+import type { ComparisonOutcome } from '../../../../config/disks/tables.ts';
+import type { Mesh } from '../../../../mesh/mesh-types.ts';
+import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
+import { bytes_per_mib } from '../../../../text/quantities.ts';
+import { hypervisorOf, storageOf } from '../../../base/host/drivers.ts';
+import type { ActionWorld } from '../../../base/steps/types.ts';
+import { timeScale } from '../../../services/health/facts.ts';
+import { chunk_bytes, type Hasher, hash_method, hasherOf, mayDiscard } from '../compare.ts';
+import { type MirroredDisk, mirroredDisks, otherNode } from '../disks.ts';
+import { isUsedByJob } from '../stopped-loop.ts';
+import { findDifference } from './find-difference.ts';
+import { day_s, overdueBy, Turn } from './schedule.ts';
+
+type World = Pick<ActionWorld, 'env' | 'state' | 'drivers' | 'node_uuid' | 'mayStart' | 'ask' | 'propose'>;
+
+const tick_ms = 60_000;
+const turn_ms = 30_000;
+/** Reads must fail this often in a row before anybody is told. */
+const most_failures = 5;
+
+/** What this agent remembers of one pair of replicas. */
+interface Progress {
+  readonly since: number;
+  done_bytes: number;
+  failures: number;
+  ended_ms?: number;
+}
+
+/** The comparison continues later at the same place. */
+class Interrupted extends Error {}
+
+export class ComparisonLoop {
+  readonly #world: World;
+  readonly #turn = new Turn();
+  #progress: ReadonlyMap<string, Progress> = new Map();
+  #cancel: () => void = () => undefined;
+  #is_stopped = false;
+
+  constructor(world: World, mesh: Pick<Mesh, 'handle'>) {
+    this.#world = world;
+    mesh.handle('mirror.compare-turn', async (_from, { disk, is_over }) => this.#claim(disk, is_over));
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#is_stopped = true;
+    this.#cancel();
+  }
+
+  #claim(disk: string, is_over: boolean): boolean {
+    return this.#turn.claim(disk, this.#world.env.now_ms(), is_over ? 0 : turn_ms);
+  }
+
+  #schedule(): void {
+    if (this.#is_stopped) return;
+    const { env, state } = this.#world;
+    const cluster = state.get('cluster', 'cluster');
+    // Two nodes that want each other's turn must not keep asking at the same moment.
+    const delay_ms = tick_ms * (cluster ? timeScale(cluster) : 0.1) * (0.5 + env.random());
+    this.#cancel = env.after(delay_ms, () => {
+      this.#pass()
+        .catch(({ message }: Error) => env.log('info', 'cannot compare replicas yet', { error: message }))
+        .finally(() => this.#schedule());
+    });
+  }
+
+  /** 0 if nothing may be compared now. */
+  #interval_s(): number {
+    const cluster = this.#world.state.get('cluster', 'cluster');
+    if (this.#is_stopped || !cluster || this.#world.mayStart() !== null) return 0;
+    if (!levelHasCommand(cluster.feature_level, 'mirror-compared')) return 0;
+    return clusterParameter(cluster, 'replica_compare_days') * day_s;
+  }
+
+  async #pass(): Promise<void> {
+    const { env, state, node_uuid } = this.#world;
+    const interval_s = this.#interval_s();
+    if (interval_s === 0) return;
+    const all = state
+      .find('instances', `owner ${node_uuid}`)
+      .flatMap((instance) => mirroredDisks(state, instance))
+      .map((mirrored) => {
+        const {
+          disk,
+          mirror: { since },
+        } = mirrored;
+        const known = this.#progress.get(disk.uuid);
+        const progress: Progress = known?.since === since ? known : { since, done_bytes: 0, failures: 0 };
+        const counted_s = progress.ended_ms && (env.now_ms() - progress.ended_ms) / 1000;
+        const times = { interval_s, wall_s: env.wall_s(), counted_s };
+        return { mirrored, progress, overdue_s: overdueBy(disk, comparisonOf(state, disk), times) };
+      });
+    this.#progress = new Map(all.map(({ mirrored, progress }) => [mirrored.disk.uuid, progress]));
+    for (const { mirrored, progress, overdue_s } of all.sort((a, b) => b.overdue_s - a.overdue_s))
+      if (overdue_s >= 0 && this.#mayRead(mirrored) && (await this.#shouldBeEqual(mirrored)))
+        await this.#attempt(mirrored, progress);
+  }
+
+  #mayRead({ disk, mirror: { epoch } }: MirroredDisk): boolean {
+    const { state, node_uuid } = this.#world;
+    const mirror = state.get('disks', disk.uuid)?.mirror;
+    const instance = state.get('instances', disk.instance);
+    if (this.#interval_s() === 0 || instance?.owner.node !== node_uuid || instance.migration) return false;
+    return (
+      mirror?.epoch === epoch &&
+      mirror.in_sync.length > 1 &&
+      !mirror.own_failed &&
+      !isUsedByJob(state, instance)
+    );
+  }
+
+  /** A guest that has crashed or is paused may have left a write on only one replica, which it never saw completed. */
+  async #shouldBeEqual({ disk, instance }: MirroredDisk): Promise<boolean> {
+    const { state, drivers } = this.#world;
+    if (state.get('disks', disk.uuid)?.mirror?.even) return true;
+    const guests = await hypervisorOf(drivers, instance.hypervisor).list();
+    return guests.some((guest) => guest.uuid === instance.uuid && guest.state === 'running');
+  }
+
+  async #claimBoth(mirrored: MirroredDisk, is_over: boolean): Promise<boolean> {
+    const { ask, node_uuid } = this.#world;
+    const disk = mirrored.disk.uuid;
+    if (!this.#claim(disk, is_over)) return false;
+    return await ask(otherNode(mirrored, node_uuid), 'mirror.compare-turn', { disk, is_over }).catch(
+      () => false,
+    );
+  }
+
+  async #attempt(mirrored: MirroredDisk, progress: Progress): Promise<void> {
+    const { env, propose } = this.#world;
+    let outcome: ComparisonOutcome;
+    try {
+      outcome = { differs_at: await this.#compare(mirrored, progress) };
+    } catch (error) {
+      if (error instanceof Interrupted || ++progress.failures < most_failures) return;
+      outcome = { error: (error as Error).message.slice(0, 300).toWellFormed() };
+    } finally {
+      await this.#claimBoth(mirrored, true);
+    }
+    if (!(await this.#shouldBeEqual(mirrored)) || !this.#mayRead(mirrored)) return;
+    const { disk, mirror, instance } = mirrored;
+    await propose({
+      type: 'mirror-compared',
+      time: env.wall_s(),
+      disk: disk.uuid,
+      if_epoch: mirror.epoch,
+      outcome,
+    });
+    env.log('info', 'compared the replicas of a disk', {
+      instance: instance.name,
+      disk: disk.uuid,
+      ...outcome,
+    });
+    progress.ended_ms = env.now_ms();
+    if (!('error' in outcome)) progress.done_bytes = 0;
+  }
+
+  async #compare(mirrored: MirroredDisk, progress: Progress): Promise<number | null> {
+    const { env, state, drivers, ask, node_uuid } = this.#world;
+    const { disk, spec } = mirrored;
+    const pause = (delay_ms: number) => new Promise<void>((resolve) => void env.after(delay_ms, resolve));
+    const yielding =
+      (hash: Hasher): Hasher =>
+      (range) =>
+        this.#mayRead(mirrored) ? hash(range) : Promise.reject(new Interrupted());
+    const own = yielding(hasherOf(storageOf(drivers, disk.dev_type), spec));
+    const other = yielding((range) =>
+      ask(otherNode(mirrored, node_uuid), hash_method, { ...range, disk: disk.uuid }),
+    );
+    const options = { pause, discards: mayDiscard(state, mirrored.instance) };
+    const size_bytes = spec.size * bytes_per_mib;
+    while (progress.done_bytes < size_bytes) {
+      if (!(await this.#claimBoth(mirrored, false))) throw new Interrupted();
+      const begun_ms = env.now_ms();
+      const length = Math.min(chunk_bytes, size_bytes - progress.done_bytes);
+      const differs_at = await findDifference(own, other, { offset: progress.done_bytes, length }, options);
+      if (differs_at !== null) return differs_at;
+      progress.done_bytes += length;
+      progress.failures = 0;
+      const bytes_per_s = clusterParameter(clusterOf(state), 'replica_compare_rate') * bytes_per_mib;
+      await pause(begun_ms + (1000 * length) / bytes_per_s - env.now_ms());
+    }
+    return null;
+  }
+}

@@ -1,0 +1,41 @@
+/** When the replicas of a disk are compared, and whose turn it is. Pure. */
+import type { ReplicaComparison } from '../../../../config/disks/tables.ts';
+import type { Disk } from '../../../../config/model.ts';
+
+export const day_s = 86_400;
+const retry_s = 3_600;
+
+export interface Times {
+  readonly interval_s: number;
+  readonly wall_s: number;
+  /** The time on the boot-time clock since this agent's last result for the disk. No wrong date affects it. */
+  readonly counted_s: number | undefined;
+}
+
+/** The seconds since the disk became due, which are negative until then. */
+export function overdueBy(
+  { ctime, mirror }: Pick<Disk, 'ctime' | 'mirror'>,
+  last: ReplicaComparison | undefined,
+  { interval_s, wall_s, counted_s }: Times,
+): number {
+  if (last?.error) return (counted_s ?? retry_s) - Math.min(retry_s, interval_s);
+  // A resync may have removed the difference.
+  if (last !== undefined && last.differs_at !== null && last.epoch !== mirror?.epoch) return interval_s;
+  const age_s = counted_s ?? wall_s - (last?.time ?? ctime);
+  // A date in the future says nothing about the age.
+  return age_s < -day_s ? 0 : age_s - interval_s;
+}
+
+/** Lets a node take part in one comparison at a time, as a primary or as a secondary. */
+export class Turn {
+  #disk: string | null = null;
+  #until_ms = 0;
+
+  /** The turn lapses unless it is claimed again, because the primary may have died. */
+  claim(disk: string, now_ms: number, for_ms: number): boolean {
+    if (this.#disk !== null && this.#disk !== disk && now_ms < this.#until_ms) return false;
+    this.#disk = disk;
+    this.#until_ms = now_ms + for_ms;
+    return true;
+  }
+}

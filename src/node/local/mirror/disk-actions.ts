@@ -1,0 +1,137 @@
+/** Carries out what decide.ts has decided for one mirrored disk. */
+
+import { featureOf } from '../../../drivers/hypervisor/features.ts';
+import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import { storageOf } from '../../base/host/drivers.ts';
+import type { FollowAsk } from '../../base/peer-calls.ts';
+import type { MirrorAct } from './decide.ts';
+import {
+  ask_again_max_ms,
+  ask_again_min_ms,
+  type DiskMemory,
+  rest_max_ms,
+  rest_min_ms,
+} from './disk-memory.ts';
+import { isSecondaryLeaving, type MirroredDisk, mirrorSpec, otherNode, resyncRate } from './disks.ts';
+import { follow_method } from './follow.ts';
+import type { MirrorLoopDeps } from './loop-deps.ts';
+
+/** One disk of a guest that runs here. */
+export interface MirrorTarget {
+  readonly driver: HypervisorDriver;
+  readonly mirrored: MirroredDisk;
+  readonly memory: DiskMemory;
+}
+
+export async function carryOut(
+  deps: MirrorLoopDeps,
+  wanted: Exclude<MirrorAct, null>,
+  target: MirrorTarget,
+): Promise<void> {
+  const { env, drivers } = deps;
+  const { driver, mirrored, memory } = target;
+  const { instance, disk, mirror } = mirrored;
+  const { uuid } = disk;
+  const if_epoch = instance.owner.epoch;
+  switch (wanted) {
+    case 'lead':
+      return tellGate(deps, target);
+    case 'release':
+      // Only a current state proves that no other replica is in sync.
+      if (deps.mayStart() !== null) return;
+      return drivers.mirror.release(uuid, mirror.epoch);
+    case 'ask':
+      return askToFollow(deps, target);
+    case 'compare':
+      return drivers.mirror.compare(uuid, mirror.in_sync.length < 2);
+    case 'relay':
+      return drivers.mirror.relay(uuid, mirror.epoch);
+    case 'renew':
+      return featureOf(driver, 'mirror').renew(instance.name, uuid, mirror.epoch, disk.size * bytes_per_mib);
+    case 'resume':
+      return resumeResync(deps, target);
+    case 'alone': {
+      const cause = isSecondaryLeaving(deps.state, mirrored)
+        ? 'is about to be shut down'
+        : 'does not respond';
+      env.log('warn', `a secondary replica ${cause}; marking it out of sync`, {
+        instance: instance.name,
+        disk: uuid,
+        node: otherNode(mirrored, deps.node_uuid),
+        ...(memory.problem === '' ? {} : { problem: memory.problem }),
+      });
+      if (memory.problem !== '') {
+        memory.ask_at_ms = env.now_ms() + memory.rest_ms;
+        memory.rest_ms = Math.min(2 * memory.rest_ms, rest_max_ms);
+      }
+      const disks = [{ uuid, if_epoch: mirror.epoch }];
+      return deps.propose({
+        type: 'mirror-alone',
+        time: env.wall_s(),
+        uuid: instance.uuid,
+        if_epoch,
+        disks,
+      });
+    }
+    case 'failed':
+      return deps.propose({
+        type: 'mirror-failed',
+        time: env.wall_s(),
+        uuid: instance.uuid,
+        if_epoch,
+        disk: uuid,
+      });
+    case 'in-sync':
+      await deps.propose({
+        type: 'mirror-in-sync',
+        time: env.wall_s(),
+        uuid: instance.uuid,
+        if_epoch,
+        disk: uuid,
+        if_disk_epoch: mirror.epoch,
+      });
+      memory.problem = '';
+      memory.failing = null;
+      memory.rest_ms = rest_min_ms;
+      env.log('info', 'a mirrored disk is in sync', { instance: instance.name, disk: uuid });
+  }
+}
+
+export async function resumeResync(
+  deps: Pick<MirrorLoopDeps, 'state' | 'node_uuid'>,
+  { driver, mirrored, memory }: MirrorTarget,
+): Promise<void> {
+  const rate_bytes_s = resyncRate(deps.state, mirrored, deps.node_uuid);
+  await featureOf(driver, 'mirror').resume(mirrored.instance.name, mirrored.disk.uuid, rate_bytes_s);
+  memory.rate_bytes_s = rate_bytes_s;
+}
+
+/** Gives the gate the epoch, and the secondary's address if the secondary follows under that epoch. */
+async function tellGate(
+  { state, drivers }: Pick<MirrorLoopDeps, 'state' | 'drivers'>,
+  { mirrored, memory }: MirrorTarget,
+): Promise<void> {
+  const { disk, mirror, spec } = mirrored;
+  const at = memory.peer?.epoch === mirror.epoch ? memory.peer.at : null;
+  const { path } = await storageOf(drivers, disk.dev_type).info(spec);
+  await drivers.mirror.lead(mirrorSpec(state, mirrored, path), at);
+  memory.told = { epoch: mirror.epoch, at };
+}
+
+async function askToFollow(deps: MirrorLoopDeps, target: MirrorTarget): Promise<void> {
+  const { env, drivers } = deps;
+  const { mirrored, memory } = target;
+  const { disk, mirror } = mirrored;
+  memory.ask_at_ms = env.now_ms() + memory.ask_wait_ms;
+  memory.ask_wait_ms = Math.min(2 * memory.ask_wait_ms, ask_again_max_ms);
+  const { fingerprint } = await drivers.mirror.identity();
+  const failed = memory.problem === '' ? {} : ({ failed: true } as const);
+  const params: FollowAsk = { disk: disk.uuid, epoch: mirror.epoch, fingerprint, ...failed };
+  const at = await deps.ask(otherNode(mirrored, deps.node_uuid), follow_method, params);
+  const before = memory.peer;
+  const same = before !== null && JSON.stringify(before.at) === JSON.stringify(at);
+  memory.peer = { epoch: mirror.epoch, at: same ? before.at : at };
+  memory.ask_wait_ms = ask_again_min_ms;
+  await tellGate(deps, target);
+}

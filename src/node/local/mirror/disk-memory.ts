@@ -1,0 +1,105 @@
+/** What the mirror loop remembers about a disk between passes. It is only a cache: losing it never breaks a safety rule. */
+
+import type { Disk } from '../../../config/model.ts';
+import type { MirrorJob, MirrorPeer } from '../../../drivers/mirror/types.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import type { MirroredDisk } from './disks.ts';
+import { type Failing, failedAgain, keepsFailing } from './failing.ts';
+import { type Setbacks, stallCause } from './setbacks.ts';
+
+export const ask_again_min_ms = 1_000;
+export const ask_again_max_ms = 4_000;
+/** Each attempt to write a replica that returns errors can hold up the guest for a whole write timeout. */
+export const rest_min_ms = 2_000;
+export const rest_max_ms = 300_000;
+
+export interface DiskMemory {
+  /** The secondary that agreed to follow, and under which epoch. */
+  peer: { readonly epoch: number; readonly at: MirrorPeer } | null;
+  /** The peer that the gate was last given. */
+  told: { readonly epoch: number; readonly at: MirrorPeer | null } | null;
+  busy: boolean;
+  ask_at_ms: number;
+  ask_wait_ms: number;
+  last_error: string;
+  /** Why the last write to the secondary replica failed; '' if it succeeded. */
+  problem: string;
+  /** null if the replica has not failed since it was last in sync. */
+  failing: Failing | null;
+  /** How long to wait after the next such failure. */
+  rest_ms: number;
+  /** The failed attempts of the present resync. They are only reported, and decide nothing. */
+  setbacks: Setbacks | null;
+  /** The owner's epoch in which the primary replica returned an error to the guest; 0 for none. */
+  failed_in: number;
+  /** The hypervisor's last report; null until it is asked. */
+  job: MirrorJob | null;
+  /** The resync rate that the hypervisor was last given. */
+  rate_bytes_s: number | null;
+}
+
+export interface MirrorLeft {
+  readonly disk: string;
+  readonly left_bytes: number;
+  /** Why the secondary could not write the replica, if that is known. */
+  readonly problem?: string;
+  /** It has failed for as long as a lost host is waited for. The value is `since` of that pair of replicas. */
+  readonly keeps_failing?: number;
+  readonly stalled?: true;
+  readonly stall_cause?: string;
+}
+
+export function newDiskMemory(): DiskMemory {
+  return {
+    peer: null,
+    told: null,
+    busy: false,
+    ask_at_ms: 0,
+    ask_wait_ms: ask_again_min_ms,
+    last_error: '',
+    problem: '',
+    failing: null,
+    rest_ms: rest_min_ms,
+    setbacks: null,
+    failed_in: 0,
+    job: null,
+    rate_bytes_s: null,
+  };
+}
+
+/** The primary replica has returned an error, and the Raft log does not say so yet. */
+export function isNewlyFailed({ instance, mirror }: MirroredDisk, memory: DiskMemory): boolean {
+  return memory.failed_in === instance.owner.epoch && mirror.own_failed !== true;
+}
+
+export function noteProblem(
+  { mirror }: MirroredDisk,
+  memory: DiskMemory,
+  problem: string,
+  now_ms: number,
+): void {
+  if (problem === '') return;
+  memory.problem = problem;
+  if (mirror.in_sync.length < 2) memory.failing = failedAgain(memory.failing, mirror.since, now_ms);
+}
+
+/** null unless the secondary replica is resyncing, is stalled or cannot be written. */
+export function progressOf(
+  disk: Disk,
+  memory: DiskMemory,
+  now_ms: number,
+  patience_ms: number,
+): MirrorLeft | null {
+  const { job, problem, failing } = memory;
+  const stall_cause = stallCause(memory.setbacks, now_ms);
+  if (disk.mirror?.in_sync.length !== 1) return null;
+  if (job?.state !== 'copying' && problem === '' && stall_cause === null) return null;
+  const left = { disk: disk.uuid, left_bytes: job?.left_bytes ?? disk.size * bytes_per_mib };
+  if (problem === '') return stall_cause === null ? left : { ...left, stalled: true, stall_cause };
+  const { since } = disk.mirror;
+  return {
+    ...left,
+    problem,
+    ...(keepsFailing(failing, since, now_ms, patience_ms) && { keeps_failing: since }),
+  };
+}

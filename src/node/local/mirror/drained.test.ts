@@ -1,0 +1,38 @@
+/** What a host says of the disks of a guest that it has sent, by what its hypervisor says of them. */
+
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import type { Command } from '../../../config/commands.ts';
+import { instanceAdd, now, stateWith, three_nodes } from '../../../config/testing/fixtures.ts';
+import type { GuestMirroring } from '../../../drivers/hypervisor/types.ts';
+import type { MirrorJob } from '../../../drivers/mirror/types.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+import { proveDrained } from './drained.ts';
+
+const even: MirrorJob = { disk: 'disk-web1', state: 'in-sync', left_bytes: 0, since: 1 };
+
+/** @param jobs as they are each time it is asked; the last one stays */
+function proven(...jobs: MirrorJob[]): Promise<boolean> {
+  const command = instanceAdd('web1', 'mirror');
+  const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
+  const changes = { enabled_disk_templates: ['mirror'] };
+  const enable: Command = { type: 'cluster-set', time: now, changes };
+  const disks = command.disks.map((disk) => ({ ...disk, mirror }));
+  const state = stateWith(...three_nodes, enable, { ...command, disks });
+  const world = { state, env: { after: (_ms: number, fn: () => void) => setImmediate(fn) } };
+  return proveDrained(world as unknown as ActionWorld, state.get('instances', 'instance-web1')!, {
+    mirror: {
+      jobs: async () => [(jobs.length > 1 ? jobs.shift() : jobs[0])!],
+    } as Partial<GuestMirroring> as GuestMirroring,
+  });
+}
+
+test('both copies are the same once nothing is left, unless the own one has answered an error', async () => {
+  assert.equal(await proven({ ...even, state: 'copying' }, even), false);
+  assert.equal(await proven({ ...even, own_failed: true }), true);
+});
+
+test('a write that is on one copy only keeps the guest from being given away', async () => {
+  for (const state of ['copying', 'stopped', 'none'] as const)
+    await assert.rejects(proven({ ...even, state }), /have not reached its secondary replicas/);
+});

@@ -1,0 +1,96 @@
+/**
+ * The replica's side: its host follows when the primary's asks, if its own applied state says the same as the primary's
+ * does: whose the instance is, and under which epoch the disk is. Whatever that is, no guest of the instance may have run
+ * on this host and be there still: one of an earlier owner has the copy open.
+ */
+
+import type { StateView } from '../../../config/api.ts';
+import { contestedCopy } from '../../../config/ha/good-replica.ts';
+import type { Mesh } from '../../../mesh/mesh-types.ts';
+import type { Env } from '../../../runtime/env.ts';
+import { type Drivers, storageOf } from '../../base/host/drivers.ts';
+import type { SyncAsk } from '../../base/peer-calls.ts';
+import { activateDisk } from '../guests/disk-activation.ts';
+import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
+
+export const follow_method = 'mirror.follow';
+
+const ready_timeout_ms = 2_000;
+const poll_ms = 20;
+
+export interface FollowDeps {
+  readonly env: Pick<Env, 'after'>;
+  readonly state: StateView;
+  readonly drivers: Pick<Drivers, 'hypervisors' | 'storage' | 'mirror'>;
+  readonly mesh: Pick<Mesh, 'handle'>;
+  readonly node_uuid: string;
+}
+
+/** The checks before another host may write a replica here. `from` is that host's member number. */
+export interface Follower {
+  followed(from: number, ask: SyncAsk): MirroredDisk;
+  ready(from: number, ask: SyncAsk): Promise<MirroredDisk>;
+}
+
+export async function hasGuest(
+  { state, drivers }: Pick<FollowDeps, 'state' | 'drivers'>,
+  uuid: string,
+): Promise<boolean> {
+  const lists = await Promise.all([...drivers.hypervisors.values()].map((driver) => driver.list()));
+  // One that waits to be sent its state has not written anything, and does not before the instance is its own.
+  const awaited = state.get('instances', uuid)?.migration?.epoch;
+  return lists.flat().some((guest) => guest.uuid === uuid && guest.epoch !== awaited);
+}
+
+/** Answers {@link follow_method} with where this host's gate is. */
+export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps): Follower {
+  const guestHere = (uuid: string): Promise<boolean> => hasGuest({ state, drivers }, uuid);
+
+  /** @throws unless the applied state has `from` as its primary and this host as its replica, under that epoch */
+  function followed(from: number, { disk: uuid, epoch }: SyncAsk): MirroredDisk {
+    const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
+    const mirrored = instance && mirroredDisks(state, instance).find(({ disk }) => disk.uuid === uuid);
+    if (!mirrored) throw new Error(`disk ${uuid} is unknown on this node or is not mirrored`);
+    const { mirror } = mirrored;
+    const { name, owner } = mirrored.instance;
+    if (state.get('nodes', owner.node)?.member !== from)
+      throw new Error(`member ${from} is not the primary node of ${name}`);
+    if (owner.node === node_uuid || !mirror.nodes.includes(node_uuid))
+      throw new Error(`disk ${uuid} of ${name} has no replica on this node`);
+    if (mirror.epoch !== epoch)
+      throw new Error(`disk ${uuid} of ${name} is in epoch ${mirror.epoch} here, not in ${epoch}`);
+    if (contestedCopy(mirrored.instance, (one) => state.get('disks', one)) !== null)
+      throw new Error(
+        `the replica of ${name} on this node may be the only good one, so it is not overwritten; see skein instance why ${name}`,
+      );
+    return mirrored;
+  }
+
+  /** After a switch this host may hear of it a moment later, and has to end the guest that it sent away. */
+  async function ready(from: number, ask: SyncAsk): Promise<MirroredDisk> {
+    for (let waited_ms = 0; ; waited_ms += poll_ms) {
+      const last = waited_ms >= ready_timeout_ms;
+      if (last || (state.get('disks', ask.disk)?.mirror?.epoch ?? 0) >= ask.epoch) {
+        const { instance } = followed(from, ask);
+        if (!(await guestHere(instance.uuid))) return followed(from, ask);
+        if (last) throw new Error(`a guest of ${instance.name} is still on this host`);
+      }
+      await new Promise<void>((resolve) => void env.after(poll_ms, resolve));
+    }
+  }
+
+  mesh.handle(follow_method, async (from, ask) => {
+    const mirrored = await ready(from, ask);
+    const { instance, spec } = mirrored;
+    const storage = storageOf(drivers, mirrored.disk.dev_type);
+    const { exists, path, size } = await storage.info(spec);
+    if (!exists) throw new Error(`the replica of disk ${spec.index} of ${instance.name} is missing: ${path}`);
+    const active = await activateDisk({ drivers }, { template: mirrored.disk.dev_type, spec });
+    if (size < spec.size) await storage.grow(spec);
+    const copy = { failed: ask.failed === true, behind: !mirrored.mirror.in_sync.includes(node_uuid) };
+    await drivers.mirror.follow(mirrorSpec(state, mirrored, active), ask.fingerprint, copy);
+    const node = state.get('nodes', node_uuid);
+    return { ...(await drivers.mirror.identity()), host: node?.secondary_ip || node?.primary_ip || '' };
+  });
+  return { followed, ready };
+}

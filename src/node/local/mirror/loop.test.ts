@@ -1,0 +1,135 @@
+/** Copies that are of no use are removed, and none that has come in their place. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import type { Command } from '../../../config/commands.ts';
+import { accept, instanceAdd, now, stateWith, three_nodes } from '../../../config/testing/fixtures.ts';
+import type { Drivers } from '../../base/host/drivers.ts';
+import { guardVolumes } from '../../base/host/volume-guard.ts';
+import { createMirrorLoop } from './loop.ts';
+import type { MirrorLoopDeps } from './loop-deps.ts';
+
+const disk = 'disk-web1';
+const gone: Command = { type: 'mirror-copy-gone', time: now, disk, node: 'node-2' };
+
+/** What the host of a former second copy does until it has nothing more to do. */
+async function removedBy(whileForgetting: Command | null): Promise<readonly string[]> {
+  const command = instanceAdd('web1', 'mirror');
+  const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
+  const disks = command.disks.map((each) => ({ ...each, mirror }));
+  const changes = { enabled_disk_templates: ['mirror'] };
+  const state = stateWith(
+    ...three_nodes,
+    { type: 'cluster-set', time: now, changes },
+    { ...command, disks },
+    { type: 'mirror-secondary', time: now, uuid: 'instance-web1', if_epoch: 1, node: null },
+  );
+  const acts: string[] = [];
+  let end: () => void = () => undefined;
+  const ended = new Promise<void>((resolve) => {
+    end = resolve;
+  });
+  const loop = createMirrorLoop({
+    ...{ state, node_uuid: 'node-2', boot: 1, mayStart: () => null },
+    env: { after: () => () => undefined, now_ms: () => 0, wall_s: () => now, log: () => undefined },
+    drivers: { hypervisors: new Map() },
+    volumes: guardVolumes({
+      mirror: {
+        async forget() {
+          acts.push('forget');
+          if (whileForgetting !== null) accept(state, whileForgetting);
+          // All that follows are promises that are kept at once.
+          setImmediate(end);
+        },
+      },
+      storage: new Map([['mirror', { remove: async () => void acts.push('remove') }]]),
+    } as unknown as Drivers),
+    async propose(proposed: Command) {
+      acts.push(proposed.type);
+      accept(state, proposed);
+    },
+  } as unknown as MirrorLoopDeps);
+  await ended;
+  loop.stop();
+  return acts;
+}
+
+test('one that the log calls of no use is removed, and the log is told', async () => {
+  assert.deepEqual(await removedBy(null), ['forget', 'remove', 'mirror-copy-gone']);
+});
+
+test('the log was told already: what is there now may be a new one', async () => {
+  assert.deepEqual(await removedBy(gone), ['forget']);
+});
+
+test('a disk that the guest is yet to get is let be: whoever plugs it sees to the gate', async () => {
+  const command = instanceAdd('web1', 'mirror', { disks: [disk, 'disk-new'] });
+  const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
+  const [first] = command.disks;
+  const disks = [first!, { ...first!, uuid: 'disk-new', logical_id: ['file:loop', '/new'] }].map((each) => ({
+    ...each,
+    mirror,
+  }));
+  const changes = { enabled_disk_templates: ['mirror'] };
+  const state = stateWith(...three_nodes, { type: 'cluster-set', time: now, changes }, { ...command, disks });
+  const led = new Set<string>();
+  const guest = { uuid: 'instance-web1', name: 'web1', epoch: 1, state: 'running' };
+  const has = [disk];
+  const loop = createMirrorLoop({
+    ...{ state, node_uuid: 'node-1', boot: 1, mayStart: () => null },
+    env: { after: () => () => undefined, now_ms: () => 0, wall_s: () => now, log: () => undefined },
+    drivers: {
+      hypervisors: new Map([
+        [
+          'fake',
+          {
+            list: async () => [guest],
+            mirror: {
+              jobs: async () => has.map((uuid) => ({ disk: uuid, state: 'none', left_bytes: 0, since: 0 })),
+            },
+          },
+        ],
+      ]),
+      mirror: {
+        // Of an epoch to come, under which nothing is done yet.
+        status: async () =>
+          [...led].map((each) => ({ role: 'primary', disk: each, epoch: 2, mode: 'hold', waiting_ms: 0 })),
+        withdrawn: async () => 0,
+        lead: async (spec: { readonly disk: string }) => void led.add(spec.disk),
+      },
+      storage: new Map([['mirror', { info: async () => ({ path: '/copy' }) }]]),
+    },
+  } as unknown as MirrorLoopDeps);
+  const turns = async () => {
+    for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+  };
+  await turns();
+  assert.deepEqual([...led], [disk]);
+  has.push('disk-new');
+  loop.wake();
+  await turns();
+  loop.stop();
+  assert.deepEqual([...led], [disk, 'disk-new']);
+});
+
+test('a hypervisor that copies nothing says so, since jobs would wait for it', async () => {
+  const command = instanceAdd('web1', 'mirror');
+  const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
+  const disks = command.disks.map((each) => ({ ...each, mirror }));
+  const changes = { enabled_disk_templates: ['mirror'] };
+  const state = stateWith(...three_nodes, { type: 'cluster-set', time: now, changes }, { ...command, disks });
+  const driver = {
+    name: 'fake',
+    list: async () => [{ uuid: 'instance-web1', epoch: 1 }],
+  };
+  const loop = createMirrorLoop({
+    ...{ state, node_uuid: 'node-1', boot: 1, mayStart: () => null },
+    env: { after: () => () => undefined, now_ms: () => 0, wall_s: () => now, log: () => undefined },
+    drivers: { hypervisors: new Map([['fake', driver]]), mirror: { status: async () => [] } },
+  } as unknown as MirrorLoopDeps);
+  await new Promise((resolve) => setImmediate(resolve));
+  loop.stop();
+  assert.deepEqual(
+    loop.progress().map(({ problem }) => problem),
+    ['hypervisor fake copies no disks'],
+  );
+});

@@ -1,0 +1,291 @@
+/**
+ * Keeps the mirrored disks of the guests on this host in line with the Raft log. Each pass finds those guests, asks the
+ * gate and the hypervisor for their state, and hands every disk to reconcile-disk.ts.
+ */
+
+import { default_ha } from '../../../config/defaults.ts';
+import { usesDiskGate } from '../../../config/disk-templates.ts';
+import { cluster_key } from '../../../config/keys.ts';
+import type { Instance } from '../../../config/model.ts';
+import { mirrorJobs } from '../../../drivers/hypervisor/features.ts';
+import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import type { MirrorJob, MirrorStatus } from '../../../drivers/mirror/types.ts';
+import { copiesNoDisks } from '../../../ops/opcodes/disk/secondary-replica.ts';
+import { within } from '../../../runtime/within.ts';
+import { instancePriority } from '../../cluster/ha/decide.ts';
+import { copyPatienceMs } from '../../cluster/ha/secondary-replicas.ts';
+import type { MirrorView } from './decide.ts';
+import { type DiskMemory, isNewlyFailed, type MirrorLeft, newDiskMemory, progressOf } from './disk-memory.ts';
+import { isSecondaryLeaving, type MirroredDisk, mirroredDisks } from './disks.ts';
+import type { MirrorLoopDeps } from './loop-deps.ts';
+import { type LoopControl, reconcileDisk } from './reconcile-disk.ts';
+import { removeStaleReplicas, staleReplicas } from './stale-replicas.ts';
+import { type BehindInstance, whoseTurn } from './turns.ts';
+
+export interface MirrorLoop {
+  /** How much is left to copy of each disk whose secondary replica is resyncing or cannot be written. */
+  progress(): readonly MirrorLeft[];
+  /** Starts a pass soon. Call it when entries were applied. */
+  wake(): void;
+  stop(): void;
+}
+
+const tick_ms = 500;
+const poll_timeout_ms = 5_000;
+/** While a write has waited for this long, the hypervisor is not asked, because it may be unable to answer. */
+const silent_ms = 250;
+
+interface Guest {
+  readonly driver: HypervisorDriver;
+  readonly disks: readonly MirroredDisk[];
+}
+
+type MemoryOf = (disk: string) => DiskMemory;
+
+export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
+  const { env, state, drivers } = deps;
+  const memories = new Map<string, DiskMemory>();
+  /** Instances whose secondary replicas may resync now. */
+  let turns: ReadonlySet<string> = new Set();
+  let stopped = false;
+  let polling = false;
+  let again = false;
+  let cancel: () => void = () => undefined;
+  const control: LoopControl = {
+    mayResync: (instance) => turns.has(instance),
+    isStopped: () => stopped,
+    wake,
+  };
+
+  const memoryOf: MemoryOf = (disk) => {
+    const memory = memories.get(disk) ?? newDiskMemory();
+    memories.set(disk, memory);
+    return memory;
+  };
+  const hasWork = (): boolean => ownMirrored(deps).length > 0 || staleReplicas(deps).length > 0;
+  const gateStatuses = (): Promise<readonly MirrorStatus[]> =>
+    within(env.after, drivers.mirror.status(), poll_timeout_ms, 'querying the disk gate');
+
+  async function poll(): Promise<void> {
+    await removeStaleReplicas(deps).catch((error: Error) => {
+      if (!stopped) env.log('warn', 'cannot remove a stale replica yet', { error: error.message });
+    });
+    const owned = ownMirrored(deps);
+    const known = new Set(owned.flatMap(({ disks }) => disks));
+    for (const disk of memories.keys()) if (!known.has(disk)) memories.delete(disk);
+    const found = await runningGuests(deps, owned, memoryOf);
+    if (found.length === 0) return;
+    const statuses = await gateStatuses();
+    turns = whoseTurn(found.flatMap(({ disks }) => outOfSync(disks, statuses, memoryOf)));
+    await Promise.all(found.map((guest) => reconcileGuest(guest, statuses)));
+  }
+
+  async function reconcileGuest({ driver, disks }: Guest, statuses: readonly MirrorStatus[]): Promise<void> {
+    if (driver.mirror === undefined) {
+      // Otherwise jobs would wait for a resync that never happens.
+      for (const { disk } of disks) memoryOf(disk.uuid).problem = copiesNoDisks(driver.name);
+      return;
+    }
+    // If all disks are in sync and connected, nothing that the hypervisor says would change the decision.
+    const healthy = disks.every(
+      (one) =>
+        isHealthy(one, statuses) &&
+        !isNewlyFailed(one, memoryOf(one.disk.uuid)) &&
+        !isSecondaryLeaving(state, one),
+    );
+    const waits = disks.some(({ disk }) => (gateOf(disk.uuid, statuses)?.waiting_ms ?? 0) > silent_ms);
+    const drain = disks.some((one) => needsDrain(one, statuses, memoryOf(one.disk.uuid)));
+    const { instance } = disks[0]!;
+    const stopWatching = drain ? watchGate(driver, instance) : null;
+    const jobs = healthy ? [] : waits ? null : await jobsOf(driver, instance.name, drain);
+    stopWatching?.();
+    // The guest has migrated here and is not resumed yet. The step that resumes it sets up the gate.
+    if (!healthy && jobs?.length === 0) return;
+    for (const mirrored of disks) {
+      const { uuid } = mirrored.disk;
+      // The guest does not have this disk yet. The step that plugs it sets up the gate.
+      if (jobs?.some((job) => job.disk === uuid) === false) continue;
+      // The gate may have been released during the query, which makes the answer obsolete.
+      if (state.get('disks', uuid)?.mirror?.epoch !== mirrored.mirror.epoch) continue;
+      reconcileDisk(
+        deps,
+        control,
+        { driver, mirrored, memory: memoryOf(uuid) },
+        { gate: gateOf(uuid, statuses), jobs },
+      );
+    }
+  }
+
+  /**
+   * If the secondary dies during a drain, the hypervisor answers only after the gate is released. Stalled writes are
+   * therefore handled without it, until the returned function is called.
+   */
+  function watchGate(driver: HypervisorDriver, { uuid, owner }: Instance): () => void {
+    let is_watching = true;
+    async function check(): Promise<void> {
+      const statuses = await gateStatuses();
+      const instance = state.get('instances', uuid);
+      if (!is_watching || stopped || instance?.owner.epoch !== owner.epoch) return;
+      for (const mirrored of mirroredDisks(state, instance)) {
+        const gate = gateOf(mirrored.disk.uuid, statuses);
+        if (gate === null || gate.waiting_ms <= silent_ms) continue;
+        reconcileDisk(deps, control, { driver, mirrored, memory: memoryOf(gate.disk) }, { gate, jobs: null });
+      }
+      cancelCheck = checkSoon();
+    }
+    const checkSoon = (): (() => void) => env.after(silent_ms, () => void check().catch(logFailure));
+    let cancelCheck = checkSoon();
+    return () => {
+      is_watching = false;
+      cancelCheck();
+    };
+  }
+
+  /** null if the hypervisor does not answer. Stopping a guest waits for its writes, and blocks the whole hypervisor meanwhile. */
+  const jobsOf = (
+    driver: HypervisorDriver,
+    name: string,
+    drain: boolean,
+  ): Promise<readonly MirrorJob[] | null> =>
+    within(
+      env.after,
+      mirrorJobs(driver, name, drain),
+      poll_timeout_ms,
+      `querying the mirror jobs of ${name}`,
+    ).catch((error: Error) => {
+      if (!stopped) env.log('info', 'cannot query mirror jobs', { instance: name, error: error.message });
+      return null;
+    });
+
+  function logFailure(error: Error): void {
+    if (!stopped) env.log('warn', 'cannot check mirrored disks', { error: error.message });
+  }
+
+  function run(): void {
+    if (stopped) return;
+    if (polling) {
+      again = true;
+      return;
+    }
+    polling = true;
+    again = false;
+    cancel();
+    poll()
+      .catch(logFailure)
+      .finally(() => {
+        polling = false;
+        if (stopped) return;
+        if (again) run();
+        else if (hasWork()) cancel = env.after(tick_ms, run);
+      });
+  }
+
+  function wake(): void {
+    if (hasWork()) run();
+  }
+  wake();
+
+  return {
+    progress() {
+      const patience_ms = copyPatienceMs(state.get('cluster', cluster_key)?.ha ?? default_ha);
+      return ownMirrored(deps)
+        .flatMap(({ disks }) => disks)
+        .flatMap((uuid) => {
+          const [disk, memory] = [state.get('disks', uuid), memories.get(uuid)];
+          return (disk && memory && progressOf(disk, memory, env.now_ms(), patience_ms)) ?? [];
+        });
+    },
+    wake,
+    stop() {
+      stopped = true;
+      cancel();
+    },
+  };
+}
+
+/** The UUIDs of this host's primary disks whose writes would wait for their secondary replicas. */
+export async function relayedDisks(deps: MirrorLoopDeps): Promise<readonly string[]> {
+  if (ownMirrored(deps).length === 0) return [];
+  const statuses = await within(
+    deps.env.after,
+    deps.drivers.mirror.status(),
+    poll_timeout_ms,
+    'querying the disk gate',
+  );
+  return statuses.flatMap((one) => (one.role === 'primary' && one.mode !== 'release' ? one.disk : []));
+}
+
+function ownMirrored({ state, node_uuid, boot }: MirrorLoopDeps): readonly Instance[] {
+  return state
+    .find('instances', `owner ${node_uuid}`)
+    .filter(({ owner, disks }) => disks.length > 0 && owner.boot === boot)
+    .filter(({ disk_template }) => usesDiskGate(disk_template));
+}
+
+/** The guests of these instances that run here under the current epoch. */
+async function runningGuests(
+  { env, state, drivers }: MirrorLoopDeps,
+  owned: readonly Instance[],
+  memoryOf: MemoryOf,
+): Promise<readonly Guest[]> {
+  if (owned.length === 0) return [];
+  const found: Guest[] = [];
+  for (const driver of drivers.hypervisors.values()) {
+    const listed = await within(env.after, driver.list(), poll_timeout_ms, `listing ${driver.name} guests`);
+    for (const instance of owned) {
+      const guest = listed.find(({ uuid }) => uuid === instance.uuid);
+      if (guest?.epoch !== instance.owner.epoch) continue;
+      for (const disk of guest.failed_disks ?? []) memoryOf(disk).failed_in = guest.epoch;
+      found.push({ driver, disks: mirroredDisks(state, instance) });
+    }
+  }
+  return found;
+}
+
+/** The instance of these disks, if one of its secondary replicas is out of sync. */
+function outOfSync(
+  disks: readonly MirroredDisk[],
+  statuses: readonly MirrorStatus[],
+  memoryOf: MemoryOf,
+): readonly BehindInstance[] {
+  const lacking = disks.filter(({ mirror }) => mirror.in_sync.length < mirror.nodes.length);
+  const [first] = lacking;
+  if (first === undefined) return [];
+  const left = lacking.map(({ disk }) => memoryOf(disk.uuid).job?.left_bytes ?? null);
+  return [
+    {
+      instance: first.instance.uuid,
+      priority: instancePriority(first.instance),
+      begun: lacking.some(({ disk }) => gateOf(disk.uuid, statuses)?.mode === 'relay'),
+      left_bytes: left.includes(null) ? null : left.reduce<number>((sum, bytes) => sum + (bytes ?? 0), 0),
+    },
+  ];
+}
+
+/** A resync ends only at a moment without writes in flight, and a busy guest may never have one by itself. */
+function needsDrain(
+  { disk, mirror }: MirroredDisk,
+  statuses: readonly MirrorStatus[],
+  { job }: DiskMemory,
+): boolean {
+  const gate = gateOf(disk.uuid, statuses);
+  const is_copied = job?.state === 'copying' && job.left_bytes === 0;
+  return mirror.in_sync.length < 2 && is_copied && gate?.mode === 'relay' && gate.connected;
+}
+
+function isHealthy({ disk, mirror }: MirroredDisk, statuses: readonly MirrorStatus[]): boolean {
+  const gate = gateOf(disk.uuid, statuses);
+  return (
+    mirror.in_sync.length > 1 &&
+    gate?.epoch === mirror.epoch &&
+    gate.mode === 'relay' &&
+    gate.connected &&
+    gate.compares !== true &&
+    gate.waiting_ms === 0
+  );
+}
+
+const gateOf = (disk: string, statuses: readonly MirrorStatus[]): MirrorView['gate'] =>
+  statuses.find(
+    (one): one is NonNullable<MirrorView['gate']> => one.role === 'primary' && one.disk === disk,
+  ) ?? null;

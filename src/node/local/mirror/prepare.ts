@@ -1,0 +1,117 @@
+/**
+ * Before a guest with mirrored disks is started or goes on here, or its disks are written by a program of ours: only this host's copies
+ * count, under an epoch in which they may be written without the others, and nobody else writes them. What the other
+ * copies lack is brought up to date while the guest runs (loop.ts), or when it is stopped (stopped-loop.ts).
+ */
+import type { Command } from '../../../config/commands.ts';
+import { openChoice } from '../../../config/ha/good-replica.ts';
+import type { Instance } from '../../../config/model.ts';
+import type { GuestMirror } from '../../../drivers/hypervisor/types.ts';
+import { storageOf } from '../../base/host/drivers.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
+
+const attempts = 10;
+const retry_ms = 500;
+
+/** Where QEMU finds the replica of each disk, by uuid; empty if the instance has no mirrored disks. */
+export type MirrorSockets = ReadonlyMap<string, GuestMirror>;
+
+/**
+ * @param check throws when the instance is not this host's any more
+ * @param arrives it was sent here and has not run here yet: as long as both copies count they are the same
+ * @param concerns which of its disks, by uuid: of a guest that runs, those that it does not have yet
+ * @throws when the log does not say in time that this host's copies count alone
+ */
+export async function prepareMirrors(
+  world: ActionWorld,
+  uuid: string,
+  check: () => void,
+  arrives = false,
+  concerns: (disk: string) => boolean = () => true,
+): Promise<MirrorSockets> {
+  const sockets = new Map<string, GuestMirror>();
+  const { mirror } = world.drivers;
+  const instance = world.state.get('instances', uuid);
+  // A recovery has left its copies alone already: the log would not be asked.
+  const choice = instance && openChoice(world.state, instance);
+  if (choice) throw new Error(choice);
+  // Whoever led it before, wherever it lives on, writes here no more. Nobody follows another while the instance is his own.
+  const to_fence = disksOf(world, instance, concerns);
+  const [{ disks, even_in }] = await Promise.all([
+    aloneWithAll(world, uuid, check, arrives, concerns),
+    ...to_fence.map(({ disk, mirror: { epoch } }) => mirror.close(disk.uuid, epoch)),
+  ]);
+  const begin = async (mirrored: MirroredDisk): Promise<void> => {
+    const { disk } = mirrored;
+    const { epoch } = mirrored.mirror;
+    const { path } = await storageOf(world.drivers, disk.dev_type).info(mirrored.spec);
+    const spec = mirrorSpec(world.state, mirrored, path);
+    await mirror.lead(spec, null);
+    await mirror.release(disk.uuid, epoch);
+    const even = even_in.get(disk.uuid) === epoch;
+    sockets.set(disk.uuid, { socket: mirror.socketOf(disk.uuid), size_bytes: spec.size_bytes, epoch, even });
+  };
+  await Promise.all(disks.map(begin));
+  return sockets;
+}
+
+const disksOf = (
+  { state }: ActionWorld,
+  instance: Instance | undefined,
+  concerns: (disk: string) => boolean,
+): readonly MirroredDisk[] =>
+  instance ? mirroredDisks(state, instance).filter(({ disk }) => concerns(disk.uuid)) : [];
+
+async function aloneWithAll(
+  world: ActionWorld,
+  uuid: string,
+  check: () => void,
+  arrives: boolean,
+  concerns: (disk: string) => boolean,
+): Promise<{
+  readonly disks: readonly MirroredDisk[];
+  /** The epochs, by disk, that this call made of ones in which both copies were the same: nobody has written in them. */
+  readonly even_in: ReadonlyMap<string, number>;
+}> {
+  const even_in = new Map<string, number>();
+  let why = '';
+  for (let attempt = 1; ; attempt += 1) {
+    check();
+    const instance = world.state.get('instances', uuid);
+    const disks = disksOf(world, instance, concerns);
+    const others: MirroredDisk[] = [];
+    for (const one of disks) if (!(await mayRelease(world, one))) others.push(one);
+    if (!instance || others.length === 0) return { disks, even_in };
+    if (attempt > attempts)
+      throw new Error(
+        `the cluster did not allow ${instance.name} to run on this node's replicas alone${why}`,
+      );
+    const command: Command = {
+      type: 'mirror-alone',
+      time: world.env.wall_s(),
+      uuid,
+      if_epoch: instance.owner.epoch,
+      disks: others.map(({ disk, mirror }) => ({ uuid: disk.uuid, if_epoch: mirror.epoch })),
+    };
+    await world.propose(command).then(
+      () => {
+        for (const { disk, mirror } of others)
+          if (mirror.even || (arrives && mirror.in_sync.length > 1)) even_in.set(disk.uuid, mirror.epoch + 1);
+      },
+      (error: Error) => {
+        why = `: ${error.message}`;
+        world.env.log('info', 'cannot mark the secondary replicas out of sync', {
+          instance: instance.name,
+          error: error.message,
+        });
+      },
+    );
+    await new Promise<void>((resolve) => void world.env.after(attempt === 1 ? 0 : retry_ms, resolve));
+  }
+}
+
+async function mayRelease(world: ActionWorld, { disk, mirror }: MirroredDisk): Promise<boolean> {
+  const alone = mirror.in_sync.length === 1 && mirror.in_sync[0] === world.node_uuid;
+  return alone && (await world.drivers.mirror.withdrawn(disk.uuid)) < mirror.epoch;
+}

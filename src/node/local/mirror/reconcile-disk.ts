@@ -1,0 +1,141 @@
+/** One pass over one mirrored disk: observe it, decide, and carry out one action with a time limit. */
+
+import { soundNodeIn } from '../../../config/ha/good-replica.ts';
+import type { MirrorJob } from '../../../drivers/mirror/types.ts';
+import { within } from '../../../runtime/within.ts';
+import { decideMirror, type MirrorView } from './decide.ts';
+import { carryOut, type MirrorTarget, resumeResync } from './disk-actions.ts';
+import { isNewlyFailed, noteProblem, rest_min_ms } from './disk-memory.ts';
+import { isSecondaryLeaving, otherNode, resyncRate } from './disks.ts';
+import { act_timeout_ms, type MirrorLoopDeps } from './loop-deps.ts';
+import { addSetback } from './setbacks.ts';
+import { followProblem, writeProblem } from './write-problem.ts';
+
+export interface Observation {
+  readonly gate: MirrorView['gate'];
+  /** The guest's mirror jobs; null if the hypervisor was not asked or did not answer. */
+  readonly jobs: readonly MirrorJob[] | null;
+}
+
+export interface LoopControl {
+  /** Whether it is this instance's turn to resync. */
+  mayResync(instance: string): boolean;
+  isStopped(): boolean;
+  wake(): void;
+}
+
+/** Does nothing while an earlier pass over the disk is still running. Errors are logged, once each. */
+export function reconcileDisk(
+  deps: MirrorLoopDeps,
+  loop: LoopControl,
+  target: MirrorTarget,
+  seen: Observation,
+): void {
+  const { env } = deps;
+  const { mirrored, memory } = target;
+  if (memory.busy) return;
+  memory.busy = true;
+  // A new secondary replica does not wait for the failures of the previous one.
+  if (memory.failing !== null && memory.failing.pair !== mirrored.mirror.since)
+    Object.assign(memory, { failing: null, problem: '', ask_at_ms: 0, rest_ms: rest_min_ms });
+  decideAndAct(deps, loop, target, seen)
+    .catch((error: Error) => {
+      noteProblem(mirrored, memory, followProblem(error.message), env.now_ms());
+      noteSetback(deps, target, error.message.slice(0, 200));
+      if (loop.isStopped() || error.message === memory.last_error) return;
+      memory.last_error = error.message;
+      env.log('warn', 'replication of a disk failed', {
+        instance: mirrored.instance.name,
+        disk: mirrored.disk.uuid,
+        error: error.message,
+      });
+    })
+    .finally(() => {
+      memory.busy = false;
+    });
+}
+
+/** A secondary whose node is down or shutting down is expected to fail. */
+function noteSetback(
+  { env, state, node_uuid }: MirrorLoopDeps,
+  { mirrored, memory }: MirrorTarget,
+  cause: string,
+): void {
+  const { nodes, in_sync } = mirrored.mirror;
+  const node = in_sync.length < nodes.length ? state.get('nodes', otherNode(mirrored, node_uuid)) : undefined;
+  const should_work = node?.health === 'member' && !node.offline && node.returns === undefined;
+  memory.setbacks = should_work
+    ? addSetback(memory.setbacks, cause, memory.job?.left_bytes ?? 0, env.now_ms())
+    : null;
+}
+
+function silenceText({ memory }: MirrorTarget, { gate }: Observation): string {
+  const port = memory.peer ? `TCP port ${memory.peer.at.port} of ${memory.peer.at.host}` : 'its node';
+  return gate?.connected
+    ? `the replica at ${port} does not respond to writes in time; check that node's disks and the MTU of the network`
+    : `the primary node cannot connect to ${port}; check the firewall and the route`;
+}
+
+async function decideAndAct(
+  deps: MirrorLoopDeps,
+  loop: LoopControl,
+  target: MirrorTarget,
+  seen: Observation,
+): Promise<void> {
+  const { env, state } = deps;
+  const { mirrored, memory } = target;
+  const { gate, jobs } = seen;
+  const { uuid } = mirrored.disk;
+  const job = jobs?.find((one) => one.disk === uuid);
+  memory.job = job ?? memory.job;
+  if (gate?.mode === 'relay' && gate.waiting_ms > 0)
+    noteProblem(mirrored, memory, writeProblem(gate.reason), env.now_ms());
+  else if (mirrored.mirror.in_sync.length > 1) memory.problem = '';
+  const rate_bytes_s = resyncRate(state, mirrored, deps.node_uuid);
+  if (job?.state === 'copying' && memory.rate_bytes_s !== null && memory.rate_bytes_s !== rate_bytes_s) {
+    await within(
+      env.after,
+      resumeResync(deps, target),
+      act_timeout_ms,
+      `setting the resync rate of disk ${uuid}`,
+    );
+  }
+  const view = await viewOf(deps, loop, target, seen);
+  const wanted = decideMirror(view);
+  if (wanted === 'alone') noteSetback(deps, target, silenceText(target, seen));
+  if (wanted === null || (wanted === 'ask' && env.now_ms() < memory.ask_at_ms)) return;
+  await within(
+    env.after,
+    carryOut(deps, wanted, target),
+    act_timeout_ms,
+    `replication action "${wanted}" on disk ${uuid}`,
+  );
+  memory.last_error = '';
+  loop.wake();
+}
+
+async function viewOf(
+  { state, drivers }: Pick<MirrorLoopDeps, 'state' | 'drivers'>,
+  loop: LoopControl,
+  { mirrored, memory }: MirrorTarget,
+  { gate, jobs }: Observation,
+): Promise<MirrorView> {
+  const { instance, disk, mirror } = mirrored;
+  const job = jobs?.find((one) => one.disk === disk.uuid);
+  const { peer, told } = memory;
+  return {
+    epoch: mirror.epoch,
+    in_sync: mirror.in_sync.length > 1,
+    has_second: mirror.nodes.length > 1,
+    gate,
+    withdrawn: await drivers.mirror.withdrawn(disk.uuid),
+    follows:
+      peer !== null && peer.epoch === mirror.epoch && told?.epoch === mirror.epoch && told.at === peer.at,
+    same_pair: (job?.since ?? 0) >= mirror.since,
+    may_copy: loop.mayResync(disk.instance),
+    newly_failed: isNewlyFailed(mirrored, memory),
+    needs_second: soundNodeIn(state, instance) !== null,
+    secondary_leaves: isSecondaryLeaving(state, mirrored),
+    job: jobs === null ? 'unknown' : (job?.state ?? 'none'),
+  };
+}

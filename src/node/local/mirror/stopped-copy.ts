@@ -1,0 +1,124 @@
+/**
+ * Copies one mirrored disk of a stopped instance to its secondary (docs/internals/mirror.md, "Stopped instances"). The primary
+ * compares checksums and sends what differs. Every write is durable when it is acknowledged, so a copy can continue
+ * after a failure of either host's agent or of the secondary host.
+ */
+
+import { holesBy } from '../../../drivers/storage/holes.ts';
+import { storageOf } from '../../base/host/drivers.ts';
+import type { VolumeGuard } from '../../base/host/volume-guard.ts';
+import type { SyncAsk } from '../../base/peer-calls.ts';
+import { type MirroredDisk, otherNode, resyncRate } from './disks.ts';
+import type { FollowDeps, Follower } from './follow.ts';
+import type { MirrorLoopDeps } from './loop-deps.ts';
+
+const block_bytes = 1 << 20;
+/** A start of the instance waits for at most one range to be read. */
+const range_bytes = 16 * block_bytes;
+/** The secondary may have to sync a whole volume, or to map the holes of a large file. */
+const slow_timeout_ms = 90_000;
+
+export interface CopyPosition {
+  /** The replicas are equal up to here. */
+  done_bytes: number;
+}
+
+/**
+ * The caller has made sure that whoever writes the disk raises its epoch first.
+ * @returns false if it has stopped early because `mayGoOn` said no
+ */
+export async function copyToSecondary(
+  { env, state, drivers, volumes, node_uuid, ask }: Omit<MirrorLoopDeps, 'boot'>,
+  mirrored: MirroredDisk,
+  position: CopyPosition,
+  mayGoOn: () => boolean,
+): Promise<boolean> {
+  const { disk, mirror, spec } = mirrored;
+  const storage = storageOf(drivers, disk.dev_type);
+  const second = otherNode(mirrored, node_uuid);
+  const of_disk: SyncAsk = { disk: disk.uuid, epoch: mirror.epoch };
+  const size_bytes = spec.size * block_bytes;
+  const isHoleHere = holesBy(drivers.mirror.holes(await storage.activate(spec, 'exclusive')));
+  await ask(second, 'mirror.sync-begin', of_disk, slow_timeout_ms);
+  const isHoleThere = holesBy((window) =>
+    ask(second, 'mirror.sync-holes', { ...of_disk, window }, slow_timeout_ms),
+  );
+
+  async function copyRange(offset: number, length: number): Promise<void> {
+    const [own, other] = await Promise.all([
+      volumes.inTurn(disk.uuid, () => storage.hash(spec, offset, length, block_bytes)),
+      ask(second, 'mirror.sync-hash', { ...of_disk, offset, length }),
+    ]);
+    for (const [index, hash] of own.entries()) {
+      if (hash === other[index]) continue;
+      const [at, begun_ms] = [offset + index * block_bytes, env.now_ms()];
+      const bytes = await volumes.inTurn(disk.uuid, () => storage.read(spec, at, block_bytes));
+      await ask(second, 'mirror.sync-write', { ...of_disk, offset: at, bytes });
+      const rate_bytes_s = resyncRate(state, mirrored, node_uuid);
+      const early_ms = rate_bytes_s === 0 ? 0 : begun_ms + (1000 * block_bytes) / rate_bytes_s - env.now_ms();
+      if (early_ms > 0) await new Promise<void>((resolve) => void env.after(early_ms, resolve));
+    }
+  }
+
+  while (position.done_bytes < size_bytes) {
+    if (!mayGoOn()) return false;
+    const offset = position.done_bytes;
+    const length = Math.min(range_bytes, size_bytes - offset);
+    const is_empty = (await isHoleHere(offset, length)) && (await isHoleThere(offset, length));
+    if (!is_empty) await copyRange(offset, length);
+    position.done_bytes += length;
+  }
+  return true;
+}
+
+/** The secondary's side. It answers only the owner, under the disk's present epoch, and only while its replica is out of sync. */
+export function serveStoppedCopies(
+  { drivers, mesh, volumes, node_uuid }: FollowDeps & { readonly volumes: VolumeGuard },
+  follower: Follower,
+): void {
+  function admitted(from: number, ask: SyncAsk): MirroredDisk {
+    const mirrored = follower.followed(from, ask);
+    if (mirrored.mirror.in_sync.includes(node_uuid)) throw new Error(`disk ${ask.disk} is already in sync`);
+    return mirrored;
+  }
+
+  mesh.handle('mirror.sync-begin', async (from, ask) => {
+    await follower.ready(from, ask);
+    const { disk, spec } = admitted(from, ask);
+    // A write of the last guest may still be on its way through the gate.
+    await drivers.mirror.close(disk.uuid, ask.epoch);
+    const storage = storageOf(drivers, disk.dev_type);
+    const { exists, path, size } = await storage.info(spec);
+    if (!exists) throw new Error(`the replica of disk ${spec.index} is missing: ${path}`);
+    await storage.activate(spec, 'exclusive');
+    if (size < spec.size) await storage.grow(spec);
+    // What compares as equal is not written again, so it must be durable already.
+    await volumes.inTurn(disk.uuid, () => storage.sync(spec));
+    return null;
+  });
+  mesh.handle('mirror.sync-holes', async (from, ask) => {
+    const { disk, spec } = admitted(from, ask);
+    const access = await storageOf(drivers, disk.dev_type).activate(spec, 'exclusive');
+    return drivers.mirror.holes(access)(ask.window);
+  });
+  mesh.handle('mirror.sync-hash', (from, ask) =>
+    volumes.inTurn(ask.disk, async () => {
+      const { disk, spec } = admitted(from, ask);
+      if (!(ask.length > 0 && ask.length <= range_bytes))
+        throw new Error(`invalid range of ${ask.length} bytes: expected at most ${range_bytes}`);
+      return storageOf(drivers, disk.dev_type).hash(spec, ask.offset, ask.length, block_bytes);
+    }),
+  );
+  // The next user of the replica activates it under a later epoch, and thereby waits for this turn.
+  mesh.handle('mirror.sync-write', (from, ask) =>
+    volumes.inTurn(ask.disk, async () => {
+      const { disk, spec } = admitted(from, ask);
+      if (!(ask.offset >= 0 && ask.offset + ask.bytes.byteLength <= spec.size * block_bytes))
+        throw new Error(`a write at offset ${ask.offset} is outside disk ${ask.disk}`);
+      const storage = storageOf(drivers, disk.dev_type);
+      await storage.write(spec, ask.offset, ask.bytes);
+      await storage.sync(spec);
+      return null;
+    }),
+  );
+}

@@ -1,0 +1,148 @@
+/**
+ * Brings the secondary replicas of this host's stopped instances in sync, one disk at a time (docs/internals/mirror.md,
+ * "Stopped instances"). It holds no lock and gives way to every job on the instance.
+ */
+
+import type { StateView } from '../../../config/api.ts';
+import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
+import type { Instance } from '../../../config/model.ts';
+import { instanceAwaitSync } from '../../../ops/opcodes/disk/instance-await-sync.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import type { MirrorLeft } from './disk-memory.ts';
+import { type MirroredDisk, mirroredDisks } from './disks.ts';
+import { hasGuest } from './follow.ts';
+import type { MirrorLoop } from './loop.ts';
+import type { MirrorLoopDeps } from './loop-deps.ts';
+import { type CopyPosition, copyToSecondary } from './stopped-copy.ts';
+
+/** An instance that is only stopped between two jobs is left alone. */
+const tick_ms = 2_000;
+const retry_max_ms = 60_000;
+
+/** The copy of a disk under one epoch. */
+interface Attempt extends CopyPosition {
+  readonly epoch: number;
+  problem: string;
+  retry_at_ms: number;
+  retry_ms: number;
+}
+
+export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoop {
+  const { env, state, drivers, volumes, node_uuid } = deps;
+  const attempts = new Map<string, Attempt>();
+  let copying: string | null = null;
+  let cancel: (() => void) | null = null;
+  let stopped = false;
+
+  function outOfSync(uuid: string): MirroredDisk | null {
+    const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
+    if (instance?.owner.node !== node_uuid || instance.admin_state === 'up') return null;
+    const mirrored = mirroredDisks(state, instance).find(({ disk }) => disk.uuid === uuid);
+    const is_behind = mirrored?.mirror.nodes.length === 2 && mirrored.mirror.in_sync.length === 1;
+    return is_behind && stoppedSyncObstacle(state, instance) === null ? mirrored : null;
+  }
+
+  const work = (): readonly string[] =>
+    state.find('disks', 'behind').flatMap(({ uuid }) => (outOfSync(uuid) === null ? [] : [uuid]));
+
+  /** Resolves to true when the primary replica can no longer change under this epoch. */
+  async function holdStill(
+    { instance, disk, mirror }: MirroredDisk,
+    mayGoOn: () => boolean,
+  ): Promise<boolean> {
+    // Every writer activates the disk and then needs an epoch whose release is not withdrawn (prepare.ts).
+    const is_withdrawn = await volumes.inTurn(disk.uuid, async () => {
+      if (!mayGoOn()) return false;
+      await drivers.mirror.withdraw(disk.uuid, mirror.epoch);
+      return true;
+    });
+    if (!is_withdrawn || (await hasGuest(deps, instance.uuid)) || !mayGoOn()) return false;
+    // After a failover, the former primary may still be writing through the gate.
+    await drivers.mirror.close(disk.uuid, mirror.epoch);
+    return true;
+  }
+
+  async function synchronize(mirrored: MirroredDisk, attempt: Attempt): Promise<void> {
+    const { instance, disk, mirror } = mirrored;
+    const mayGoOn = (): boolean => {
+      const now = outOfSync(disk.uuid);
+      if (stopped || now?.mirror.epoch !== mirror.epoch) return false;
+      return deps.mayStart() === null && !isUsedByJob(state, now.instance);
+    };
+    if (!(await holdStill(mirrored, mayGoOn))) return;
+    copying = disk.uuid;
+    const isWell = (): boolean => {
+      attempt.problem = '';
+      return mayGoOn();
+    };
+    if (!(await copyToSecondary(deps, mirrored, attempt, isWell)) || !mayGoOn()) return;
+    await deps.propose({
+      type: 'mirror-in-sync',
+      time: env.wall_s(),
+      uuid: instance.uuid,
+      if_epoch: instance.owner.epoch,
+      disk: disk.uuid,
+      if_disk_epoch: mirror.epoch,
+    });
+    env.log('info', 'a mirrored disk is in sync', { instance: instance.name, disk: disk.uuid });
+  }
+
+  async function attemptDisk(uuid: string): Promise<void> {
+    const mirrored = outOfSync(uuid);
+    if (mirrored === null) return;
+    const { epoch } = mirrored.mirror;
+    if (attempts.get(uuid)?.epoch !== epoch)
+      attempts.set(uuid, { epoch, done_bytes: 0, problem: '', retry_at_ms: 0, retry_ms: tick_ms });
+    const attempt = attempts.get(uuid)!;
+    if (env.now_ms() < attempt.retry_at_ms) return;
+    await synchronize(mirrored, attempt).catch(({ message }: Error) => {
+      const fields = { instance: mirrored.instance.name, disk: uuid, error: message };
+      if (!stopped && outOfSync(uuid)?.mirror.epoch === epoch)
+        env.log('warn', 'cannot resync a disk of a stopped instance yet', fields);
+      attempt.problem = message.slice(0, 200);
+      attempt.retry_at_ms = env.now_ms() + attempt.retry_ms;
+      attempt.retry_ms = Math.min(2 * attempt.retry_ms, retry_max_ms);
+    });
+    copying = null;
+  }
+
+  async function pass(): Promise<void> {
+    for (const [uuid, { epoch }] of attempts)
+      if (state.get('disks', uuid)?.mirror?.epoch !== epoch) attempts.delete(uuid);
+    for (const uuid of work()) await attemptDisk(uuid);
+    cancel = null;
+    wake();
+  }
+
+  function wake(): void {
+    if (!stopped && cancel === null && work().length > 0) cancel = env.after(tick_ms, () => void pass());
+  }
+  wake();
+
+  return {
+    progress: () =>
+      [...attempts].flatMap(([disk, { epoch, done_bytes, problem }]): readonly MirrorLeft[] => {
+        const mirrored = outOfSync(disk);
+        if (mirrored?.mirror.epoch !== epoch || (disk !== copying && problem === '')) return [];
+        const left_bytes = mirrored.disk.size * bytes_per_mib - done_bytes;
+        return [{ disk, left_bytes, ...(problem !== '' && { problem }) }];
+      }),
+    wake,
+    stop() {
+      stopped = true;
+      cancel?.();
+    },
+  };
+}
+
+/** Such a job may write the disks under the present epoch. One that is waiting for this very copy does not. */
+export function isUsedByJob(state: StateView, { name, uuid }: Instance): boolean {
+  const own = [`instance/${name}`, `instance/${uuid}`];
+  return state
+    .find('jobs', 'open')
+    .filter(({ locks }) => locks.some((lock) => own.includes(lock.name)))
+    .some(
+      ({ ops }) =>
+        !ops.some(({ status, input }) => status === 'running' && input.OP_ID === instanceAwaitSync.id),
+    );
+}

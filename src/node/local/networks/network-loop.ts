@@ -1,0 +1,126 @@
+/** Makes this host's filters and network services follow the state. */
+import type { TableName } from '../../../config/model.ts';
+import type { ReplicaApi } from '../../../consensus/api.ts';
+import { type GuestNetworks, no_plans } from '../../../drivers/network/guest-networks.ts';
+import type { EnforcedNic } from '../../../drivers/network/types.ts';
+import type { Env } from '../../../runtime/env.ts';
+import type { Drivers } from '../../base/host/drivers.ts';
+import type { Machine } from '../../base/store/machine.ts';
+import { createPlans } from './plans.ts';
+
+const repair_ms = 2_000;
+const inputs: ReadonlySet<TableName> = new Set([
+  'instances',
+  'networks',
+  'security_groups',
+  'nodes',
+  'groups',
+  'cluster',
+  'backup_targets',
+]);
+
+export interface NetworkLoopDeps {
+  readonly env: Pick<Env, 'after'>;
+  readonly machine: Pick<Machine, 'state' | 'onChanges'>;
+  readonly replica: Pick<ReplicaApi, 'on' | 'status'>;
+  readonly drivers: Pick<Drivers, 'hypervisors'>;
+  readonly node_uuid: string;
+  /** Whether this node has a valid lease. */
+  isCurrent(): boolean;
+}
+
+export interface NetworkLoop {
+  leaseChanged(): void;
+  /** What is in force once the present state has been applied. */
+  enforced(): Promise<readonly EnforcedNic[]>;
+  /** Removes the services, because this host leaves the cluster. Filters stay until their guests stop. */
+  retire(): Promise<void>;
+  /** Leaves everything in place for the next agent. */
+  stop(): void;
+}
+
+/** Runs `act`, which must not reject, at most once at a time. Calls that arrive meanwhile share one further run. */
+function coalesced(act: () => Promise<void>): () => Promise<void> {
+  let last = Promise.resolve();
+  let is_queued = false;
+  return () => {
+    if (is_queued) return last;
+    is_queued = true;
+    last = last.then(() => {
+      is_queued = false;
+      return act();
+    });
+    return last;
+  };
+}
+
+export function startNetworkLoop(deps: NetworkLoopDeps, networks: GuestNetworks): NetworkLoop {
+  const { env, machine, replica, drivers, node_uuid } = deps;
+  const { state } = machine;
+  let leader = replica.status().leader;
+  let is_following = false;
+  let is_stopped = false;
+  networks.follow(
+    createPlans({
+      state,
+      node_uuid,
+      leader: () => state.list('nodes').find(({ member }) => member === leader)?.uuid ?? null,
+    }),
+  );
+
+  // Until the first lease, the state may be older than the rules that the previous agent loaded.
+  const begin = coalesced(async () => {
+    if (is_following || !deps.isCurrent()) return;
+    await networks.problems.attempt('adopt', 'cannot find the NICs of the running guests', async () => {
+      const lists = [...drivers.hypervisors.values()].map((driver) => driver.attachedNics?.() ?? []);
+      await networks.adopt((await Promise.all(lists)).flat());
+      is_following = true;
+    });
+  });
+  // A migrated guest must not wait for other guests' rules, nor a rule for a slow service.
+  const updates = [() => networks.updateNetworks(), () => networks.updateFilters()].map(coalesced);
+
+  async function update(): Promise<void> {
+    if (!is_following && !is_stopped) await begin();
+    if (is_following && !is_stopped) await Promise.all(updates.map((each) => each()));
+  }
+
+  async function repair(): Promise<void> {
+    if (!is_following || networks.problems.hasFailures()) void update();
+    await (is_following ? networks.repair() : networks.repairHost());
+    if (!is_stopped) cancel = env.after(repair_ms, () => void repair());
+  }
+
+  let cancel = env.after(repair_ms, () => void repair());
+  machine.onChanges((_index, changes) => {
+    if (changes.some(({ table }) => inputs.has(table))) void update();
+  });
+  const offRole = replica.on('role', (status) => {
+    leader = status.leader || leader;
+    void update();
+  });
+
+  function stop(): void {
+    is_stopped = true;
+    cancel();
+    offRole();
+  }
+
+  return {
+    leaseChanged() {
+      if (!is_following) void update();
+    },
+    async enforced() {
+      await update();
+      if (!is_following)
+        throw new Error('its agent has not caught up with the cluster, so the earlier rules stay in force');
+      return networks.enforced();
+    },
+    retire() {
+      stop();
+      networks.follow(no_plans);
+      return networks.updateNetworks();
+    },
+    stop,
+  };
+}

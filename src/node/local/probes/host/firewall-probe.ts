@@ -1,0 +1,44 @@
+/** Reports a firewall on this host that would cut off bridged guests, or the NAT of private networks. */
+import { hostTransitDevice } from '../../../../drivers/network/overlay/names.ts';
+import type { HostProblem } from '../../../../ops/host-problems.ts';
+import { networkKey } from '../../../../ops/planning/requirements.ts';
+import type { ProbeFactory } from '../probe.ts';
+import { wantedOn } from '../starts/wanted.ts';
+
+export const createFirewallProbe: ProbeFactory = ({ state, node_uuid, measures }) => {
+  const firewall = measures.facts?.firewall;
+  if (firewall === undefined) return null;
+  const run = async (): Promise<readonly HostProblem[]> => {
+    const wanted = wantedOn(state, node_uuid);
+    const paths = state
+      .list('networks')
+      .filter(({ uuid, nat, vni }) => nat && vni !== undefined && wanted.has(networkKey(uuid)))
+      .map(({ uuid, name, vni }) => ({
+        key: networkKey(uuid),
+        device: hostTransitDevice(vni!),
+        what: `the NAT of network ${name}`,
+      }));
+    if (await firewall.seesBridges())
+      for (const [key, { requirement }] of wanted)
+        if (requirement.type === 'uplink')
+          paths.push({ key, device: requirement.bridge, what: `the guests on bridge ${requirement.bridge}` });
+    if (paths.length === 0) return [];
+    const chainFor = await firewall.read();
+    return paths.flatMap(({ key, device, what }): readonly HostProblem[] => {
+      const chain = chainFor(device);
+      if (chain === null) return [];
+      const reason = `the firewall's chain ${chain} drops forwarded packets`;
+      return [
+        {
+          id: `firewall/${device}`,
+          kind: 'path-failing',
+          severity: 'warning',
+          text: `blocks ${what}: ${reason}`,
+          remedy: `Accept packets from and to ${device} in that chain. Docker and ufw drop them by default.`,
+          unmet: { key, reason },
+        },
+      ];
+    });
+  };
+  return { name: 'firewall rules', every_ms: 60_000, run };
+};

@@ -1,0 +1,54 @@
+/** The messages about TCP ports that cannot be reached. Pure. */
+import type { Node } from '../../../../config/model.ts';
+import type { Address, ConnectResult } from '../../../../drivers/paths/types.ts';
+import type { HostProblem } from '../../../../ops/host-problems.ts';
+
+const services = {
+  agent: { use: 'traffic between agents', severity: 'critical' },
+  // Without these messages, a failover only takes longer.
+  keeper: { use: 'fencing messages', severity: 'warning' },
+  mirror: { use: 'the replicas of mirrored disks', severity: 'critical' },
+  migration: { use: 'live migration', severity: 'critical' },
+  // The port that is tried belongs to no disk, so those of the disks may still be open.
+  'drbd-range': { use: 'the replicas of DRBD disks', severity: 'warning' },
+} as const;
+
+export const failure_texts = {
+  refused: 'the connection is rejected',
+  timeout: 'the connection timed out',
+  unreachable: 'a firewall prohibits the connection, or there is no route',
+} as const;
+
+export type Service = keyof typeof services;
+export type Failure = keyof typeof failure_texts;
+
+export interface Path {
+  readonly service: Service;
+  readonly peer: Node;
+}
+
+/** Null: the path works. `unknown`: it could not be tried, so the last result stays. */
+export type Verdict = HostProblem | null | 'unknown';
+
+export const pathId = ({ service, peer }: Path): string => `${service}-port/${peer.name}`;
+export const isFailure = (result: ConnectResult): result is Failure => result in failure_texts;
+
+/** @param range all ports that the service needs */
+export function portProblem(
+  path: Path,
+  { host, port }: Address,
+  failure: Failure,
+  range?: readonly [first: number, last: number],
+): HostProblem {
+  const { name, uuid } = path.peer;
+  const { use, severity } = services[path.service];
+  const ports = range ? `ports ${range[0]} to ${range[1]}` : `port ${port}`;
+  return {
+    id: pathId(path),
+    kind: 'path-failing',
+    severity,
+    text: `cannot reach TCP port ${port} of ${name} (${host}), which is for ${use}: ${failure_texts[failure]}`,
+    remedy: `Open TCP ${ports} in the firewall of ${name} and on the way to it, and check the route to ${host}.`,
+    peer: uuid,
+  };
+}

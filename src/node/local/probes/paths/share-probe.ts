@@ -1,0 +1,96 @@
+/**
+ * Finds out whether this node has the same shared directory as its neighbours. A share that is not mounted leaves an empty
+ * directory that can be written. One that hangs or cannot be written is reported by guests/storage-watch.ts.
+ */
+import { templateOf } from '../../../../config/disk-templates.ts';
+import { cluster_key } from '../../../../config/keys.ts';
+import type { Instance, Node } from '../../../../config/model.ts';
+import type { StorageProbe } from '../../../../drivers/health/types.ts';
+import type { HostProblem } from '../../../../ops/host-problems.ts';
+import { within } from '../../../../runtime/within.ts';
+import { storageOf } from '../../../base/host/drivers.ts';
+import { marker_method } from '../../disks/node-storage.ts';
+import { diskSpecs } from '../../guests/guest-spec.ts';
+import type { Probe, ProbeWorld } from '../probe.ts';
+import { ask_timeout_ms, every_ms } from './path-world.ts';
+import { groupRing } from './peers.ts';
+
+type World = Pick<ProbeWorld, 'env' | 'state' | 'node_uuid' | 'ask' | 'measures' | 'drivers'>;
+
+const timeout_ms = 20_000;
+
+/** Failed nodes count too, because their guests are the ones that need the share here. */
+function firstSharedInstance({ state }: World, self: Node): Instance | undefined {
+  const others = state.list('nodes').filter(({ uuid, group }) => group === self.group && uuid !== self.uuid);
+  const isShared = ({ disk_template, forthcoming, disks }: Instance): boolean =>
+    !forthcoming && disks.length > 0 && templateOf(disk_template).pool === 'shared-dir';
+  return [...others, self].flatMap(({ uuid }) => state.find('instances', `owner ${uuid}`)).find(isShared);
+}
+
+/** The second neighbour is asked only if the first does not see the file. */
+async function askNeighbours(
+  world: World,
+  ring: readonly Node[],
+  name: string,
+): Promise<{ blind: Node[]; is_seen: boolean }> {
+  const blind: Node[] = [];
+  for (const peer of ring.slice(0, 2)) {
+    const is_seen = await world.ask(peer.uuid, marker_method, { name }, ask_timeout_ms).catch(() => null);
+    if (is_seen) return { blind, is_seen };
+    if (is_seen === false) blind.push(peer);
+  }
+  return { blind, is_seen: false };
+}
+
+async function compare(
+  world: World,
+  storage: StorageProbe,
+  last: readonly HostProblem[],
+): Promise<readonly HostProblem[]> {
+  const { state, node_uuid, drivers } = world;
+  const self = state.get('nodes', node_uuid);
+  const directory = state.get('cluster', cluster_key)?.shared_file_storage_dir ?? '';
+  const ring = self && directory !== '' ? groupRing(state, self) : [];
+  const instance = self && ring.length > 0 ? firstSharedInstance(world, self) : undefined;
+  if (instance === undefined) return [];
+  const { blind, is_seen } = await storage.withMarker(directory, (name) => askNeighbours(world, ring, name));
+  if (blind.length === 0) return is_seen ? [] : last;
+  const { exists } = await storageOf(drivers, instance.disk_template).info(diskSpecs(state, instance)[0]!);
+  // The neighbour is at fault, and reports that itself.
+  if (exists && is_seen) return [];
+  const names = blind.map(({ name }) => name).join(' and ');
+  return [
+    {
+      id: 'shared-directory',
+      kind: 'path-failing',
+      severity: 'critical',
+      text: `has a shared storage directory ${directory} that is not shared with ${names}${exists ? '' : ', and the shared disks are missing in it'}`,
+      remedy: `Mount the same share at ${directory} on ${exists ? 'all these nodes' : 'this node'}.`,
+      // The death of one neighbour must not clear this node just when a failover chooses its target.
+      ...((!exists || blind.length > 1 || last[0]?.avoid) && { avoid: true }),
+      has_verify_check: true,
+    },
+  ];
+}
+
+export function createShareProbe(world: World): Probe | null {
+  const { storage } = world.measures;
+  if (storage === undefined) return null;
+  let is_busy = false;
+  let last: readonly HostProblem[] = [];
+  return {
+    name: 'shared directories',
+    every_ms,
+    async run() {
+      if (is_busy) return last;
+      is_busy = true;
+      const compared = compare(world, storage, last).finally(() => {
+        is_busy = false;
+      });
+      last = await within(world.env.after, compared, timeout_ms, 'comparing the shared directory').catch(
+        () => last,
+      );
+      return last;
+    },
+  };
+}

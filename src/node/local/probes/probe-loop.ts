@@ -1,0 +1,214 @@
+/**
+ * Repeats the probes of this host, and keeps their last results. Nothing waits for a probe without a limit, and one that
+ * hangs or fails loses its result and is reported itself.
+ */
+import { sameData } from '../../../config/store/canonical.ts';
+import type { HostProblem, ProbeReport } from '../../../ops/host-problems.ts';
+import type { Env } from '../../../runtime/env.ts';
+import { within } from '../../../runtime/within.ts';
+import { redactSecrets } from '../../../text/redact.ts';
+import type { Probe } from './probe.ts';
+
+export interface ProbeLoopDeps {
+  readonly env: Pick<Env, 'after' | 'wall_s' | 'log'>;
+  /** Multiplies the pauses (`timeScale`). */
+  scale(): number;
+  /** False while this host's configuration may be outdated, or the host is shutting down. */
+  mayRun(): boolean;
+  /** The problems have changed. */
+  changed(): void;
+}
+
+export interface ProbeLoop {
+  report(): ProbeReport;
+  /** Runs all probes now. Those that take too long keep their last result. */
+  refresh(): Promise<ProbeReport>;
+  /** Call when something other than a probe has found a change on this host. */
+  hostChanged(): void;
+  /** Call when entries were applied. */
+  wake(): void;
+  stop(): void;
+}
+
+/** A new problem is reported only if it is found again after this pause. */
+const confirm_ms = 5_000;
+const while_failing_ms = 15_000;
+const after_change_ms = 2_000;
+const hangs_after_ms = 45_000;
+const refresh_ms = 6_000;
+/** These keep a lease renewal small. */
+export const most_problems = 32;
+const most_chars = 500;
+
+const clip = (text: string): string => redactSecrets(text).slice(0, most_chars).toWellFormed();
+
+function bounded({ unmet, ...problem }: HostProblem): HostProblem {
+  const texts = { text: clip(problem.text), remedy: clip(problem.remedy) };
+  return { ...problem, ...texts, ...(unmet && { unmet: { ...unmet, reason: clip(unmet.reason) } }) };
+}
+
+function noResult({ name }: Probe, reason: string): HostProblem {
+  return {
+    id: `probe/${name}`,
+    kind: 'work-stalled',
+    severity: 'warning',
+    text: `has no result for its ${name}: ${reason}`,
+    remedy: 'Look for storage or programs that hang on that host, and read its log with "skein logs".',
+  };
+}
+
+class RepeatedProbe {
+  readonly probe: Probe;
+  problems: readonly HostProblem[] = [];
+  checked_s: number | null = null;
+  readonly #deps: ProbeLoopDeps;
+  #last_found: readonly HostProblem[] = [];
+  #running: Promise<void> | null = null;
+  #refreshing: Promise<void> | null = null;
+  #cancel: () => void = () => undefined;
+  #is_stopped = false;
+
+  constructor(probe: Probe, deps: ProbeLoopDeps) {
+    this.probe = probe;
+    this.#deps = deps;
+    this.#schedule(after_change_ms);
+  }
+
+  refresh(): Promise<void> {
+    const runAgain = async (): Promise<void> => {
+      // A run that is under way may have begun before the administrator's repair.
+      await this.#running;
+      // A later request needs a later run.
+      this.#refreshing = null;
+      await this.#run(true);
+      if (this.#hasUnconfirmed()) await this.#run(true);
+    };
+    this.#refreshing ??= runAgain();
+    return this.#refreshing;
+  }
+
+  followChanges(): void {
+    try {
+      if (!this.#deps.mayRun() || !this.probe.isOutdated?.()) return;
+    } catch {
+      // The run reports the error, which must not reach a lease renewal.
+    }
+    this.checked_s = null;
+    void this.#run(false);
+  }
+
+  stop(): void {
+    this.#is_stopped = true;
+    this.#cancel();
+    this.probe.stop?.();
+  }
+
+  #hasUnconfirmed(): boolean {
+    return this.#last_found.length > this.problems.length;
+  }
+
+  #schedule(delay_ms: number): void {
+    this.#cancel();
+    if (this.#is_stopped) return;
+    this.#cancel = this.#deps.env.after(delay_ms * this.#deps.scale(), () => void this.#run(false));
+  }
+
+  #run(is_requested: boolean): Promise<void> {
+    this.#running ??= this.#runOnce(is_requested).then((pause_ms) => {
+      this.#running = null;
+      this.#schedule(Math.min(pause_ms, this.probe.every_ms));
+    });
+    return this.#running;
+  }
+
+  /** Resolves with the pause until the next run. */
+  async #runOnce(is_requested: boolean): Promise<number> {
+    const { probe } = this;
+    const { env, mayRun } = this.#deps;
+    if (this.#is_stopped || !mayRun()) {
+      this.checked_s = null;
+      return confirm_ms;
+    }
+    const withFailure = (reason: string): readonly HostProblem[] => {
+      const failure = bounded(noResult(probe, reason));
+      this.checked_s = null;
+      return [...this.problems.filter(({ id }) => id !== failure.id), failure];
+    };
+    this.#cancel();
+    this.#cancel = env.after(hangs_after_ms, () =>
+      this.#publish(withFailure(`the probe has not ended within ${hangs_after_ms / 1000} s`)),
+    );
+    const earlier = new Set(this.#last_found.map(({ id }) => id));
+    let is_outdated = false;
+    try {
+      const found = await probe.run(is_requested);
+      this.#last_found = found.slice(0, most_problems).map(bounded);
+      // A result from which problems are left out must not pass for a good one.
+      const is_whole = found.length <= most_problems && found.every(({ id }) => earlier.has(id));
+      // The time of a frequent probe is rounded, because every change makes the node send its whole report.
+      const step_s = probe.every_ms < 60_000 ? 60 : 1;
+      // A result that was declared void during this run stays void until the next one.
+      const is_void = this.checked_s === null && this.#refreshing !== null;
+      this.checked_s = is_whole && !is_void ? Math.floor(env.wall_s() / step_s) * step_s : null;
+      is_outdated = probe.isOutdated?.() === true;
+      if (is_outdated) this.checked_s = null;
+    } catch (error) {
+      this.#last_found = withFailure((error as Error).message);
+    }
+    this.#publish(this.#last_found.filter(({ id }) => earlier.has(id)));
+    if (is_outdated || this.#hasUnconfirmed()) return confirm_ms;
+    return this.problems.length > 0 ? while_failing_ms : probe.every_ms;
+  }
+
+  #publish(problems: readonly HostProblem[]): void {
+    const [before, now] = [this.problems, problems].map((list) => list.map(({ id }) => id));
+    this.problems = problems;
+    if (this.#is_stopped || sameData(before, now)) return;
+    for (const { id, text } of problems)
+      if (!before!.includes(id)) this.#deps.env.log('warn', `this node ${text}`);
+    this.#deps.changed();
+  }
+}
+
+export function startProbeLoop(probes: readonly Probe[], deps: ProbeLoopDeps): ProbeLoop {
+  const { env } = deps;
+  function hostChanged(finder?: Probe): void {
+    for (const each of repeated) {
+      if (!each.probe.follows_others || each.probe === finder) continue;
+      each.checked_s = null;
+      void each.refresh();
+    }
+    deps.changed();
+  }
+  const repeated = probes.map(
+    (probe) => new RepeatedProbe(probe, { ...deps, changed: () => hostChanged(probe) }),
+  );
+  let cancelWake: (() => void) | null = null;
+  function report(): ProbeReport {
+    // A result says nothing about a guest that was added or changed since.
+    if (cancelWake !== null) for (const each of repeated) each.followChanges();
+    return {
+      problems: repeated.flatMap(({ problems }) => problems),
+      checked: Object.fromEntries(repeated.map(({ probe, checked_s }) => [probe.name, checked_s])),
+    };
+  }
+  return {
+    report,
+    hostChanged,
+    refresh: () =>
+      within(env.after, Promise.all(repeated.map((each) => each.refresh())), refresh_ms, 'probing').then(
+        report,
+        report,
+      ),
+    wake() {
+      cancelWake ??= env.after(after_change_ms, () => {
+        cancelWake = null;
+        for (const each of repeated) each.followChanges();
+      });
+    },
+    stop() {
+      cancelWake?.();
+      for (const each of repeated) each.stop();
+    },
+  };
+}

@@ -1,0 +1,33 @@
+/** The interface of a probe: a check that a host repeats in the background (docs/internals/probes.md). */
+
+import type { Mesh } from '../../../mesh/mesh-types.ts';
+import type { HostProblem } from '../../../ops/host-problems.ts';
+import type { AgentOptions } from '../../base/agent-options.ts';
+import type { ActProgress } from '../../base/steps/running-acts.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+
+export interface ProbeWorld extends ActionWorld {
+  readonly options: AgentOptions;
+  readonly mesh: Mesh;
+  runningSteps(): readonly ActProgress[];
+}
+
+export interface Probe {
+  /** A plural noun for users, such as `mirror ports`. */
+  readonly name: string;
+  /** The pause between two runs, under the default lease. A probe that has found a problem is repeated sooner. */
+  readonly every_ms: number;
+  /**
+   * Resolves with all problems that exist now. A run never overlaps another of the same probe.
+   * @param is_requested an administrator is waiting for the result, so nothing that may have changed is taken from a cache
+   */
+  run(is_requested: boolean): Promise<readonly HostProblem[]>;
+  /** Whether the configuration now needs something that the last run did not test. It is asked after changes. */
+  isOutdated?(): boolean;
+  /** Its result is void as soon as anything else finds a change on this host, so that no two reports contradict each other. */
+  readonly follows_others?: true;
+  stop?(): void;
+}
+
+/** Returns null if the host has nothing to probe with, as in simulations. */
+export type ProbeFactory = (world: ProbeWorld) => Probe | null;

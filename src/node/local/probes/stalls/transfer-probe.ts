@@ -1,0 +1,61 @@
+/** Reports the transfers of this node that make no progress. */
+import { stepKey } from '../../../../config/keys.ts';
+import type { HostProblem } from '../../../../ops/host-problems.ts';
+import { bytes_per_mib } from '../../../../text/quantities.ts';
+import type { ActProgress } from '../../../base/steps/running-acts.ts';
+import type { Probe, ProbeWorld } from '../probe.ts';
+import { otherEnd, transfer_names } from './transfer-kinds.ts';
+
+type World = Pick<ProbeWorld, 'env' | 'state' | 'node_uuid' | 'runningSteps'>;
+
+/** Noticing the last progress, noticing the stall and confirming it take one round each. */
+const every_ms = 5_000;
+const stalled_after_ms = 45_000;
+/** After the last byte, gigabytes may have to be flushed without any sign of progress. */
+const flush_ms = 300_000;
+
+/** These verbs poll the hypervisor, and report even if nothing has moved. For the others, each note is a sign of work. */
+const polling_verbs: readonly string[] = ['instance.send', 'disk.mirror'];
+
+/** A number that changes with any progress. */
+const markOf = ({ verb, note, note_count }: ActProgress): number =>
+  polling_verbs.includes(verb) ? (note?.done ?? 0) : note_count;
+
+function patienceMs({ note, verb }: ActProgress): number {
+  // The other cluster may begin to send at any time.
+  if (note === null) return verb === 'transfer.receive' ? Number.POSITIVE_INFINITY : stalled_after_ms;
+  // Any other note announces a wait that has a timeout of its own.
+  if (note.unit !== 'bytes') return Number.POSITIVE_INFINITY;
+  return note.total !== null && note.done === note.total ? flush_ms : stalled_after_ms;
+}
+
+function stalled({ state, node_uuid }: World, { key, verb, note }: ActProgress): HostProblem {
+  const { job, op, step } = key;
+  const end = otherEnd(state, node_uuid, verb, state.get('steps', stepKey(job, op, step))?.args);
+  const position = note?.done ? ` after ${Math.floor(note.done / bytes_per_mib)} MiB` : '';
+  return {
+    id: `transfer/${job}.${op}.${step}`,
+    kind: 'work-stalled',
+    severity: 'warning',
+    text: `has ${transfer_names[verb]} (job ${job}) that is stalled${position}: it waits for ${end}`,
+    remedy: `Check ${end} and the instance's disks, or give up with "skein job cancel ${job}".`,
+  };
+}
+
+export function createTransferProbe(world: World): Probe {
+  const seen = new WeakMap<ActProgress, { readonly mark: number; readonly since_ms: number }>();
+  function isStalled(act: ActProgress): boolean {
+    const now_ms = world.env.now_ms();
+    if (seen.get(act)?.mark !== markOf(act)) seen.set(act, { mark: markOf(act), since_ms: now_ms });
+    return now_ms - seen.get(act)!.since_ms >= patienceMs(act);
+  }
+  return {
+    name: 'transfers',
+    every_ms,
+    run: async () =>
+      world
+        .runningSteps()
+        .filter((act) => act.verb in transfer_names && isStalled(act))
+        .map((act) => stalled(world, act)),
+  };
+}

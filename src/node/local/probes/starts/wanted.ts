@@ -1,0 +1,46 @@
+/** The requirements that a node has to meet: those of its own guests, and of the guests that may fail over to it. Pure. */
+
+import type { StateView } from '../../../../config/api.ts';
+import { runsOnAnyNode } from '../../../../config/disk-templates.ts';
+import { type Kept, keep } from '../../../../config/memoize.ts';
+import type { Instance, Node } from '../../../../config/model.ts';
+import { type Requirement, requirementsOf } from '../../../../ops/planning/requirements.ts';
+
+export interface Wanted {
+  readonly requirement: Requirement;
+  readonly instances: readonly Instance[];
+}
+
+function mayStartOn(state: StateView, instance: Instance, node: Node): boolean {
+  const { admin_state, forthcoming, owner, guarded, disk_template, disks } = instance;
+  if (admin_state !== 'up' || forthcoming) return false;
+  if (owner.node === node.uuid) return true;
+  if (runsOnAnyNode(disk_template)) return guarded && state.get('nodes', owner.node)?.group === node.group;
+  return disks.every((uuid) => state.get('disks', uuid)?.mirror?.in_sync.includes(node.uuid));
+}
+
+const known = new WeakMap<StateView, Kept<ReadonlyMap<string, Wanted>>>();
+const tables = ['cluster', 'groups', 'nodes', 'networks', 'instances', 'disks'] as const;
+
+/** By the key of the requirement. */
+export function wantedOn(state: StateView, node_uuid: string): ReadonlyMap<string, Wanted> {
+  const made_of = [node_uuid, ...tables.map((table) => state.list(table))];
+  const kept = keep(known.get(state), made_of, () => collect(state, node_uuid));
+  known.set(state, kept);
+  return kept.value;
+}
+
+function collect(state: StateView, node_uuid: string): ReadonlyMap<string, Wanted> {
+  const node = state.get('nodes', node_uuid);
+  const wanted = new Map<string, { requirement: Requirement; instances: Instance[] }>();
+  if (!node?.vm_capable) return wanted;
+  for (const instance of state.list('instances')) {
+    if (!mayStartOn(state, instance, node)) continue;
+    for (const requirement of requirementsOf(state, instance)) {
+      const entry = wanted.get(requirement.key) ?? { requirement, instances: [] };
+      if (entry.instances.at(-1) !== instance) entry.instances.push(instance);
+      wanted.set(requirement.key, entry);
+    }
+  }
+  return wanted;
+}

@@ -1,0 +1,66 @@
+/** What a standby would be with the settings of a recovery point, by the code that applies them. */
+
+import type { Instance } from '../../../../config/model.ts';
+import { remembersRemovals } from '../../../../config/sites/removals.ts';
+import type { SiteReplica } from '../../../../config/sites/replica.ts';
+import type { StandbyQuestion } from '../../../../config/sites/standby-check.ts';
+import { hasOpenClaims } from '../../../../ops/opcodes/site/standby/claims.ts';
+import { isAboutHostParam } from '../../../../ops/opcodes/site/standby/differences.ts';
+import { settingChanges } from '../../../../ops/opcodes/site/standby/setting-changes.ts';
+import { type Point, standbySettings } from '../../../../ops/opcodes/site/standby/settings.ts';
+import type { ActionWorld } from '../../../base/steps/types.ts';
+
+type World = Pick<ActionWorld, 'state' | 'env'>;
+
+export interface Foreseen {
+  /** Undefined if it has yet to be created, or cannot take the point. */
+  readonly instance: Instance | undefined;
+  readonly warnings: readonly string[];
+  readonly obstacle?: string;
+}
+
+function withPoint(
+  { state, env }: World,
+  replica: SiteReplica,
+  point: Point,
+): Foreseen & { readonly is_outdated?: boolean } {
+  const had = state.get('instances', replica.instance);
+  const wanted = standbySettings(state, replica, point);
+  const { name, hvparams, beparams, osparams, warnings } = wanted;
+  if (had === undefined) return { instance: had, warnings };
+  const changes = settingChanges({ state, draw: env, wall: env.wall_s }, had, wanted);
+  const nics = changes.find((change) => change.type === 'instance-nics')?.nics;
+  return {
+    instance: { ...had, hvparams, beparams, osparams, nics: nics ?? had.nics },
+    warnings,
+    is_outdated: nics !== undefined || name !== had.name,
+  };
+}
+
+/** The warnings are worked out again, because the administrator may have corrected the standby since it took the point. */
+export function foresee(world: World, question: StandbyQuestion, point: Point | Error | undefined): Foreseen {
+  const replica = world.state.get('site_replicas', question.instance);
+  const instance = world.state.get('instances', question.instance);
+  if (replica === undefined || question.point === null) return { instance, warnings: [] };
+  const stored = { instance, warnings: replica.warnings ?? [] };
+  if (point === undefined) return stored;
+  const stays = !question.is_switch && (replica.role === 'primary' || replica.applied === question.point);
+  if (point instanceof Error)
+    return stays || question.is_switch ? stored : { ...stored, obstacle: point.message };
+  try {
+    const guest = point.guest && { guest: { ...point.guest, ...question.guest } };
+    const next = withPoint(world, replica, { ...point, ...guest });
+    const claims_again =
+      replica.role === 'standby' && remembersRemovals(world.state) && hasOpenClaims(replica);
+    if (!stays || claims_again) return next;
+    // Other corrections of its NICs reach the standby only with the next point.
+    const remaining = next.is_outdated ? stored.warnings.filter((text) => !isAboutHostParam(text)) : [];
+    return { instance, warnings: [...new Set([...next.warnings, ...remaining])] };
+  } catch (error) {
+    if (stays) return stored;
+    const { message } = error as Error;
+    // The original may have been corrected since. If it has not, the first transfer of the switch fails.
+    if (question.is_switch) return { instance: undefined, warnings: [message] };
+    return { instance: undefined, warnings: [], obstacle: message };
+  }
+}

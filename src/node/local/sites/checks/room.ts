@@ -1,0 +1,51 @@
+/** Whether standbys have memory on their nodes when they start one after the other. Pure. */
+
+import type { StateView } from '../../../../config/api.ts';
+import type { Instance } from '../../../../config/model.ts';
+import { isRehearsalCopy } from '../../../../config/sites/standby.ts';
+import { sameData } from '../../../../config/store/canonical.ts';
+import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
+import type { Choice } from '../../../../ops/placement-types.ts';
+import { stateWithChanged } from '../../../../ops/planning/admit-change.ts';
+import { leastMemory } from '../../../../ops/planning/ballooning.ts';
+import { createPlacementViewer, wantedInstance } from '../../../../ops/planning/placement-view.ts';
+import type { LiveNode } from '../../../../ops/types.ts';
+import { answerAsk } from '../../../../placement/answer-ask.ts';
+
+function withoutGuests(report: LiveNode, ended: readonly Instance[]): LiveNode {
+  const gone = report.guests.filter((guest) => ended.some(({ uuid }) => uuid === guest.uuid));
+  return {
+    ...report,
+    guests: report.guests.filter((guest) => !gone.includes(guest)),
+    free_memory_mib: gone.reduce((sum, guest) => sum + guest.memory_mib, report.free_memory_mib),
+  };
+}
+
+/** Returns the check of `instance startup` for one node. An instance that fits takes its memory from the later ones. */
+export function roomOn(
+  present: StateView,
+  live: ReadonlyMap<string, LiveNode>,
+  node: string,
+): (instance: Instance) => boolean {
+  // A promotion, a switch and the next rehearsal all remove these first.
+  const copies = present.find('instances', `owner ${node}`).filter(isRehearsalCopy);
+  let state = present;
+  for (const copy of copies) state = stateWithChanged(state, 'instances', { ...copy, admin_state: 'down' });
+  const reports = new Map(live);
+  if (live.has(node)) reports.set(node, withoutGuests(live.get(node)!, copies));
+  const earlier: Choice[] = [];
+  return (instance) => {
+    if (!sameData(instance.beparams, state.get('instances', instance.uuid)?.beparams))
+      state = stateWithChanged(state, 'instances', instance);
+    const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+    const row = {
+      ...wantedInstance(clusterOf(state), instance, disks, 'running'),
+      memory_mib: leastMemory(state, instance, node),
+    };
+    const view = createPlacementViewer(state).view((uuid) => reports.get(uuid), earlier, new Set([node]));
+    if (answerAsk(view, { type: 'admit', instance: row, node, admission: 'off' }).refused.length > 0)
+      return false;
+    earlier.push({ kind: 'making', job: 0, op: 0, instance: instance.uuid, starts: true, disk_mib: 0 });
+    return true;
+  };
+}

@@ -1,0 +1,104 @@
+/** What the sites tell each other for `skein site compare`, and what it shows. */
+
+import * as z from 'zod';
+import { backupSchedule } from '../../../../config/backups/backup-schedule.ts';
+import * as is from '../../../../config/field-schemas.ts';
+import { max_rules } from '../../../../config/firewall/group-rules.ts';
+import type { OpInput } from '../../../../config/model.ts';
+import {
+  network_fields,
+  no_route,
+  ranges,
+  service_changes,
+} from '../../../../config/networks/network-schemas.ts';
+import { projectName, quota } from '../../../../config/projects/project-schemas.ts';
+
+const max_objects = 2_000;
+const rules = z.array(is.text).max(max_rules);
+const { name, network, gateway, network6, gateway6 } = network_fields;
+
+/** Parsing drops every other field, so nothing else can reach an opcode. Objects refer to each other by name. */
+const needs = z.object({
+  networks: z
+    .array(
+      z.object({
+        name,
+        network,
+        gateway,
+        network6,
+        gateway6,
+        /** A site of an earlier release leaves it out. */
+        no_route,
+        overlay: z.boolean(),
+        reserved: ranges,
+        services: z.object(service_changes),
+      }),
+    )
+    .max(max_objects),
+  groups: z
+    .array(z.object({ name, project: z.nullable(projectName), allow: rules, drop: rules }))
+    .max(max_objects),
+  projects: z
+    .array(z.object({ name: projectName, quota, networks: z.array(name).max(max_objects) }))
+    .max(max_objects),
+  schedules: z
+    .array(
+      z.object({
+        ...backupSchedule.omit({ due: true, period_s: true }).shape,
+        groups: z.array(name).max(64),
+      }),
+    )
+    .max(max_objects),
+});
+
+export type Needs = z.infer<typeof needs>;
+
+/** The sending site learns which settings differ, but not their values. */
+const difference = z.object({
+  kind: z.enum(['network', 'security group', 'project', 'backup schedule']),
+  /** At the sending site. */
+  name,
+  state: z.enum(['missing', 'different']),
+  fields: z.array(name).max(32),
+});
+
+export type Difference = z.infer<typeof difference>;
+
+export const compare_call = {
+  params: z.object({ needs }),
+  result: z.object({ needs, differences: z.array(difference).max(4 * max_objects) }),
+};
+
+/** Each stage refers only to what the earlier ones have made. */
+export const stages = {
+  project: 0,
+  shared_group: 1,
+  shared_rules: 2,
+  group: 3,
+  rules: 4,
+  network: 5,
+  rest: 6,
+} as const;
+
+export interface CopyStep {
+  readonly stage: number;
+  readonly op: OpInput;
+}
+
+export interface LocalDifference extends Difference {
+  /** The values of `fields`. A missing object has none here. */
+  readonly values: readonly { readonly field: string; readonly here: unknown; readonly there: unknown }[];
+  /** What `--copy` submits. */
+  readonly copy: readonly CopyStep[];
+  /** What the administrator has to do, because no copy does it. */
+  readonly note: string | null;
+}
+
+export interface SiteComparison {
+  readonly name: string;
+  /** Why nothing could be compared. */
+  readonly error: string | null;
+  /** For the standbys at this site. */
+  readonly here: readonly LocalDifference[];
+  readonly there: readonly Difference[];
+}

@@ -1,0 +1,36 @@
+/** Both ends of the call `compare`. Neither changes anything. */
+
+import type { Site } from '../../../../config/sites/site.ts';
+import type { SiteHandler, SiteWorld } from '../types.ts';
+import type { SiteComparison } from './compare-types.ts';
+import { differencesFrom } from './differences.ts';
+import { needsOf } from './needs.ts';
+
+export const answerCompare: SiteHandler<'compare'> = (world, site, { needs }) =>
+  Promise.resolve({
+    needs: needsOf(world.state, site.name),
+    differences: differencesFrom(world.state, site, needs).map(({ kind, name, state, fields }) => ({
+      kind,
+      name,
+      state,
+      fields,
+    })),
+  });
+
+export async function compareWith(
+  { state, sites }: Pick<SiteWorld, 'state' | 'sites'>,
+  site: Site,
+  signal?: AbortSignal,
+): Promise<SiteComparison> {
+  const { name } = site;
+  try {
+    const { needs, differences } = await sites.ask(name, 'compare', { needs: needsOf(state, name) }, signal);
+    return { name, error: null, here: differencesFrom(state, site, needs), there: differences };
+  } catch (failure) {
+    const { message } = failure as Error;
+    const error = message.includes('there is no call "compare"')
+      ? `site ${name} runs an earlier release, which cannot compare settings; upgrade all of its nodes`
+      : message;
+    return { name, error, here: [], there: [] };
+  }
+}

@@ -1,0 +1,87 @@
+/** Keeps the periodic jobs of replication out of the administrator's way, and the jobs of members out of that of the sites. Pure. */
+
+import type { StateView } from '../../../../config/api.ts';
+import type { Job } from '../../../../config/model.ts';
+import { parentSource } from '../../../../ops/engine/child-jobs.ts';
+import { leavesGuestAlone } from '../../../../ops/engine/guest-effects.ts';
+import { jobLocks } from '../../../../ops/engine/job-gate.ts';
+import { opcodes } from '../../../../ops/opcodes/registry.ts';
+import { opOf } from './decide.ts';
+
+/** The source in the reason trail of the jobs that the leader submits by itself. */
+export const periodic_source = 'skein:replication';
+
+const patience_s = 60;
+
+const isPeriodicSend = (job: Job): boolean =>
+  opOf(job).OP_ID === 'OP_REPLICA_SEND' && job.reason[0]?.[0] === periodic_source;
+
+const isPeriodicComparison = (job: Job): boolean =>
+  opOf(job).OP_ID === 'OP_REPLICA_VERIFY' && opOf(job)['background'] === true;
+
+function holdsUp(state: StateView, transfer: Job, waiting: Job): boolean {
+  // A backup can wait. If it could not, a nightly one would keep a long first transfer from ever ending.
+  if (leavesGuestAlone(opcodes, waiting, String(opOf(transfer)['instance_name']))) return false;
+  return jobLocks(opcodes, waiting, state).some(
+    ({ name, exclusive, if_free }) =>
+      !if_free && transfer.locks.some((held) => held.name === name && (exclusive || held.exclusive)),
+  );
+}
+
+/** The periodic transfers whose locks another job has been waiting for too long, each with that job. */
+export function transfersInTheWay(
+  state: StateView,
+  wall_s: number,
+): readonly { job: number; waiting: number }[] {
+  const open = state.find('jobs', 'open');
+  const isOld = (time: number | null): boolean => time !== null && wall_s - time >= patience_s;
+  const impatient = open.filter((job) => job.status === 'waiting' && isOld(job.received_timestamp));
+  return open
+    .filter((job) => isPeriodicSend(job) && !job.cancel_requested && isOld(job.start_timestamp))
+    .flatMap((transfer) => {
+      const waiting = impatient.find((job) => holdsUp(state, transfer, job));
+      return waiting ? [{ job: transfer.id, waiting: waiting.id }] : [];
+    });
+}
+
+/** The update of a standby, or a part of a promotion, a switch or a rehearsal. */
+const outranksMembers = (job: Job): boolean =>
+  job.project === undefined &&
+  (opOf(job).OP_ID === 'OP_REPLICA_RECEIVE' || /^gnt:opcode:site_/.test(parentSource(job.reason) ?? ''));
+
+/** The running jobs of members whose locks such a job has been waiting for too long. */
+export function memberJobsInTheWay(state: StateView, wall_s: number): readonly Job[] {
+  const open = state.find('jobs', 'open');
+  const running = open.filter(({ project, status }) => project !== undefined && status === 'running');
+  if (running.length === 0) return [];
+  const wishes = open
+    .filter(
+      (job) =>
+        job.status === 'waiting' && wall_s - job.received_timestamp >= patience_s && outranksMembers(job),
+    )
+    .flatMap((job) => jobLocks(opcodes, job, state));
+  return running.filter(({ locks }) =>
+    wishes.some(
+      ({ name, exclusive, if_free }) =>
+        !if_free && locks.some((held) => held.name === name && (exclusive || held.exclusive)),
+    ),
+  );
+}
+
+const kept_per_status = 10;
+
+/** The finished periodic jobs except the newest few. They would soon push all other jobs out of the job list. */
+export function jobsToArchive(state: StateView): readonly number[] {
+  const needed = new Set(state.find('jobs', 'open').flatMap(({ depends }) => depends.map(({ job }) => job)));
+  const ended = state
+    .list('jobs')
+    .filter((job) => job.end_timestamp !== null && !needed.has(job.id))
+    .filter(
+      (job) => isPeriodicSend(job) || opOf(job).OP_ID === 'OP_REPLICA_RECEIVE' || isPeriodicComparison(job),
+    );
+  const surplus = [...Map.groupBy(ended, ({ status }) => status).values()].flatMap((jobs) =>
+    jobs.slice(0, -kept_per_status).map(({ id }) => id),
+  );
+  // One entry of the log serves many jobs.
+  return surplus.length < kept_per_status ? [] : surplus;
+}

@@ -1,0 +1,127 @@
+/** Makes the calls of protocol.ts to other sites. */
+
+import type { StateView } from '../../../../config/api.ts';
+import { isPaired, type Site } from '../../../../config/sites/site.ts';
+import { CallRefused, type SiteLinkDriver } from '../../../../drivers/site-link/types.ts';
+import type { Env } from '../../../../runtime/env.ts';
+import { oneLine } from '../../../../text/escape.ts';
+import type { Drivers } from '../../../base/host/drivers.ts';
+import { type AskSite, type SiteCall, site_calls } from '../protocol.ts';
+import { createPacer, type Pacer } from './bandwidth.ts';
+import { Route } from './route.ts';
+
+export const call_timeout_ms = 20_000;
+/** Such a call may wait behind many others on a slow link. A broken link is noticed much sooner. */
+const bulk_timeout_ms = 300_000;
+
+export interface SiteClient {
+  readonly ask: AskSite;
+  /** Call when entries were applied. */
+  wake(): void;
+  stop(): void;
+}
+
+export interface SiteClientDeps {
+  readonly env: Pick<Env, 'after' | 'now_ms'>;
+  readonly state: StateView;
+  readonly drivers: Pick<Drivers, 'site_link'>;
+  unseal(sealed: string): string;
+}
+
+/** Files have a connection of their own, so that they do not delay the other calls. */
+interface Link {
+  readonly site: Site;
+  readonly control: Route;
+  readonly bulk: Route;
+  readonly pace: Pacer;
+}
+
+export function linkDriver({ site_link }: Pick<Drivers, 'site_link'>): SiteLinkDriver {
+  if (site_link === undefined) throw new Error('this node cannot reach other sites');
+  return site_link;
+}
+
+export const isBulk = (call: SiteCall): boolean => 'bulk' in site_calls[call];
+
+function usableSite(state: StateView, name: string): Site {
+  const site = state.get('sites', name);
+  if (site === undefined) throw new Error(`there is no site ${name}`);
+  if (!isPaired(site)) throw new Error(`site ${name} has not joined yet`);
+  if (site.paused)
+    throw new Error(`the link to site ${name} is paused; run skein site modify ${name} --resume`);
+  return site;
+}
+
+/** The message may come from the other site. */
+export function linkError(site: string, error: Error): Error {
+  const text = oneLine(error.message).slice(0, 800);
+  return error instanceof CallRefused
+    ? new CallRefused(`site ${site} answered: ${text}`)
+    : new Error(`cannot reach site ${site}: ${text}`);
+}
+
+function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal?.reason);
+    signal?.addEventListener('abort', abort);
+    work.then(resolve, reject).finally(() => signal?.removeEventListener('abort', abort));
+  });
+}
+
+export function createSiteClient({ env, state, drivers, unseal }: SiteClientDeps): SiteClient {
+  const links = new Map<string, Link>();
+  let is_stopped = false;
+
+  function closeOutdated(): void {
+    for (const [name, { site, control, bulk }] of links) {
+      const now = state.get('sites', name);
+      if (
+        !is_stopped &&
+        now?.key === site.key &&
+        !now.paused &&
+        now.addresses.join() === site.addresses.join()
+      )
+        continue;
+      control.close();
+      bulk.close();
+      links.delete(name);
+    }
+  }
+
+  function linkTo(site: Site): Link {
+    if (is_stopped) throw new Error('the agent is stopping');
+    closeOutdated();
+    const known = links.get(site.name);
+    if (known) return known;
+    const key = { secret: unseal(site.key), server: site.cluster_uuid! };
+    const deps = { env, key, driver: linkDriver(drivers), addresses: site.addresses };
+    const link = { site, control: new Route(deps), bulk: new Route(deps), pace: createPacer(state) };
+    links.set(site.name, link);
+    return link;
+  }
+
+  async function send(name: string, call: SiteCall, params: unknown, signal?: AbortSignal): Promise<unknown> {
+    signal?.throwIfAborted();
+    const site = usableSite(state, name);
+    const { control, bulk, pace } = linkTo(site);
+    const wait_ms = pace(site, (params as { bytes?: Uint8Array } | null)?.bytes?.length ?? 0, env.now_ms());
+    if (wait_ms > 0) await new Promise<void>((resolve) => env.after(wait_ms, resolve));
+    const [route, timeout_ms] = isBulk(call) ? [bulk, bulk_timeout_ms] : [control, call_timeout_ms];
+    const answer = await route.call(call, params, timeout_ms, signal).catch((error: Error) => {
+      usableSite(state, name);
+      throw linkError(name, error);
+    });
+    const parsed = site_calls[call].result.safeParse(answer);
+    if (!parsed.success) throw new Error(`site ${name} gave an invalid answer to the call ${call}`);
+    return parsed.data;
+  }
+
+  return {
+    ask: ((site, call, params, signal) => untilAborted(send(site, call, params, signal), signal)) as AskSite,
+    wake: closeOutdated,
+    stop() {
+      is_stopped = true;
+      closeOutdated();
+    },
+  };
+}

@@ -1,0 +1,49 @@
+/** Tells the other site, around a planned switch, what would keep its instances from running or failing over here. */
+
+import type { SiteReplica } from '../../../config/sites/replica.ts';
+import { runsOutOfSync } from '../../../ops/opcodes/site/out-of-sync.ts';
+import { notes } from '../../../ops/opcodes/site/standby/differences.ts';
+import { checkStandbys } from './checks/check-standbys.ts';
+import type { SiteHandler } from './types.ts';
+
+const role_obstacles = {
+  primary: 'it is primary there too',
+  diverged: 'it has diverged there; run skein site release at that site first',
+  standby: null,
+};
+
+export const check: SiteHandler<'check'> = async (world, site, { instances, max_age_ms }) => {
+  const { state } = world;
+  const replicaOf = (uuid: string): SiteReplica | undefined => {
+    const replica = state.get('site_replicas', uuid);
+    return replica?.site === site.name && state.get('instances', uuid) ? replica : undefined;
+  };
+  const questions = instances.flatMap((one) => {
+    const replica = replicaOf(one.instance);
+    return replica?.role === 'standby'
+      ? { ...one, point: replica.points.at(-1)?.id ?? null, is_switch: true }
+      : [];
+  });
+  const answers = await checkStandbys(world, questions, max_age_ms);
+  const found = new Map(questions.map(({ instance }, at) => [instance, answers[at]!]));
+  const checks = instances.map(({ instance }) => {
+    const obstacle = role_obstacles[replicaOf(instance)?.role ?? 'standby'];
+    if (obstacle !== null) return { obstacle, warnings: [], is_pending: false };
+    // The transfer creates the standby, or says why it cannot.
+    const warnings = [`${notes.unchecked}, because it has no standby yet`];
+    return found.get(instance) ?? { obstacle, warnings, is_pending: false };
+  });
+  return { checks };
+};
+
+/** It leaves the differences out, because an earlier release has no way to accept them. */
+export const obstacles: SiteHandler<'obstacles'> = async (world, site, { instances }) => {
+  const { checks } = await check(world, site, { instances, max_age_ms: 0, verifies: false });
+  return { problems: checks.map(({ obstacle }) => obstacle) };
+};
+
+export const outOfSync: SiteHandler<'out-of-sync'> = async (world, site, { instances }) => {
+  await world.readBarrier(5_000, true);
+  const shared = instances.filter((uuid) => world.state.get('site_replicas', uuid)?.site === site.name);
+  return { instances: shared.filter((uuid) => runsOutOfSync(world.state, uuid)) };
+};

@@ -1,0 +1,59 @@
+/** A point as its own files and the chains that they continue. The receiver joins the two, so a sender names no older file. Pure. */
+
+import * as z from 'zod';
+import * as is from '../../../../config/field-schemas.ts';
+import { pointId } from '../../../../config/sites/replica.ts';
+import { diskSerial } from '../../../../config/sites/standby.ts';
+import type { Layer } from '../../../../drivers/backup-store/types.ts';
+import { disksOf, type Manifest } from '../../backups/manifest.ts';
+
+export const lineage = z.object({
+  base: z.nullable(pointId),
+  /** For each disk, the index of the base's disk that it continues. */
+  continues: z.array(z.nullable(is.count)).max(64),
+});
+
+export interface Increment extends Readonly<z.infer<typeof lineage>> {
+  /** Each of its chains has only the new file. */
+  readonly manifest: Manifest;
+}
+
+interface SizedDisk {
+  readonly uuid: string;
+  readonly size: number;
+}
+
+/** Any match gives the right data, because a disk is compared with the chain's checksums unless it has a bitmap for it. */
+export function matchBase(base: Manifest | null, disks: readonly SizedDisk[]): (number | null)[] {
+  const earlier = base?.instance.disks ?? [];
+  return disks.map(({ uuid, size }, position) => {
+    const same = earlier.findIndex((disk) => disk.uuid === uuid);
+    const similar = earlier.findIndex((disk) => diskSerial(disk.uuid) === diskSerial(uuid));
+    const at = [same, similar].find((index) => index >= 0) ?? position;
+    return at < earlier.length && earlier[at]!.size <= size ? at : null;
+  });
+}
+
+/** The files that a disk of this size builds on. */
+export function earlierChain(
+  base: Manifest | null,
+  index: number | null,
+  size_mib: number,
+): readonly Layer[] {
+  if (index === null) return [];
+  const disk = base && disksOf(base)[index];
+  if (!disk || disk.size > size_mib)
+    throw new Error(`it cannot continue disk ${index} of the previous recovery point`);
+  return disk.size === size_mib
+    ? disk.chain
+    : disk.chain.map((layer) => ({ disk_bytes: disk.size_bytes, ...layer }));
+}
+
+export function joinChains(base: Manifest | null, { manifest, continues }: Increment): Manifest {
+  const chains = disksOf(manifest).map(({ size, chain }, at) => [
+    ...earlierChain(base, continues[at] ?? null, size),
+    ...chain,
+  ]);
+  const is_full = chains.every(({ length }) => length === 1);
+  return { ...manifest, chains, full_reason: is_full ? 'there is no recovery point to build on' : null };
+}

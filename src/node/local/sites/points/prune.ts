@@ -1,0 +1,38 @@
+/** Deletes expired recovery points, and what interrupted jobs and transfers have left. */
+
+import type { SiteReplica } from '../../../../config/sites/replica.ts';
+import type { Actions } from '../../../base/steps/types.ts';
+import { type Catalog, entriesOf, readCatalog } from '../../backups/catalog.ts';
+import { removeGarbage } from '../../backups/garbage.ts';
+import { manifestName } from '../../backups/manifest.ts';
+import { needWritable } from '../../backups/target-owner.ts';
+import { abandonedParts } from '../transfer/part-files.ts';
+import { needStandby, openPoints } from './point-store.ts';
+
+/** Points that a job published but never recorded. Those before the oldest point may be from an earlier standby, and stay. */
+function unrecorded(catalog: Catalog, { instance, points, incoming }: SiteReplica): readonly string[] {
+  const known = new Set([incoming?.id, ...points.map(({ id }) => id)]);
+  const own = entriesOf(catalog).flatMap(({ id, instance_uuid }) => (instance_uuid === instance ? id : []));
+  const [oldest, newest] = [own.indexOf(points[0]?.id ?? ''), own.indexOf(points.at(-1)?.id ?? '')];
+  return oldest < 0 || newest < 0 ? [] : own.slice(oldest, newest).filter((id) => !known.has(id));
+}
+
+/** The manifests go first, so an interruption leaves only files that the next call removes. */
+export const prunePoints: Actions['replica.prune'] = async (world, { instance, ids }, ctx) => {
+  const { state } = world;
+  const started_s = world.env.wall_s();
+  const series = await openPoints(world, needStandby(state, instance), ctx);
+  const { store, folder } = series;
+  const catalog = await readCatalog(series);
+  await needWritable(world, series);
+  const replica = needStandby(state, instance);
+  const needed = ids.find((id) => id === replica.applied || id === replica.points.at(-1)?.id);
+  if (needed !== undefined) throw new Error(`recovery point ${needed} is still needed`);
+  const unwanted = [...ids, ...unrecorded(catalog, replica)];
+  ctx.signal.throwIfAborted();
+  await store.remove(folder, unwanted.map(manifestName));
+  const manifests = new Map([...catalog.manifests].filter(([id]) => !unwanted.includes(id)));
+  await removeGarbage(world, series, { ...catalog, manifests }, started_s, ctx.signal);
+  await store.remove(folder, abandonedParts(state, [...catalog.files.keys()]));
+  return null;
+};

@@ -1,0 +1,25 @@
+/** Makes a recovery point a backup in the site's target. */
+
+import type { ActionWorld } from '../../../base/steps/types.ts';
+import { positionAfter, readCatalog } from '../../backups/catalog.ts';
+import { publish } from '../../backups/create.ts';
+import type { Manifest } from '../../backups/manifest.ts';
+import type { OpenSeries } from '../../backups/series.ts';
+import { claimTarget } from '../../backups/target-owner.ts';
+
+/** This site alone decides which instance and which project a backup belongs to, and where it is in the order. */
+export async function publishPoint(world: ActionWorld, series: OpenSeries, given: Manifest): Promise<void> {
+  const { project: _project, original_uuid: _original, log_index: _index, ...manifest } = given;
+  const instance = world.state.get('instances', manifest.instance_uuid);
+  const project = instance?.project && world.state.get('projects', instance.project)?.uuid;
+  const owners = {
+    ...(project && { project }),
+    ...(instance?.original_uuid && { original_uuid: instance.original_uuid }),
+  };
+  await claimTarget(world, series);
+  const catalog = await readCatalog(series);
+  const earlier = catalog.manifests.get(manifest.id);
+  // A compacted point is published again, and keeps its place.
+  const position = (typeof earlier === 'object' && earlier.position) || positionAfter(catalog, manifest.time);
+  await publish(series, { ...manifest, ...owners, position }, series.task('').signal);
+}

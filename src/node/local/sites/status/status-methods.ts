@@ -1,0 +1,21 @@
+/** The method `site.status`. It answers with or without a leader. */
+
+import * as z from 'zod';
+import { needs } from '../../../base/api/bearer.ts';
+import { clusterMethod } from '../../../base/api/method.ts';
+import type { HealthDeps } from '../../../services/health/health-methods.ts';
+import { siteStatuses } from './site-status.ts';
+import type { SiteStatus } from './status-types.ts';
+import { surveySites } from './survey.ts';
+
+export const site_status_methods = {
+  /** With `cached`, it does not wait for the other sites, but uses their last answers. `max_age_ms` is that of the start checks. */
+  'site.status': clusterMethod({
+    params: z.object({ cached: z.boolean().default(false), max_age_ms: z.int().min(0).default(0) }),
+    access: needs(['cluster', 'node', 'instance'], 'read', 'the status of sites'),
+    async run({ member, collector }: HealthDeps, { cached, max_age_ms }): Promise<readonly SiteStatus[]> {
+      const surveys = cached ? collector.sites() : await surveySites(member, max_age_ms);
+      return siteStatuses(member.state, surveys, member.env.wall_s());
+    },
+  }),
+};

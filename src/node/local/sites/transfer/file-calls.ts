@@ -1,0 +1,47 @@
+/** The calls that carry the files of a transfer. Each is allowed only between its `begin` and its `complete`. */
+
+import * as z from 'zod';
+import * as is from '../../../../config/field-schemas.ts';
+import { pointId, replicaReport } from '../../../../config/sites/replica.ts';
+import { cluster_bytes } from '../../../../drivers/backup-store/transfer/cluster-map.ts';
+import { record_bytes } from '../../../../drivers/nbd/block-checksums.ts';
+import { max_disks } from './held-files.ts';
+
+const max_piece_bytes = 2 << 20;
+/** The largest disk has 64 TiB. */
+const max_file_bytes = 65 * 2 ** 40;
+export const max_blocks_per_call = max_piece_bytes / cluster_bytes;
+
+export const transfer = replicaReport.pick({ instance: true, epoch: true }).extend({ id: pointId });
+export type Transfer = z.infer<typeof transfer>;
+
+const file = transfer.extend({ name: z.string().max(100) });
+const piece = file.extend({ offset: is.count.max(max_file_bytes), length: is.count.max(max_piece_bytes) });
+const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
+const disk = transfer.extend({ disk: is.count.max(max_disks - 1) });
+const clusters = z.array(is.count.max(max_file_bytes / cluster_bytes)).max(max_blocks_per_call);
+const checksums = bytes.refine(
+  ({ length }) => length % record_bytes === 0 && length <= max_blocks_per_call * record_bytes,
+  `expected at most ${max_blocks_per_call} checksums`,
+);
+
+export const file_calls = {
+  /** Removes the files of abandoned transfers, and returns the manifest of the point to build on, if one is usable. */
+  open: {
+    params: transfer.extend({ blocks: z.boolean().optional() }),
+    result: z.object({
+      base: z.nullable(z.string()),
+      /** Present if the receiver takes `blocks`, which older releases do not: how far earlier attempts have come on each disk. */
+      reached: z.array(is.count).max(max_disks).optional(),
+    }),
+  },
+  /** Which of these blocks the receiver does not hold. The bytes are records of checksums. */
+  lacking: { params: disk.extend({ bytes: checksums }), result: z.object({ clusters }), bulk: true },
+  /** Stores blocks durably, for this attempt and later ones. The bytes are packed. */
+  hold: { params: disk.extend({ clusters, bytes }), result: z.null(), bulk: true },
+  /** Reads a checksum file of that point. */
+  read: { params: piece, result: z.object({ bytes }), bulk: true },
+  /** The bytes are packed (zero-runs.ts). */
+  write: { params: piece.extend({ bytes }), result: z.null(), bulk: true },
+  sync: { params: file, result: z.null(), bulk: true },
+};

@@ -1,0 +1,55 @@
+/** Deletes the held blocks of transfers that will not be continued. A mistake here costs only a repeated transfer. */
+
+import type { BackupTarget } from '../../../../config/backups/backups.ts';
+import { openDirectory } from '../../backups/stores.ts';
+import type { SiteWorld } from '../types.ts';
+import { dropHeld } from './held-blocks.ts';
+import { attemptName, clusterPrefix, held_folder, heldKey, keyOfFile } from './held-files.ts';
+
+/** Counted from the beginning of the last attempt, which may itself have taken weeks. */
+const keep_s = 30 * 86_400;
+const first_look_ms = 600_000;
+const interval_ms = 6 * 3_600_000;
+
+async function expireIn(world: SiteWorld, target: BackupTarget): Promise<void> {
+  const { state, env } = world;
+  const directory = openDirectory(world, target);
+  const keys = (await directory.files(held_folder))
+    .map(({ name }) => keyOfFile(name))
+    .filter((key) => key.startsWith(clusterPrefix(state)));
+  if (keys.length === 0) return;
+  // The state must be at least as new as the files.
+  await world.catchUp();
+  for (const key of new Set(keys)) {
+    const [recorded] = await directory.readTexts(held_folder, [attemptName(key)]);
+    const replica = state.list('site_replicas').find((each) => heldKey(state, each) === key);
+    const is_current_target = replica && state.get('sites', replica.site)?.target === target.name;
+    const attempt_s = (is_current_target && replica.incoming?.time) || Number(recorded);
+    const is_recent = Math.abs(env.wall_s() - attempt_s) < keep_s;
+    if (replica?.role !== 'standby' || !is_recent) await dropHeld({ directory, key });
+  }
+}
+
+/** It looks into all directories of this node, because a site may have been removed or given another target. */
+export async function expireHeldBlocks(world: SiteWorld): Promise<void> {
+  for (const target of world.state.list('backup_targets')) {
+    if (target.s3 || (target.node !== null && target.node !== world.node_uuid)) continue;
+    await expireIn(world, target).catch((error: Error) =>
+      world.env.log('debug', 'cannot look for unfinished transfers', {
+        target: target.name,
+        error: error.message,
+      }),
+    );
+  }
+}
+
+/** Returns the function that stops it. */
+export function startHeldExpiry(world: SiteWorld): () => void {
+  if (world.drivers.backup_stores === undefined) return () => undefined;
+  let cancel = world.env.after(first_look_ms, look);
+  function look(): void {
+    cancel = world.env.after(interval_ms, look);
+    void expireHeldBlocks(world);
+  }
+  return () => cancel();
+}

@@ -1,0 +1,40 @@
+/** The provisional files of a transfer, which are the only ones in a standby's folder that the other site can write. Pure. */
+
+import type { StateView } from '../../../../config/api.ts';
+import type { SiteReplica } from '../../../../config/sites/replica.ts';
+import type { DirectoryCall } from '../../../base/peer-calls.ts';
+import { held_folder, heldKey, keyOfFile } from './held-files.ts';
+
+export const partName = (name: string): string => `${name}.part`;
+
+/** A transfer has one manifest, and two files for each of at most 64 disks. */
+export const idOfPart = (name: string): string | undefined =>
+  /^(\d{8}T\d{6}Z-[0-9a-f]{6})\.(json|disk([1-5]?\d|6[0-3])\.qcow2(\.sums)?)\.part$/.exec(name)?.[1];
+
+/** @param state must be at least as new as the names */
+export function abandonedParts(state: StateView, names: readonly string[]): readonly string[] {
+  const expected = new Set(
+    state
+      .list('site_replicas')
+      .flatMap(({ incoming, points }) =>
+        incoming === null || incoming.id === points.at(-1)?.id ? [] : incoming.id,
+      ),
+  );
+  return names.filter((name) => idOfPart(name) !== undefined && !expected.has(idOfPart(name)!));
+}
+
+/** Whether a node is only passing on a call of the other site to the node that has the target. */
+export function isPartCall(
+  state: StateView,
+  { target, call, args: [folder, files] }: DirectoryCall,
+): boolean {
+  if (!['writePiece', 'sync', 'remove'].includes(call)) return false;
+  const receiving = state
+    .list('site_replicas')
+    .filter((each) => each.incoming?.complete === false && state.get('sites', each.site)?.target === target);
+  const isHeldFor = (replica: SiteReplica): boolean => heldKey(state, replica) === keyOfFile(String(files));
+  if (folder === held_folder && call !== 'remove' && receiving.some(isHeldFor)) return true;
+  const open = receiving.filter((each) => each.folder === folder);
+  if (call !== 'remove') return open.some(({ incoming }) => incoming!.id === idOfPart(String(files)));
+  return open.length > 0 && Array.isArray(files) && abandonedParts(state, files).length === files.length;
+}

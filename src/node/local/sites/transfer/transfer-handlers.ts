@@ -1,0 +1,52 @@
+/** The receiver's answers at the beginning and the end of a transfer. They use only the replicated state. */
+
+import { whyNotReceiving } from '../../../../config/sites/apply-transfer.ts';
+import { remembersRemovals } from '../../../../config/sites/removals.ts';
+import type { SiteReplica } from '../../../../config/sites/replica.ts';
+import { newBackupId } from '../../backups/manifest.ts';
+import type { SiteHandlers } from '../types.ts';
+
+/** Only what ends by itself is a reason to wait. */
+function whyBusy(replica: SiteReplica, epoch: number): string | null {
+  if (replica.role !== 'standby' || replica.epoch > epoch) return null;
+  if (replica.epoch < epoch || replica.handover !== null)
+    return 'it has not yet learned that this site is the primary';
+  if (replica.seed === 'wanted')
+    return 'it is saving its own disks, so that only the differences have to be sent';
+  return replica.incoming?.complete ? 'it is still applying the previous recovery point' : null;
+}
+
+export const transfer_handlers: Pick<SiteHandlers, 'begin' | 'complete' | 'outcome'> = {
+  async begin({ state, env, propose }, site, { instance, epoch, name, life, identity }) {
+    const replica = state.get('site_replicas', instance);
+    const wait = replica?.site === site.name ? whyBusy(replica, epoch) : null;
+    if (wait !== null) return { wait };
+    const time = env.wall_s();
+    const id = newBackupId(time, env.uuid());
+    const known = remembersRemovals(state) && { ...(life && { life }), ...(identity && { identity }) };
+    await propose({ type: 'replica-begin', time, site: site.name, instance, epoch, id, name, ...known });
+    return { id, base: state.get('site_replicas', instance)?.points.at(-1)?.id ?? null };
+  },
+
+  async complete({ env, propose }, site, params) {
+    await propose({
+      ...params,
+      type: 'replica-complete',
+      time: env.wall_s(),
+      site: site.name,
+      request_id: env.uuid(),
+    });
+    return null;
+  },
+
+  async outcome({ state }, site, { instance, epoch, id }) {
+    const replica = state.get('site_replicas', instance);
+    const why = whyNotReceiving(replica, { site: site.name, instance, epoch });
+    if (why !== null) return { error: why };
+    // Until its job has ended, the standby could take neither the next point nor the role of the primary.
+    if (replica!.incoming?.id === id) return 'pending';
+    // The disks can have the point although the comparison before a switch has failed.
+    if (replica!.comparison?.before_switch && replica!.error) return { error: replica!.error };
+    return replica!.applied === id ? 'applied' : { error: replica!.error ?? 'its job was interrupted' };
+  },
+};

@@ -1,0 +1,143 @@
+/** Copies the volumes of a snapshot from another node. Ranges that are equal already, such as holes, are not sent. */
+
+import type { StateView } from '../../../config/api.ts';
+import type { Snapshot } from '../../../config/model.ts';
+import { holesBy, readHoles } from '../../../drivers/storage/holes.ts';
+import { needReserve } from '../../../drivers/storage/space-reserve.ts';
+import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
+import type { Mesh } from '../../../mesh/mesh-types.ts';
+import { isReachable, nodeName } from '../../../ops/opcodes/snapshot/snapshot-lookup.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import { findOpenStep } from '../../base/steps/open-step.ts';
+import type { ActionContext, Actions, ActionWorld } from '../../base/steps/types.ts';
+import { copying } from '../disks/disk.ts';
+import { catchUpToJudge, copyDiskHere, readRange } from '../disks/disk-copy.ts';
+import {
+  type HostVolume,
+  hostVolumes,
+  missingVolume,
+  snapshotOf,
+  type VolumeDeps,
+  writeOrRemove,
+} from './volumes.ts';
+
+const read_method = 'snapshot.read';
+const holes_method = 'snapshot.holes';
+
+/**
+ * A context whose next report of progress fails the step if the primary node of the snapshot's instance goes down. The job
+ * holds that instance's lock, and its failover must not wait for a long copy between other nodes.
+ */
+export function yieldingToFailover(
+  { state }: ActionWorld,
+  { instance }: Snapshot,
+  ctx: ActionContext,
+): ActionContext {
+  const node = state.get('instances', instance)?.owner.node ?? '';
+  if (!isReachable(state, node)) return ctx;
+  return {
+    signal: ctx.signal,
+    progress(progress) {
+      if (!isReachable(state, node))
+        throw new Error(`the primary node ${nodeName(state, node)} went down, and the failover comes first`);
+      ctx.progress(progress);
+    },
+  };
+}
+
+/** Makes `target`, which has the volume's size, equal to the volume at `index` on the node `from`. */
+export async function fetchVolume(
+  world: ActionWorld,
+  { snapshot, from, index }: { readonly snapshot: string; readonly from: string; readonly index: number },
+  storage: StorageDriver,
+  target: DiskSpec,
+  ctx: ActionContext,
+): Promise<void> {
+  const name = nodeName(world.state, from);
+  const isHoleHere = holesBy(readHoles(await storage.activate(target, 'exclusive'), ctx.signal));
+  // If the other node does not answer, the ranges are asked for one by one, with retries.
+  const isHoleThere = holesBy((window) =>
+    world.ask(from, holes_method, { snapshot, index, window }).catch(() => new Uint8Array()),
+  );
+  await copyDiskHere(storage, target, {
+    isEqual: async (offset, length) =>
+      (await isHoleHere(offset, length)) && (await isHoleThere(offset, length)),
+    ...copying(world, ctx, `copying disk ${index} of the snapshot from ${name}`, target.size * bytes_per_mib),
+    ask(range) {
+      ctx.signal.throwIfAborted();
+      // The job holds the instance's lock, which a failover needs.
+      if (!isReachable(world.state, from)) throw new Error(`node ${name} is down`);
+      return world.ask(from, read_method, { ...range, snapshot, index });
+    },
+  });
+}
+
+/** A sparse file takes its space only as it is written. */
+async function keepingReserve(storage: StorageDriver, volume: DiskSpec): Promise<StorageDriver> {
+  const access = await storage.activate(volume, 'exclusive');
+  if (access.kind !== 'file') return storage;
+  return {
+    ...storage,
+    write: (disk, offset, bytes) =>
+      needReserve(access.path, bytes.length).then(() => storage.write(disk, offset, bytes)),
+  };
+}
+
+export const copySnapshot: Actions['snapshot.copy'] = (world, args, ctx) => {
+  const snapshot = snapshotOf(world, args.snapshot);
+  const yielding = yieldingToFailover(world, snapshot, ctx);
+  return writeOrRemove(world, snapshot, ctx.signal, async () => {
+    for (const [index, { storage, snapshot: volume }] of hostVolumes(world, snapshot).entries()) {
+      await storage.create(volume);
+      await fetchVolume(world, { ...args, index }, await keepingReserve(storage, volume), volume, yielding);
+    }
+    return null;
+  });
+};
+
+export const findSnapshot: Actions['snapshot.find'] = async (world, args) => {
+  const snapshot = snapshotOf(world, args.snapshot);
+  for (const volume of hostVolumes(world, snapshot)) {
+    const missing = await missingVolume(snapshot, volume);
+    if (missing !== null) return { missing };
+  }
+  return { missing: null };
+};
+
+/** Answers only a node that has an open step which reads the snapshot from here. */
+export function serveSnapshotReads(
+  deps: VolumeDeps & {
+    readonly state: StateView;
+    readonly mesh: Pick<Mesh, 'handle'>;
+    readonly node_uuid: string;
+    catchUp(): Promise<void>;
+  },
+): void {
+  const { state, mesh, node_uuid } = deps;
+  async function volumeFor(member: number, snapshot: string, index: number): Promise<HostVolume> {
+    const isAsked = (): boolean =>
+      findOpenStep(
+        state,
+        member,
+        ['snapshot.copy', 'snapshot.restore'],
+        (args) => args.snapshot === snapshot && args.from === node_uuid,
+      ) !== undefined;
+    if (!isAsked()) await catchUpToJudge(deps.catchUp);
+    const volume = isAsked() ? hostVolumes(deps, snapshotOf(deps, snapshot))[index] : undefined;
+    if (volume === undefined)
+      throw new Error(`member ${member} is not copying snapshot ${snapshot} from here`);
+    return volume;
+  }
+  mesh.handle(holes_method, async (member, { snapshot, index, window }) => {
+    const volume = await volumeFor(member, snapshot, index);
+    return readHoles(await volume.storage.activate(volume.snapshot, 'exclusive'))(window);
+  });
+  mesh.handle(read_method, async (member, { snapshot, index, ...range }) => {
+    const volume = await volumeFor(member, snapshot, index);
+    return readRange(volume.storage, volume.snapshot, range).catch(async () => {
+      // A logical volume may be inactive after a reboot. Activating it for every range would be slow.
+      await volume.storage.activate(volume.snapshot, 'exclusive');
+      return readRange(volume.storage, volume.snapshot, range);
+    });
+  });
+}

@@ -1,0 +1,43 @@
+/**
+ * Hands a step's program to the keeper before it begins (docs/internals/fencing.md, "Programs that write to disks").
+ * An agent that was frozen after it accepted the step may have a new lease without having read that the step has ended.
+ * As for a guest, there is therefore no await between checking the Raft log and sending the request.
+ */
+
+import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
+import { storageOf } from '../../base/host/drivers.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+import { withActiveDisks } from '../guests/disk-activation.ts';
+
+const poll_ms = 100;
+/** A renewal that is late is no reason to fail. One that does not come ends the step, unless the host is disarmed. */
+const timeout_ms = 60_000;
+
+/** Resolves when the program may begin. @param signal aborted when its step is over */
+export async function fenceProgram(
+  world: Pick<ActionWorld, 'env' | 'mayStart' | 'adopt'>,
+  pid: number,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let waited_ms = 0; !signal.aborted; waited_ms += poll_ms) {
+    const refusal = world.mayStart();
+    if (refusal === null) return world.adopt(pid);
+    if (waited_ms >= timeout_ms) throw new Error(`the script cannot run without a lease: ${refusal}`);
+    await new Promise<void>((resolve) => void world.env.after(poll_ms, resolve));
+  }
+  throw new Error('the script was not started');
+}
+
+/** Activates disks for a step that fills them. If another host can take them over, a fenced process writes them. */
+export function withFencedStorage<T>(
+  world: ActionWorld,
+  template: string,
+  specs: readonly DiskSpec[],
+  signal: AbortSignal,
+  use: (storage: StorageDriver) => Promise<T>,
+): Promise<T> {
+  const storage = storageOf(world.drivers, template);
+  const fence = { signal, admit: (pid: number) => fenceProgram(world, pid, signal) };
+  const disks = specs.map((spec) => ({ template, spec }));
+  return withActiveDisks(world, disks, () => storage.fenced?.(fence, use) ?? use(storage));
+}

@@ -1,0 +1,58 @@
+/** What logins and sessions need from the cluster, and how a member provides it. */
+import type { StateView } from '../../../config/api.ts';
+import type { Command } from '../../../config/commands.ts';
+import type { Env } from '../../../runtime/env.ts';
+import { propose } from '../../base/api/member-calls.ts';
+import { readState } from '../../base/api/read-state.ts';
+import type { Member } from '../../base/member-types.ts';
+import { type LoginEvent, LoginLimits } from './login-limits.ts';
+import type { UsersFile } from './users-file.ts';
+
+export interface Reading {
+  readonly state: StateView;
+  /** The age of the local replica. Null if a leader confirmed that it is current. */
+  readonly stale_ms: number | null;
+}
+
+export interface AccountDeps extends Pick<Member, 'seal' | 'unseal'>, UsersFile {
+  readonly env: Pick<Env, 'after' | 'log' | 'secret' | 'wall_s'>;
+  /** @param stale_ok whether the local replica will do when no leader answers; otherwise the call rejects */
+  read(stale_ok: boolean): Promise<Reading>;
+  /** The local replica without a new read. */
+  readonly state: StateView;
+  propose(command: Command): Promise<unknown>;
+  /** See {@link LoginLimits.note}. */
+  noteLogin(event: LoginEvent): Promise<number>;
+}
+
+/** An election takes less than this. */
+const leader_wait_ms = 2_000;
+
+/** Also starts to count the logins of the other nodes, which ask this one while it leads. */
+export function accountDeps(member: Member, { users }: UsersFile): AccountDeps {
+  const { env, state, leader, replica, mesh, seal, unseal } = member;
+  const limits = new LoginLimits();
+  for (const method of ['login.note', 'login.outcome'] as const)
+    mesh.handle(method, async (_from, event) => limits.note(event, env.now_ms()));
+  const hasLeader = () => replica.status().leader !== 0;
+  const isConfirmed = () =>
+    member.readBarrier(leader_wait_ms, false).then(
+      () => true,
+      () => false,
+    );
+  return {
+    ...{ env, state, seal, unseal, users },
+    propose: (command) => propose(member, command),
+    async read(stale_ok) {
+      if (stale_ok && hasLeader() && (await isConfirmed())) return { state, stale_ms: null };
+      return { state, ...(await readState(member, stale_ok)) };
+    },
+    async noteLogin(event) {
+      const countHere = () => limits.note(event, env.now_ms());
+      if (!hasLeader()) return countHere();
+      const method = event.type === 'right' || event.type === 'wrong' ? 'login.outcome' : 'login.note';
+      // The leader may also run an older release, or have no remote API.
+      return leader.call(method, event, { timeout_ms: leader_wait_ms, repeat: false }).catch(countHere);
+    },
+  };
+}

@@ -1,0 +1,26 @@
+/** How an access rule tells its method for whom it answers, so that the method never looks at what they may not see. */
+import * as z from 'zod';
+import type { StateView } from '../../../../config/api.ts';
+import { role } from '../../../../config/projects/project-schemas.ts';
+import type { Bearer } from '../../../base/api/bearer.ts';
+
+export const reader_schema = z.object({
+  token: z.object({ name: z.string(), uuid: z.string(), rights: z.array(z.string()) }),
+  is_user: z.exactOptional(z.literal(true)),
+  roles: z.exactOptional(z.array(z.tuple([z.string(), role]))),
+});
+type Reader = z.output<typeof reader_schema>;
+
+export const isMember = ({ roles }: Bearer): boolean => (roles?.size ?? 0) > 0;
+
+export function readerOf({ token: { name, uuid, rights }, is_user, roles }: Bearer): Reader {
+  return {
+    token: { name, uuid, rights: [...rights] },
+    ...(is_user && { is_user }),
+    ...(roles && { roles: [...roles] }),
+  };
+}
+
+export function asBearer(reader: Reader, state: StateView): Bearer {
+  return { ...reader, roles: new Map(reader.roles), state };
+}

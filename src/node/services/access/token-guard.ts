@@ -1,0 +1,35 @@
+/** Applies the `access` of each method that a route calls, so that rights do not depend on the route. */
+
+import { file_user_source } from '../../../config/jobs/reason-trail.ts';
+import type { AccessRule, Bearer, Pass } from '../../base/api/bearer.ts';
+import { HttpError } from '../../base/api/http-error.ts';
+import { api_methods } from '../api/api-methods.ts';
+import type { ApiMethods } from '../api/api-types.ts';
+
+/** Stands before every call: refuses it, or passes it on, maybe changed. */
+export type Guard = (method: keyof ApiMethods, params: object, pass: Pass<object>) => Promise<unknown>;
+
+/** @param bearer asked at each call: a request may take long to arrive, and its token be gone by then */
+export function tokenGuard(bearer: () => Bearer): Guard {
+  return async (method, params, pass) => {
+    const who = bearer();
+    const access = Object.hasOwn(api_methods, method) ? api_methods[method].access : 'root';
+    if (access !== 'root') return (access as AccessRule<object>)(who, params, pass);
+    throw new HttpError(
+      403,
+      `Forbidden: ${method} is not available to ${who.is_user ? 'users' : 'API tokens'}`,
+    );
+  };
+}
+
+/** For a user of the users file, whose rights the route checks: only records who submits a job. */
+export function markJobs(name: string): Guard {
+  return (method, params, pass) => {
+    if (method !== 'submit') return pass(params);
+    const jobs = (params as ApiMethods['submit']['params']).jobs.map(({ reason = [], ...job }) => ({
+      ...job,
+      reason: [...reason, [file_user_source, name, reason.at(-1)?.[2] ?? 0]],
+    }));
+    return pass({ ...params, jobs });
+  };
+}

@@ -1,0 +1,59 @@
+/** Which jobs a token may submit, and which are its own. Pure. */
+
+import { token_source, user_source } from '../../../config/jobs/reason-trail.ts';
+import { jobKey } from '../../../config/keys.ts';
+import type { Job, OpInput } from '../../../config/model.ts';
+import type { Role } from '../../../config/projects/project-schemas.ts';
+import { projectByUuid } from '../../../ops/members/scope.ts';
+import { type Bearer, hasRole, needAll } from '../../base/api/bearer.ts';
+import { HttpError } from '../../base/api/http-error.ts';
+import { permitByRole } from './members/member-jobs.ts';
+import { permitOp } from './token-ops.ts';
+
+interface NewJob {
+  readonly ops: readonly OpInput[];
+  readonly project?: string | undefined;
+  readonly priority?: number | undefined;
+  readonly depends?: readonly { readonly job: number }[] | undefined;
+  readonly reason?: Job['reason'] | undefined;
+}
+
+const markOf = ({ token }: Bearer) => `${token.name} ${token.uuid}`;
+const sourceOf = ({ is_user }: Bearer) => (is_user ? user_source : token_source);
+export const isOwn = (who: Bearer, reason: Job['reason']) =>
+  reason.some(([from, text]) => from === sourceOf(who) && text === markOf(who));
+
+const findJob = ({ state }: Bearer, id: number): Job | undefined =>
+  id > 0 ? state.get('jobs', jobKey(id)) : undefined;
+
+export const hasJobRole = (who: Bearer, id: number, role: Role): boolean =>
+  who.roles !== undefined && hasRole(who, projectByUuid(who.state, findJob(who, id)?.project)?.name, role);
+
+export function needJob(who: Bearer, verb: 'read' | 'cancel', id: number): void {
+  if (hasJobRole(who, id, verb === 'read' ? 'viewer' : 'operator')) return;
+  const job = findJob(who, id);
+  // Whoever has lost the role has also lost the jobs that they submitted with it.
+  if (!job || job.project !== undefined || !isOwn(who, job.reason)) needAll(who, 'job', verb, `job ${id}`);
+}
+
+/** Either rights or a role must allow the whole job. */
+function permitOps(who: Bearer, ops: readonly OpInput[]): Pick<NewJob, 'ops' | 'project'> {
+  try {
+    return { ops: ops.map((op) => permitOp(who, op)) };
+  } catch (error) {
+    if (!(error instanceof HttpError && who.roles?.size)) throw error;
+    return permitByRole(who, ops);
+  }
+}
+
+/** Checks the jobs, and records in each who has submitted it. @throws HttpError 403 */
+export function permitJobs<P extends { jobs: readonly NewJob[] }>(who: Bearer, params: P): P {
+  const jobs = params.jobs.map(({ project: _claimed, ...job }) => {
+    const { priority = 0, depends = [], reason = [] } = job;
+    if (priority < 0) needAll(who, 'cluster', 'modify', `the priority ${priority}`);
+    for (const other of depends) needJob(who, 'read', other.job);
+    const mark = [sourceOf(who), markOf(who), reason.at(-1)?.[2] ?? 0] as const;
+    return { ...job, ...permitOps(who, job.ops), reason: [...reason, mark] };
+  });
+  return { ...params, jobs };
+}

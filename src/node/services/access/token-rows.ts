@@ -1,0 +1,43 @@
+/** Limits a query to the rows that a token may read, as the resource's `access` declares. Pure. */
+import { isAmong, namesAllowed, right_kinds } from '../../../config/access/api-token.ts';
+import type { Job } from '../../../config/model.ts';
+import { type Bearer, lacks, mayAll, needs, type Pass } from '../../base/api/bearer.ts';
+import type { Resource } from '../query/resource.ts';
+import { resources } from '../query/resources.ts';
+import type { QueryAnswer, QueryKind } from '../query/types.ts';
+import { query_scopes } from './members/query-scopes.ts';
+import { isMember, readerOf } from './members/reader.ts';
+import { isOwn } from './token-jobs.ts';
+
+function readsAll(who: Bearer, access: Resource['access']): boolean {
+  if (access === 'everything') return right_kinds.every((kind) => mayAll(who, kind, 'read'));
+  return mayAll(who, access === 'cluster' ? access : access.kind, 'read');
+}
+
+export async function guardRows<P extends { what: QueryKind; fields?: readonly string[] | undefined }>(
+  who: Bearer,
+  params: P,
+  pass: Pass<P>,
+): Promise<unknown> {
+  const { what, fields = [] } = params;
+  async function only(field: string, keep: (value: unknown) => boolean) {
+    const found = (await pass({ ...params, fields: [field, ...fields] })) as QueryAnswer;
+    const data = found.data.filter(([cell]) => keep(cell?.[1])).map((row) => row.slice(1));
+    return { ...found, fields: found.fields.slice(1), data };
+  }
+  const access = Object.hasOwn(resources, what) ? resources[what].access : 'everything';
+  // A former member no longer sees the jobs that they submitted for the project.
+  const by_roles = isMember(who) || (what === 'job' && who.state.count('projects') > 0);
+  if (by_roles && query_scopes.has(what) && !readsAll(who, access))
+    return pass({ ...params, reader: readerOf(who) });
+  if (access === 'cluster' || access === 'everything')
+    return needs(access === 'cluster' ? [access] : '*', 'read', `a query of ${what}`)(who, params, pass);
+  const { kind, field } = access;
+  if (kind === 'job')
+    return mayAll(who, kind, 'read')
+      ? pass(params)
+      : only(field, (reason) => isOwn(who, reason as Job['reason']));
+  const allowed = namesAllowed(who.token.rights, kind, 'read');
+  if (allowed.length === 0) throw lacks(who, kind, 'read', 'any of them');
+  return only(field, (name) => isAmong(String(name), allowed));
+}

@@ -1,0 +1,43 @@
+/** An event stream or a console does not outlast the right to it. */
+import type { Env } from '../../../runtime/env.ts';
+
+/** Long before a proxy or the server's own limit takes a stream for dead. */
+const beat_ms = 15_000;
+
+export interface WatchDeps {
+  readonly env: Pick<Env, 'after'>;
+  onApplied?(handler: () => void): () => void;
+}
+
+interface Watch {
+  readonly client: { recheck(): void };
+  /** Authorizes the request again. It notices an expiry, a changed users file, and that this node is cut off. */
+  admit(): Promise<unknown>;
+  /** Keeps the connection alive. */
+  beat(): void;
+  onLost(error: unknown): void;
+}
+
+/** Checks the local replica after every change, and calls `admit` with every beat. Returns what stops it. */
+export function watchAccess(deps: WatchDeps, { client, admit, beat, onLost }: Watch): () => void {
+  let cancel: () => void = () => undefined;
+  const again = () => {
+    cancel = deps.env.after(beat_ms, () => {
+      admit().catch(onLost);
+      again();
+    });
+    beat();
+  };
+  const unwatch = deps.onApplied?.(() => {
+    try {
+      client.recheck();
+    } catch (error) {
+      onLost(error);
+    }
+  });
+  again();
+  return () => {
+    cancel();
+    unwatch?.();
+  };
+}

@@ -1,0 +1,93 @@
+/**
+ * Starts the health report and alerting of a member. Both run beside the HA loop and share nothing with it, so a slow
+ * target cannot delay a failover. While there is no target, no timer runs here.
+ */
+import type { AlertTarget } from '../../../config/alerts/alert-schemas.ts';
+import { cluster_key } from '../../../config/keys.ts';
+import type { Message, Notify } from '../../../drivers/notify/types.ts';
+import type { ApiHandler } from '../../base/api/api-server.ts';
+import { bindMethods } from '../../base/api/method.ts';
+import type { Member } from '../../base/member-types.ts';
+import { site_status_methods } from '../../local/sites/status/status-methods.ts';
+import { createFactCollector } from '../health/collect-facts.ts';
+import { timeScale } from '../health/facts.ts';
+import { health_methods } from '../health/health-methods.ts';
+import { alert_methods } from './alert-methods.ts';
+import type { CourierPorts } from './courier.ts';
+import { createLeaderAlerts, type LeaderAlerts } from './leader-alerts.ts';
+import { alertMessage, type Sender } from './message.ts';
+import { createOutageWatch } from './outage-watch.ts';
+import { settingsOf } from './stored-target.ts';
+
+export interface Alerting {
+  readonly methods: ReadonlyMap<string, ApiHandler>;
+  stop(): void;
+}
+
+const look_every_ms = 2_000;
+
+/** Calls `look` again and again while there are targets. Returns what stops it. */
+function whileTargets({ env, state, onApplied }: Member, look: () => Promise<void>): () => void {
+  let stopped = false;
+  /** null while there are no targets. */
+  let cancel: (() => void) | null = null;
+  const hasTargets = () => state.count('alert_targets') > 0;
+  async function run(): Promise<void> {
+    const cluster = hasTargets() ? state.get('cluster', cluster_key) : undefined;
+    if (cluster === undefined) {
+      cancel = null;
+      return;
+    }
+    await look().catch((error: Error) =>
+      env.log('info', 'cannot update the alerts; retrying', { error: error.message }),
+    );
+    if (!stopped) cancel = env.after(look_every_ms * timeScale(cluster), run);
+  }
+  function wake(): void {
+    if (hasTargets()) cancel ??= env.after(look_every_ms, run);
+  }
+  const off = onApplied(wake);
+  wake();
+  return () => {
+    stopped = true;
+    off();
+    cancel?.();
+  };
+}
+
+export function startAlerting(member: Member, notify: Notify): Alerting {
+  const { env, state, replica } = member;
+  const collector = createFactCollector(member);
+  let leading: LeaderAlerts | null = null;
+
+  async function post(target: AlertTarget, write: (sender: Sender) => Message): Promise<readonly string[]> {
+    const settings = settingsOf(member, target);
+    const node = state.get('nodes', member.node_uuid)?.name ?? member.options.name;
+    return notify(settings, write({ cluster: member.file.cluster_name, node, time: env.wall_s() }));
+  }
+  const send: CourierPorts['send'] = async (target, alerts) => {
+    // Another attempt would repeat the mail for the recipients that have it.
+    const refused = await post(target, (sender) => alertMessage(sender, alerts));
+    if (refused.length > 0)
+      env.log('warn', 'the mail server refused some recipients', { target: target.name, refused });
+  };
+
+  async function lead(): Promise<void> {
+    const { role, established, term } = replica.status();
+    if (role !== 'leader' || !established) leading = null;
+    else if (leading?.term !== term) leading = createLeaderAlerts(member, collector, send, term);
+    await leading?.look();
+  }
+
+  member.mesh.handle('alerts.failures', async () => leading?.courier.failures() ?? []);
+  const stops = [lead, createOutageWatch(member, collector, send)].map((look) => whileTargets(member, look));
+  return {
+    methods: bindMethods(
+      { ...health_methods, ...site_status_methods, ...alert_methods },
+      { member, collector, post },
+    ),
+    stop() {
+      for (const stop of stops) stop();
+    },
+  };
+}

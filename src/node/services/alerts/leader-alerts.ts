@@ -1,0 +1,62 @@
+/** The leader's part in alerting, for one term: it records changes of the problems in the Raft log, and delivers them. */
+import type { Command } from '../../../config/commands.ts';
+import type { Member } from '../../base/member-types.ts';
+import type { FactCollector } from '../health/collect-facts.ts';
+import { timeScale } from '../health/facts.ts';
+import { findProblems } from '../health/find-problems.ts';
+import { Courier, type CourierPorts } from './courier.ts';
+import { no_memory, review } from './review.ts';
+import { isUndecided } from './undecided.ts';
+
+export interface LeaderAlerts {
+  readonly term: number;
+  readonly courier: Courier;
+  /** Call it regularly, one call at a time. */
+  look(): Promise<void>;
+}
+
+const gather_ms = 10_000;
+const propose_timeout_ms = 8_000;
+
+export function createLeaderAlerts(
+  member: Member,
+  collector: FactCollector,
+  send: CourierPorts['send'],
+  term: number,
+): LeaderAlerts {
+  const { env, state, mesh } = member;
+  let memory = no_memory;
+
+  /** It goes to this node alone: what a deposed leader has decided must not reach its successor. */
+  async function propose(command: Command): Promise<void> {
+    await mesh.call(
+      member.replica.status().id,
+      'lead.propose',
+      { command },
+      { timeout_ms: propose_timeout_ms },
+    );
+  }
+
+  const courier = new Courier({
+    ...{ env, send, gather_ms },
+    record: ({ uuid }, serial, sent) =>
+      propose({ type: 'alerts-delivered', time: env.wall_s(), uuid, serial, sent }),
+  });
+
+  async function look(): Promise<void> {
+    const facts = collector.now(true);
+    const scale = timeScale(facts.cluster);
+    const { raised, resolved, ...next } = review(memory, {
+      ...{ now_ms: env.now_ms(), wall_s: facts.wall_s, scale },
+      findings: findProblems(facts),
+      alerts: state.list('alerts'),
+      isUndecided: (alert) => isUndecided(facts, alert),
+    });
+    memory = next.memory;
+    if (raised.length + resolved.length > 0)
+      await propose({ type: 'alerts-change', time: facts.wall_s, raised, resolved });
+    courier.look(state.list('alert_targets'), state.list('alerts'), scale);
+  }
+
+  return { term, courier, look };
+}

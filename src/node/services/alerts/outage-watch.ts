@@ -1,0 +1,85 @@
+/** Reports a lost quorum. The alert cannot go into the Raft log, so the node keeps it in a file that outlasts its agent. */
+import { join } from 'node:path';
+import type { Alert } from '../../../config/alerts/alert-schemas.ts';
+import { readJson, writeDurableJson } from '../../../drivers/process/durable-file.ts';
+import type { Member } from '../../base/member-types.ts';
+import type { FactCollector } from '../health/collect-facts.ts';
+import { timeScale } from '../health/facts.ts';
+import { Courier, type CourierPorts } from './courier.ts';
+import { nextOutage, reporters } from './outage.ts';
+
+interface Outage {
+  readonly alert: Alert;
+  /** The serial that each target has been told of, by its UUID. A target that was added later is absent. */
+  readonly delivered: Readonly<Record<string, number>>;
+}
+
+const leader_timeout_ms = 2_000;
+
+/** Returns what to call regularly, one call at a time, while the cluster has alert targets. */
+export function createOutageWatch(
+  member: Member,
+  collector: FactCollector,
+  send: CourierPorts['send'],
+): () => Promise<void> {
+  const { env, state } = member;
+  // A host may leave and join another cluster.
+  const path = join(member.options.data_dir, `quorum-alert-${member.node_uuid}.json`);
+  let outage: Outage | null | undefined;
+  let contact: { readonly led: boolean; readonly since_ms: number } | null = null;
+  let saving = Promise.resolve();
+
+  /** A full or broken disk may be why the quorum is lost, so the alert does not depend on the file. */
+  function save(next: Outage): void {
+    outage = next;
+    saving = saving
+      .then(() => writeDurableJson(path, next))
+      .catch((error: Error) =>
+        env.log('warn', 'cannot save the quorum alert', { path, error: error.message }),
+      );
+  }
+
+  async function load(): Promise<Outage | null> {
+    try {
+      return (await readJson(path)) as Outage | null;
+    } catch (error) {
+      env.log('warn', 'cannot read the last quorum alert', { path, error: (error as Error).message });
+      return null;
+    }
+  }
+
+  const courier = new Courier({
+    ...{ env, send, gather_ms: 0 },
+    async record({ uuid }, serial) {
+      if (outage) save({ ...outage, delivered: { ...outage.delivered, [uuid]: serial } });
+    },
+  });
+
+  async function judge(): Promise<void> {
+    const led = await member.readBarrier(leader_timeout_ms, false).then(
+      () => true,
+      () => false,
+    );
+    if (contact?.led !== led) contact = { led, since_ms: env.now_ms() };
+    const alert = nextOutage(collector.basic(led), env.now_ms() - contact.since_ms, outage?.alert ?? null);
+    if (alert === null) return;
+    const known = outage?.delivered ?? {};
+    const delivered = Object.fromEntries(
+      state.list('alert_targets').map(({ uuid }) => [uuid, known[uuid] ?? 0]),
+    );
+    save({ alert, delivered });
+  }
+
+  return async () => {
+    if (outage === undefined) outage = await load();
+    const facts = collector.basic(false);
+    if (outage?.alert.resolved_at === null || reporters(facts).includes(facts.self)) await judge();
+    else contact = null;
+    if (!outage) return;
+    const { alert, delivered } = outage;
+    const targets = state
+      .list('alert_targets')
+      .map((target) => ({ ...target, delivered: delivered[target.uuid] ?? alert.serial }));
+    courier.look(targets, [alert], timeScale(facts.cluster));
+  };
+}

@@ -1,0 +1,38 @@
+/** Decides which node reports a lost quorum, and when. Without a leader nothing can be agreed, so each node decides alone. Pure. */
+import type { Alert } from '../../../config/alerts/alert-schemas.ts';
+import type { Node } from '../../../config/model.ts';
+import { isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { quorumProblem } from '../health/cluster-problems.ts';
+import { type Facts, timeScale } from '../health/facts.ts';
+import { calmMs, toAlert } from './review.ts';
+
+/** They report if all voters are gone. */
+const spare_reporters = 2;
+
+/** The nodes that watch the quorum, in the order in which they report: the voters, then a few others. */
+export function reporters({ state, voters }: Facts): readonly Node[] {
+  const others = state
+    .list('nodes')
+    .filter((node) => !voters.includes(node) && !node.offline && !isLost(node))
+    .sort((a, b) => a.member - b.member);
+  return [...voters, ...others.slice(0, spare_reporters)];
+}
+
+/**
+ * This node's alert about the quorum after a look, or null if it does not change. Of the nodes that reach each other, only
+ * the first reporter raises one, and the same node resolves it.
+ * @param for_ms how long a leader has been answering, or has not (`facts.leader` says which)
+ */
+export function nextOutage(facts: Facts, for_ms: number, last: Alert | null): Alert | null {
+  const scale = timeScale(facts.cluster);
+  const serial = (last?.serial ?? 0) + 1;
+  const problem = quorumProblem(facts);
+  if (last?.resolved_at === null)
+    return problem === null && for_ms >= calmMs(0) * scale
+      ? { ...last, serial, resolved_at: facts.wall_s }
+      : null;
+  if (problem === null || for_ms < problem.alert_after_s * 1000 * scale) return null;
+  const reporter = reporters(facts).find(({ uuid }) => facts.connected.has(uuid));
+  if (reporter?.uuid !== facts.self.uuid) return null;
+  return { ...toAlert(problem, Math.round(facts.wall_s - for_ms / 1000)), serial, resolved_at: null };
+}

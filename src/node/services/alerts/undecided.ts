@@ -1,0 +1,26 @@
+/** A problem that cannot be seen is not gone: a full pool is not resolved by the death of its node. Pure. */
+
+import type { Alert } from '../../../config/alerts/alert-schemas.ts';
+import { jobInTheWay } from '../../cluster/ha/repair/delayed-repairs.ts';
+import { type Facts, instanceState, reportOf } from '../health/facts.ts';
+import { probe_summaries } from '../health/probe-problems.ts';
+
+export function isUndecided(facts: Facts, { kind, subject }: Pick<Alert, 'kind' | 'subject'>): boolean {
+  const { state } = facts;
+  if (kind === 'redundancy-lost') return facts.stranded === null && state.count('nodes') > 1;
+  if (kind === 'site-unreachable' || kind === 'site-no-room') return !facts.sites && state.count('sites') > 0;
+  if (kind === 'instance-down' || kind === 'instance-disk-full') {
+    const [instance] = state.find('instances', `name ${subject.name}`);
+    if (instance === undefined) return false;
+    return jobInTheWay(facts.jobs, instance.uuid) !== null || instanceState(facts, instance) === 'unknown';
+  }
+  const node =
+    subject.type === 'node' ? state.list('nodes').find(({ name }) => name === subject.name) : undefined;
+  if (node === undefined || node.offline) return false;
+  if (kind === 'certificate-expiring') return !facts.certificates.has(node.uuid);
+  if (kind in probe_summaries) return reportOf(facts, node) === undefined || node.returns !== undefined;
+  return (
+    ['pool-nearly-full', 'storage-failing', 'network-failing', 'clock-wrong'].includes(kind) &&
+    reportOf(facts, node) === undefined
+  );
+}

@@ -1,0 +1,157 @@
+/** What an agent says about itself without a quorum: `status`, the status page, and the notice on API answers. */
+
+import { disarmedLeft_s, timeOnlyReason } from '../../../config/ha/fencing.ts';
+import { isDisarmedForShutdown } from '../../../config/ha/planned-shutdown.ts';
+import { tooFewHosts } from '../../../config/ha/protected.ts';
+import { meta_key } from '../../../config/keys.ts';
+import type { Node } from '../../../config/model.ts';
+import { wildcardAddress } from '../../../drivers/network/ipv6.ts';
+import type { KeeperClient } from '../../../keeper/keeper-client.ts';
+import type { Env } from '../../../runtime/env.ts';
+import { within } from '../../../runtime/within.ts';
+import type { AgentOptions } from '../../base/agent-options.ts';
+import type { AgentStatus } from '../../base/api/api-data.ts';
+import type { Host } from '../../base/host/host.ts';
+import { nodeVersionWarning } from '../../base/host/node-version.ts';
+import type { Member } from '../../base/member-types.ts';
+import { faultWarnings } from '../../base/store/storage-fault.ts';
+import { checkRelease } from '../../cluster/lease/release-check.ts';
+import { startWhoServer, type WhoServer, who_port } from '../../cluster/lease/who-server.ts';
+import type { MemberFile } from '../../cluster/membership/member-file.ts';
+import { ownAddresses } from '../../cluster/membership/own-address.ts';
+import { superseded_next, supersededText, unseenWarnings } from '../../cluster/recovery/recover-api.ts';
+import type { HostDrivers } from '../../start/make-drivers.ts';
+
+/** Longest wait of `status` for a hypervisor: whoever asks wants to know that it hangs. */
+const status_list_timeout_ms = 2_000;
+
+export interface StatusDeps {
+  readonly options: Pick<AgentOptions, 'name'>;
+  readonly env: Pick<Env, 'after'>;
+  readonly host: Pick<Host, 'peer_id'>;
+  readonly keeper: Pick<KeeperClient, 'boot'>;
+  readonly drivers: Pick<HostDrivers, 'hypervisors'>;
+  readonly version: string;
+  readonly runtime: Pick<AgentStatus, 'node_version' | 'pid' | 'keeper_pid'>;
+  member(): Member | null;
+  /** The membership of a host whose cluster was recovered without it. */
+  stood(): MemberFile | null;
+}
+
+/** Without a standing link, only the replicated state knows whether a node is up. It is current while the leader is connected. */
+function isPeerUp(mesh: Member['mesh'], { member, health }: Node, leader: number): boolean {
+  if (mesh.isUp(member)) return true;
+  return !mesh.isStanding(member) && mesh.isUp(leader) && (health === 'member' || health === 'returning');
+}
+
+export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
+  const { options, env, host, keeper, runtime } = deps;
+  const [member, stood] = [deps.member(), deps.stood()];
+  const raft = member?.replica.status();
+  const nodes = member?.state.list('nodes') ?? [];
+  const guests = [];
+  const warnings = [member?.master.trouble() ?? '', nodeVersionWarning(runtime.node_version) ?? ''].filter(
+    (text) => text !== '',
+  );
+  const nameOf = (id: number) => nodes.find((node) => node.member === id)?.name ?? `member ${id}`;
+  if (stood) warnings.push(`${supersededText(stood)}; ${superseded_next}`);
+  if (member) warnings.push(...unseenWarnings(member.state), ...member.storageWarnings());
+  for (const { text, fix } of (await member?.addressProblems()) ?? []) warnings.push(`${text}; run ${fix}`);
+  if (nodes.some((node) => node.uuid === member?.node_uuid && isDisarmedForShutdown(node)))
+    warnings.push(
+      'this host is disarmed, because planned shutdowns ended the quorum: its guests keep running without a lease, and are not failed over; start the other hosts to end this',
+    );
+  const too_few = member ? tooFewHosts(nodes) : '';
+  if (too_few !== '') warnings.push(too_few);
+  if (raft) warnings.push(...faultWarnings(raft, nameOf));
+  for (const driver of deps.drivers.hypervisors.values()) {
+    try {
+      guests.push(...(await within(env.after, driver.list(), status_list_timeout_ms, 'listing guests')));
+    } catch (error) {
+      warnings.push(`${driver.name}: ${(error as Error).message}`);
+    }
+  }
+  const time_only = timeOnlyReason(member?.state.get('nodes', member.node_uuid) ?? {});
+  if (time_only !== '')
+    warnings.push(`this host has no working watchdog, so fencing relies on lease expiry only: ${time_only}`);
+  return {
+    version: deps.version,
+    node_version: runtime.node_version,
+    name: (member?.file ?? stood)?.node_name ?? options.name,
+    member: (member?.file ?? stood)?.member ?? 0,
+    peer_id: host.peer_id,
+    in_cluster: member !== null || stood !== null,
+    role: raft?.role ?? 'none',
+    term: raft?.term ?? 0,
+    leader: nodes.find((node) => node.member === raft?.leader)?.name ?? '',
+    established: raft?.established ?? false,
+    raft_members: raft ? [...raft.configuration.voters, ...raft.configuration.learners] : [],
+    commit: raft?.commit ?? 0,
+    applied: raft?.applied ?? 0,
+    boot: keeper.boot,
+    lease_left_ms: Math.round(member?.lease.left_ms() ?? 0),
+    lease_valid: member?.lease.mayStart() === null,
+    master_ip_held: member?.master.held() ?? false,
+    keeper: true,
+    peers: nodes
+      .filter((node) => node.member !== member?.file.member)
+      .map((node) => ({
+        name: node.name,
+        member: node.member,
+        up: member !== null && isPeerUp(member.mesh, node, raft?.leader ?? 0),
+      })),
+    connections: member?.mesh.connectionCount() ?? 0,
+    guests: guests.map((guest) => ({ name: guest.name, state: guest.state, epoch: guest.epoch })),
+    warnings,
+    pid: runtime.pid,
+    keeper_pid: runtime.keeper_pid,
+    state_hash: member ? `${member.stateHash().index}:${member.stateHash().hash}` : '',
+  };
+}
+
+/** The agent works without it, for example when the port is in use. */
+export async function startStatusPage(
+  {
+    options,
+    env,
+  }: { readonly options: Pick<AgentOptions, 'name' | 'listen'>; readonly env: Pick<Env, 'log'> },
+  current: () => Member | null,
+): Promise<WhoServer | null> {
+  const loopback = ownAddresses(options.listen).find((address) => address.startsWith('/ip4/127.'));
+  try {
+    return await startWhoServer(
+      who_port,
+      loopback?.split('/')[2] ?? wildcardAddress(),
+      () => {
+        const member = current();
+        const raft = member?.replica.status();
+        const nodes = member?.state.list('nodes') ?? [];
+        return {
+          name: member?.file.node_name ?? options.name,
+          cluster: member?.file.cluster_name ?? '',
+          role: raft?.role ?? 'none',
+          term: raft?.term ?? 0,
+          leader: nodes.find((node) => node.member === raft?.leader)?.name ?? '',
+          master: raft?.role === 'leader' && raft.established,
+        };
+      },
+      async (signed) => {
+        const member = current();
+        const release = member && (await checkRelease(member.state, signed));
+        if (release) await current()?.releases.take(release);
+        return Boolean(release);
+      },
+    );
+  } catch (error) {
+    env.log('warn', 'cannot start the status page', { port: who_port, error: (error as Error).message });
+    return null;
+  }
+}
+
+/** Why failover is suspended in the whole cluster; '' if it is not. */
+export function haNotice(member: Member): string {
+  const disarmed = member.state.get('meta', meta_key)?.disarmed;
+  if (disarmed === undefined) return member.repairHeld();
+  const minutes = Math.ceil(disarmedLeft_s(disarmed, member.env.wall_s()) / 60);
+  return `high availability is disarmed for another ${minutes} min: instances on a failed node do not fail over (to re-enable it: skein ha arm)`;
+}

@@ -1,0 +1,50 @@
+/** Reads the question of `skein firewall check`, and answers it. Pure. */
+import type { StateView } from '../../../config/api.ts';
+import { chooseEndpoints, type NamedEnd, nicEndpoints } from '../../../config/firewall/endpoints.ts';
+import { explainConnection } from '../../../config/firewall/explain.ts';
+import { hasPorts, parseProtocol } from '../../../config/firewall/rule.ts';
+import { addressValue, canonical } from '../../../config/networks/addresses.ts';
+import { shown } from '../../../config/store/refused.ts';
+import { findNamedInstance } from '../../../ops/engine/full-names.ts';
+import { nameServersOf } from '../../local/networks/name-servers.ts';
+import type { FirewallCheck } from './firewall-types.ts';
+
+interface Question {
+  readonly from: string;
+  readonly to: string;
+  readonly protocol: string;
+  readonly port?: number | undefined;
+}
+
+function readEnd(state: StateView, text: string): NamedEnd {
+  if (addressValue(text) !== null) return canonical(text);
+  const [, name = '', which] = /^([^:]*)(?::(.*))?$/s.exec(text)!;
+  const instance = findNamedInstance(state, name);
+  if (!instance) throw new RangeError(`${shown(text)} is neither an instance nor an IP address`);
+  const ends = nicEndpoints(state, instance).filter(
+    ({ guest }, index) =>
+      which === undefined || [String(index), guest?.nic.name, guest?.nic.uuid].includes(which),
+  );
+  if (ends.length > 0) return ends;
+  throw new RangeError(
+    `instance ${instance.name} has no NIC${which === undefined ? '' : ` ${shown(which)}`}`,
+  );
+}
+
+/** @throws RangeError with a message for the user */
+export function checkConnection(state: StateView, question: Question): FirewallCheck {
+  const { port = 0 } = question;
+  if (!question.from || !question.to || !question.protocol)
+    throw new RangeError('from, to and protocol are required');
+  const protocol = parseProtocol(question.protocol);
+  if (protocol === 'any') throw new RangeError('a connection has one protocol, such as tcp, udp or icmp');
+  if (hasPorts(protocol) && (port < 1 || port > 65_535))
+    throw new RangeError(`${protocol} needs a port from 1 to 65535`);
+  if (!hasPorts(protocol) && question.port !== undefined)
+    throw new RangeError('only tcp and udp can have a port');
+  const [from, to] = chooseEndpoints(state, readEnd(state, question.from), readEnd(state, question.to));
+  const paths = explainConnection(state, { from, to, protocol, port }, nameServersOf(from.network));
+  if (paths.length === 0)
+    throw new RangeError(`${from.label} and ${to.label} have no address family in common`);
+  return { allowed: paths.some(({ allowed }) => allowed), paths };
+}

@@ -1,0 +1,15 @@
+/** What a job that runs is at: the answer to `it hangs`. Pure. */
+import type { StateView } from '../../../config/api.ts';
+
+/** `running: "start" on node n3`; null: none of its steps is open. */
+export function stepsUnderWay(state: StateView, job: number): string | null {
+  const open = state.list('steps').filter((step) => step.job === job && step.status === 'open');
+  if (open.length === 0) return null;
+  const shown = open.map(({ name, node }) => {
+    if (node === '') return `"${name}"`;
+    const where = state.get('nodes', node);
+    const health = where === undefined || where.health === 'member' ? '' : `, which is ${where.health}`;
+    return `"${name}" on node ${where?.name ?? node}${health}`;
+  });
+  return `running: ${shown.join('; ')}`;
+}

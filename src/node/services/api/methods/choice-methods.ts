@@ -1,0 +1,126 @@
+/** What an instance can be made of. Whoever may create or modify an instance needs this, even without `cluster:read`. */
+import * as z from 'zod';
+import { isAmong, namesAllowed } from '../../../../config/access/api-token.ts';
+import type { StateView } from '../../../../config/api.ts';
+import { fillIPolicy } from '../../../../config/cluster/ipolicy.ts';
+import { isReplicated, templateOf, usesProviders } from '../../../../config/disk-templates.ts';
+import type { Project } from '../../../../config/model.ts';
+import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
+import { whyUnusable } from '../../../../ops/planning/pick-node.ts';
+import { ApiFailure } from '../../../base/api/api-server.ts';
+import { hasRole, lacks, mayAll, needAll } from '../../../base/api/bearer.ts';
+import { HttpError } from '../../../base/api/http-error.ts';
+import { clusterMethod } from '../../../base/api/method.ts';
+import { query_methods } from '../../query/methods.ts';
+import { installableOs } from '../../query/os-survey.ts';
+import type { InstanceChoices } from '../choice-types.ts';
+
+/** Those that need nothing but a size, in the groups whose policy allows them and that have enough nodes. */
+function templateChoices(state: StateView): InstanceChoices['disk_templates'] {
+  const cluster = clusterOf(state);
+  const usable = Map.groupBy(
+    state.list('nodes').filter((node) => whyUnusable(node).length === 0),
+    ({ group }) => group,
+  );
+  const groupsFor = (template: string): string[] =>
+    state
+      .list('groups')
+      .filter(({ uuid }) => (usable.get(uuid)?.length ?? 0) >= (isReplicated(template) ? 2 : 1))
+      .filter(
+        (group) =>
+          !usesProviders(template) ||
+          [cluster, group].some(({ diskparams }) => diskparams?.[template]?.['provider']),
+      )
+      .filter((group) => fillIPolicy(cluster, group)['disk-templates'].includes(template))
+      .map(({ name }) => name);
+  return cluster.enabled_disk_templates
+    .filter((name) => templateOf(name).adoption !== 'only')
+    .map((name) => ({ name, groups: groupsFor(name) }))
+    .filter(({ groups }) => groups.length > 0);
+}
+
+function networkChoices(state: StateView, allowed: readonly string[]): InstanceChoices['networks'] {
+  return state
+    .list('networks')
+    .map(({ name, uuid, network, network6 }) => ({
+      name,
+      subnet: network ?? network6,
+      groups: state.list('groups').flatMap((group) => (group.networks?.[uuid] ? group.name : [])),
+    }))
+    .filter(({ name, groups }) => groups.length > 0 && isAmong(name, allowed))
+    .sort((a, b) => a.name.localeCompare(b.name));
+}
+
+function withinProject(state: StateView, project: Project, choices: InstanceChoices): InstanceChoices {
+  const groups = project.groups?.map((uuid) => state.get('groups', uuid)?.name);
+  const networks = project.networks.map((uuid) => state.get('networks', uuid)?.name);
+  const inGroups = <T extends { groups: string[] }>(all: readonly T[]): T[] =>
+    all
+      .map((each) => ({ ...each, groups: each.groups.filter((name) => groups?.includes(name) ?? true) }))
+      .filter((each) => each.groups.length > 0);
+  return {
+    ...choices,
+    disk_templates: inGroups(choices.disk_templates),
+    networks: inGroups(choices.networks.filter(({ name }) => networks.includes(name))),
+  };
+}
+
+export const choice_methods = {
+  /** `os` asks every node for its OS definitions. `networks` has the patterns of the networks that may be used. */
+  'instance.choices': clusterMethod({
+    params: z.object({
+      os: z.boolean().optional(),
+      project: z.string().optional(),
+      /** Members cannot use OS definitions or storage providers. */
+      as_member: z.boolean().optional(),
+      networks: z.array(z.string()).optional(),
+    }),
+    access(who, params, pass) {
+      const { rights } = who.token;
+      const by_right = (['create', 'modify'] as const).some(
+        (verb) => namesAllowed(rights, 'instance', verb).length > 0,
+      );
+      const [first, ...others] = by_right ? [] : (who.roles?.keys() ?? []);
+      if (params.project === undefined && others.length > 0)
+        throw new HttpError(400, 'You have several projects: choose one with project=NAME');
+      const { project = first } = params;
+      if (hasRole(who, project, 'viewer') && !mayAll(who, 'cluster', 'modify'))
+        return pass({ project, as_member: true });
+      if (!by_right) throw lacks(who, 'instance', 'create', 'any instance');
+      if (project !== undefined) needAll(who, 'instance', 'read', 'the choices of that project');
+      return pass({ ...params, networks: namesAllowed(rights, 'network', 'use') });
+    },
+    async run(member, { os, project, as_member, networks = ['*'] }, ctx): Promise<InstanceChoices> {
+      const rows = async (resource: 'image' | 'os', fields: string[]) =>
+        (await query_methods.query.run(member, { resource, fields }, ctx)).rows;
+      const images = (await rows('image', ['name', 'format', 'disk_size', 'project'])).flatMap(
+        ({ project: owner, ...image }) => (!owner || owner === project ? image : []),
+      );
+      const cluster = clusterOf(member.state);
+      const { uefi, secure_boot, tpm, boot_order = 'disk' } = cluster.hvparams['kvm'] ?? {};
+      const choices: InstanceChoices = {
+        hypervisor: cluster.enabled_hypervisors[0]!,
+        boot: {
+          uefi: Boolean(uefi),
+          secure_boot: Boolean(secure_boot),
+          tpm: Boolean(tpm),
+          boot_order: String(boot_order),
+        },
+        images: images as InstanceChoices['images'],
+        os: os ? installableOs(cluster, await rows('os', ['name', 'valid', 'variants'])) : [],
+        disk_templates: templateChoices(member.state).filter(
+          ({ name }) => !as_member || !usesProviders(name),
+        ),
+        networks: networkChoices(member.state, networks),
+      };
+      if (project === undefined) return choices;
+      const found = member.state.get('projects', project);
+      if (found) return withinProject(member.state, found, choices);
+      throw new ApiFailure(
+        'not-found',
+        `there is no project ${JSON.stringify(project)}`,
+        'skein project list',
+      );
+    },
+  }),
+};

@@ -1,0 +1,202 @@
+/** API methods about one instance that need no job: its console, a trial start, and why it is where it is. */
+
+import * as z from 'zod';
+import type { Instance, Node } from '../../../../config/model.ts';
+import type { ByteStream } from '../../../../mesh/mesh-types.ts';
+import { findNamedInstance } from '../../../../ops/engine/full-names.ts';
+import { diskProblems, stalledResyncs } from '../../../../ops/opcodes/disk/disk-problems.ts';
+import { obstacleFinder, unmetRequirements } from '../../../../ops/planning/obstacles.ts';
+import { obstacleText } from '../../../../placement/model/obstacles.ts';
+import { ApiFailure } from '../../../base/api/api-server.ts';
+import { mayRead, pinned } from '../../../base/api/bearer.ts';
+import { read_timeout_ms } from '../../../base/api/member-calls.ts';
+import { clusterMethod } from '../../../base/api/method.ts';
+import { readState } from '../../../base/api/read-state.ts';
+import { hypervisorOf } from '../../../base/host/drivers.ts';
+import type { Member } from '../../../base/member-types.ts';
+import type { ConsoleCheck, PeerResult } from '../../../base/peer-calls.ts';
+import { checkLocalConsole, localConsoleLog, openLocalConsole } from '../../../local/guests/console.ts';
+import { dryStartHere } from '../../../local/guests/dry-start.ts';
+import { unknownLines } from '../../query/condition.ts';
+import { awaitLink } from '../await-link.ts';
+import { formerName } from '../former-names.ts';
+import { whyLines } from '../instance-why.ts';
+import { choice_methods } from './choice-methods.ts';
+
+/** Long enough for the node to probe its accelerator and start QEMU once. */
+const owner_timeout_ms = 45_000;
+
+const one_instance = z.object({ instance: z.string().min(1) });
+
+export const instance_methods = {
+  ...choice_methods,
+  /** The end of what the guest has written to its serial console on its present node. */
+  'instance.console-log': clusterMethod({
+    params: one_instance,
+    access: 'root',
+    async run(member, { instance: name }) {
+      const { node, answer } = await askOwner(member, name, 'console.log', (instance) =>
+        localConsoleLog(hypervisorOf(member.drivers, instance.hypervisor), instance.name),
+      );
+      return { node, base64: answer };
+    },
+  }),
+  /** Whether the hypervisor on the instance's node accepts its parameters. Nothing is started. */
+  'instance.dry-start': clusterMethod({
+    params: one_instance,
+    access: 'root',
+    async run(member, { instance: name }) {
+      const here = (instance: Instance) => dryStartHere(member, instance);
+      return (await askOwner(member, name, 'instance.dry-start', here)).answer;
+    },
+  }),
+  /**
+   * With `attach`, the connection becomes the console's byte stream after the answer, wherever the guest runs.
+   * `started_paused` means that the guest was started paused and has not run yet.
+   */
+  'instance.console': clusterMethod({
+    params: z.object({ instance: z.string().min(1), attach: z.boolean() }),
+    access: 'root',
+    async run(
+      member,
+      { instance: name, attach },
+      ctx,
+    ): Promise<{ node: string; kind: string; message: string; started_paused?: true }> {
+      const { instance, node } = await withOwner(member, name);
+      const message = `serial console of ${instance.name} on ${node.name}`;
+      const where = { node: node.name, kind: 'serial', message };
+      if (attach) {
+        try {
+          const { stream, started_paused } = await openConsole(member, instance, node.member);
+          ctx.upgrade(stream);
+          if (started_paused) return { ...where, started_paused };
+        } catch (error) {
+          const next = instance.admin_state === 'up' ? 'info' : 'startup';
+          throw new ApiFailure(
+            'unavailable',
+            `cannot open the console of ${instance.name} on ${node.name}: ${(error as Error).message}`,
+            `skein instance ${next} ${instance.name}`,
+          );
+        }
+      }
+      return where;
+    },
+  }),
+  'instance.why': clusterMethod({
+    /** `brief` leaves out the reasons, which may name any node, instance or job. */
+    params: one_instance.extend({ brief: z.boolean().optional() }),
+    access(who, params, pass) {
+      const instance = pinned(who, 'instance', 'read', params.instance);
+      const name = who.state.get('instances', instance)?.name ?? instance;
+      return pass(mayRead(who, 'instance')(name) ? { instance } : { instance, brief: true });
+    },
+    async run(member, { instance: name, brief }) {
+      const { state } = member;
+      await readState(member, false, true);
+      const instance = findNamedInstance(state, name);
+      if (!instance)
+        throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
+      const report = member.liveNodes().get(instance.owner.node);
+      const troubles = [...diskProblems(state, instance, report), ...stalledResyncs(instance, report)];
+      const nodeName = (uuid: string | undefined) =>
+        uuid === undefined
+          ? ''
+          : (state.get('nodes', uuid)?.name ?? `${formerName(instance.owner_log, uuid) ?? uuid} (removed)`);
+      const log = instance.owner_log.map((change) => ({
+        time: change.time,
+        epoch: change.epoch,
+        from: nodeName(change.from?.node),
+        to: nodeName(change.node),
+        evidence: brief ? { kind: change.evidence.kind, text: '' } : change.evidence,
+      }));
+      const [first = '', ...others] = whyLines(state, instance, member.env.wall_s());
+      if (brief) return { lines: [first], log };
+      const unknown = unknownLines(
+        { state, live: member.liveNodes(), wall_s: member.env.wall_s() },
+        instance,
+      );
+      const held = [member.repairHeld()].filter((text) => text !== '');
+      return {
+        lines: [
+          first,
+          ...troubles.map((text) => `it ${text}`),
+          ...others,
+          ...obstacleLines(member, instance),
+          ...unknown,
+          ...held,
+        ],
+        log,
+      };
+    },
+  }),
+};
+
+const most_obstacles = 5;
+
+/** What the probes of nodes have found against running the instance there. */
+function obstacleLines(member: Member, instance: Instance): readonly string[] {
+  const { state } = member;
+  const live = member.liveNodes();
+  const unmet = unmetRequirements(state, (uuid) => live.get(uuid));
+  return Object.entries(obstacleFinder(state, unmet)(instance) ?? {})
+    .slice(0, most_obstacles)
+    .map(([uuid, obstacle]) => `node ${state.get('nodes', uuid)?.name} ${obstacleText(obstacle)}`);
+}
+
+/** Finds an instance by its name or UUID, with its primary node. */
+export async function withOwner(member: Member, name: string): Promise<{ instance: Instance; node: Node }> {
+  const { state } = member;
+  await readState(member, false);
+  const instance = findNamedInstance(state, name);
+  if (!instance)
+    throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
+  const node = state.get('nodes', instance.owner.node);
+  if (!node)
+    throw new ApiFailure(
+      'internal',
+      `the primary node of instance ${instance.name} is not in the configuration`,
+    );
+  return { instance, node };
+}
+
+/** Answers a question about an instance on its node: by `here` if that is this one, otherwise by the mesh call `method`. */
+async function askOwner<M extends 'console.log' | 'instance.dry-start'>(
+  member: Member,
+  name: string,
+  method: M,
+  here: (instance: Instance) => Promise<PeerResult<M>>,
+): Promise<{ node: string; answer: PeerResult<M> }> {
+  const { instance, node } = await withOwner(member, name);
+  try {
+    if (node.member === member.file.member) return { node: node.name, answer: await here(instance) };
+    await awaitLink(member, node.member);
+    const options = { timeout_ms: owner_timeout_ms };
+    const answer = await member.mesh.call(node.member, method, { instance: instance.uuid }, options);
+    return { node: node.name, answer };
+  } catch (error) {
+    throw new ApiFailure(
+      'unavailable',
+      `the request to node ${node.name} about ${instance.name} failed: ${(error as Error).message}`,
+      'skein node list; the node must be up and run this version of Skein',
+    );
+  }
+}
+
+/** The guest's console, from here or from the node that runs it. @throws Error that says why there is none */
+async function openConsole(
+  member: Member,
+  instance: Instance,
+  on: number,
+): Promise<ConsoleCheck & { readonly stream: ByteStream }> {
+  if (on === member.file.member) {
+    const driver = hypervisorOf(member.drivers, instance.hypervisor);
+    const check = await checkLocalConsole(member.env, driver, instance.name);
+    return { ...check, stream: await openLocalConsole(driver, instance.name) };
+  }
+  const hello = { instance: instance.uuid };
+  await awaitLink(member, on);
+  // An older agent answers null.
+  const check = await member.mesh.call(on, 'console.check', hello, { timeout_ms: read_timeout_ms });
+  const started_paused = check?.started_paused === true;
+  return { started_paused, stream: await member.mesh.openStream(on, 'console', hello, read_timeout_ms) };
+}

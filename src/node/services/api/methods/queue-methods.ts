@@ -1,0 +1,99 @@
+/** API methods on the job queue as a whole: its rules, whether it takes jobs, and what is old in it. */
+import * as z from 'zod';
+import type { Command } from '../../../../config/commands.ts';
+import { meta_key } from '../../../../config/keys.ts';
+import { endedBefore } from '../../../../ops/engine/archiver.ts';
+import { byPriority } from '../../../../ops/engine/queue-rules.ts';
+import { ApiFailure } from '../../../base/api/api-server.ts';
+import { needs } from '../../../base/api/bearer.ts';
+import { clusterMethod, no_params } from '../../../base/api/method.ts';
+import { readState } from '../../../base/api/read-state.ts';
+import type { Member } from '../../../base/member-types.ts';
+
+const propose_timeout_ms = 30_000;
+
+/** What is in it is for the state to check, which says what is wrong. */
+const filter_schema = z.object({
+  uuid: z.string().min(1).max(128).optional(),
+  priority: z.number().default(0),
+  predicates: z.array(z.unknown()).default([]),
+  action: z.unknown().default('CONTINUE'),
+  reason: z.array(z.unknown()).default([]),
+});
+
+/** None of these does harm when it is done twice. */
+const propose = ({ leader }: Member, command: Command) =>
+  leader.call('lead.propose', { command }, { timeout_ms: propose_timeout_ms, repeat: true });
+
+export const queue_methods = {
+  /** In the order in which they are looked at. */
+  'filter.list': clusterMethod({
+    params: no_params,
+    access: 'root',
+    async run(member) {
+      await readState(member, false);
+      return { filters: [...member.state.list('filters')].sort(byPriority) };
+    },
+  }),
+  /** Makes a rule of the job queue, or replaces the one with that uuid. */
+  'filter.set': clusterMethod({
+    params: filter_schema,
+    access: needs(['cluster'], 'modify', 'job filters'),
+    async run(member, given) {
+      await readState(member, false);
+      const { uuid = member.env.uuid(), reason, ...rest } = given;
+      const filter = { ...rest, uuid, reason_trail: reason };
+      await propose(member, { type: 'filter-set', time: member.env.wall_s(), filter } as Command);
+      return { uuid };
+    },
+  }),
+  'filter.delete': clusterMethod({
+    params: z.object({ uuid: z.string().min(1) }),
+    access: needs(['cluster'], 'modify', 'job filters'),
+    async run(member, { uuid }) {
+      await readState(member, false);
+      if (member.state.get('filters', uuid) === undefined)
+        throw new ApiFailure(
+          'not-found',
+          `job filter ${JSON.stringify(uuid)} does not exist`,
+          'skein filter list',
+        );
+      await propose(member, { type: 'filter-remove', time: member.env.wall_s(), uuid });
+      return null;
+    },
+  }),
+  'queue.info': clusterMethod({
+    params: no_params,
+    access: 'root',
+    async run(member) {
+      await readState(member, false);
+      const open = member.state.find('jobs', 'open');
+      return {
+        drained: member.state.get('meta', meta_key)?.queue_drained === true,
+        running: open.filter((job) => job.start_timestamp !== null).length,
+        waiting: open.filter((job) => job.start_timestamp === null).length,
+      };
+    },
+  }),
+  /** A drained queue takes no new jobs but the cluster's own. */
+  'queue.drain': clusterMethod({
+    params: z.object({ drained: z.boolean() }),
+    access: 'root',
+    async run(member, { drained }) {
+      await readState(member, false);
+      await propose(member, { type: 'queue-drain', time: member.env.wall_s(), drained });
+      return null;
+    },
+  }),
+  /** Those that ended at least so long ago, and on which no other waits. */
+  'job.autoarchive': clusterMethod({
+    params: z.object({ age_s: z.number().min(0) }),
+    access: 'root',
+    async run(member, { age_s }) {
+      await readState(member, false);
+      const jobs = endedBefore(member.state, member.env.wall_s() - age_s);
+      if (jobs.length > 0) await propose(member, { type: 'job-archive', time: member.env.wall_s(), jobs });
+      return { archived: jobs.length };
+    },
+  }),
+};

@@ -1,0 +1,64 @@
+/** API methods on the Raft group and on the events that its log produces. */
+import * as z from 'zod';
+import type { Node } from '../../../../config/model.ts';
+import type { RaftStatus } from '../../../base/api/api-data.ts';
+import { ApiFailure } from '../../../base/api/api-server.ts';
+import { needNode, read_timeout_ms } from '../../../base/api/member-calls.ts';
+import { clusterMethod, no_params } from '../../../base/api/method.ts';
+import { readState } from '../../../base/api/read-state.ts';
+import type { Member } from '../../../base/member-types.ts';
+import { asBearer, reader_schema } from '../../access/members/reader.ts';
+import { guardEvents, visibleEvents } from '../../access/visible-events.ts';
+
+export const raft_methods = {
+  /** As the leader sees the group. */
+  'raft.status': clusterMethod({
+    params: no_params,
+    access: 'root',
+    run: (member): Promise<RaftStatus> =>
+      member.leader.call('lead.standings', {}, { timeout_ms: read_timeout_ms, repeat: true }),
+  }),
+  'raft.transfer': clusterMethod({
+    params: z.object({ to: z.string().optional() }),
+    access: 'root',
+    async run(member, { to }) {
+      await readState(member, false);
+      const node = to === undefined ? undefined : needNode(member, to);
+      if (node) checkNewLeader(member, node);
+      await member.leader.call(
+        'lead.transfer',
+        { to: node?.member ?? null },
+        { timeout_ms: read_timeout_ms, repeat: false },
+      );
+      return null;
+    },
+  }),
+  /** Streams {@link ClusterEvent}s from `since` (log index; 0: from now) until the client goes. */
+  events: clusterMethod({
+    params: z.object({ since: z.number().int().nonnegative().optional(), reader: reader_schema.optional() }),
+    access: guardEvents,
+    run(member, { since, reader }, ctx) {
+      return new Promise<null>((resolve) => {
+        const stop = member.events.follow(since ?? 0, (event, project) => {
+          const shown = reader ? visibleEvents(asBearer(reader, member.state), event, project) : [event];
+          for (const each of shown) ctx.event(each);
+        });
+        ctx.signal.addEventListener('abort', () => {
+          stop();
+          resolve(null);
+        });
+      });
+    },
+  }),
+};
+
+/** Refuses what consensus would, in the operator's words. */
+function checkNewLeader(member: Member, node: Node): void {
+  const { leader, configuration } = member.replica.status();
+  const refuse = (why: string) => {
+    throw new ApiFailure('refused', `node ${node.name} ${why}`, 'skein node list -o name,role,voter');
+  };
+  if (node.member === leader) refuse('is already the leader');
+  if (!configuration.voters.includes(node.member))
+    refuse('is not a voter, and only a voter can become the leader');
+}

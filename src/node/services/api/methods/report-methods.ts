@@ -1,0 +1,220 @@
+/**
+ * API methods that answer with a report on the whole cluster: as the leader's jobs see it, after a read that the leader
+ * confirmed, worked out on a thread of this agent.
+ */
+
+import * as z from 'zod';
+import { template_without_disks } from '../../../../config/disk-templates.ts';
+import { findNamed } from '../../../../ops/engine/full-names.ts';
+import { copyBehind, troubleOf } from '../../../../ops/maintenance/trouble.ts';
+import { needGroup, nodesToReboot } from '../../../../ops/opcodes/common/lookup.ts';
+import { recordedChoices } from '../../../../ops/planning/choices.ts';
+import {
+  evacuation_modes,
+  evacuationRefusal,
+  local_actions,
+  planEvacuation,
+} from '../../../../ops/planning/evacuation.ts';
+import { readLost } from '../../../../ops/planning/loss-query.ts';
+import { createPlacementViewer } from '../../../../ops/planning/placement-view.ts';
+import { mainLocalTemplate, reportsFor } from '../../../../ops/planning/pool-space.ts';
+import { OpError } from '../../../../ops/types.ts';
+import { type BalancePlan, balanceLines } from '../../../../placement/balance/balance-plan.ts';
+import type { ClusterReport } from '../../../../placement/capacity/cluster-report.ts';
+import type { MaintenancePlan } from '../../../../placement/maintenance/maintenance-plan.ts';
+import { maintenanceLines } from '../../../../placement/maintenance/maintenance-text.ts';
+import type { DiskTemplate, PlacementCluster } from '../../../../placement/model/cluster.ts';
+import type { PlacementView } from '../../../../placement/placement-ask.ts';
+import { one_node, readLoss } from '../../../../placement/redundancy/loss.ts';
+import type { Loss } from '../../../../placement/redundancy/redundancy-model.ts';
+import type { Report, ReportOf } from '../../../../placement/reports.ts';
+import { ApiFailure } from '../../../base/api/api-server.ts';
+import { readsPlans } from '../../../base/api/bearer.ts';
+import { needNode } from '../../../base/api/member-calls.ts';
+import { clusterMethod, no_params } from '../../../base/api/method.ts';
+import { readState } from '../../../base/api/read-state.ts';
+import type { Member } from '../../../base/member-types.ts';
+import { whatIfNodeFails } from '../../../cluster/ha/what-if.ts';
+import { measuredLoad } from '../../monitor/measured-load.ts';
+import type { WhatIf } from '../plan-types.ts';
+
+interface Planned<Plan> {
+  readonly plan: Plan;
+  readonly lines: readonly string[];
+  /** What is wrong in the cluster, and would keep the job from proceeding. */
+  readonly trouble?: string | null;
+  /** The UUIDs of the instances whose secondary replica is out of sync. */
+  readonly out_of_sync?: readonly string[];
+}
+
+/** @param failed the uuid of a node that is shown as down */
+function viewNow(member: Member, failed?: string): PlacementView {
+  const { state } = member;
+  const live = new Map([...member.liveNodes()].filter(([uuid]) => uuid !== failed));
+  const reports = reportsFor((uuid) => live.get(uuid), mainLocalTemplate(state.get('cluster', 'cluster')));
+  // A move ends when its source fails, so its instance has to be placed like the others of that node.
+  const choices = recordedChoices(state).filter(
+    (choice) => choice.kind !== 'move' || state.get('instances', choice.instance)?.owner.node !== failed,
+  );
+  return createPlacementViewer(state).view(reports, choices);
+}
+
+async function report<R extends Report>(member: Member, ask: R, failed?: string): Promise<ReportOf<R>> {
+  try {
+    return await member.placement.report(viewNow(member, failed), ask);
+  } catch (error) {
+    throw new ApiFailure('unavailable', `cannot compute the report: ${(error as Error).message}`);
+  }
+}
+
+function trouble(member: Member): string | null {
+  const live = member.liveNodes();
+  return troubleOf(member.state, (uuid) => live.get(uuid)) ?? copyBehind(member.state);
+}
+
+export const report_methods = {
+  /** What the cluster still holds, and what losses would do. `lost`: only that, of `n3`, `n3,n4`, `rack:r7`, `2` or `rack`. Linearizable. */
+  'cluster.capacity': clusterMethod({
+    params: z.object({ disk_template: z.string().optional(), lost: z.string().optional() }),
+    access: 'root',
+    async run(member, { disk_template, lost }): Promise<ClusterReport> {
+      const { state } = member;
+      await readState(member, false, true);
+      const enabled = state.get('cluster', 'cluster')?.enabled_disk_templates ?? [];
+      const template = disk_template ?? enabled[0] ?? template_without_disks;
+      if (!enabled.includes(template)) {
+        const text = `disk template ${JSON.stringify(template)} is not enabled: expected one of ${enabled.join(', ')}`;
+        throw new ApiFailure('invalid', text, 'skein cluster info');
+      }
+      const asked = lost === undefined ? null : named(() => readLost(state, lost));
+      const names_nodes = asked !== null && 'lost' in asked;
+      return report(member, {
+        type: 'capacity',
+        template: template as DiskTemplate,
+        lost: names_nodes ? asked.lost : [],
+        losses: names_nodes ? [] : asked === null ? lossesOfNote(state) : [asked],
+        losses_only: asked !== null,
+      });
+    },
+  }),
+  'maintenance.plan': clusterMethod({
+    params: z.object({
+      nodes: z.array(z.string().max(255)).max(1_000),
+      group: z.string().max(255).optional(),
+      offline: z.boolean(),
+      at_once: z.number().int().min(1).max(1_000).optional(),
+    }),
+    access: readsPlans,
+    async run(member, { nodes, group, offline, at_once }): Promise<Planned<MaintenancePlan>> {
+      await readState(member, false, true);
+      const uuids = named(() => nodesToReboot(member.state, nodes, group ?? null));
+      const plan = await report(member, {
+        type: 'reboots',
+        nodes: uuids,
+        together: false,
+        at_once: at_once ?? null,
+        offline,
+      });
+      if ('problem' in plan) throw new ApiFailure('refused', plan.problem, 'skein node list');
+      return { plan, lines: maintenanceLines(plan), trouble: trouble(member) };
+    },
+  }),
+  'balance.plan': clusterMethod({
+    params: z.object({
+      /** Whether instances count with the CPU load of the last ten minutes, instead of all alike. */
+      measured_load: z.boolean().optional(),
+      group: z.string().max(255).optional(),
+      max_moves: z.number().int().min(1).max(1_000),
+      min_gain: z.number().min(0),
+      gain_per_gib: z.number().min(0),
+      gain_per_down_s: z.number().min(0),
+      /** Whether the plan may restart guests that cannot be migrated. */
+      allow_restart: z.boolean().default(true),
+    }),
+    access: readsPlans,
+    async run(member, { group, measured_load, ...rest }): Promise<Planned<BalancePlan>> {
+      await readState(member, false, true);
+      const uuid = group === undefined ? null : named(() => needGroup(member.state, group).uuid);
+      const load = measured_load && { cpu_load: await measuredLoad(member).catch(rethrown) };
+      const plan = await report(member, { type: 'balance', group: uuid, ...rest, ...load });
+      const out_of_sync = member.state.find('disks', 'behind').map(({ instance }) => instance);
+      return { plan, out_of_sync, lines: balanceLines(plan), trouble: trouble(member) };
+    },
+  }),
+  /** The cluster as the engine that places instances sees it now. Linearizable. The node that leads is the `master`. */
+  'placement.cluster': clusterMethod({
+    params: no_params,
+    access: 'root',
+    async run(member): Promise<{ cluster: PlacementCluster }> {
+      await readState(member, false, true);
+      const { cluster } = viewNow(member);
+      const { leader } = member.replica.status();
+      const leads = member.state.list('nodes').find((node) => node.member === leader)?.uuid;
+      const nodes = cluster.nodes.map((node) => (node.uuid === leads ? { ...node, master: true } : node));
+      return { cluster: { ...cluster, nodes } };
+    },
+  }),
+  /** `refused`: why a job with these parameters would not begin; null: it would. */
+  'evacuation.plan': clusterMethod({
+    params: z.object({
+      node: z.string().max(255),
+      to: z.string().max(255).optional(),
+      mode: z.enum(evacuation_modes),
+      allow_restart: z.boolean(),
+      local_disks: z.enum(local_actions).optional(),
+    }),
+    access: readsPlans,
+    async run(member, { node, to, mode, allow_restart, local_disks }) {
+      await readState(member, false, true);
+      const full = (name: string) => findNamed(member.state.list('nodes'), name)?.uuid ?? name;
+      const ask = { node: full(node), to: to === undefined ? null : full(to), mode, local_disks };
+      const plan = await planEvacuation(member.state, (wanted) => report(member, wanted), ask).catch(
+        rethrown,
+      );
+      return { plan, refused: evacuationRefusal(plan, allow_restart)?.message ?? null };
+    },
+  }),
+  /** What automatic repair would do if the node failed now. */
+  'ha.what-if': clusterMethod({
+    params: z.object({ node: z.string().min(1).max(255) }),
+    access: readsPlans,
+    async run(member, given): Promise<WhatIf> {
+      const { state } = member;
+      await readState(member, false, true);
+      const node = needNode(member, given.node);
+      const ask = { type: 'evacuation', node: node.uuid, to: null, mode: 'primary-only' } as const;
+      const { voters } = member.replica.status().configuration;
+      const place = (only: readonly string[], last_resorts: readonly string[]) =>
+        report(member, { ...ask, only, last_resorts }, node.uuid);
+      return whatIfNodeFails(
+        { state, voters, wall_s: member.env.wall_s(), live: member.liveNodes(), place },
+        node,
+      );
+    },
+  }),
+};
+
+/** That of any one node, and what the cluster's admission is about if that is more. */
+function lossesOfNote(state: Member['state']): readonly Loss[] {
+  const text = state.get('cluster', 'cluster')?.admission_loss ?? '1';
+  return text === '1' ? [one_node] : [one_node, readLoss(text)];
+}
+
+/** What names nothing is the caller's mistake. */
+function named<T>(find: () => T): T {
+  try {
+    return find();
+  } catch (error) {
+    return rethrown(error);
+  }
+}
+
+function rethrown(error: unknown): never {
+  if (!(error instanceof OpError)) throw error;
+  throw new ApiFailure(failureCode(error), error.message, 'skein node list');
+}
+
+function failureCode({ ecode }: OpError): 'not-found' | 'refused' | 'invalid' {
+  if (ecode === 'unknown_entity') return 'not-found';
+  return ecode === 'wrong_state' ? 'refused' : 'invalid';
+}

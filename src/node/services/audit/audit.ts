@@ -1,0 +1,234 @@
+/** The audit trail of a member: it takes events and the ends of jobs to the disk, the holders and syslog. No failure leaves it. */
+
+import { join } from 'node:path';
+import type { Change } from '../../../config/api.ts';
+import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
+import { cluster_key } from '../../../config/keys.ts';
+import type { Cluster } from '../../../config/model.ts';
+import { SyslogSender, syslogLine } from '../../../drivers/syslog/syslog.ts';
+import { projectByUuid } from '../../../ops/members/scope.ts';
+import { within } from '../../../runtime/within.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import type { Member } from '../../base/member-types.ts';
+import { countFileAges, type FileAges } from '../../base/store/file-ages.ts';
+import { Allowances, accountOf, type Spent } from './allowance.ts';
+import { eventProject } from './attribution.ts';
+import { holdersOf, RemoteCopy } from './copies.ts';
+import { endOfJob } from './describe.ts';
+import { type JobFacts, jobFacts, jobRecords } from './job-records.ts';
+import { Outbox } from './outbox.ts';
+import { type Actor, type AuditEvent, type AuditRecord, makeRecord } from './record.ts';
+import { aggregateRefusals, type Refusals } from './refusals.ts';
+import type { Retention } from './retention.ts';
+import { TrailFiles } from './trail-files.ts';
+
+/** How long an answer waits for its record to be stored. */
+const store_wait_ms = 500;
+const problem_ms = 3_600_000;
+const prune_every_ms = 6 * 3_600_000;
+const prune_every_records = 1_000;
+const barrier_timeout_ms = 10_000;
+
+export class Audit {
+  readonly #member: Member;
+  readonly #files: TrailFiles;
+  readonly #refusals: Refusals;
+  readonly #allowances = new Allowances();
+  readonly #open_jobs = new Map<string, JobFacts>();
+  readonly #copies = new Map<number, RemoteCopy>();
+  readonly #problems = new Map<string, { readonly text: string; readonly until_ms: number }>();
+  readonly #syslog = new SyslogSender((error) => this.#warn('cannot forward audit records to syslog', error));
+  readonly #local = new Outbox(
+    (records) => this.#write(records),
+    (error) => this.#warn('cannot store audit records', error),
+  );
+  readonly #unwatch: readonly (() => void)[];
+  readonly #countAges: FileAges;
+  #cancelPrune: () => void;
+  #unpruned = 0;
+  #is_holder = false;
+
+  constructor(member: Member) {
+    const { env, mesh, options, file } = member;
+    this.#member = member;
+    // A host that joins another cluster must not bring these records along.
+    const dir = join(options.data_dir, 'audit', file.cluster_uuid);
+    this.#files = new TrailFiles(dir, () => this.#retention());
+    this.#countAges = countFileAges(join(dir, 'ages.json'), env.now_ms);
+    this.#refusals = aggregateRefusals(env.after, (event) => void this.#publish(event));
+    this.#cancelPrune = env.after(60_000, () => this.#prune());
+    mesh.handle('audit.add', (_from, { records }) => this.#write(records));
+    mesh.handle('audit.files', () => this.#files.summaries());
+    mesh.handle('audit.read', async (_from, filter, { signal }) => {
+      await this.#briefly(this.#local.settled);
+      const recent = [...this.#problems.values()].filter(({ until_ms }) => until_ms > env.now_ms());
+      return { records: await this.#files.read(filter, signal), problems: recent.map(({ text }) => text) };
+    });
+    this.#unwatch = [
+      member.onChanges((_index, changes) => this.#guarded(() => this.#follow(changes))),
+      mesh.onPeer((peer, up) => {
+        if (up && (this.#is_holder || mesh.isStanding(peer))) this.#copies.get(peer)?.compareIn();
+      }),
+    ];
+    this.#guarded(() => this.#chooseHolders());
+  }
+
+  /** Never rejects. After {@link stop} it still writes to this host's disk, because a recovery may fail after that. */
+  async record(given: AuditEvent): Promise<void> {
+    const project = eventProject(this.#member.state, given);
+    const event = { ...given, sources: [], project: project && { name: project.name, uuid: project.uuid } };
+    // Users can always log in and change their own account, so a flood of that is counted like refusals.
+    const is_flood = given.sources === undefined && this.hasUsedAllowance(given);
+    if (event.kind === 'refusal' || is_flood) return this.#refusals.add(event);
+    const stored = this.#briefly(this.#publish(event));
+    // The holders learn of a job from the Raft log, even if this host dies now.
+    if (event.kind !== 'job') await stored;
+  }
+
+  hasUsedAllowance({ user, member_of }: Actor): boolean {
+    const account = accountOf({ user, project: member_of?.[0], time: this.#member.env.wall_s() });
+    return this.#allowances.isUsedUp(account, this.#retention());
+  }
+
+  async stop(): Promise<void> {
+    this.#refusals.flush();
+    for (const unwatch of this.#unwatch) unwatch();
+    const copies = [...this.#copies.values()];
+    this.#copies.clear();
+    for (const copy of copies) copy.stop();
+    await this.#briefly(Promise.all([this.#local.settled, ...copies.map(({ outbox }) => outbox.settled)]));
+    this.#cancelPrune();
+    this.#syslog.close();
+  }
+
+  #cluster(): Partial<Cluster> {
+    return this.#member.state.get('cluster', cluster_key) ?? {};
+  }
+
+  #retention(): Retention {
+    const cluster = this.#cluster();
+    return {
+      days: clusterParameter(cluster, 'audit_days'),
+      bytes: clusterParameter(cluster, 'audit_size') * bytes_per_mib,
+    };
+  }
+
+  /** The outboxes report their own failures. */
+  async #briefly(act: Promise<unknown>): Promise<void> {
+    await Promise.allSettled([within(this.#member.env.after, act, store_wait_ms, 'storing a record')]);
+  }
+
+  #guarded(act: () => void): void {
+    try {
+      act();
+    } catch (error) {
+      this.#warn('cannot record jobs in the audit trail', error as Error);
+    }
+  }
+
+  #warn(what: string, { message }: Error): void {
+    const { env } = this.#member;
+    if (env.now_ms() < (this.#problems.get(what)?.until_ms ?? 0)) return;
+    this.#problems.set(what, {
+      text: `${what} (seen in the last hour): ${message}`,
+      until_ms: env.now_ms() + problem_ms,
+    });
+    env.log('warn', what, { error: message });
+  }
+
+  async #publish(event: AuditEvent): Promise<void> {
+    const { env } = this.#member;
+    const record = makeRecord(event, env.uuid(), env.wall_s(), this.#nodeName());
+    const outboxes = [this.#local, ...[...this.#copies.values()].map(({ outbox }) => outbox)];
+    this.#forward(record);
+    await Promise.all(outboxes.map((outbox) => outbox.add(record)));
+  }
+
+  #forward(record: AuditRecord): void {
+    const url = clusterParameter(this.#cluster(), 'audit_syslog');
+    if (url === '') this.#syslog.close();
+    else this.#syslog.send(url, syslogLine(this.#nodeName(), record));
+  }
+
+  #nodeName(): string {
+    const { state, node_uuid, options } = this.#member;
+    return state.get('nodes', node_uuid)?.name ?? options.name;
+  }
+
+  async #write(records: readonly AuditRecord[]): Promise<Spent> {
+    this.#unpruned += records.length;
+    if (this.#unpruned >= prune_every_records) this.#prune();
+    return this.#allowances.count(await this.#files.add(records));
+  }
+
+  #prune(): void {
+    const { env, readBarrier } = this.#member;
+    this.#unpruned = 0;
+    this.#cancelPrune();
+    this.#cancelPrune = env.after(prune_every_ms, () => this.#prune());
+    // A replica that is out of date may still have lower limits.
+    this.#files
+      .prune(env.wall_s(), () => readBarrier(barrier_timeout_ms, false), this.#countAges)
+      .catch((error: Error) => this.#warn('cannot delete old audit records', error));
+  }
+
+  #follow(changes: readonly Change[]): void {
+    const { state, replica } = this.#member;
+    if (changes.some(({ table }) => table === 'nodes')) this.#chooseHolders();
+    this.#recordLostTokens(changes);
+    for (const { table, key } of changes) {
+      if (table !== 'jobs') continue;
+      const job = state.get('jobs', key);
+      const facts = job && jobFacts(state, job, this.#open_jobs.get(key));
+      if (facts && job.end_timestamp === null) this.#open_jobs.set(key, facts);
+      else this.#open_jobs.delete(key);
+      if (!facts || job.end_timestamp === null) continue;
+      for (const record of jobRecords(job, facts)) {
+        if (this.#is_holder) void this.#local.add(record);
+        if (replica.status().role === 'leader') this.#forward(record);
+      }
+    }
+  }
+
+  /** Tokens are removed without a request when their creator loses rights. Entries that are only replayed do not count. */
+  #recordLostTokens(changes: readonly Change[]): void {
+    if (!changes.some(({ table }) => ['external_users', 'realms', 'projects'].includes(table))) return;
+    const { role, established } = this.#member.replica.status();
+    const objects = changes.flatMap(({ table, key, value }) =>
+      table === 'api_tokens' && value === null ? key : [],
+    );
+    if (role !== 'leader' || !established || objects.length === 0) return;
+    void this.#publish({
+      kind: 'change',
+      user: 'cluster access',
+      address: '',
+      action: 'api-token.remove',
+      objects,
+      result: 'success',
+    });
+  }
+
+  #chooseHolders(): void {
+    const { env, mesh, state, file } = this.#member;
+    const others = new Set(holdersOf(state.list('nodes')).map(({ member }) => member));
+    const was_holder = this.#is_holder;
+    this.#is_holder = others.delete(file.member);
+    for (const [member, copy] of this.#copies) {
+      if (others.delete(member)) continue;
+      copy.stop();
+      this.#copies.delete(member);
+    }
+    const deps = {
+      env,
+      mesh,
+      files: this.#files,
+      allowances: this.#allowances,
+      retention: () => this.#retention(),
+    };
+    for (const member of others) this.#copies.set(member, new RemoteCopy(deps, member));
+    if (was_holder || !this.#is_holder) return;
+    // The names in an old job may mean other objects by now, so only the job's own project counts.
+    for (const job of state.list('jobs'))
+      if (job.end_timestamp !== null) void this.#local.add(endOfJob(job, projectByUuid(state, job.project)));
+  }
+}

@@ -1,0 +1,83 @@
+/** Records the calls of API methods, whether they come through the socket or through a route. */
+import { local_source } from '../../../config/jobs/reason-trail.ts';
+import { type ApiHandler, toApiError } from '../../base/api/api-server.ts';
+import { HttpError } from '../../base/api/http-error.ts';
+import { describeCall, fieldOf, listOf } from './describe.ts';
+import { recorded_methods, unrecorded_methods } from './method-rules.ts';
+import type { Actor, Recorder } from './record.ts';
+
+const results_by_status: Readonly<Record<number, string>> = {
+  400: 'invalid',
+  401: 'unauthorized',
+  403: 'forbidden',
+  404: 'not-found',
+  429: 'rate-limited',
+};
+/** After any other error, the change may have taken effect. */
+const refusals = new Set([...Object.values(results_by_status), 'exists', 'refused']);
+
+export const resultOf = (error: unknown): string =>
+  error instanceof HttpError ? (results_by_status[error.status] ?? 'refused') : toApiError(error).code;
+
+export async function recordCall(
+  record: Recorder,
+  actor: Actor,
+  method: string,
+  params: object,
+  run: () => Promise<unknown>,
+): Promise<unknown> {
+  if (unrecorded_methods.has(method)) return run();
+  const { kind = 'change', ends_agent } = recorded_methods[method] ?? {};
+  const sourcesOf = (job: number): readonly unknown[] =>
+    method === 'submit' ? listOf(fieldOf(listOf(fieldOf(params, 'jobs'))[job], 'ops')) : [params];
+  if (ends_agent)
+    await record({ ...actor, ...describeCall(method, params, null)[0]!, kind, result: 'requested' });
+  const answer = await run().catch(async (error: unknown) => {
+    const result = resultOf(error);
+    const [subject = { action: method }] = describeCall(method, params, null);
+    // A secret that was pasted in place of a name ends in one of these errors.
+    const known = result === 'invalid' || result === 'not-found' ? { action: subject.action } : subject;
+    await record({
+      ...actor,
+      ...known,
+      sources: sourcesOf(0),
+      kind: refusals.has(result) ? 'refusal' : kind,
+      result,
+    });
+    throw error;
+  });
+  if (ends_agent) return answer;
+  const outcome = fieldOf(answer, 'canceled') === false ? 'no-effect' : 'success';
+  const result = kind === 'job' ? 'submitted' : outcome;
+  await Promise.all(
+    describeCall(method, params, answer).map((subject, job) =>
+      record({ ...actor, ...subject, sources: sourcesOf(job), kind, result }),
+    ),
+  );
+  return answer;
+}
+
+/** Only root can open the socket. With a job, the command line also says who has run sudo. */
+function localActor(params: object): Actor {
+  const [job] = listOf(fieldOf(params, 'jobs'));
+  const name = listOf(fieldOf(job, 'reason'))
+    .map(listOf)
+    .find(([source]) => source === local_source)?.[1];
+  return { user: `local ${typeof name === 'string' ? name : 'root'}`, address: 'socket' };
+}
+
+type Methods = Pick<ReadonlyMap<string, ApiHandler>, 'get'>;
+
+/** The same methods, for the local socket. */
+export function auditedMethods(methods: Methods, record: Recorder): Methods {
+  return {
+    get(name: string): ApiHandler | undefined {
+      const handler = methods.get(name);
+      return (
+        handler &&
+        ((params, context) =>
+          recordCall(record, localActor(params), name, params, () => handler(params, context)))
+      );
+    },
+  };
+}

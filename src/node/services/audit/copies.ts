@@ -1,0 +1,117 @@
+/**
+ * Keeps the whole trail on three nodes, called its holders, without the Raft log. A node sends each new record to them at
+ * once. After a failure or a change of holders, it compares its files with theirs and sends those that differ.
+ */
+import type { Node } from '../../../config/model.ts';
+import type { Member } from '../../base/member-types.ts';
+import type { Allowances } from './allowance.ts';
+import { Outbox } from './outbox.ts';
+import type { AuditRecord } from './record.ts';
+import { keptFiles, type Retention } from './retention.ts';
+import type { TrailFiles } from './trail-files.ts';
+
+const holder_count = 3;
+const first_retry_ms = 1_000;
+const last_retry_ms = 600_000;
+const compare_every_ms = 6 * 3_600_000;
+const timeout_ms = 30_000;
+
+/** The healthy nodes that have been members longest. */
+export function holdersOf(nodes: readonly Node[]): readonly Node[] {
+  return nodes
+    .filter(({ health, offline }) => health === 'member' && !offline)
+    .sort((a, b) => a.member - b.member)
+    .slice(0, holder_count);
+}
+
+interface Deps extends Pick<Member, 'env' | 'mesh'> {
+  readonly files: TrailFiles;
+  readonly allowances: Allowances;
+  retention(): Retention;
+}
+
+/** What this node owes to one holder. */
+export class RemoteCopy {
+  readonly #deps: Deps;
+  readonly #member: number;
+  /** Both digests of each file when it was last sent. A node that is no holder has only a part of each day. */
+  readonly #sent = new Map<string, string>();
+  #retry_ms = first_retry_ms;
+  #due_ms = Infinity;
+  #cancel: () => void = () => undefined;
+  #comparing = false;
+  #stopped = false;
+  readonly outbox = new Outbox(
+    (records) => this.#send(records),
+    () => this.compareIn(this.#retry_ms),
+  );
+
+  constructor(deps: Deps, member: number) {
+    this.#deps = deps;
+    this.#member = member;
+    this.compareIn();
+  }
+
+  async #send(records: readonly AuditRecord[]): Promise<void> {
+    const { mesh, allowances } = this.#deps;
+    allowances.learn(await mesh.call(this.#member, 'audit.add', { records }, { timeout_ms }));
+  }
+
+  /** Schedules a comparison, unless an earlier one is due. */
+  compareIn(delay_ms: number = first_retry_ms): void {
+    const { env } = this.#deps;
+    if (this.#stopped || this.#due_ms <= env.now_ms() + delay_ms) return;
+    this.#cancel();
+    this.#due_ms = env.now_ms() + delay_ms;
+    this.#cancel = env.after(delay_ms, () => void this.#attempt());
+  }
+
+  async #attempt(): Promise<void> {
+    this.#due_ms = Infinity;
+    if (this.#comparing) return this.compareIn();
+    this.#comparing = true;
+    try {
+      await this.#compare();
+      this.#retry_ms = first_retry_ms;
+      this.compareIn(compare_every_ms);
+    } catch (error) {
+      // A node that restarts or awaits its upgrade is no reason for a warning at first.
+      const level = this.#retry_ms === last_retry_ms ? 'warn' : 'debug';
+      const fields = { member: this.#member, error: (error as Error).message };
+      this.#deps.env.log(level, 'cannot copy the audit trail to another node', fields);
+      this.#retry_ms = Math.min(2 * this.#retry_ms, last_retry_ms);
+      this.compareIn(this.#retry_ms);
+    } finally {
+      this.#comparing = false;
+    }
+  }
+
+  async #compare(): Promise<void> {
+    const { env, mesh, files, retention } = this.#deps;
+    const ours = await files.summaries();
+    if (ours.length === 0) return;
+    const theirs = await mesh.call(this.#member, 'audit.files', {}, { timeout_ms });
+    const sizes = new Map<string, number>();
+    for (const { file, bytes } of [...ours, ...theirs])
+      sizes.set(file, Math.max(bytes, sizes.get(file) ?? 0));
+    const kept = new Set(keptFiles(sizes, retention(), env.wall_s()));
+    const digests = new Map(theirs.map(({ file, digest }) => [file, digest]));
+    for (const { file, digest } of ours) {
+      const their_digest = digests.get(file);
+      const pair = `${digest} ${their_digest}`;
+      if (digest === their_digest) this.#sent.delete(file);
+      else if (kept.has(file) && this.#sent.get(file) !== pair) {
+        for await (const records of files.pieces(file)) {
+          if (this.#stopped) return;
+          await this.#send(records);
+        }
+        if (their_digest !== undefined) this.#sent.set(file, pair);
+      }
+    }
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#cancel();
+  }
+}

@@ -1,0 +1,66 @@
+/** Turns calls and jobs into events. Messages of errors are left out, because they may quote any input. */
+import { submitterOf } from '../../../config/jobs/reason-trail.ts';
+import type { Job } from '../../../config/model.ts';
+import { type MethodRule, opcode_rule, recorded_methods } from './method-rules.ts';
+import { type AuditEvent, type AuditRecord, makeRecord, type Subject } from './record.ts';
+
+/** The parameters of a refused call were never validated, so they may have any shape. */
+export const fieldOf = (value: unknown, name: string): unknown =>
+  (value as Record<string, unknown> | null | undefined)?.[name];
+
+export const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
+
+function valuesOf(sources: readonly unknown[], name: string): readonly string[] {
+  const values = sources.flatMap((source) => fieldOf(source, name));
+  const plain = values.filter((value) => ['string', 'number', 'boolean'].includes(typeof value));
+  return [...new Set(plain.map(String))];
+}
+
+function allowedBy(rule: MethodRule, sources: readonly unknown[]): Pick<AuditRecord, 'objects' | 'details'> {
+  const { objects = [], details = [] } = rule;
+  const shown = [...objects, ...details, 'OP_ID', 'request_id', 'job'];
+  const others = sources
+    .flatMap((source) => Object.entries(source ?? {}))
+    .filter(([name, value]) => value !== undefined && /^[a-z_\d]+$/.test(name) && !shown.includes(name))
+    .map(([name]) => name);
+  const entries = [
+    ...details.map((name) => [name, valuesOf(sources, name).join(' ')] as const),
+    ['parameters', [...new Set(others)].join(' ')] as const,
+  ];
+  return {
+    objects: objects.flatMap((name) => valuesOf(sources, name)),
+    details: Object.fromEntries(entries.filter(([, value]) => value !== '')),
+  };
+}
+
+function describeOps(ops: readonly unknown[]): Subject {
+  const names = valuesOf(ops, 'OP_ID').map((id) => /^OP_([A-Z\d_]+)$/.exec(id)?.[1] ?? 'UNKNOWN');
+  return { action: names.join(',') || 'submit', ...allowedBy(opcode_rule, ops) };
+}
+
+/** Returns one subject for each job of a submission, and one for any other call. */
+export function describeCall(method: string, params: unknown, result: unknown): readonly Subject[] {
+  const numberOf = (value: unknown): number | null => (Number.isSafeInteger(value) ? Number(value) : null);
+  if (method !== 'submit') {
+    const job = numberOf(fieldOf(params, 'job'));
+    return [{ action: method, job, ...allowedBy(recorded_methods[method] ?? {}, [params]) }];
+  }
+  return listOf(fieldOf(params, 'jobs')).map((job, index) => ({
+    ...describeOps(listOf(fieldOf(job, 'ops'))),
+    job: numberOf(listOf(fieldOf(result, 'jobs'))[index]),
+  }));
+}
+
+/** Its ID depends only on the job, so the records of all nodes count as one. */
+export function endOfJob(job: Job, project: AuditEvent['project']): AuditRecord {
+  const subject = describeOps(job.ops.map(({ input }) => input));
+  const duty = job.reason.find(([source]) => /^skein(:|$)/.test(source))?.[0];
+  const user = submitterOf(job.reason) || (duty ?? '').replace('skein', 'cluster').replace(':', ' ');
+  return makeRecord(
+    { ...subject, project, kind: 'job', user, address: '', job: job.id, result: job.status },
+    // A recovered cluster may use a job's number again.
+    `job ${job.id} ${job.request_id} ${job.end_timestamp}`,
+    job.end_timestamp ?? job.received_timestamp,
+    '',
+  );
+}

@@ -1,0 +1,50 @@
+/** The records of a job that has ended. Pure. */
+import type { StateView } from '../../../config/api.ts';
+import type { Job, OpInput, Project } from '../../../config/model.ts';
+import { findNamedInstance } from '../../../ops/engine/full-names.ts';
+import { jobProject } from './attribution.ts';
+import { endOfJob } from './describe.ts';
+import { type AuditRecord, shortHash } from './record.ts';
+
+/** What is noted while a job is open, because the job may remove, rename or move its instances. */
+export interface JobFacts {
+  readonly project: Project | undefined;
+  /** One for each opcode. */
+  readonly instances: readonly (
+    | { readonly name: string; readonly project: Project | undefined }
+    | undefined
+  )[];
+}
+
+const instanceParam = (input: OpInput): string => (input['kind'] === 'instance' ? 'name' : 'instance_name');
+
+export function jobFacts(state: StateView, job: Job, known?: JobFacts): JobFacts {
+  const instanceOf = (input: OpInput): JobFacts['instances'][number] => {
+    const ref = input[instanceParam(input)];
+    const found = typeof ref === 'string' ? findNamedInstance(state, ref) : undefined;
+    if (found === undefined) return undefined;
+    // A member's job refers to its instance by UUID, but people search the trail by name.
+    const name = ref === found.uuid ? found.name : String(ref);
+    return { name, project: state.get('projects', found.project ?? '') };
+  };
+  return {
+    project: known?.project ?? jobProject(state, job),
+    instances: known?.instances ?? job.ops.map(({ input }) => instanceOf(input)),
+  };
+}
+
+/** A project that has lost an instance gets a record of its own, which does not name the new project. */
+export function jobRecords(job: Job, { project, instances }: JobFacts): readonly AuditRecord[] {
+  const ops = job.ops.map((op, at) => {
+    const name = instances[at]?.name;
+    return name === undefined ? op : { ...op, input: { ...op.input, [instanceParam(op.input)]: name } };
+  });
+  const departures = ops.flatMap((op, at) => {
+    const former = instances[at]?.project;
+    const has_moved = op.input.OP_ID === 'OP_INSTANCE_SET_PROJECT' && op.status === 'success';
+    if (!has_moved || former === undefined || former.uuid === project?.uuid) return [];
+    const record = endOfJob({ ...job, status: 'success', ops: [op] }, former);
+    return { ...record, id: shortHash(`${record.id} ${at}`) };
+  });
+  return [endOfJob({ ...job, ops }, project), ...departures];
+}

@@ -1,0 +1,107 @@
+/** Problems of the cluster as a whole: its quorum, a hold on failover, and N+1 redundancy. Pure. */
+import { isDisarmedForShutdown, isPlannedDown } from '../../../config/ha/planned-shutdown.ts';
+import type { Node } from '../../../config/model.ts';
+import { isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { counted } from '../../../text/quantities.ts';
+import { named } from '../../cluster/ha/held.ts';
+import {
+  clusterSubject,
+  type Facts,
+  type Finding,
+  isInMaintenance,
+  isReachable,
+  neededVoters,
+  sentence,
+} from './facts.ts';
+import { maintenance_s } from './node-problems.ts';
+
+/** A node that reaches only a minority cannot know whether the others are down or carry on without it. */
+export function quorumProblem(facts: Facts): Finding | null {
+  const { leader, voters, connected, self } = facts;
+  if (leader !== null) return null;
+  const missing = voters.filter(({ uuid }) => !connected.has(uuid));
+  const reached = voters.length - missing.length;
+  const needed = neededVoters(facts);
+  const count = `${reached} of ${counted(voters.length, 'voter')}`;
+  return {
+    id: `quorum-lost/${self.name}`,
+    kind: 'quorum-lost',
+    severity: 'critical',
+    subject: clusterSubject(facts),
+    text:
+      reached >= needed
+        ? `Node ${self.name} reaches ${count}, but no leader answers it.`
+        : `Node ${self.name} has no quorum: it reaches ${count} and needs ${needed}. Either the cluster has lost its quorum, or ${self.name} is cut off from the rest.`,
+    detail: missing.length === 0 ? '' : sentence('Unreachable voters', named(missing)),
+    next: isDisarmedForShutdown(self)
+      ? 'Start the hosts that were shut down. Until then guests keep running, but nothing can be changed or repaired.'
+      : 'Check the other hosts and the network. Without a quorum, nothing can be changed and HA-managed guests are stopped.',
+    command: 'skein status',
+    since: null,
+    // When all hosts are shut down in order, the last ones lose their quorum.
+    alert_after_s: isPlannedDown(self) ? maintenance_s : 30,
+  };
+}
+
+function failoverHeld(facts: Facts): Finding | null {
+  if (facts.held === '') return null;
+  return {
+    id: 'failover-held',
+    kind: 'failover-held',
+    severity: 'critical',
+    subject: clusterSubject(facts),
+    text: 'Automatic failover is on hold.',
+    detail: sentence('Reason', facts.held),
+    next: 'Find out whether the unreachable hosts are down or only cut off.',
+    command: 'skein node list',
+    since: null,
+    alert_after_s: 0,
+  };
+}
+
+/** The voters that the quorum cannot do without. */
+export function essentialVoters(facts: Facts): readonly Node[] {
+  const reachable = facts.voters.filter((node) => isReachable(facts, node));
+  return reachable.length > neededVoters(facts) ? [] : reachable;
+}
+
+const remedies = {
+  quorum: { next: 'Bring the missing voters back.', command: 'skein node list' },
+  capacity: { next: 'Add capacity, stop instances or rebalance.', command: 'skein cluster capacity' },
+  obstacles: { next: 'Provide what the other nodes lack.', command: 'skein cluster verify' },
+  rules: {
+    next: 'Relax the placement rules, or set auto_balance=false on instances that may stay down.',
+    command: 'skein cluster verify',
+  },
+} as const;
+
+function redundancyLost(facts: Facts): Finding | null {
+  // A cluster with one voter never had this redundancy, and an alert about it would never end.
+  if (facts.leader === null || facts.state.count('nodes') < 2) return null;
+  const loses_quorum = facts.voters.length > 1 && essentialVoters(facts).length > 0;
+  const [first, ...others] = facts.stranded?.nodes ?? [];
+  if (!loses_quorum && first === undefined) return null;
+  const nodes = facts.state.list('nodes');
+  const more =
+    others.length === 0 ? '' : ` Instances of ${counted(others.length, 'more node')} would not fit either.`;
+  // After a failure, it belongs in the same message as its cause.
+  const has_failure =
+    facts.held !== '' || nodes.some((node) => isLost(node) && !isInMaintenance(facts, node));
+  const has_maintenance = nodes.some((node) => !node.offline && isInMaintenance(facts, node));
+  const unplanned_s = has_failure ? 0 : 5 * 60;
+  return {
+    id: 'redundancy-lost',
+    kind: 'redundancy-lost',
+    severity: 'warning',
+    subject: clusterSubject(facts),
+    text: `The cluster is not N+1 redundant: if one more host fails, ${loses_quorum ? 'it can lose its quorum' : 'some instances cannot be restarted'}.`,
+    detail: first === undefined ? '' : `If ${first.node_name} failed: ${first.reasons[0]}.${more}`,
+    ...remedies[loses_quorum ? 'quorum' : (first?.cause ?? 'capacity')],
+    since: null,
+    alert_after_s: has_maintenance && !has_failure ? maintenance_s : unplanned_s,
+  };
+}
+
+export function clusterProblems(facts: Facts): readonly Finding[] {
+  return [quorumProblem(facts), failoverHeld(facts), redundancyLost(facts)].filter((one) => one !== null);
+}

@@ -1,0 +1,181 @@
+/** Collects the facts about a cluster's health on any member. It has no timer: the slow parts are renewed when somebody asks. */
+
+import { poolOf } from '../../../config/disk-templates.ts';
+import { cluster_key } from '../../../config/keys.ts';
+import type { Cluster } from '../../../config/model.ts';
+import { isRepair } from '../../../ops/engine/urgent-repairs.ts';
+import { isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { recordedChoices } from '../../../ops/planning/choices.ts';
+import { unmetRequirements } from '../../../ops/planning/obstacles.ts';
+import { createPlacementViewer } from '../../../ops/planning/placement-view.ts';
+import { mainLocalTemplate, reportsFor } from '../../../ops/planning/pool-space.ts';
+import type { CertificateReport } from '../../../ops/verbs/host-verbs.ts';
+import { within } from '../../../runtime/within.ts';
+import { ApiFailure } from '../../base/api/api-server.ts';
+import type { Member } from '../../base/member-types.ts';
+import { createJobWatch } from '../../cluster/ha/job-watch.ts';
+import { spaceOfPool } from '../../local/guests/pools.ts';
+import type { SiteSurveys } from '../../local/sites/status/status-types.ts';
+import { surveySites } from '../../local/sites/status/survey.ts';
+import { type BackgroundValue, backgroundValue } from './background-value.ts';
+import { type Facts, isReachable, timeScale } from './facts.ts';
+
+export interface FactCollector {
+  /** Only what this member knows without any work. @param led whether a leader has just answered */
+  basic(led: boolean): Facts;
+  /** The same, with the last results of the slow parts. */
+  now(led: boolean): Facts;
+  /** Asks the leader first, and falls back to the local replica. */
+  read(): Promise<Facts>;
+  /** The last answers of the other sites. */
+  sites(): SiteSurveys | null;
+}
+
+const leader_timeout_ms = 2_000;
+const first_answer_ms = 1_000;
+const peer_timeout_ms = 5_000;
+const redundancy_age_ms = 30_000;
+/** An unchanged configuration can still lose its redundancy, if a host has less free memory. */
+const unchanged_redundancy_age_ms = 5 * 60_000;
+const certificates_age_ms = 5 * 60_000;
+const shared_directory_age_ms = 30_000;
+const sites_age_ms = 30_000;
+
+/** N+1, computed on a placement thread. */
+function watchRedundancy(member: Member) {
+  const { state, env } = member;
+  const viewer = createPlacementViewer(state);
+  const inputsNow = () =>
+    (['cluster', 'groups', 'nodes', 'instances'] as const).map((table) => state.list(table));
+  const unmetIn = (live: Facts['live']): string =>
+    unmetRequirements(state, (uuid) => live.get(uuid))
+      .map(({ node, key }) => `${node} ${key}`)
+      .join();
+  let inputs: readonly unknown[] = [];
+  let unmet = '';
+  const value: BackgroundValue<Facts['stranded']> = backgroundValue(env, 'N+1 redundancy', async () => {
+    inputs = inputsNow();
+    const live = member.liveNodes();
+    const reports = reportsFor(
+      (uuid) => live.get(uuid),
+      mainLocalTemplate(state.get('cluster', cluster_key)),
+    );
+    const judged = state.list('nodes').filter((node) => !node.offline && !isLost(node));
+    const ask = { type: 'stranded', nodes: judged.map(({ uuid }) => uuid) } as const;
+    const nodes = await member.placement.report(viewer.view(reports, recordedChoices(state)), ask);
+    unmet = unmetIn(live);
+    return { time: env.wall_s(), nodes };
+  });
+  function get(facts: Facts): Facts['stranded'] {
+    // A failover needs the processor more, and a new leader lacks the reports that the result depends on.
+    const must_wait =
+      state.find('jobs', 'open').some(isRepair) ||
+      state.list('nodes').some((node) => isReachable(facts, node) && !facts.live.has(node.uuid));
+    // The last result must not promise a failover against which a node has found something since.
+    if (unmet !== unmetIn(facts.live)) {
+      const last = value.get(must_wait ? Number.POSITIVE_INFINITY : first_answer_ms);
+      return last?.nodes.length ? last : null;
+    }
+    if (must_wait) return value.get(Number.POSITIVE_INFINITY);
+    const has_changed = inputsNow().some((list, at) => list !== inputs[at]);
+    return value.get(
+      (has_changed ? redundancy_age_ms : unchanged_redundancy_age_ms) * timeScale(facts.cluster),
+    );
+  }
+  return { get, settled: value.settled };
+}
+
+/** A node that does not answer, perhaps because it runs an older release, keeps its last report. */
+function watchCertificates({ env, state, mesh }: Member): BackgroundValue<Facts['certificates']> {
+  return backgroundValue(env, 'the certificates of the nodes', async (last) => {
+    const reports = new Map<string, CertificateReport | null>();
+    const asks = state.list('nodes').map(async ({ uuid, member }) => {
+      const report = await mesh
+        .call(member, 'rapi.certificate', {}, { timeout_ms: peer_timeout_ms })
+        .catch(() => last?.get(uuid));
+      if (report !== undefined) reports.set(uuid, report);
+    });
+    await Promise.all(asks);
+    return reports;
+  });
+}
+
+const usesSharedDirectory = ({ enabled_disk_templates }: Cluster): boolean =>
+  enabled_disk_templates.some((name) => poolOf(name)?.setting === 'shared_file_storage_dir');
+
+function watchSharedDirectory(member: Member): BackgroundValue<Facts['shared_directory']> {
+  return backgroundValue(member.env, 'the space in the shared directory', async () => {
+    const cluster = member.state.get('cluster', cluster_key);
+    if (cluster === undefined || !usesSharedDirectory(cluster)) return null;
+    const location = cluster.shared_file_storage_dir;
+    const { total_mib, free_mib, problem } = await spaceOfPool(member, location);
+    if (problem !== undefined) throw new Error(problem);
+    return { location, total_mib, free_mib };
+  });
+}
+
+export function createFactCollector(member: Member): FactCollector {
+  const { state, env, mesh, replica } = member;
+  const jobs = createJobWatch(state);
+  const redundancy = watchRedundancy(member);
+  const certificates = watchCertificates(member);
+  const shared_directory = watchSharedDirectory(member);
+  const surveys = backgroundValue(env, 'the status of the other sites', () => surveySites(member));
+
+  function sites(): SiteSurveys | null {
+    if (state.count('sites') === 0) return null;
+    return surveys.get(sites_age_ms * timeScale(state.get('cluster', cluster_key)!));
+  }
+
+  function basic(led: boolean): Facts {
+    const cluster = state.get('cluster', cluster_key);
+    const self = state.get('nodes', member.node_uuid);
+    if (!cluster || !self)
+      throw new ApiFailure('unavailable', 'this node has not received the configuration of the cluster yet');
+    const status = replica.status();
+    const nodes = state.list('nodes');
+    const leader = (led && nodes.find((node) => node.member === status.leader)) || null;
+    const connected = nodes.filter((node) => node === self || mesh.isUp(node.member));
+    return {
+      ...{ state, cluster, self, leader, wall_s: env.wall_s(), jobs: jobs.now() },
+      voters: nodes
+        .filter((node) => status.configuration.voters.includes(node.member))
+        .sort((a, b) => a.member - b.member),
+      connected: new Set(connected.map(({ uuid }) => uuid)),
+      live: leader ? member.liveNodes() : new Map(),
+      held: leader ? member.repairHeld() : '',
+      ...{ stranded: null, certificates: new Map(), shared_directory: null },
+    };
+  }
+
+  function now(led: boolean): Facts {
+    const facts = basic(led);
+    if (facts.leader === null) return facts;
+    const scale = timeScale(facts.cluster);
+    return {
+      ...facts,
+      sites: sites(),
+      stranded: redundancy.get(facts),
+      certificates: certificates.get(certificates_age_ms * scale) ?? facts.certificates,
+      shared_directory: shared_directory.get(shared_directory_age_ms * scale),
+    };
+  }
+
+  async function read(): Promise<Facts> {
+    const led = await member.readBarrier(leader_timeout_ms, true).then(
+      () => true,
+      () => false,
+    );
+    const facts = now(led);
+    const is_old = Math.abs(facts.wall_s - (facts.stranded?.time ?? 0)) > (2 * redundancy_age_ms) / 1000;
+    if (!led || !is_old) return facts;
+    // Somebody who asks only once should not get an old answer if the new one takes just a moment.
+    const slow_parts = Promise.all(
+      [redundancy, certificates, shared_directory, surveys].map((part) => part.settled()),
+    );
+    await within(env.after, slow_parts, first_answer_ms, 'the health check').catch(() => undefined);
+    return now(led);
+  }
+
+  return { basic, now, read, sites };
+}

@@ -1,0 +1,55 @@
+/** The `health` method of the local API. It answers with or without a leader. */
+import * as z from 'zod';
+import { namesAllowed } from '../../../config/access/api-token.ts';
+import type { NamedKind } from '../../../ops/rights.ts';
+import { mayAll, needAll } from '../../base/api/bearer.ts';
+import { clusterMethod } from '../../base/api/method.ts';
+import type { Member } from '../../base/member-types.ts';
+import { isMember } from '../access/members/reader.ts';
+import type { FactCollector } from './collect-facts.ts';
+import type { Health, Readable } from './health-types.ts';
+import { everything, summarize } from './summarize.ts';
+
+const patterns = z.array(z.string());
+
+export async function readHealth(
+  member: Member,
+  collector: FactCollector,
+  readable: Readable = everything,
+): Promise<Health> {
+  const facts = await collector.read();
+  const stale_s = Math.round((member.env.now_ms() - member.appliedAt()) / 1000);
+  return summarize(facts, readable, facts.leader === null ? stale_s : null);
+}
+
+export interface HealthDeps {
+  readonly member: Member;
+  readonly collector: FactCollector;
+}
+
+export const health_methods = {
+  /** Needs no leader. Without `readable`, it covers all nodes and instances. */
+  health: clusterMethod({
+    params: z.object({
+      readable: z
+        .object({
+          node: patterns,
+          instance: patterns,
+          projects: z.exactOptional(patterns),
+          without_cluster: z.exactOptional(z.boolean()),
+        })
+        .optional(),
+    }),
+    access: (who, _params, pass) => {
+      if (!isMember(who)) needAll(who, 'cluster', 'read', 'the health of the cluster');
+      const names = (kind: NamedKind) => namesAllowed(who.token.rights, kind, 'read');
+      const by_role = isMember(who) && {
+        projects: [...who.roles!.keys()],
+        without_cluster: !mayAll(who, 'cluster', 'read'),
+      };
+      return pass({ readable: { node: names('node'), instance: names('instance'), ...by_role } });
+    },
+    run: ({ member, collector }: HealthDeps, { readable }): Promise<Health> =>
+      readHealth(member, collector, readable),
+  }),
+};

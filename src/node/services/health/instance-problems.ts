@@ -1,0 +1,186 @@
+/** Instances that are down or paused on a full disk, and those that were restarted or failed over lately. Pure. */
+import { waitForSite, waitForTurn } from '../../../config/ha/cold-start.ts';
+import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
+import type { Instance, Job } from '../../../config/model.ts';
+import { isRepair } from '../../../ops/engine/urgent-repairs.ts';
+import { isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { jobInTheWay } from '../../cluster/ha/repair/delayed-repairs.ts';
+import {
+  type Facts,
+  type Finding,
+  instanceState,
+  reportOf,
+  sentence,
+  shouldRun,
+  timeScale,
+} from './facts.ts';
+import { maintenance_s } from './node-problems.ts';
+
+/** A crash or a failover counts as a problem for this long. It exceeds the longest pause between two restarts. */
+const recent_s = 10 * 60;
+/** A job may keep a guest stopped for this long before that is reported. It exceeds the default timeout of a shutdown. */
+const short_job_s = 150;
+/** Guests that start in order may take this long after their host's return. */
+const cold_start_s = 60 * 60;
+
+export const aboutInstance = ({ name }: Instance) =>
+  ({ subject: { type: 'instance', name }, command: `skein instance why ${name}` }) as const;
+
+const instanceOf = ({ state }: Facts, job: Job): Instance | undefined =>
+  state.find('instances', `name ${job.ops[0]?.input['instance_name']}`)[0];
+
+function down(facts: Facts, instance: Instance): Finding | null {
+  const node = facts.state.get('nodes', instance.owner.node);
+  if (node === undefined || instanceState(facts, instance) !== 'down') return null;
+  const is_repaired = facts.jobs.repairs.has(instance.uuid);
+  const { job, effect = 'none' } = facts.jobs.holders.get(instance.uuid) ?? {};
+  // An administrator's job, such as a reboot, stops the guest on purpose.
+  const on_purpose = effect !== 'none' && !is_repaired && !isLost(node);
+  if (on_purpose && Math.abs(facts.wall_s - (job?.start_timestamp ?? facts.wall_s)) < short_job_s)
+    return null;
+  // A guest that has run since the cold start needs a repair, and has a job for that.
+  const turn =
+    is_repaired || isLost(node)
+      ? null
+      : (waitForSite(facts.state, instance) ?? waitForTurn(facts.state, instance));
+  const planned = on_purpose || waitsForHost(instance, node) || turn !== null;
+  const delay = jobInTheWay(facts.jobs, instance.uuid) ?? turn;
+  // One that nothing will restart belongs in the same message as its node.
+  const unplanned_s = isLost(node) && !is_repaired ? 5 : 60;
+  return {
+    ...aboutInstance(instance),
+    id: `instance-down/${instance.name}`,
+    kind: 'instance-down',
+    severity: planned ? 'warning' : 'critical',
+    text: `Instance ${instance.name} should be running but is not.`,
+    detail:
+      `Its node ${node.name} is ${isLost(node) ? 'down' : 'up'}. ${sentence('Reason', delay ?? '')}`.trim(),
+    next: is_repaired
+      ? 'Wait for the repair job that is starting it.'
+      : on_purpose
+        ? 'Wait for that job, or cancel it.'
+        : turn !== null
+          ? 'Wait for its turn.'
+          : 'Find out why it was not restarted.',
+    since: isLost(node) ? node.health_since : null,
+    alert_after_s: planned ? maintenance_s : unplanned_s,
+  };
+}
+
+function fullDisks(facts: Facts): readonly Finding[] {
+  const guests = facts.state.list('nodes').flatMap((node) => reportOf(facts, node)?.guests ?? []);
+  return guests.flatMap(({ uuid, full_disks = [] }): Finding[] => {
+    const instance = full_disks.length === 0 ? undefined : facts.state.get('instances', uuid);
+    if (instance === undefined) return [];
+    return [
+      {
+        ...aboutInstance(instance),
+        id: `instance-disk-full/${instance.name}`,
+        kind: 'instance-disk-full',
+        severity: 'critical',
+        text: `Instance ${instance.name} is paused because the storage of its disk ${full_disks[0]} is full.`,
+        detail: '',
+        next: 'Free some space. The guest then continues by itself.',
+        since: null,
+        alert_after_s: 10,
+      },
+    ];
+  });
+}
+
+/** IDs of the jobs that came next after a stop which left the instance marked as running, as at a host's shutdown. */
+function afterPlannedStop(succeeded: readonly Job[]): ReadonlySet<number> {
+  const stopped = new Set<unknown>();
+  const found = new Set<number>();
+  for (const { id, ops } of succeeded.toSorted((a, b) => a.end_timestamp! - b.end_timestamp! || a.id - b.id))
+    for (const { input } of ops) {
+      if (stopped.delete(input['instance_name']) && input.OP_ID !== 'OP_INSTANCE_REMAKE') found.add(id);
+      if (input.OP_ID === 'OP_INSTANCE_SHUTDOWN' && input['no_remember'] === true)
+        stopped.add(input['instance_name']);
+    }
+  return found;
+}
+
+/** Whether the job started a guest in place after a reboot, on a node that no longer has the name in the job. */
+function isAfterRebootOfRenamed({ state }: Facts, { ops, reason }: Job): boolean {
+  const target = ops[0]?.input['target_node'];
+  const is_in_place = reason[0]?.[1].startsWith(`${target} has rebooted`) === true;
+  return is_in_place && !state.list('nodes').some(({ name }) => name === target);
+}
+
+/**
+ * IDs of the jobs that first started each instance after its host's return, because a host stops guests without a job
+ * too. Earlier starts on that node are included: only its last return is recorded.
+ */
+function afterPlannedRestart(facts: Facts, succeeded: readonly Job[]): readonly number[] {
+  return facts.state.list('nodes').flatMap(({ name, planned_restart }) => {
+    if (planned_restart === undefined) return [];
+    const { time, first_job, instances } = planned_restart;
+    const stopped = new Set(instances);
+    const isPlanned = (job: Job): boolean => {
+      const input = job.ops[0]?.input;
+      const is_to_node =
+        input?.OP_ID === 'OP_INSTANCE_FAILOVER' &&
+        (input['target_node'] === name || isAfterRebootOfRenamed(facts, job));
+      if (!is_to_node && input?.OP_ID !== 'OP_INSTANCE_STARTUP') return false;
+      const uuid = instanceOf(facts, job)?.uuid ?? '';
+      if (job.id < first_job) return is_to_node || instances.includes(uuid);
+      return Math.abs(job.received_timestamp - time) < cold_start_s && stopped.delete(uuid);
+    };
+    return succeeded.filter(isPlanned).map(({ id }) => id);
+  });
+}
+
+function repaired(facts: Facts, job: Job): Finding | null {
+  const instance = instanceOf(facts, job);
+  const opcode = job.ops[0]?.input.OP_ID;
+  if (instance === undefined || instance.ctime > job.received_timestamp) return null;
+  const common = {
+    ...aboutInstance(instance),
+    severity: 'warning',
+    since: job.received_timestamp,
+    alert_after_s: 0,
+  } as const;
+  if (opcode === 'OP_INSTANCE_STARTUP')
+    return {
+      ...common,
+      id: `instance-crashed/${instance.name}`,
+      kind: 'instance-crashed',
+      text: `Instance ${instance.name} stopped unexpectedly and was restarted.`,
+      detail: '',
+      next: 'Look for the cause in the logs of the guest and of its node.',
+    };
+  if (opcode !== 'OP_INSTANCE_FAILOVER' && opcode !== 'OP_INSTANCE_REMAKE') return null;
+  const what = opcode === 'OP_INSTANCE_REMAKE' ? 'reinstalled on empty disks' : 'restarted by a failover';
+  const node = facts.state.get('nodes', instance.owner.node)?.name;
+  return {
+    ...common,
+    id: `instance-failover/${instance.name}`,
+    kind: 'instance-failover',
+    text: `Instance ${instance.name} was ${what}.`,
+    detail: `It is now on ${node}. ${sentence('Reason', job.reason[0]?.[1] ?? '')}`.trim(),
+    next: 'Check that its services have come back.',
+  };
+}
+
+/** The jobs are replicated, so a new leader finds the same repairs. The newest one of an instance counts. */
+function recentRepairs(facts: Facts): readonly Finding[] {
+  // A job that ended under a clock that was ahead must not count as recent until that time.
+  const isRecent = ({ end_timestamp }: Job): boolean =>
+    Math.abs(facts.wall_s - (end_timestamp ?? 0)) < recent_s * timeScale(facts.cluster);
+  const succeeded = facts.state.list('jobs').filter(({ status }) => status === 'success');
+  const repairs = succeeded.filter((job) => isRecent(job) && isRepair(job));
+  if (repairs.length === 0) return [];
+  const planned = new Set([...afterPlannedStop(succeeded), ...afterPlannedRestart(facts, succeeded)]);
+  const findings = repairs.flatMap((job) => (planned.has(job.id) ? [] : (repaired(facts, job) ?? [])));
+  return [...new Map(findings.map((finding) => [finding.id, finding])).values()];
+}
+
+export function instanceProblems(facts: Facts): readonly Finding[] {
+  const wanted = facts.state.list('instances').filter(shouldRun);
+  return [
+    ...wanted.flatMap((instance) => down(facts, instance) ?? []),
+    ...fullDisks(facts),
+    ...recentRepairs(facts),
+  ];
+}

@@ -1,0 +1,61 @@
+/** Tells members which of their instances the second site does not protect. The texts are fixed, so they name nobody else. Pure. */
+
+import { blockedText } from '../../../config/firewall/missing-groups.ts';
+import type { Instance } from '../../../config/model.ts';
+import { isDifference } from '../../../ops/opcodes/site/standby/differences.ts';
+import { isAboutLeftOutNic } from '../../../ops/opcodes/site/standby/project-nics.ts';
+import { type ReplicationState, replicationState } from '../../local/sites/status/replication-state.ts';
+import { siteStatuses } from '../../local/sites/status/site-status.ts';
+import type { ReplicaStatus, SiteStatus } from '../../local/sites/status/status-types.ts';
+import type { Facts, Finding } from './facts.ts';
+
+const reasons: Readonly<Record<Exclude<ReplicationState, 'current'>, string>> = {
+  diverged: 'Its disks have diverged between the sites.',
+  stopped: 'Its replication is paused or has ended.',
+  failing: 'Its last transfer has failed.',
+  overdue: 'Its newest recovery point is too old.',
+  pending: 'It has no recovery point yet.',
+};
+
+function whyUnprotected({ link }: SiteStatus, replica: ReplicaStatus, { nics }: Instance): string | null {
+  if (replica.removed) return null;
+  const state = replicationState(replica);
+  if (state !== 'current') return reasons[state];
+  if (link !== 'up' && link !== 'unknown') return 'The link between the sites is not up.';
+  const { obstacle, rehearsal, comparison, warnings = [] } = replica.standby ?? {};
+  if (comparison?.damage?.repaired === false) return 'The disks of its standby are damaged.';
+  if (obstacle) return 'Its standby could not start.';
+  if (nics.some(({ mac }) => warnings.some((text) => text.startsWith(blockedText(mac)))))
+    return "The standby's site lacks one of its security groups, so that NIC would drop all traffic there.";
+  if (warnings.some(isAboutLeftOutNic)) return "The standby's site lacks one of its networks.";
+  if (rehearsal?.error) return 'Its last rehearsal has failed.';
+  return warnings.some(isDifference) ? 'Its standby lacks some of its settings.' : null;
+}
+
+/** They raise no alerts, because administrators are told once for the whole site. */
+export function memberSiteProblems(
+  { state, sites, wall_s }: Facts,
+  projects: readonly string[],
+): readonly Finding[] {
+  if (projects.length === 0) return [];
+  return siteStatuses(state, sites ?? null, wall_s).flatMap((site) =>
+    site.replicas.flatMap((replica): Finding | [] => {
+      const instance = state.get('instances', replica.uuid);
+      const why =
+        instance && projects.includes(instance.project ?? '') && whyUnprotected(site, replica, instance);
+      if (!why) return [];
+      return {
+        id: `site-unprotected/${instance.uuid}`,
+        kind: 'site-unprotected',
+        severity: 'warning',
+        subject: { type: 'instance', name: instance.name },
+        text: `Instance ${instance.name} is not fully protected against the loss of a site. ${why}`,
+        detail: '',
+        next: 'Tell a cluster administrator if this lasts.',
+        command: null,
+        since: null,
+        alert_after_s: 0,
+      };
+    }),
+  );
+}

@@ -1,0 +1,44 @@
+/** What the probes of the nodes have found. Pure. */
+import type { Node } from '../../../config/model.ts';
+import type { HostProblem, HostProblemKind } from '../../../ops/host-problems.ts';
+import { type Facts, type Finding, reportOf } from './facts.ts';
+
+/** These name no other object, because some readers may know only the node. */
+export const probe_summaries: Readonly<Record<HostProblemKind, string>> = {
+  'start-check-failing': 'lacks something that instances need',
+  'path-failing': 'has a network or storage path that does not work',
+  'host-changed': 'differs from what the cluster expects of it',
+  'directory-nearly-full': 'is running out of space',
+  'work-stalled': 'has work that makes no progress',
+};
+
+function toFinding({ name }: Node, { id, kind, severity, text, remedy }: HostProblem, at: number): Finding {
+  return {
+    id: `${kind}/${name}/${id}`,
+    kind,
+    severity,
+    subject: { type: 'node', name },
+    // A later release may report further kinds.
+    text: `Node ${name} ${probe_summaries[kind] ?? 'has a problem'}.`,
+    detail: `It ${text}.`,
+    next: remedy,
+    restricted: { id: `${kind}/${name}/${at}`, next: 'Ask an administrator of the cluster for the cause.' },
+    command: 'skein cluster verify',
+    since: null,
+    alert_after_s: 30,
+  };
+}
+
+export function probeProblems(facts: Facts): readonly Finding[] {
+  // A node that is down or shutting down is a problem of its own, and not one of the paths to it.
+  const isUp = (node: Node | undefined): boolean =>
+    node !== undefined && node.returns === undefined && reportOf(facts, node) !== undefined;
+  return facts.state
+    .list('nodes')
+    .filter(isUp)
+    .flatMap((node) =>
+      (reportOf(facts, node)?.probes?.problems ?? [])
+        .filter(({ peer }) => peer === undefined || isUp(facts.state.get('nodes', peer)))
+        .map((problem, at) => toFinding(node, problem, at)),
+    );
+}

@@ -1,0 +1,120 @@
+/** Pools that are nearly full or failing, and replicas that are out of sync. Pure. */
+import type { Disk, Node } from '../../../config/model.ts';
+import { isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { stallText } from '../../../ops/opcodes/disk/disk-problems.ts';
+import {
+  clusterSubject,
+  type Facts,
+  type Finding,
+  isInMaintenance,
+  isReachable,
+  reportOf,
+  sentence,
+  shouldRun,
+} from './facts.ts';
+import { aboutInstance } from './instance-problems.ts';
+import { maintenance_s } from './node-problems.ts';
+import { type Pool, poolsOf } from './pools.ts';
+
+const warning_percent = 85;
+const critical_percent = 95;
+/** A resync that still advances gets this long before anybody is told. */
+const resync_s = 3600;
+
+function nearlyFull(facts: Facts, { kind, node, label, total_mib, free_mib }: Pool): Finding | null {
+  const percent = Math.floor((100 * (total_mib - free_mib)) / total_mib);
+  // Nodes warn of their thin pools themselves, because the metadata can fill up too.
+  if (percent < warning_percent || kind === 'thin-pool') return null;
+  const free = `${(free_mib / 1024).toFixed(1)} GiB free`;
+  return {
+    id: `pool-nearly-full/${node ? `${node.name}/${kind}` : label}`,
+    kind: 'pool-nearly-full',
+    severity: percent >= critical_percent ? 'critical' : 'warning',
+    subject: node ? { type: 'node', name: node.name } : clusterSubject(facts),
+    text: `The ${label}${node ? ` on ${node.name}` : ''} is ${percent} % full (${free}).`,
+    detail: '',
+    next: 'Add space, or move or remove disks.',
+    command: 'skein node list-storage',
+    since: null,
+    alert_after_s: 60,
+  };
+}
+
+/** What a node says about its own storage: first the thin pools that fill up, then everything else. */
+function reportedProblems(facts: Facts, node: Node): readonly Finding[] {
+  const report = reportOf(facts, node);
+  const shared = Object.values(report?.shared_pools ?? {}).flatMap(({ problem }) => problem ?? []);
+  const texts = [...(report?.storage_problems ?? []), ...shared];
+  if (texts.length === 0) return [];
+  const percentIn = (text: string): number => Number(/(\d+) % full/.exec(text)?.[1] ?? 0);
+  return [...Map.groupBy(texts, (text) => percentIn(text) > 0)].map(([is_filling, group]) => {
+    const is_critical = !is_filling || group.some((text) => percentIn(text) >= critical_percent);
+    return {
+      id: is_filling ? `pool-nearly-full/${node.name}/thin-pool` : `storage-failing/${node.name}`,
+      kind: is_filling ? 'pool-nearly-full' : 'storage-failing',
+      severity: is_critical ? 'critical' : 'warning',
+      subject: { type: 'node', name: node.name },
+      text: is_filling
+        ? `A thin pool on ${node.name} is nearly full.`
+        : `Node ${node.name} has a storage fault.`,
+      detail: sentence('The node reports', group.join('; ')),
+      next: is_filling ? 'Extend the thin pool.' : 'Check the mounts and the disks of the host.',
+      command: 'skein cluster verify',
+      since: null,
+      alert_after_s: 60,
+    };
+  });
+}
+
+/** Why a replica is behind, how long that may last without an alert, and what to do if waiting is no use. */
+function replicaState(
+  facts: Facts,
+  disk: Disk,
+  owner: string,
+  behind: Node,
+): readonly [string, number, string?] {
+  const { name } = behind;
+  if (isInMaintenance(facts, behind)) return [`Its node ${name} is out of service.`, maintenance_s];
+  if (isLost(behind)) return [`Its node ${name} is down.`, 0];
+  if (!isReachable(facts, behind)) return [`Its node ${name} is unreachable.`, 120];
+  const copy = facts.live.get(owner)?.mirrors?.find((each) => each.disk === disk.uuid);
+  const next = 'Remove the cause, and the resync continues by itself. Otherwise replace the replica.';
+  if (copy?.problem !== undefined) return [sentence(`The resync to ${name} fails`, copy.problem), 0, next];
+  if (copy?.stalled) return [sentence(`The resync to ${name} is stalled`, stallText(copy)), 0, next];
+  if (copy === undefined) return [`The resync to ${name} has not started.`, resync_s];
+  return [`The resync to ${name} has ${Math.ceil(copy.left_bytes / 2 ** 20)} MiB left.`, resync_s];
+}
+
+/** A stopped instance needs no failover, so its replica raises no alert. */
+function outOfSync(facts: Facts, disk: Disk): Finding | null {
+  const instance = facts.state.get('instances', disk.instance);
+  const uuid = disk.mirror?.nodes.find((node) => !disk.mirror?.in_sync.includes(node));
+  const behind = facts.state.get('nodes', uuid ?? '');
+  if (instance === undefined || behind === undefined || !shouldRun(instance)) return null;
+  const [detail, wait_s, next] = replicaState(facts, disk, instance.owner.node, behind);
+  return {
+    ...aboutInstance(instance),
+    id: `replica-out-of-sync/${instance.name}`,
+    kind: 'replica-out-of-sync',
+    severity: 'warning',
+    text: `The secondary replica of ${instance.name} is out of sync, so the instance cannot fail over.`,
+    detail,
+    next: next ?? 'Wait for the resync, or replace the replica if its node will not return.',
+    since: disk.mtime,
+    // A first attempt often fails while a node is still starting.
+    alert_after_s: isLost(behind) ? wait_s : Math.max(wait_s, 120),
+  };
+}
+
+export function storageProblems(facts: Facts): readonly Finding[] {
+  const replicas = facts.state
+    .find('disks', 'behind')
+    .flatMap((disk) => outOfSync(facts, disk) ?? [])
+    .sort((a, b) => b.alert_after_s - a.alert_after_s);
+  return [
+    ...poolsOf(facts).flatMap((pool) => nearlyFull(facts, pool) ?? []),
+    ...facts.state.list('nodes').flatMap((node) => reportedProblems(facts, node)),
+    // The most urgent disk speaks for its instance.
+    ...new Map(replicas.map((finding) => [finding.id, finding])).values(),
+  ];
+}

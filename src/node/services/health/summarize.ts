@@ -1,0 +1,119 @@
+/** The health of a cluster, as far as a caller may see it. Pure. */
+
+import { isAmong } from '../../../config/access/api-token.ts';
+import type { Node } from '../../../config/model.ts';
+import { startChecksAge } from '../../../ops/planning/obstacles.ts';
+import { essentialVoters } from './cluster-problems.ts';
+import { type Facts, instanceState, isReachable, neededVoters, reportOf } from './facts.ts';
+import { findProblems, toProblem } from './find-problems.ts';
+import type { Health, Readable, Subject } from './health-types.ts';
+import { memberSiteProblems } from './member-site-problems.ts';
+import { poolsOf } from './pools.ts';
+import { nodesWithoutFailover } from './protection-problems.ts';
+
+const most_problems = 500;
+export const everything: Readable = { node: ['*'], instance: ['*'] };
+
+const unknown_redundancy: Health['redundancy'] = { survives: null, failing: [], time: null };
+
+const sum = <T>(items: readonly T[], value: (item: T) => number): number =>
+  items.reduce((total, item) => total + value(item), 0);
+
+function nodeState(facts: Facts, node: Node): Exclude<keyof Health['nodes'], 'total'> {
+  if (node.offline) return 'offline';
+  if (!isReachable(facts, node)) return 'unreachable';
+  return node.drained ? 'drained' : 'online';
+}
+
+function capacityOf(facts: Facts, nodes: readonly Node[]): Health['capacity'] {
+  const reports = nodes.flatMap((node) => (node.vm_capable && reportOf(facts, node)) || []);
+  if (reports.length === 0) return null;
+  const shown = new Set(nodes);
+  const pools = poolsOf(facts).filter(({ node }) => node === null || shown.has(node));
+  return {
+    memory_mib: {
+      used: sum(reports, (report) => report.total_memory_mib - report.free_memory_mib),
+      total: sum(reports, (report) => report.total_memory_mib),
+    },
+    vcpus: {
+      used: sum(reports, (report) => sum(report.guests, (guest) => guest.vcpus)),
+      total: sum(reports, (report) => report.cpus),
+    },
+    storage_mib: {
+      used: sum(pools, (pool) => pool.total_mib - pool.free_mib),
+      total: sum(pools, (pool) => pool.total_mib),
+    },
+  };
+}
+
+function redundancyOf(facts: Facts, isShown: (name: string) => boolean): Health['redundancy'] {
+  if (facts.leader === null || facts.state.count('nodes') < 2) return unknown_redundancy;
+  const failing = new Set([
+    ...[...essentialVoters(facts), ...nodesWithoutFailover(facts)].map(({ name }) => name),
+    ...(facts.stranded?.nodes ?? []).map(({ node_name }) => node_name),
+  ]);
+  const is_checked = facts.state
+    .list('nodes')
+    .every(
+      (node) =>
+        !node.vm_capable ||
+        nodeState(facts, node) !== 'online' ||
+        startChecksAge(reportOf(facts, node)) !== null,
+    );
+  const is_known = failing.size > 0 || (facts.stranded !== null && is_checked);
+  return {
+    survives: is_known ? failing.size === 0 : null,
+    failing: [...failing].filter(isShown).sort(),
+    time: facts.stranded?.time ?? null,
+  };
+}
+
+/** @param stale_s the age of the local replica if no leader answered */
+export function summarize(facts: Facts, readable: Readable, stale_s: number | null): Health {
+  const { state, leader } = facts;
+  const owned = new Set(
+    readable.projects?.flatMap((project) =>
+      state.find('instances', `project ${project}`).map(({ name }) => name),
+    ),
+  );
+  const mayRead = ({ type, name }: Subject): boolean =>
+    type === 'cluster'
+      ? !readable.without_cluster
+      : isAmong(name, readable[type]) || (type === 'instance' && owned.has(name));
+  const mayReadNode = (name: string): boolean => mayRead({ type: 'node', name });
+  const reads_all = readable.node.includes('*') && readable.instance.includes('*');
+  const findings = [
+    ...findProblems(facts).filter(({ subject }) => mayRead(subject)),
+    ...memberSiteProblems(facts, readable.projects ?? []),
+  ];
+
+  const shown_nodes = state.list('nodes').filter(({ name }) => mayReadNode(name));
+  const nodes = { total: shown_nodes.length, online: 0, drained: 0, offline: 0, unreachable: 0 };
+  for (const node of shown_nodes) nodes[nodeState(facts, node)] += 1;
+  const shown_instances = state.list('instances').filter(({ name }) => mayRead({ type: 'instance', name }));
+  const instances = { total: shown_instances.length, running: 0, stopped: 0, down: 0, unknown: 0 };
+  for (const instance of shown_instances) instances[instanceState(facts, instance)] += 1;
+
+  return {
+    cluster: facts.cluster.cluster_name,
+    node: facts.self.name,
+    time: facts.wall_s,
+    status: findings[0]?.severity ?? 'ok',
+    stale_s,
+    require_authentication: facts.cluster.require_authentication === true,
+    quorum: {
+      ok: leader !== null,
+      leader: leader !== null && mayReadNode(leader.name) ? leader.name : null,
+      needed: neededVoters(facts),
+      voters: facts.voters
+        .filter(({ name }) => mayReadNode(name))
+        .map(({ name, uuid }) => ({ name, reachable: facts.connected.has(uuid) })),
+    },
+    problems: findings.slice(0, most_problems).map((finding) => toProblem(finding, reads_all)),
+    problems_omitted: Math.max(0, findings.length - most_problems),
+    nodes,
+    instances,
+    capacity: capacityOf(facts, shown_nodes),
+    redundancy: readable.without_cluster ? unknown_redundancy : redundancyOf(facts, mayReadNode),
+  };
+}

@@ -1,0 +1,59 @@
+/**
+ * The HTTP server of Ganeti's monitoring agent. Another program, such as Ganeti's own agent, may have the port. The agent
+ * then works without this server, and tries again every minute.
+ */
+import { createServer } from 'node:http';
+import type { Env } from '../../../../runtime/env.ts';
+import type { MondAnswer } from './routes.ts';
+
+const retry_ms = 60_000;
+const client_timeout_ms = 10_000;
+const max_connections = 32;
+
+/** @returns a function that stops the server */
+export function startMondServer(
+  env: Pick<Env, 'after' | 'log'>,
+  address: { readonly host: string; readonly port: number },
+  answer: (url: string) => Promise<MondAnswer>,
+): () => void {
+  const limits = { headersTimeout: client_timeout_ms, requestTimeout: client_timeout_ms };
+  const server = createServer(limits, ({ method, url = '/' }, response) => {
+    const send = (status: number, body: string): void => {
+      const type = status === 200 ? 'application/json' : 'text/plain';
+      // Closing also stops a client from queueing many requests on one connection.
+      const headers = {
+        'content-type': type,
+        'content-length': Buffer.byteLength(body),
+        connection: 'close',
+      };
+      response.writeHead(status, headers).end(body);
+    };
+    if (method !== 'GET' && method !== 'HEAD') return send(404, 'Resource not found');
+    answer(url).then(
+      ({ status, body }) => send(status, body),
+      (error: Error) => {
+        env.log('warn', 'the monitoring agent cannot answer', { error: error.message });
+        send(500, 'Internal error: see the agent log on the node');
+      },
+    );
+  });
+  server.maxConnections = max_connections;
+  server.maxRequestsPerSocket = 1;
+  server.timeout = client_timeout_ms;
+
+  let cancel: (() => void) | undefined;
+  const listen = (): void => void server.listen(address);
+  server.on('listening', () => env.log('info', 'the monitoring agent is up', address));
+  server.on('error', (error) => {
+    if (server.listening) return;
+    env.log(cancel ? 'debug' : 'warn', 'cannot start the monitoring agent', { error: error.message });
+    cancel = env.after(retry_ms, listen);
+  });
+  listen();
+
+  return () => {
+    cancel?.();
+    server.close();
+    server.closeAllConnections();
+  };
+}

@@ -1,0 +1,50 @@
+/** What one node knows about itself and its instances, for `/skein/v1/metrics/node`. */
+import type { BackupStatus } from '../../../../config/backups/backups.ts';
+import type { HostCounters } from '../../../../drivers/host/host-counters.ts';
+import type { GuestCounters } from '../../../../drivers/hypervisor/usage-types.ts';
+import type { PoolFigures } from '../usage-types.ts';
+
+export interface HostFacts {
+  readonly counters: HostCounters;
+  readonly pools: readonly PoolFigures[];
+  /** By hypervisor: whether it has answered in time. */
+  readonly collectors: readonly (readonly [string, boolean])[];
+  readonly collect_s: number;
+  readonly raft: {
+    readonly is_leader: boolean;
+    readonly has_leader: boolean;
+    readonly term: number;
+    readonly commit: number;
+    readonly applied: number;
+    readonly voters: number;
+    readonly reachable_voters: number;
+  };
+  readonly lease: { readonly stage: string; readonly left_s: number };
+}
+
+export interface InstanceFacts {
+  readonly name: string;
+  /** Null if it is not running. */
+  readonly counters: GuestCounters | null;
+  /** One for each replicated disk. */
+  readonly replicas: readonly {
+    readonly disk: number;
+    readonly in_sync: boolean;
+    /** Null unless a resync is running. */
+    readonly left_bytes: number | null;
+    readonly stalled: boolean;
+  }[];
+  readonly backups: readonly BackupStatus[];
+  /** Null if no schedule covers it. */
+  readonly backup_overdue: boolean | null;
+}
+
+export interface NodeFacts {
+  readonly node: string;
+  readonly sample_age_s: number;
+  readonly state_age_s: number;
+  /** Null if the client may not read the node. */
+  readonly host: HostFacts | null;
+  /** The instances that this node is the primary of. */
+  readonly instances: readonly InstanceFacts[];
+}

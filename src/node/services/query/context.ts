@@ -1,0 +1,110 @@
+/**
+ * What the rows of one query share: the world, and looks through all of it that are made once, when first needed.
+ */
+import type { Cluster, Instance, Node, Params } from '../../../config/model.ts';
+import { fillHvParams } from '../../../config/params.ts';
+import type { LiveNode } from '../../../ops/types.ts';
+import type { QueryWorld } from './types.ts';
+
+export type LiveGuest = LiveNode['guests'][number];
+
+/** Live data older than this says nothing of now. */
+const stale_live_ms = 5_000;
+
+export interface QueryContext extends QueryWorld {
+  readonly cluster: Cluster;
+  /** What a node reports; undefined: it was not heard lately, or is lost. */
+  heard(node: Node | undefined): LiveNode | undefined;
+  /** Where a guest runs, by its uuid. */
+  guestsOf(uuid: string): readonly { readonly node: string; readonly guest: LiveGuest }[];
+  /** Instances that a node owns. */
+  primariesOf(node: string): readonly Instance[];
+  /** Instances whose mirrored disks have their other copy on a node. */
+  secondariesOf(node: string): readonly Instance[];
+  nodesOf(group: string): readonly Node[];
+  /** An instance's hypervisor parameters, filled, without those that only the cluster has. */
+  hvparamsOf(instance: Instance): Params;
+}
+
+/** Ganeti's. */
+const global_hvparams = ['migration_bandwidth', 'migration_mode', 'migration_port', 'xen_cmd'] as const;
+
+/** @returns `make()`, called at the first use only */
+function once<T extends object>(make: () => T): () => T {
+  let made: T | undefined;
+  return () => {
+    made ??= make();
+    return made;
+  };
+}
+
+function grouped<T>(pairs: Iterable<readonly [string, T]>): ReadonlyMap<string, readonly T[]> {
+  const groups = new Map<string, T[]>();
+  for (const [key, value] of pairs) {
+    const group = groups.get(key);
+    if (group) group.push(value);
+    else groups.set(key, [value]);
+  }
+  return groups;
+}
+
+/** uuids of the nodes that have the other copy of an instance's mirrored disks. */
+export function secondNodes({ state }: QueryWorld, instance: Instance): readonly string[] {
+  const [first] = instance.disks;
+  const nodes = (first === undefined ? undefined : state.get('disks', first)?.mirror?.nodes) ?? [];
+  return nodes.filter((uuid) => uuid !== instance.primary_node);
+}
+
+export function createContext(world: QueryWorld): QueryContext {
+  const { state, live } = world;
+  const heard: QueryContext['heard'] = (node) => {
+    if (node === undefined || node.health === 'lost' || node.health === 'fenced') return undefined;
+    const report = live.get(node.uuid);
+    return report && report.age_ms <= stale_live_ms ? report : undefined;
+  };
+  const guests = once(() =>
+    grouped(
+      // The last report of a lost node still lists what ran there.
+      [...live.keys()].flatMap((node) =>
+        (heard(state.get('nodes', node))?.guests ?? []).map(
+          (guest) => [guest.uuid, { node, guest }] as const,
+        ),
+      ),
+    ),
+  );
+  /** Most instances have no parameters of their own: one object serves all of a hypervisor and an OS. */
+  const inherited = new Map<string, Params>();
+  const members = once(() => grouped(state.list('nodes').map((node) => [node.group, node] as const)));
+  return {
+    ...world,
+    get cluster() {
+      return state.get('cluster', 'cluster')!;
+    },
+    heard,
+    guestsOf: (uuid) => guests().get(uuid) ?? [],
+    primariesOf: (node) => state.find('instances', `owner ${node}`),
+    secondariesOf: (node) =>
+      state
+        .find('disks', `copy ${node}`)
+        .flatMap((disk) => {
+          const instance = state.get('instances', disk.instance);
+          return instance?.disks[0] === disk.uuid && instance.primary_node !== node ? [instance] : [];
+        })
+        .sort((a, b) => (a.uuid < b.uuid ? -1 : 1)),
+    nodesOf: (group) => members().get(group) ?? [],
+    hvparamsOf(instance) {
+      const { hypervisor, os, hvparams } = instance;
+      const key = JSON.stringify([hypervisor, os]);
+      let filled = inherited.get(key);
+      if (filled === undefined) {
+        const all: Record<string, Params[string]> = {
+          ...fillHvParams(this.cluster, { hypervisor, os, hvparams: {} }),
+        };
+        for (const name of global_hvparams) delete all[name];
+        filled = all;
+        inherited.set(key, filled);
+      }
+      return Object.keys(hvparams).length === 0 ? filled : { ...filled, ...hvparams };
+    },
+  };
+}

@@ -1,0 +1,198 @@
+/** Fields of jobs, and of the locks that they hold. */
+
+import type { StateView } from '../../../../config/api.ts';
+import { opcodeReasons, submitterOf } from '../../../../config/jobs/reason-trail.ts';
+import { withoutSecrets } from '../../../../config/jobs/secrets.ts';
+import type { Job, JobOp, OpInput } from '../../../../config/model.ts';
+import { projectByUuid } from '../../../../ops/members/scope.ts';
+import { redactUrls } from '../../../../text/redact.ts';
+import { opSummary } from '../../api/events.ts';
+import { type Field, field } from '../field.ts';
+import { projectField } from './project-fields.ts';
+
+/** Ganeti's summaries of these name no object, and clients compare them whole. */
+const unnamed: ReadonlySet<string> = new Set([
+  ...['OP_TAGS_SET', 'OP_TAGS_DEL', 'OP_INSTANCE_RENAME', 'OP_GROUP_RENAME'],
+  ...['OP_CLUSTER_VERIFY', 'OP_CLUSTER_VERIFY_DISKS'],
+]);
+
+const summaryOf = (input: OpInput): string =>
+  opSummary(unnamed.has(input.OP_ID) ? { OP_ID: input.OP_ID } : input);
+
+type Moment = readonly [seconds: number, microseconds: number];
+
+/** As Ganeti writes the times of jobs. */
+function moment(time: number | null): Moment | null {
+  if (time === null) return null;
+  const microseconds = Math.round(time * 1e6);
+  return [Math.floor(microseconds / 1e6), microseconds % 1e6];
+}
+
+/** One value for each opcode. */
+const ofOps =
+  (read: (op: JobOp) => unknown) =>
+  ({ ops }: Job): unknown =>
+    ops.map(read);
+
+const times = (what: string): string => `Timestamp of ${what} (tuple containing seconds and microseconds)`;
+const compared = { compared: 'moment' } as const;
+
+/** Ganeti's rule: the most urgent of its opcodes that have not ended. */
+function priority({ ops }: Job): number {
+  const open = ops.filter(({ end_timestamp }) => end_timestamp === null);
+  return open.length === 0 ? 0 : Math.min(...open.map((op) => op.priority));
+}
+
+/** Each with its trail of reasons, as Ganeti has them. */
+function inputs(job: Job): unknown {
+  const queued = opcodeReasons(job);
+  return job.ops.map(({ input }, at) => {
+    // What the first one came with is the job's.
+    const before = at > 0 && Array.isArray(input.reason) ? input.reason : job.reason;
+    return { ...redactUrls(withoutSecrets(input)), reason: [...before, queued[at]] };
+  });
+}
+
+/** A job of the state, or of an archive. */
+export type JobRow = Job & { readonly archived?: true; readonly project_name?: string | undefined };
+
+export function withProjectName(state: StateView, job: JobRow): JobRow {
+  return job.project === undefined ? job : { ...job, project_name: projectByUuid(state, job.project)?.name };
+}
+
+export const job_fields: readonly Field<JobRow>[] = [
+  field('id', 'ID', 'number', 'Job ID', ({ id }) => id),
+  field('status', 'Status', 'text', 'Job status', ({ status }) => status),
+  field(
+    'summary',
+    'Summary',
+    'other',
+    'List of per-opcode summaries',
+    ofOps(({ input }) => summaryOf(input)),
+  ),
+  field('priority', 'Priority', 'number', 'Current job priority (19 to -20)', priority),
+  field('archived', 'Archived', 'bool', 'Whether job is archived', ({ archived }) => archived === true),
+  field('ops', 'OpCodes', 'other', 'List of all opcodes', inputs),
+  field(
+    'opresult',
+    'OpCode_result',
+    'other',
+    'List of opcodes results',
+    ofOps(({ result }) => redactUrls(result)),
+  ),
+  field(
+    'opstatus',
+    'OpCode_status',
+    'other',
+    'List of opcodes status',
+    ofOps(({ status }) => status),
+  ),
+  field(
+    'oplog',
+    'OpCode_log',
+    'other',
+    'List of opcode output logs',
+    ofOps(({ log }) => redactUrls(log)),
+  ),
+  field(
+    'opstart',
+    'OpCode_start',
+    'other',
+    'List of opcode start timestamps (before acquiring locks)',
+    ofOps(({ start_timestamp }) => moment(start_timestamp)),
+  ),
+  field(
+    'opexec',
+    'OpCode_exec',
+    'other',
+    'List of opcode execution start timestamps (after acquiring locks)',
+    ofOps(({ exec_timestamp }) => moment(exec_timestamp)),
+  ),
+  field(
+    'opend',
+    'OpCode_end',
+    'other',
+    'List of opcode execution end timestamps',
+    ofOps(({ end_timestamp }) => moment(end_timestamp)),
+  ),
+  field(
+    'oppriority',
+    'OpCode_prio',
+    'other',
+    'List of opcode priorities',
+    ofOps((op) => op.priority),
+  ),
+  field(
+    'received_ts',
+    'Received',
+    'other',
+    times('when job was received'),
+    (job) => moment(job.received_timestamp),
+    compared,
+  ),
+  field('start_ts', 'Start', 'other', times('job start'), (job) => moment(job.start_timestamp), compared),
+  field('end_ts', 'End', 'other', times('job end'), (job) => moment(job.end_timestamp), compared),
+  // Not Ganeti's.
+  projectField(({ project_name }) => project_name),
+  field(
+    'cancel_requested',
+    'Canceling',
+    'bool',
+    'Whether cancellation was requested',
+    (job) => job.cancel_requested,
+  ),
+  field('dry_run', 'DryRun', 'bool', 'Whether the job only checks its request', ({ ops }) =>
+    ops.every(({ input }) => input['dry_run'] === true),
+  ),
+  field('hold', 'Hold', 'text', 'Reason why the job is paused', ({ hold }) => hold ?? null),
+  field('locks', 'Locks', 'other', 'Locks that the job holds while it runs', ({ locks }) => locks),
+  field('reason', 'Reason', 'other', 'Reason trail: who submitted the job, and why', ({ reason }) => reason),
+  field(
+    'submitter',
+    'Submitter',
+    'text',
+    'Who submitted the job: user, token, file or local, and a name; empty if the cluster did',
+    ({ reason }) => submitterOf(reason),
+  ),
+  field(
+    'request_id',
+    'RequestID',
+    'text',
+    'ID of the request that submitted the job',
+    ({ request_id }) => request_id,
+  ),
+];
+
+export interface LockRow {
+  readonly name: string;
+  readonly exclusive: boolean;
+  readonly owners: readonly string[];
+  readonly pending: readonly (readonly [mode: string, jobs: readonly string[]])[];
+}
+
+/** Every lock that a running job holds. */
+export function heldLocks(jobs: readonly Job[]): readonly Omit<LockRow, 'pending'>[] {
+  const locks = new Map<string, { readonly name: string; exclusive: boolean; readonly owners: string[] }>();
+  for (const { id, status, locks: held } of jobs) {
+    if (status !== 'running' && status !== 'canceling') continue;
+    for (const { name, exclusive } of held) {
+      const lock = locks.get(name) ?? { name, exclusive, owners: [] };
+      lock.owners.push(`job${id}`);
+      locks.set(name, lock);
+    }
+  }
+  return [...locks.values()];
+}
+
+export const lock_fields: readonly Field<LockRow>[] = [
+  field('name', 'Name', 'other', 'Lock name', ({ name }) => name),
+  field(
+    'mode',
+    'Mode',
+    'other',
+    'Mode in which the lock is currently acquired (exclusive or shared)',
+    ({ exclusive }) => (exclusive ? 'exclusive' : 'shared'),
+  ),
+  field('owner', 'Owner', 'other', 'Current lock owner(s)', ({ owners }) => owners),
+  field('pending', 'Pending', 'other', 'Jobs waiting for the lock', ({ pending }) => pending),
+];

@@ -1,0 +1,123 @@
+/** Fields of disks, tags and exports. */
+import type { StateView } from '../../../../config/api.ts';
+import { shownLogicalId } from '../../../../config/disks/drbd.ts';
+import type { Disk } from '../../../../config/model.ts';
+import { projectOfDisk } from '../../../../config/projects/usage.ts';
+import type { QueryContext } from '../context.ts';
+import { type Field, field } from '../field.ts';
+import { projectField } from './project-fields.ts';
+
+export interface DiskRow {
+  readonly context: QueryContext;
+  readonly disk: Disk;
+}
+
+export const disk_fields: readonly Field<DiskRow>[] = [
+  field('uuid', 'UUID', 'text', 'Disk UUID', ({ disk }) => disk.uuid),
+  field('name', 'Name', 'text', 'Disk name', ({ disk }) => disk.name),
+  projectField(({ context, disk }) => projectOfDisk(context.state, disk)),
+  field(
+    'instance',
+    'InstanceUUID',
+    'text',
+    'UUID of the instance that uses the disk',
+    ({ disk }) => disk.instance,
+  ),
+  field(
+    'instance.name',
+    'Instance',
+    'text',
+    'Instance that uses the disk',
+    ({ context, disk }) => context.state.get('instances', disk.instance)?.name,
+  ),
+  field(
+    'detached',
+    'Detached',
+    'bool',
+    'Whether the disk is detached',
+    ({ disk }) => disk.detached !== undefined,
+  ),
+  field(
+    'node',
+    'Node',
+    'text',
+    'Primary node of the instance, or the node that stores a detached disk',
+    ({ context: { state }, disk }) => {
+      const node = disk.detached?.node ?? state.get('instances', disk.instance)?.owner.node;
+      return state.get('nodes', node ?? '')?.name;
+    },
+  ),
+  field('iv_name', 'IvName', 'text', 'Position in the instance, such as disk/0', ({ disk }) => disk.iv_name),
+  field('dev_type', 'Type', 'text', 'Disk template', ({ disk }) => disk.dev_type),
+  field('size', 'Size', 'unit', 'Disk size', ({ disk }) => disk.size),
+  field('mode', 'Mode', 'text', 'Access mode: rw or ro', ({ disk }) => disk.mode),
+  field('logical_id', 'LogicalID', 'other', 'Identifier of the disk in its storage backend', ({ disk }) =>
+    shownLogicalId(disk.dev_type, disk.logical_id),
+  ),
+  field(
+    'mirror',
+    'Mirror',
+    'other',
+    'Nodes that have a replica, and which replicas are in sync',
+    ({ disk }) => disk.mirror ?? null,
+  ),
+  field('ctime', 'CTime', 'timestamp', 'Creation timestamp', ({ disk }) => disk.ctime),
+  field('mtime', 'MTime', 'timestamp', 'Modification timestamp', ({ disk }) => disk.mtime),
+  field(
+    'serial_no',
+    'SerialNo',
+    'number',
+    'Disk object serial number, incremented on each modification',
+    ({ disk }) => disk.serial_no,
+  ),
+];
+
+export interface TagRow {
+  readonly kind: string;
+  readonly name: string;
+  readonly tag: string;
+}
+
+export function tagRows(state: StateView): readonly TagRow[] {
+  const of = (kind: string, name: string, tags: readonly string[]) =>
+    tags.map((tag) => ({ kind, name, tag }));
+  return [
+    ...of('cluster', 'cluster', state.get('cluster', 'cluster')?.tags ?? []),
+    ...state.list('groups').flatMap(({ name, tags }) => of('nodegroup', name, tags)),
+    ...state.list('nodes').flatMap(({ name, tags }) => of('node', name, tags)),
+    ...state.list('instances').flatMap(({ name, tags }) => of('instance', name, tags)),
+    ...state.list('networks').flatMap(({ name, tags }) => of('network', name, tags)),
+  ];
+}
+
+export const tag_fields: readonly Field<TagRow>[] = [
+  field('tag', 'Tag', 'text', 'Tag', ({ tag }) => tag),
+  field(
+    'kind',
+    'Kind',
+    'text',
+    'Kind of the tagged object: cluster, nodegroup, node, instance or network',
+    ({ kind }) => kind,
+  ),
+  field('name', 'Name', 'text', 'Name of the tagged object', ({ name }) => name),
+  field('path', 'Path', 'text', 'Path of the tagged object, in Ganeti format', ({ kind, name }) =>
+    kind === 'cluster' ? '/cluster' : `/${kind}s/${name}`,
+  ),
+];
+
+export interface ExportRow {
+  readonly node: string;
+  readonly export: string | null;
+}
+
+/** As its hosts have told lately. */
+export function exportRows({ state, heard }: QueryContext): readonly ExportRow[] {
+  return state
+    .list('nodes')
+    .flatMap((node) => (heard(node)?.backups ?? []).map((name) => ({ node: node.name, export: name })));
+}
+
+export const export_fields: readonly Field<ExportRow>[] = [
+  field('node', 'Node', 'text', 'Node name', ({ node }) => node, { compared: 'hostname', live: true }),
+  field('export', 'Export', 'text', 'Export name', (row) => row.export, { live: true }),
+];

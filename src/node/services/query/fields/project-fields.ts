@@ -1,0 +1,78 @@
+/** Fields of projects, and the field by which other objects name their project. */
+
+import type { StateView } from '../../../../config/api.ts';
+import type { Project } from '../../../../config/model.ts';
+import type { Usage } from '../../../../config/projects/project-schemas.ts';
+import {
+  isSize,
+  projectUsage,
+  type QuotaResource,
+  quota_resources,
+} from '../../../../config/projects/usage.ts';
+import { type Field, field, itemFields } from '../field.ts';
+
+export interface ProjectRow extends Project {
+  readonly state: StateView;
+  readonly usage: () => Usage;
+}
+
+export function projectRow(state: StateView, project: Project): ProjectRow {
+  let usage: Usage | undefined;
+  return { ...project, state, usage: () => (usage ??= projectUsage(state, project.name)) };
+}
+
+export function projectField<Row>(projectOf: (row: Row) => string | undefined): Field<Row> {
+  return field(
+    'project',
+    'Project',
+    'text',
+    'The project that owns it, if any',
+    (row) => projectOf(row) ?? '',
+  );
+}
+
+const titles: Readonly<Record<QuotaResource, string>> = {
+  instances: 'Instances',
+  vcpus: 'VCPUs',
+  memory: 'Memory',
+  disk: 'Disk',
+  addresses: 'Addresses',
+};
+
+function resourceFields(resource: QuotaResource): readonly Field<ProjectRow>[] {
+  const kind = isSize(resource) ? 'unit' : 'number';
+  const title = titles[resource];
+  return [
+    field(`usage.${resource}`, title, kind, `${title} in use`, (row) => row.usage()[resource]),
+    field(`quota.${resource}`, `Max${title}`, kind, `${title} allowed`, (row) => row.quota[resource] ?? null),
+  ];
+}
+
+const namesOf = (
+  state: StateView,
+  table: 'networks' | 'groups',
+  uuids: readonly string[],
+): readonly string[] => uuids.flatMap((uuid) => state.get(table, uuid)?.name ?? []);
+
+export const project_fields: readonly Field<ProjectRow>[] = [
+  field('name', 'Project', 'text', 'Name', ({ name }) => name),
+  ...itemFields<ProjectRow>('Project', (row) => ({ ...row, tags: [] })).filter(({ name }) => name !== 'tags'),
+  field('description', 'Description', 'text', 'Description', ({ description }) => description),
+  field('quota', 'Quota', 'other', 'Its limits, with sizes in MiB', ({ quota }) => quota),
+  field('usage', 'Usage', 'other', 'What it uses, with sizes in MiB', (row) => row.usage()),
+  ...quota_resources.flatMap(resourceFields),
+  field('networks', 'Networks', 'other', 'Networks that it may use', (row) =>
+    namesOf(row.state, 'networks', row.networks),
+  ),
+  field('groups', 'Groups', 'other', 'Node groups that it may use; empty if it may use all', (row) =>
+    namesOf(row.state, 'groups', row.groups ?? []),
+  ),
+  field(
+    'backup_targets',
+    'BackupTargets',
+    'other',
+    'Backup targets that it may use',
+    (row) => row.backup_targets,
+  ),
+  field('grants', 'Grants', 'other', 'Its members and their roles', ({ grants }) => grants),
+];

@@ -1,0 +1,183 @@
+/**
+ * Filters in Ganeti's wire form (nested lists, each with its operator first), compiled once for a query.
+ *
+ * A comparison does not hold where the object has no value to compare; `!=` does, as it is the opposite of `==`.
+ * Ganeti lets such an object pass every comparison.
+ */
+import { canonical } from '../../../config/networks/addresses.ts';
+import { normalizeName } from '../../../config/validate.ts';
+import { type Field, offline } from './field.ts';
+import { compilePattern } from './pattern.ts';
+import { QueryError, type QueryFilter } from './types.ts';
+
+type Predicate<Row> = (row: Row) => boolean;
+/** Whether a value that is there passes. */
+type Test = (value: unknown) => boolean;
+
+const most_levels = 100;
+const most_parts = 10_000;
+
+const orders: ReadonlyMap<unknown, (order: number) => boolean> = new Map([
+  ['==', (order: number) => order === 0],
+  ['=', (order) => order === 0],
+  ['!=', (order) => order === 0],
+  ['<', (order) => order < 0],
+  ['<=', (order) => order <= 0],
+  ['>', (order) => order > 0],
+  ['>=', (order) => order >= 0],
+]);
+const operators = ['&', '|', '!', '?', ...orders.keys(), '=~', '=[]'];
+
+const shown = (value: unknown): string => {
+  const text = JSON.stringify(value) ?? String(value);
+  return text.length > 60 ? `${text.slice(0, 60)}…` : text;
+};
+
+/** Ganeti's truth: of lists and objects, those that have something. */
+function isTrue(value: unknown): boolean {
+  return typeof value === 'object' && value !== null ? Object.keys(value).length > 0 : Boolean(value);
+}
+
+function isHostname(name: string, wanted: string): boolean {
+  return name === wanted || (wanted !== '' && name.startsWith(`${wanted}.`));
+}
+
+/** Fields whose values are MAC or IP addresses, or lists of them. */
+const address_field =
+  /^((nic\.)?(ips?|macs?|addresses)(\/\d+)?|address|[ps]ip|master_ip|gateway6?|network6|mac_prefix)$/;
+
+/** The value in the spelling in which the field has its own. */
+function spelling<T>({ name, compared }: Field<never>, value: T): T | string {
+  if (typeof value !== 'string') return value;
+  if (compared === 'hostname') return normalizeName(value);
+  return address_field.test(name) ? canonical(value.toLowerCase()) : value;
+}
+
+function comparison(operator: unknown, field: Field<never>, typed: unknown): Test {
+  const { name, compared } = field;
+  const wanted = spelling(field, typed);
+  if (typeof wanted !== 'string' && typeof wanted !== 'number')
+    throw new QueryError(`filter: ${name} is compared with ${shown(wanted)}: expected a string or a number`);
+  const holds = orders.get(operator)!;
+  const by_hostname = compared === 'hostname' && ['==', '=', '!='].includes(operator as string);
+  return (found) => {
+    const value =
+      compared === 'moment'
+        ? (found as readonly unknown[])[0]
+        : compared === 'hostname'
+          ? found
+          : spelling(field, found);
+    if (typeof value !== typeof wanted)
+      throw new QueryError(
+        `filter: ${name} is ${shown(value)}, which cannot be compared with ${shown(wanted)}`,
+      );
+    if (by_hostname) return isHostname(value as string, wanted as string);
+    return holds((value as typeof wanted) < wanted ? -1 : value === wanted ? 0 : 1);
+  };
+}
+
+function match({ name }: Field<never>, pattern: unknown): Test {
+  if (typeof pattern !== 'string')
+    throw new QueryError(`filter: ${name} is matched with ${shown(pattern)}: expected a regular expression`);
+  const matches = compilePattern(pattern);
+  return (value) => {
+    if (typeof value === 'string') return matches(value);
+    throw new QueryError(`filter: ${name} is ${shown(value)}, but only a string can be matched`);
+  };
+}
+
+function member(field: Field<never>, typed: unknown): Test {
+  const { name } = field;
+  const wanted = spelling(field, typed);
+  return (value) => {
+    if (Array.isArray(value)) return value.some((each) => spelling(field, each) === wanted);
+    throw new QueryError(`filter: ${name} is ${shown(value)}, but only a list can contain ${shown(wanted)}`);
+  };
+}
+
+export interface CompiledFilter<Row> {
+  readonly holds: Predicate<Row>;
+  /** Whether it looks at what the nodes reported last. */
+  readonly live: boolean;
+}
+
+/**
+ * @throws QueryError where it is malformed, or names a field that is not there. The predicate throws it, too: for a value
+ * that cannot be compared.
+ */
+export function compileFilter<Row>(
+  filter: QueryFilter,
+  fields: ReadonlyMap<string, Field<Row>>,
+): CompiledFilter<Row> {
+  let parts = 0;
+  let live = false;
+  const fieldOf = (name: unknown): Field<Row> => {
+    const found = typeof name === 'string' ? fields.get(name) : undefined;
+    if (found) return found;
+    throw new QueryError(`filter: unknown field ${shown(name)}`);
+  };
+  const compile = (part: unknown, level: number): Predicate<Row> => {
+    if (!Array.isArray(part) || part.length === 0)
+      throw new QueryError(
+        `filter: invalid expression ${shown(part)}: expected a list such as ["==", FIELD, VALUE]`,
+      );
+    parts += 1;
+    if (level > most_levels || parts > most_parts)
+      throw new QueryError(`filter: expected at most ${most_levels} levels and ${most_parts} parts`);
+    const [operator, ...operands] = part as readonly unknown[];
+    const take = (count: number): void => {
+      if (operands.length !== count)
+        throw new QueryError(`filter: ${shown(part)}: expected ${count} after ${shown(operator)}`);
+    };
+    if (operator === '&' || operator === '|') {
+      const inner = operands.map((one) => compile(one, level + 1));
+      return operator === '&'
+        ? (row) => inner.every((holds) => holds(row))
+        : (row) => inner.some((holds) => holds(row));
+    }
+    if (operator === '!') {
+      take(1);
+      const holds = compile(operands[0], level + 1);
+      return (row) => !holds(row);
+    }
+    if (!operators.includes(operator as string))
+      throw new QueryError(
+        `filter: unknown operator ${shown(operator)}: expected one of ${operators.join(' ')}`,
+      );
+    take(operator === '?' ? 1 : 2);
+    const field = fieldOf(operands[0]);
+    live ||= field.live === true;
+    const [, wanted] = operands;
+    const test = (): Test => {
+      if (operator === '?') return isTrue;
+      if (operator === '=~') return match(field, wanted);
+      return operator === '=[]' ? member(field, wanted) : comparison(operator, field, wanted);
+    };
+    const passes = test();
+    const opposite = operator === '!=';
+    return (row) => {
+      const value = field.get(row);
+      const is_there = value !== undefined && value !== null && value !== offline;
+      return (is_there && passes(value)) !== opposite;
+    };
+  };
+  const holds = compile(filter, 0);
+  return { holds, live };
+}
+
+/**
+ * Rows among which are all that pass a filter, some perhaps twice; null: any may. The filter is one that compiles.
+ * @param equal the same of one comparison with `==`
+ */
+export function candidates<Row>(
+  filter: unknown,
+  equal: (field: unknown, value: unknown) => readonly Row[] | null,
+): readonly Row[] | null {
+  const [operator, ...operands] = filter as readonly unknown[];
+  if (operator === '==' || operator === '=') return equal(operands[0], operands[1]);
+  // The first alone: a part before the names sees all rows, and may refuse the query for one of them.
+  if (operator === '&' && operands.length > 0) return candidates(operands[0], equal);
+  if (operator !== '|') return null;
+  const parts = operands.map((one) => candidates(one, equal));
+  return parts.every((part) => part !== null) ? parts.flat() : null;
+}

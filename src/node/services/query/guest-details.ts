@@ -1,0 +1,60 @@
+/**
+ * Fields that only an instance's node knows. They are in neither the Raft log nor lease renewals, so a query that
+ * reads one asks the nodes of its rows. A node answers from memory, without waiting for any guest.
+ */
+import { wantsCommonCpu } from '../../../config/hypervisors/common-cpu.ts';
+import type { GuestDetails } from '../../../drivers/hypervisor/types.ts';
+import type { Member } from '../../base/member-types.ts';
+import { type Field, field } from './field.ts';
+import type { InstanceRow } from './instance-row.ts';
+import type { QueryWorld } from './types.ts';
+
+const ask_timeout_ms = 1_000;
+
+/** @param applies false if the instance's parameters show that there is nothing to ask for */
+function detail(row: InstanceRow, applies: boolean, read: (details: GuestDetails) => unknown): unknown {
+  if (!applies) return null;
+  const { uuid, primary_node } = row.instance;
+  return row.ofGuest(() => {
+    const details = row.context.guestDetails?.(primary_node)?.get(uuid);
+    return details && read(details);
+  });
+}
+
+export const guest_detail_fields: readonly Field<InstanceRow>[] = [
+  field(
+    'guest_addresses',
+    'GuestAddresses',
+    'other',
+    'IP addresses that the guest agent reports (needs use_guest_agent)',
+    (row) => detail(row, row.hvparams['use_guest_agent'] === true, ({ addresses }) => addresses),
+    { live: true },
+  ),
+  field(
+    'oper_cpu_type',
+    'CPUModel',
+    'text',
+    'CPU model of the running guest, if its cpu_type is common',
+    (row) => detail(row, wantsCommonCpu(row.hvparams), ({ cpu_type }) => cpu_type),
+    { live: true },
+  ),
+];
+
+/** @param nodes by UUID */
+export async function surveyGuests(
+  { mesh, state }: Pick<Member, 'mesh' | 'state'>,
+  nodes: ReadonlySet<string>,
+): Promise<NonNullable<QueryWorld['guestDetails']>> {
+  const answers = new Map<string, ReadonlyMap<string, GuestDetails>>();
+  const asked = state.list('nodes').filter(({ uuid }) => nodes.has(uuid));
+  await Promise.all(
+    asked.map(async ({ uuid, member }) => {
+      // The fields have no data if the node is slow or runs an older release.
+      const found = await mesh
+        .call(member, 'guest.details', {}, { timeout_ms: ask_timeout_ms })
+        .catch(() => []);
+      answers.set(uuid, new Map(found.map((details) => [details.uuid, details])));
+    }),
+  );
+  return (node) => answers.get(node);
+}

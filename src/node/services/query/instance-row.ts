@@ -1,0 +1,155 @@
+/**
+ * An instance as queries see it: configuration joined with what the nodes reported last. What takes time is worked out
+ * when a field needs it, once.
+ */
+
+import { keptReplicas } from '../../../config/disks/kept-replicas.ts';
+import { dataDisks } from '../../../config/disks/state-disks.ts';
+import { hypervisorHas } from '../../../config/hypervisors/index.ts';
+import type { Disk, Instance, Node, Params } from '../../../config/model.ts';
+import { fillBeParams, fillNicParams } from '../../../config/params.ts';
+import { consoleData } from '../../../ops/opcodes/instance/console-data.ts';
+import type { LiveNode } from '../../../ops/types.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import { type LiveGuest, type QueryContext, secondNodes } from './context.ts';
+import { offline } from './field.ts';
+
+export class InstanceRow {
+  readonly context: QueryContext;
+  readonly instance: Instance;
+  #disks: readonly Disk[] | undefined;
+  #beparams: Params | undefined;
+  #hvparams: Params | undefined;
+  #nicparams: readonly Params[] | undefined;
+
+  constructor(context: QueryContext, instance: Instance) {
+    this.context = context;
+    this.instance = instance;
+  }
+
+  get node(): Node | undefined {
+    return this.context.state.get('nodes', this.instance.primary_node);
+  }
+
+  get second(): readonly Node[] {
+    const { state } = this.context;
+    return secondNodes(this.context, this.instance).flatMap((uuid) => state.get('nodes', uuid) ?? []);
+  }
+
+  /** Without the state disks. */
+  get disks(): readonly Disk[] {
+    return dataDisks(this.all_disks);
+  }
+
+  get all_disks(): readonly Disk[] {
+    const { state } = this.context;
+    this.#disks ??= this.instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+    return this.#disks;
+  }
+
+  get beparams(): Params {
+    this.#beparams ??= { ...fillBeParams(this.context.cluster, this.instance) };
+    return this.#beparams;
+  }
+
+  get hvparams(): Params {
+    this.#hvparams ??= this.context.hvparamsOf(this.instance);
+    return this.#hvparams;
+  }
+
+  /** Of each network interface. */
+  get nicparams(): readonly Params[] {
+    const { cluster, state } = this.context;
+    const group = this.node && state.get('groups', this.node.group);
+    this.#nicparams ??= this.instance.nics.map((nic) => ({ ...fillNicParams(cluster, nic, group) }));
+    return this.#nicparams;
+  }
+
+  get network_names(): readonly (string | null)[] {
+    const { state } = this.context;
+    return this.instance.nics.map(({ network }) => (network && state.get('networks', network)?.name) ?? null);
+  }
+
+  get status(): string {
+    const { context, instance, node } = this;
+    const guests = context.guestsOf(instance.uuid);
+    const here = guests.find((found) => found.node === instance.primary_node)?.guest;
+    return instanceStatus(instance, node, context.heard(node), here, here === undefined && guests.length > 0);
+  }
+
+  /** What `read` says of the guest; of one that does not run there is none. */
+  ofGuest(read: (guest: LiveGuest) => unknown): unknown {
+    const { context, instance, node } = this;
+    if (node?.offline) return offline;
+    if (context.heard(node) === undefined) return undefined;
+    const guests = context.guestsOf(instance.uuid);
+    const found = guests.find((one) => one.node === instance.primary_node) ?? guests[0];
+    return found === undefined ? null : read(found.guest);
+  }
+
+  /** undefined: nobody can say. */
+  get runs(): boolean | undefined {
+    const runs = this.ofGuest(() => true);
+    return runs === undefined || runs === offline ? undefined : runs === true;
+  }
+
+  /** Which copies are behind, and how far they have been brought up to date; null: it has no mirrored disks. */
+  get mirror(): string | null {
+    const { context, disks } = this;
+    const mirrors = disks.flatMap(({ mirror }) => mirror ?? []);
+    if (mirrors.length === 0) return null;
+    if (mirrors.some(({ nodes }) => nodes.length < 2)) return 'no second copy';
+    const behind = new Set(
+      mirrors.flatMap(({ nodes, in_sync }) => nodes.filter((node) => !in_sync.includes(node))),
+    );
+    const names = [...behind].map((uuid) => context.state.get('nodes', uuid)?.name ?? uuid);
+    if (names.length === 0) return 'in sync';
+    const reported = context.live.get(this.instance.primary_node)?.mirrors ?? [];
+    const copied = reported.filter(({ disk }) => disks.some(({ uuid }) => uuid === disk));
+    const [problem] = copied.flatMap((one) => one.problem ?? []);
+    if (problem !== undefined) return `behind on ${names.join(' and ')}: ${problem}`;
+    const left_mib = copied.reduce((sum, { left_bytes }) => sum + left_bytes, 0) / bytes_per_mib;
+    const progress = copied.length === 0 ? '' : `, ${Math.ceil(left_mib)} MiB left`;
+    return `behind on ${names.join(' and ')}${progress}`;
+  }
+
+  get kept_replicas(): readonly string[] {
+    const { state } = this.context;
+    return keptReplicas(state, this.instance).map(({ node }) => state.get('nodes', node)?.name ?? node);
+  }
+
+  /** How to reach its console, in Ganeti's form. */
+  get console(): unknown {
+    const { instance, node } = this;
+    const data = (port?: number) => consoleData(instance, this.hvparams, node?.name ?? '', port);
+    // That there is none can be said of one that does not run, too.
+    return hypervisorHas(instance.hypervisor, 'console')
+      ? this.ofGuest(({ screen_port }) => data(screen_port))
+      : data();
+  }
+}
+
+/**
+ * Ganeti's word for how an instance is.
+ * @param report what its node said lately
+ * @param guest it, if it runs there
+ * @param elsewhere it runs on another node, and not there
+ */
+export function instanceStatus(
+  instance: Pick<Instance, 'admin_state' | 'admin_state_source'>,
+  node: Pick<Node, 'offline'> | undefined,
+  report: LiveNode | undefined,
+  guest: Pick<LiveGuest, 'state'> | undefined,
+  elsewhere: boolean,
+): string {
+  const { admin_state } = instance;
+  if (node?.offline) return 'ERROR_nodeoffline';
+  if (report === undefined) return admin_state === 'up' ? 'ERROR_nodedown' : `ADMIN_${admin_state}`;
+  if (elsewhere) return 'ERROR_wrongnode';
+  if (guest) {
+    if (admin_state !== 'up') return 'ERROR_up';
+    return guest.state === 'paused' ? 'paused' : 'running';
+  }
+  if (admin_state === 'up') return 'ERROR_down';
+  return instance.admin_state_source === 'user' ? 'USER_down' : `ADMIN_${admin_state}`;
+}

@@ -1,0 +1,127 @@
+/**
+ * The remote API of a member, from when it has a certificate and its port: both may take a while (another program's
+ * server may still have the port), and neither is a reason for the agent not to do its work.
+ */
+
+import { join } from 'node:path';
+import type { CertificateReport } from '../../../ops/verbs/host-verbs.ts';
+import type { RapiOptions } from '../../base/agent-options.ts';
+import type { ApiHandler } from '../../base/api/api-server.ts';
+import { readState } from '../../base/api/read-state.ts';
+import type { Member } from '../../base/member-types.ts';
+import { keepSweepingUploads } from '../../local/images/uploads.ts';
+import { accountDeps } from '../access/account-deps.ts';
+import { Sessions } from '../access/sessions.ts';
+import { openUsersFile } from '../access/users-file.ts';
+import { type ConsoleKind, openConsoleStream } from '../api/methods/console-methods.ts';
+import { createClusterApi } from './cluster-api.ts';
+import type { AuditDeps } from './request-audit.ts';
+import { type RapiServer, startRapiServer } from './server.ts';
+import { acmeContexts } from './tls/acme-certificate.ts';
+import { certificateReport, createCertificates, namesOf } from './tls/certificates.ts';
+
+/** Then certificates are looked at again. */
+const poll_ms = 60_000;
+const first_retry_ms = 500;
+const quiet_retry_ms = 2_000;
+
+export interface Rapi {
+  /** null: it speaks plain HTTP. */
+  certificate(): Promise<CertificateReport | null>;
+  close(): Promise<void>;
+}
+
+export function runRapi(
+  member: Member,
+  options: RapiOptions,
+  methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'>,
+  version: string,
+  audit: Pick<AuditDeps, 'audit' | 'hasUsedAllowance'>,
+): Rapi {
+  const { env } = member;
+  const { host, port, ssl, users, certificate, require_authentication } = options;
+  const certificates = ssl
+    ? createCertificates(member, join(member.options.data_dir, 'rapi'), certificate)
+    : async () => null;
+  const users_file = openUsersFile(users, env);
+  const deps = {
+    env,
+    ...audit,
+    cluster: createClusterApi(methods, version, env),
+    users: users_file.users,
+    sessions: new Sessions(accountDeps(member, users_file)),
+    onApplied: member.onApplied,
+    openConsole: (uuid: string, kind: ConsoleKind) => openConsoleStream(member, uuid, kind),
+    state: () => readState(member, false).then(() => member.state),
+    require_authentication,
+  };
+  let server: RapiServer | null = null;
+  let shown = '';
+  let closed = false;
+  const cluster = () => member.state.get('cluster', 'cluster');
+  const source = () => cluster()?.rapi_pem ?? cluster()?.rapi_authority ?? '';
+  /** Changes whenever another certificate is due. */
+  const inputs = (): string => [source(), ...namesOf(member)].join(' ');
+  let seen_inputs = '';
+  /** The source when the last look began, and when the last one did that went well. */
+  let seen = '';
+  let taken = '';
+  let refreshing = false;
+  let cancel: () => void = () => undefined;
+
+  async function refresh(): Promise<void> {
+    const pair = await certificates();
+    if (closed) return;
+    if (server === null) {
+      server = await startRapiServer({ host, port }, pair, deps, acmeContexts(member));
+      if (closed) return server.close();
+      env.log('info', 'the remote API is up', { host, port: server.port, ssl });
+    } else if (pair && pair.cert !== shown) server.useCertificate(pair);
+    shown = pair?.cert ?? '';
+    taken = seen;
+  }
+
+  /** What the chain that is shown should end with. */
+  function expected(): string {
+    if (cluster()?.rapi_pem === undefined) return source();
+    return taken === source() ? shown : '';
+  }
+
+  function again(delay_ms: number, retry_ms: number): void {
+    if (closed) return;
+    refreshing = false;
+    cancel();
+    cancel = env.after(inputs() === seen_inputs ? delay_ms : 0, () => {
+      refreshing = true;
+      seen_inputs = inputs();
+      seen = source();
+      refresh().then(
+        () => again(poll_ms, first_retry_ms),
+        (error: Error) => {
+          // A host that has just joined knows nothing yet.
+          const level = retry_ms > quiet_retry_ms ? 'warn' : 'debug';
+          env.log(level, 'cannot start the remote API', { error: error.message, again_ms: retry_ms });
+          again(retry_ms, Math.min(poll_ms, 2 * retry_ms));
+        },
+      );
+    });
+  }
+  again(0, first_retry_ms);
+  const stopSweeping = keepSweepingUploads(member);
+  const unwatch = member.onApplied(() => {
+    if (refreshing || inputs() === seen_inputs) return;
+    seen_inputs = inputs();
+    again(0, first_retry_ms);
+  });
+
+  return {
+    certificate: async () => (ssl ? certificateReport(certificate, shown, expected()) : null),
+    async close() {
+      unwatch();
+      stopSweeping();
+      closed = true;
+      cancel();
+      await server?.close();
+    },
+  };
+}

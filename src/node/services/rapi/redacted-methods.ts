@@ -1,0 +1,41 @@
+/** The API methods as a client without the right to secrets gets them. Every route goes through these methods. */
+import { namesAllowed } from '../../../config/access/api-token.ts';
+import { redacted, redactSecrets } from '../../../text/redact.ts';
+import type { ApiHandler } from '../../base/api/api-server.ts';
+import { HttpError } from '../../base/api/http-error.ts';
+import type { ApiMethods } from '../api/api-types.ts';
+
+type Methods = Pick<ReadonlyMap<string, ApiHandler>, 'get'>;
+
+/** `cluster:modify` is as much as root on the hosts, so nothing could be kept from its holder. */
+export function maySeeSecrets(rights: readonly string[]): boolean {
+  return namesAllowed(rights, 'cluster', 'modify').includes('*');
+}
+
+/** A client that reads parameters, changes one and sends all of them back would overwrite the hidden ones. */
+function refusePlaceholders({ jobs }: ApiMethods['submit']['params']): void {
+  for (const op of jobs.flatMap(({ ops }) => ops))
+    for (const [name, value] of Object.entries(op['osparams'] ?? {}))
+      if (typeof value === 'string' && value.includes(redacted))
+        throw new HttpError(
+          400,
+          `The OS parameter ${name} contains the placeholder of a hidden value: send the real value, or leave the parameter out`,
+        );
+}
+
+export function redactedMethods(methods: Methods): Methods {
+  return {
+    get(name: string): ApiHandler | undefined {
+      const handler = methods.get(name);
+      // The admin of a project must get the secret of the token that they create.
+      if (handler === undefined || name === 'api-token.add') return handler;
+      return async (params, context) => {
+        if (name === 'submit') refusePlaceholders(params as ApiMethods['submit']['params']);
+        // A filter on the real values would reveal them by the rows that it selects.
+        const given = name === 'query2' && params['filter'] ? { ...params, filter_redacted: true } : params;
+        const event = (data: unknown): void => context.event(redactSecrets(data));
+        return redactSecrets(await handler(given, { ...context, event }));
+      };
+    },
+  };
+}

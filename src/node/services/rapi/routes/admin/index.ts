@@ -1,0 +1,60 @@
+/** The routes that only administrators may use, even to read. Their methods check what the caller may grant. */
+
+import { HttpError } from '../../../../base/api/http-error.ts';
+import { maySeeSecrets } from '../../redacted-methods.ts';
+import { isDict, type RapiRequest } from '../../request.ts';
+import type { Resource } from '../../resource.ts';
+import { alert_target_resources } from './alert-targets.ts';
+import { audit_resource } from './audit.ts';
+import { join_token_resources } from './join-tokens.ts';
+import { log_resource } from './logs.ts';
+import { realm_resources } from './realms.ts';
+import { token_resources } from './tokens.ts';
+import { user_resources } from './users.ts';
+
+/** These changes leave no job behind, so the agent's log records who made them. */
+function logChange({ method, path }: Resource, request: RapiRequest): void {
+  const { sessions, caller, address } = request.access;
+  const body = isDict(request.body) ? request.body : {};
+  sessions?.deps.env.log('info', 'an administrator made a change through the remote API', {
+    user: `${caller?.kind} ${caller?.name}`,
+    address,
+    route: `${method} ${path}`,
+    subject: Object.values(request.path)[0] ?? body['name'] ?? null,
+  });
+}
+
+/** Their methods limit the admin of a project to that project. */
+const of_projects: readonly Resource[] = [...token_resources, audit_resource];
+
+function forAdministrators(resource: Resource): Resource {
+  const by_role = of_projects.includes(resource);
+  return {
+    ...resource,
+    access: 'write',
+    about: `${resource.about} (needs \`cluster:modify\`${by_role ? ', or the role admin in a project' : ''})`,
+    async answer(request, cluster) {
+      const { caller, setHeader } = request.access;
+      const has_role = by_role && [...(caller?.roles?.values() ?? [])].includes('admin');
+      if (!has_role && !maySeeSecrets(caller?.rights ?? []))
+        throw new HttpError(
+          403,
+          `Forbidden: the ${caller?.kind} ${caller?.name} lacks cluster:modify for administration`,
+        );
+      setHeader('cache-control', 'no-store');
+      const result = await resource.answer(request, cluster);
+      if (resource.method !== 'GET') logChange(resource, request);
+      return result;
+    },
+  };
+}
+
+export const admin_resources: readonly Resource[] = [
+  ...token_resources,
+  ...user_resources,
+  ...realm_resources,
+  ...join_token_resources,
+  ...alert_target_resources,
+  log_resource,
+  audit_resource,
+].map(forAdministrators);

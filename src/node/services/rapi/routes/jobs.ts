@@ -1,0 +1,137 @@
+/** `/2/jobs`: rows of the table of resources. */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { JobEvent } from '../../../base/api/api-data.ts';
+import { HttpError, shortened } from '../../../base/api/http-error.ts';
+import { having, listOf, rowOf, shortOrBulk, text } from '../answer-schema.ts';
+import { objectOf } from '../body-schema.ts';
+import type { ClusterApi } from '../cluster-api.ts';
+import { type Dict, dictBody, type RapiRequest } from '../request.ts';
+import { get, type Resource } from '../resource.ts';
+import { job_fields } from './field-sets.ts';
+
+/** A client that waits for longer asks again. */
+const wait_ms = 10_000;
+
+const all_fields = [...job_fields, 'oplog', 'opresult'];
+
+type LogEntry = readonly [serial: number, ...unknown[]];
+
+const idOf = ({ path }: RapiRequest) => Number(path['id']);
+
+/** Of that job alone: a filter would be tried on all that are kept. @throws HttpError 404 */
+export async function jobRow(
+  request: RapiRequest,
+  cluster: ClusterApi,
+  fields: readonly string[],
+): Promise<Dict> {
+  const [row] = await cluster.rows(request, 'job', fields, null, [String(idOf(request))]);
+  if (!row) throw new HttpError(404, 'Not Found');
+  return row;
+}
+
+function readWait(request: RapiRequest) {
+  const body = dictBody(request.body);
+  const { fields, previous_job_info: previous = null, previous_log_serial: serial = null } = body;
+  const wrong = (name: string, expected: string) =>
+    new HttpError(400, `Invalid '${name}' body parameter: ${shortened(body[name])}, expected ${expected}`);
+  if (!Array.isArray(fields) || !fields.every((field) => typeof field === 'string'))
+    throw wrong('fields', 'a list of names');
+  if (previous !== null && !Array.isArray(previous)) throw wrong('previous_job_info', 'a list or null');
+  if (serial !== null && !Number.isInteger(serial)) throw wrong('previous_log_serial', 'an integer or null');
+  return { fields: fields as string[], previous, serial: (serial as number | null) ?? -1 };
+}
+
+/**
+ * Answers as soon as the job is not what the client knows of it, at the latest after {@link wait_ms}: as it is then. That
+ * is what Ganeti 3.0 does, although its manual says null.
+ */
+async function waitForChange(request: RapiRequest, cluster: ClusterApi) {
+  const { fields, previous, serial } = readWait(request);
+  let changed = Promise.withResolvers<void>();
+  const over = new AbortController();
+  const end = () => {
+    over.abort();
+    changed.resolve();
+  };
+  const cancel = cluster.after(wait_ms, end);
+  request.signal.addEventListener('abort', end);
+  // It ends with the job, with this request, or because the cluster cannot be asked: then the next look says so.
+  cluster
+    .call('job.watch', { job: idOf(request) }, over.signal, (event) => {
+      if ((event as JobEvent).type === 'job') changed.resolve();
+    })
+    .catch(() => changed.resolve());
+  try {
+    for (;;) {
+      changed = Promise.withResolvers();
+      const row = await jobRow(request, cluster, [...fields, 'oplog']);
+      const job_info = fields.map((field) => row[field]);
+      const log_entries = (row['oplog'] as readonly (readonly LogEntry[])[])
+        .flat()
+        .filter(([at]) => at > serial);
+      if (over.signal.aborted || log_entries.length > 0 || !isDeepStrictEqual(job_info, previous))
+        return { job_info, log_entries };
+      await changed.promise;
+    }
+  } finally {
+    cancel();
+    request.signal.removeEventListener('abort', end);
+    over.abort();
+  }
+}
+
+async function cancelJob(request: RapiRequest, cluster: ClusterApi) {
+  const params = { job: idOf(request), unless_begun: !request.query.flag('kill') };
+  const { canceled, message } = await cluster.call('job.cancel', params, request.signal);
+  return [canceled, message];
+}
+
+export const job_resources: readonly Resource[] = [
+  get(
+    '/2/jobs',
+    'Lists jobs: IDs and URIs, or all fields except logs and results with bulk=1',
+    async (request, cluster) => {
+      const bulk = request.query.flag('bulk');
+      const rows = await cluster.rows(request, 'job', bulk ? job_fields : ['id']);
+      const sorted = rows.toSorted((a, b) => Number(a['id']) - Number(b['id']));
+      return bulk ? sorted : sorted.map(({ id }) => ({ id, uri: `/2/jobs/${id}` }));
+    },
+    { query: ['bulk'], result: () => shortOrBulk({ id: { type: 'integer' } }, rowOf('job', job_fields)) },
+  ),
+  get(
+    '/2/jobs/{#id}',
+    'Returns one job, with logs and results',
+    (request, cluster) => jobRow(request, cluster, all_fields),
+    { result: () => rowOf('job', all_fields) },
+  ),
+  {
+    ...get(
+      '/2/jobs/{#id}',
+      'Cancels a job that has not started; kill=1 also rolls back a running job. Returns a success flag and a message',
+      cancelJob,
+      {
+        access: 'write',
+        query: ['kill'],
+        result: () => ({ type: 'array', prefixItems: [{ type: 'boolean' }, text] }),
+      },
+    ),
+    method: 'DELETE',
+  },
+  {
+    ...get('/2/jobs/{#id}/wait', 'Waits up to 10 s for the job to change', waitForChange, {
+      access: 'write',
+      result: () => having({ job_info: listOf({}), log_entries: listOf(listOf({})) }),
+    }),
+    waits: true,
+    schema: () =>
+      objectOf(
+        {
+          fields: { type: 'array', items: { type: 'string' } },
+          previous_job_info: { type: ['array', 'null'] },
+          previous_log_serial: { type: ['integer', 'null'] },
+        },
+        ['fields'],
+      ),
+  },
+];

@@ -1,0 +1,88 @@
+/** Lists of objects, single objects and their tags: the same for every kind. */
+
+import { HttpError } from '../../../base/api/http-error.ts';
+import type { QueryFilter, QueryKind } from '../../query/types.ts';
+import { listOf, rowOf, shortOrBulk, text } from '../answer-schema.ts';
+import type { ClusterApi } from '../cluster-api.ts';
+import type { Dict, RapiRequest } from '../request.ts';
+import { get, type Resource, submits } from '../resource.ts';
+import { adapted, field_sets } from './field-sets.ts';
+
+type Kind = keyof typeof field_sets;
+
+/** By name, UUID, or, of instances and nodes, the first part of a name if there is only one such. @throws HttpError 404 */
+export async function findRow(
+  request: RapiRequest,
+  cluster: ClusterApi,
+  kind: QueryKind,
+  fields: readonly string[],
+): Promise<Dict> {
+  const wanted = request.path['name']!;
+  const filter: QueryFilter = ['|', ['==', 'name', wanted], ['==', 'uuid', wanted]];
+  const found = await cluster.rows(request, kind, ['name', 'uuid', ...fields], filter);
+  const exact = found.find(({ name, uuid }) => name === wanted || uuid === wanted);
+  const row = exact ?? (found.length === 1 ? found[0] : undefined);
+  if (!row) throw new HttpError(404, 'Not Found');
+  return row;
+}
+
+/** @param key what Ganeti calls an object's name in the short list */
+export function listing(path: string, kind: Kind, key: 'id' | 'name'): readonly Resource[] {
+  const fields: readonly string[] = field_sets[kind];
+  const result = () => rowOf(kind, fields, kind === 'node' ? { secondary_ip: 'sip' } : {});
+  // Only groups have a policy with template names.
+  const settingOf = async (request: RapiRequest, cluster: ClusterApi) =>
+    kind === 'group' ? await cluster.drbdSetting(request) : {};
+  return [
+    get(
+      path,
+      `Lists ${kind}s: names and URIs, or all fields with bulk=1`,
+      async (request, cluster) => {
+        if (request.query.flag('bulk')) {
+          const setting = await settingOf(request, cluster);
+          return (await cluster.rows(request, kind, fields)).map((row) => adapted(kind, row, setting));
+        }
+        const rows = await cluster.rows(request, kind, ['name']);
+        return rows
+          .map((row) => String(row['name']))
+          .sort()
+          .map((name) => ({ [key]: name, uri: `${path}/${name}` }));
+      },
+      { query: ['bulk', 'lock'], result: () => shortOrBulk({ [key]: text }, result()) },
+    ),
+    get(
+      `${path}/{name}`,
+      `One ${kind}`,
+      async (request, cluster) =>
+        adapted(kind, await findRow(request, cluster, kind, fields), await settingOf(request, cluster)),
+      { query: ['lock'], result },
+    ),
+  ];
+}
+
+type TagKind = 'cluster' | 'nodegroup' | 'node' | 'instance' | 'network';
+
+/** @param read the tags as they are */
+export function tagging(path: string, kind: TagKind, read: Resource['answer']): readonly Resource[] {
+  const change = (method: 'PUT' | 'DELETE', opcode: string, about: string) =>
+    submits(method, path, {
+      opcode,
+      about,
+      query: ['tag', 'dry-run'],
+      fixed: ({ path: { name = null }, query }) => ({ kind, name, tags: query.all('tag') }),
+    });
+  return [
+    get(path, `Tags of the ${kind}`, read, { result: () => listOf(text) }),
+    change('PUT', 'OP_TAGS_SET', 'Adds tags'),
+    change('DELETE', 'OP_TAGS_DEL', 'Removes tags'),
+  ];
+}
+
+/** Tags of an object that has a name. */
+export function tagsOf(path: string, kind: Exclude<TagKind, 'cluster'>): readonly Resource[] {
+  const rows = kind === 'nodegroup' ? 'group' : kind;
+  return tagging(`${path}/{name}/tags`, kind, async (request, cluster) => {
+    const { tags } = await findRow(request, cluster, rows, ['tags']);
+    return tags;
+  });
+}

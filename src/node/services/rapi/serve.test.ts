@@ -1,0 +1,481 @@
+/** The remote API over a real socket, before a cluster that only notes what it is asked. */
+import assert from 'node:assert/strict';
+import { request as httpRequest, type IncomingMessage } from 'node:http';
+import { connect } from 'node:net';
+import { type TestContext, test } from 'node:test';
+import { createState } from '../../../config/store/state.ts';
+import { opcodes } from '../../../ops/opcodes/registry.ts';
+import { createTestEnv } from '../../../runtime/testing/env.ts';
+import { savedForms } from '../../../text/testing/variants.ts';
+import { ApiFailure, type ApiHandler } from '../../base/api/api-server.ts';
+import { parseUsers } from '../access/users.ts';
+import { createClusterApi } from './cluster-api.ts';
+import { resources } from './resources.ts';
+import { startRapiServer } from './server.ts';
+
+interface Asked {
+  readonly method?: string;
+  readonly body?: unknown;
+  readonly user?: string | null;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Where the request comes from. */
+  readonly local?: string;
+}
+interface Answer {
+  readonly status: number;
+  readonly body: unknown;
+  readonly headers: Readonly<Record<string, unknown>>;
+}
+type Jobs = readonly { readonly ops: readonly Record<string, unknown>[]; readonly [key: string]: unknown }[];
+
+async function start(t: TestContext, more: Readonly<Record<string, ApiHandler>> = {}, strict = false) {
+  const submitted: { readonly request_id: string; readonly jobs: Jobs }[] = [];
+  const methods = new Map<string, ApiHandler>([
+    [
+      'submit',
+      async (params) => {
+        submitted.push(params as (typeof submitted)[number]);
+        return { jobs: [submitted.length] };
+      },
+    ],
+    ['query2', async () => ({ fields: [], data: [] })],
+    ['query', async () => ({ rows: [{ drbd_enabled: false }] })],
+    ...Object.entries(more),
+  ]);
+  const env = createTestEnv();
+  const { users } = parseUsers('w pw write\nr pw read\nn pw');
+  const server = await startRapiServer({ host: '127.0.0.1', port: 0 }, null, {
+    env,
+    cluster: createClusterApi(methods, '0', env),
+    users: async () => users,
+    state: async () => createState(),
+    require_authentication: strict,
+  });
+  t.after(() => server.close());
+  const ask = (path: string, { method = 'GET', body, user = 'w', headers = {}, local }: Asked = {}) =>
+    new Promise<Answer>((resolve, reject) => {
+      const text =
+        body === undefined
+          ? ''
+          : typeof body === 'string' || Buffer.isBuffer(body)
+            ? body
+            : JSON.stringify(body);
+      const own: Record<string, string> = { 'content-length': String(Buffer.byteLength(text)) };
+      if (text !== '') own['content-type'] = 'application/json';
+      if (user !== null) own['authorization'] = `Basic ${Buffer.from(`${user}:pw`).toString('base64')}`;
+      const where = { host: '127.0.0.1', port: server.port, localAddress: local, agent: false };
+      const options = { ...where, path, method, headers: { ...own, ...headers } };
+      httpRequest(options, (response) => {
+        const chunks: Buffer[] = [];
+        response.on('data', (chunk: Buffer) => chunks.push(chunk));
+        response.on('end', () => {
+          const text = Buffer.concat(chunks).toString();
+          try {
+            const body: unknown = JSON.parse(text);
+            resolve({ status: response.statusCode ?? 0, body, headers: response.headers });
+          } catch {
+            reject(new Error(`${method} ${path}: ${response.statusCode} ${text}`));
+          }
+        });
+      })
+        .on('error', reject)
+        .end(text);
+    });
+  return { env, submitted, ask, port: server.port };
+}
+
+test('who may: nobody, readers, writers', async (t) => {
+  const { ask } = await start(t);
+  const status = async (path: string, asked: Asked) => (await ask(path, asked)).status;
+  assert.equal(await status('/version', { user: null }), 200);
+  assert.equal(await status('/version', { user: 'stranger' }), 401);
+  assert.equal(await status('/2/tags?tag=a', { method: 'PUT', user: null }), 401);
+  assert.equal(await status('/2/tags?tag=a', { method: 'PUT', user: 'r' }), 403);
+  assert.equal(await status('/2/tags?tag=a', { method: 'PUT' }), 200);
+  assert.equal(await status('/2/query/node', { user: 'n' }), 403);
+  assert.equal(await status('/2/query/node', { user: 'r' }), 400);
+  const refused = await ask('/2/jobs/1/wait', { user: null });
+  assert.equal(refused.headers['www-authenticate'], 'Basic realm="Ganeti Remote API"');
+  assert.deepEqual(refused.body, {
+    code: 401,
+    message: 'Unauthorized',
+    explain: 'No permission -- see authorization schemes',
+  });
+});
+
+test('whatever changes something needs the right to write, and nobody makes a job without a name', () => {
+  for (const { method, path, access, opcodes } of resources) {
+    const only_asks = method === 'GET' || path === '/2/query/{name}';
+    assert.ok(
+      access === 'write' || (only_asks && (access === 'read' || opcodes.length === 0)),
+      `${method} ${path}`,
+    );
+  }
+});
+
+test('with authentication required nobody is served without a name', async (t) => {
+  const { ask } = await start(t, {}, true);
+  assert.equal((await ask('/version', { user: null })).status, 401);
+  assert.equal((await ask('/version', { user: 'n' })).status, 200);
+});
+
+test('a body is read however it was saved, or refused with the cause', async (t) => {
+  const { ask, submitted } = await start(t);
+  const text = '{"group_name": "büro"}\n';
+  const post = (body: Buffer) =>
+    ask('/2/groups', { method: 'POST', body, headers: { connection: 'keep-alive' } });
+  for (const [form, body] of Object.entries(savedForms(text))) {
+    assert.equal((await post(body)).status, 200, form);
+    assert.equal(submitted.pop()?.jobs[0]?.ops[0]?.['group_name'], 'büro', form);
+  }
+  const latin1 = await post(Buffer.from(text, 'latin1'));
+  assert.equal(latin1.status, 400);
+  assert.match(JSON.stringify(latin1.body), /not UTF-8/);
+  const large = await post(Buffer.alloc(8 << 20, ' '));
+  assert.equal(large.status, 413);
+  assert.match(JSON.stringify(large.body), /1 MiB at most/);
+  assert.notEqual(large.headers['connection'], 'close');
+  assert.deepEqual(submitted, []);
+});
+
+test('what is wrong with a request is said in the status, and nothing happens', async (t) => {
+  const { ask, submitted } = await start(t);
+  const create = { method: 'POST' } as const;
+  const cases: readonly (readonly [number, string, Asked, RegExp])[] = [
+    [404, '/2/nothing', {}, /^Not Found$/],
+    [404, '/2/jobs/one', {}, /^Not Found$/],
+    [501, '/version', { method: 'POST' }, /^Method POST is unsupported for path \/version$/],
+    [
+      415,
+      '/2/instances',
+      { ...create, body: 'x=1', headers: { 'content-type': 'text/plain' } },
+      /^Unsupported/,
+    ],
+    [
+      ...([415, '/2/instances'] as const),
+      { ...create, body: {}, headers: { 'content-type': 'application/json; charset=utf-8' } },
+      /^Unsupported/,
+    ],
+    [400, '/2/instances', { ...create, body: '{not json' }, /^Unable to parse JSON data$/],
+    [400, '/2/instances', { ...create, body: [] }, /^Body contents/],
+    [400, '/2/instances', { ...create, body: { mode: 'create' } }, /version 0 is no longer supported/],
+    [400, '/2/instances', { ...create, body: { __version__: 7 } }, /^Unsupported request data version 7$/],
+    [400, '/2/instances/a/startup?force=true', { method: 'PUT' }, /^Invalid value for the &#x27;force&#x27;/],
+    [400, '/2/instances/a/rename', { method: 'PUT', body: { instance_name: 'b' } }, /static parameters/],
+    [400, '/2/instances/a/migrate', { method: 'PUT', body: { reason: [] } }, /static parameters/],
+    [400, '/2/nodes/a/role', { method: 'PUT', body: '"master"' }, /^Can&#x27;t set &#x27;master&#x27; role$/],
+    [400, '/2/nodes/a/migrate?live=1&mode=live', { method: 'POST' }, /^Only one of/],
+    [413, '/2/instances', { ...create, body: `"${'x'.repeat(1024 * 1024)}"` }, /too large/],
+    [400, '/2/instances', { ...create, body: `${'['.repeat(9_999)}"]"${']'.repeat(9_999)}` }, /too deep/],
+    [403, '/2/tags?tag=a', { method: 'PUT', headers: { 'sec-fetch-site': 'cross-site' } }, /another site/],
+  ];
+  for (const [status, path, asked, message] of cases) {
+    const answer = await ask(path, asked);
+    const { code, message: said } = answer.body as { code: number; message: string };
+    assert.deepEqual([answer.status, code], [status, status], `${path} ${said}`);
+    assert.match(said, message);
+  }
+  assert.deepEqual(submitted, []);
+});
+
+test('a request with more headers than any client has is refused', async (t) => {
+  const { ask } = await start(t);
+  const headers = (count: number) =>
+    Object.fromEntries(Array.from({ length: count }, (_, at) => [`x-${at}`, '']));
+  assert.equal((await ask('/version', { headers: headers(90) })).status, 200);
+  await assert.rejects(ask('/version', { headers: headers(101) }), /: 431 /);
+});
+
+test('what nobody foresaw is told to the log, not to the client', async (t) => {
+  const { ask, env } = await start(t, { submit: () => Promise.reject(new Error('no /var/lib/skein/x')) });
+  const { status, body } = await ask('/2/tags?tag=a', { method: 'PUT' });
+  assert.deepEqual([status, /var/.test(JSON.stringify(body))], [500, false]);
+  assert.match(env.complaints.join(), /no \/var\/lib\/skein\/x/);
+});
+
+test('one client cannot take all connections', async (t) => {
+  const { port, ask } = await start(t);
+  const connections = Array.from({ length: 100 }, () => connect({ host: '127.0.0.1', port }));
+  t.after(() => {
+    for (const connection of connections) connection.destroy();
+  });
+  let closed = 0;
+  for (const connection of connections) connection.on('error', () => undefined).on('close', () => closed++);
+  while (closed < 36) await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(closed, 36);
+  const other = { headers: { host: 'a' }, local: '127.0.0.2' };
+  assert.equal((await ask('/version', other)).status, 200);
+  await assert.rejects(ask('/version'));
+});
+
+test('those who wait take no place from those who ask', async (t) => {
+  const waiting = 200;
+  let watched = 0;
+  const { ask, env } = await start(t, {
+    query2: async () => ({
+      fields: [],
+      data: [
+        [
+          [0, 'queued'],
+          [0, []],
+        ],
+      ],
+    }),
+    'job.watch': () => {
+      watched += 1;
+      return new Promise(() => undefined);
+    },
+  });
+  const body = { fields: ['status'], previous_job_info: ['queued'] };
+  let answered = 0;
+  const answers = Array.from({ length: waiting }, async (_, at) => {
+    const { status } = await ask('/2/jobs/7/wait', { body, local: `127.0.1.${at + 1}` });
+    answered += 1;
+    return status;
+  });
+  while (watched + answered < waiting) await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(answered, 0);
+  assert.equal((await ask('/version')).status, 200);
+  await env.advance(10_000);
+  assert.deepEqual(new Set(await Promise.all(answers)), new Set([200]));
+});
+
+test('opcodes from address, query and body, by their names of now', async (t) => {
+  const { ask, submitted } = await start(t);
+  const cases: readonly (readonly [string, string, unknown, readonly Record<string, unknown>[]])[] = [
+    [
+      'POST',
+      '/2/instances?dry-run=1',
+      { __version__: 1, name: 'a', os: 'noop', hvparams: { usb_devices: 'a b' }, pnode: null },
+      [
+        {
+          OP_ID: 'OP_INSTANCE_CREATE',
+          ...{ instance_name: 'a', os_type: 'noop', hvparams: { usb_devices: 'a,b' }, dry_run: true },
+        },
+      ],
+    ],
+    [
+      'POST',
+      '/2/instances',
+      { __version__: 1, name: 'a', no_install: true },
+      [{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'a', no_install: true, start: false, dry_run: false }],
+    ],
+    [
+      'PUT',
+      '/2/instances/a/modify',
+      { custom_beparams: { vcpus: 2 } },
+      [{ OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: 'a', beparams: { vcpus: 2 } }],
+    ],
+    [
+      'POST',
+      '/2/instances/a/replace-disks?mode=replace_auto&disks=0,1&remote_node=',
+      undefined,
+      [{ OP_ID: 'OP_INSTANCE_REPLACE_DISKS', instance_name: 'a', mode: 'replace_auto', disks: [0, 1] }],
+    ],
+    [
+      'POST',
+      '/2/instances/a/disk/1/grow',
+      { amount: 5 },
+      [{ OP_ID: 'OP_INSTANCE_GROW_DISK', instance_name: 'a', disk: 1, amount: 5 }],
+    ],
+    [
+      'PUT',
+      '/2/nodes/n/role?force=1',
+      '"regular"',
+      [
+        {
+          OP_ID: 'OP_NODE_SET_PARAMS',
+          ...{ node_name: 'n', master_candidate: false, offline: false, drained: false },
+          ...{ force: true, auto_promote: false },
+        },
+      ],
+    ],
+    [
+      'PUT',
+      '/2/groups/g/modify',
+      { custom_ipolicy: { 'disk-templates': ['drbd', 'file'] }, alloc_policy: null },
+      [{ OP_ID: 'OP_GROUP_SET_PARAMS', group_name: 'g', ipolicy: { 'disk-templates': ['mirror', 'file'] } }],
+    ],
+    [
+      'DELETE',
+      '/2/instances/a/tags?tag=x&tag=y',
+      undefined,
+      [{ OP_ID: 'OP_TAGS_DEL', kind: 'instance', name: 'a', tags: ['x', 'y'], dry_run: false }],
+    ],
+  ];
+  for (const [method, path, body, ops] of cases) {
+    const answer = await ask(path, { method, body });
+    assert.deepEqual([answer.status, answer.body], [200, submitted.length], path);
+    assert.deepEqual(submitted.at(-1)?.jobs[0]?.ops, ops, path);
+  }
+});
+
+test('what an opcode says of its job goes to the job, with the reason', async (t) => {
+  const { ask, submitted } = await start(t);
+  const body = { depends: [[-1, ['success']]], priority: -10, target_node: 'n' };
+  await ask('/2/instances/a/migrate?reason=why', { method: 'PUT', body });
+  const [job] = submitted[0]!.jobs;
+  assert.deepEqual(job!.ops, [{ OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: 'a', target_node: 'n' }]);
+  assert.deepEqual([job!['depends'], job!['priority']], [[{ job: -1, states: ['success'] }], -10]);
+  const reason = job!['reason'] as readonly (readonly unknown[])[];
+  assert.deepEqual(
+    reason.map(([source, text]) => [source, text]),
+    [
+      ['gnt:user', 'why'],
+      ['gnt:library:rlib2:instances_name_migrate', ''],
+      ['skein:file', 'w'],
+    ],
+  );
+});
+
+test('a request repeated under its key is the same submission, any other is not', async (t) => {
+  const { ask, submitted } = await start(t);
+  const send = (key: string | null, path = '/2/tags?tag=a', user = 'w') =>
+    ask(path, { method: 'PUT', user, headers: key === null ? {} : { 'idempotency-key': key } });
+  for (const key of ['k1', 'k1', 'k2', null, null]) await send(key);
+  await send('k1', '/2/tags?tag=b');
+  const ids = submitted.map(({ request_id }) => request_id);
+  assert.equal(ids[0], ids[1]);
+  assert.equal(new Set(ids).size, 5);
+});
+
+test('there is every opcode that a resource makes a job of', () => {
+  for (const opcode of resources.flatMap((resource) => resource.opcodes))
+    assert.ok(opcodes.has(opcode), opcode);
+});
+
+test('a short name stands for the whole one if it is the only such', async (t) => {
+  let names: readonly string[] = [];
+  const { ask } = await start(t, {
+    query2: async () => {
+      const cell = (value: string) => [0, value];
+      return { fields: [], data: names.map((name) => [cell(name), cell(`uuid of ${name}`), cell('tags')]) };
+    },
+  });
+  for (const [found, status] of [
+    [[], 404],
+    [['a.x.org'], 200],
+    [['a.x.org', 'a.y.org'], 404],
+    [['a.x.org', 'a'], 200],
+  ] as const) {
+    names = found;
+    assert.equal((await ask('/2/instances/a/tags')).status, status, found.join());
+  }
+});
+
+test('rules of the queue are changed at once', async (t) => {
+  const asked: unknown[] = [];
+  const { ask } = await start(t, {
+    'filter.set': async (params) => {
+      asked.push(params);
+      return { uuid: 'u' };
+    },
+    'filter.delete': async (params) => {
+      asked.push(params);
+      return null;
+    },
+  });
+  const body = { priority: 1, action: 'REJECT', reason: null };
+  assert.equal((await ask('/2/filters', { method: 'POST', body })).body, 'u');
+  assert.equal((await ask('/2/filters/u', { method: 'PUT', body: {} })).body, 'u');
+  assert.equal((await ask('/2/filters/u', { method: 'DELETE' })).body, null);
+  assert.deepEqual(asked, [{ priority: 1, action: 'REJECT' }, { uuid: 'u' }, { uuid: 'u' }]);
+  assert.equal((await ask('/2/filters', { method: 'POST', body: { uuid: 'v' } })).status, 400);
+  assert.equal((await ask('/2/filters', { method: 'POST', body, user: 'r' })).status, 403);
+  assert.equal(asked.length, 3);
+});
+
+test('troubles of the cluster have the status that clients know', async (t) => {
+  for (const [code, status] of [
+    ['invalid', 400],
+    ['no-quorum', 502],
+    ['refused', 503],
+    ['timeout', 504],
+    ['internal', 500],
+  ] as const) {
+    const { ask } = await start(t, { submit: () => Promise.reject(new ApiFailure(code, `it is ${code}`)) });
+    const answer = await ask('/2/tags?tag=a', { method: 'PUT' });
+    assert.equal(answer.status, status);
+    assert.equal((answer.body as { message: string }).message, `it is ${code}`);
+  }
+});
+
+test('a long list arrives whole', async (t) => {
+  const count = 1_234;
+  const data = Array.from({ length: count }, (_, at) => [[0, `i${String(at).padStart(4, '0')}`]]);
+  const { ask } = await start(t, { query2: async () => ({ fields: [], data }) });
+  const { body } = await ask('/2/instances');
+  assert.equal((body as unknown[]).length, count);
+  assert.deepEqual((body as unknown[]).at(-1), { id: 'i1233', uri: '/2/instances/i1233' });
+});
+
+test('events are told as they come, from where the client was', async (t) => {
+  const asked: unknown[] = [];
+  const { ask, port } = await start(t, {
+    events: async (params, { event, signal }) => {
+      asked.push(params);
+      event({ index: 7, kind: 'node', text: 'a\nb' });
+      await new Promise((resolve) => signal.addEventListener('abort', resolve));
+      asked.push('gone');
+      return null;
+    },
+  });
+  for (const [path, status] of [
+    ['/skein/v1/events?since=x', 400],
+    ['/skein/v1/jobs/1/events', 404],
+  ] as const)
+    assert.equal((await ask(path)).status, status);
+  const authorization = `Basic ${Buffer.from('r:pw').toString('base64')}`;
+  const headers = { authorization, 'last-event-id': '7' };
+  const response = await new Promise<IncomingMessage>((resolve) => {
+    httpRequest({ host: '127.0.0.1', port, path: '/skein/v1/events', headers, agent: false }, resolve).end();
+  });
+  let text = '';
+  for await (const chunk of response) {
+    text += chunk;
+    if (text.includes('data:')) break;
+  }
+  assert.match(text, /^: still here\n\nid: 7\nevent: node\ndata: \{.*"a\\nb"\}\n\n$/);
+  while (asked.length < 2) await new Promise((resolve) => setImmediate(resolve));
+  assert.deepEqual(asked, [{ since: 6 }, 'gone']);
+});
+
+test('waiting for a job: at once what is new, and after ten seconds what there is', async (t) => {
+  let show: (event: unknown) => void = () => undefined;
+  let status = 'queued';
+  const { ask, env } = await start(t, {
+    query2: async () => ({
+      fields: [],
+      data: [
+        [
+          [0, status],
+          [0, [[[1, [0, 0], 'message', 'a']]]],
+        ],
+      ],
+    }),
+    'job.watch': (_params, ctx) => {
+      show = ctx.event;
+      return new Promise((_resolve, reject) => {
+        ctx.signal.addEventListener('abort', () => reject(new Error('gone')));
+      });
+    },
+  });
+  const wait = (previous: unknown, serial: number | null) => {
+    const body = { fields: ['status'], previous_job_info: previous, previous_log_serial: serial };
+    return ask('/2/jobs/7/wait', { body });
+  };
+  const entry = [1, [0, 0], 'message', 'a'];
+  assert.deepEqual((await wait(null, null)).body, { job_info: ['queued'], log_entries: [entry] });
+
+  const later = wait(['queued'], 1);
+  while (env.timers === 0) await new Promise((resolve) => setImmediate(resolve));
+  status = 'running';
+  show({ type: 'job' });
+  assert.deepEqual((await later).body, { job_info: ['running'], log_entries: [] });
+
+  const unchanged = wait(['running'], 1);
+  while (env.timers === 0) await new Promise((resolve) => setImmediate(resolve));
+  await env.advance(10_000);
+  assert.deepEqual((await unchanged).body, { job_info: ['running'], log_entries: [] });
+  assert.equal(env.timers, 0);
+});

@@ -1,0 +1,174 @@
+/**
+ * One request from its first byte to its answer: the rules for everybody (who, how much, how long), then the resource's own.
+ */
+
+import { createHash } from 'node:crypto';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Env } from '../../../runtime/env.ts';
+import { checkSize, decodeStream, parseJson, TextError } from '../../../text/decode.ts';
+import { input_limits } from '../../../text/input-limits.ts';
+import { errorBody, HttpError } from '../../base/api/http-error.ts';
+import { bearerOf } from '../access/tokens.ts';
+import { realm } from '../access/users.ts';
+import { type WatchDeps, watchAccess } from '../access/watch-access.ts';
+import { openEvents, sendJson } from './answer.ts';
+import { type AuthorizeDeps, authorize, type Client } from './authorize.ts';
+import { isFromPage, refuseForeign, refuseForeignOrigin, sessionSecretOf } from './browser-guards.ts';
+import { toHttpError } from './cluster-api.ts';
+import { QueryArgs, type RapiRequest } from './request.ts';
+import { type AuditDeps, RequestAudit } from './request-audit.ts';
+import type { SendEvent } from './resource.ts';
+import { route } from './resources.ts';
+
+export interface ServeDeps extends AuthorizeDeps, AuditDeps, WatchDeps {
+  readonly env: Pick<Env, 'after' | 'log' | 'uuid' | 'wall_s'>;
+}
+
+function bodyRefused({ message, too_large }: TextError): HttpError {
+  return new HttpError(too_large ? 413 : 400, `The body cannot be read: ${message}`);
+}
+
+async function readBody(request: IncomingMessage): Promise<string> {
+  const announced = Number(request.headers['content-length']);
+  try {
+    checkSize(announced, input_limits.request);
+    return await decodeStream(request, input_limits.request);
+  } catch (error) {
+    throw error instanceof TextError ? bodyRefused(error) : error;
+  }
+}
+
+function parseBody(text: string, type: string | undefined): unknown {
+  if (text === '') return undefined;
+  if (type?.toLowerCase() !== 'application/json') throw new HttpError(415, 'Unsupported Media Type');
+  try {
+    return parseJson(text);
+  } catch (error) {
+    throw error instanceof TextError ? bodyRefused(error) : new HttpError(400, 'Unable to parse JSON data');
+  }
+}
+
+/**
+ * A client that repeats a request under the same `Idempotency-Key` gets the job of the first time. The whole request counts:
+ * a key that was used for something else by mistake keeps nothing from happening.
+ */
+function requestId(deps: ServeDeps, request: IncomingMessage, user: string | null, body: string): string {
+  const key = request.headers['idempotency-key'];
+  if (key === undefined) return deps.env.uuid();
+  const parts = [key, user ?? '', request.method, request.url, body];
+  return `rapi-${createHash('sha256').update(JSON.stringify(parts)).digest('hex')}`;
+}
+
+/** Ganeti's clients expect 502 while there is no leader. A session gets the status that means "try again". */
+function toSessionError(error: unknown): HttpError {
+  const refusal = toHttpError(error);
+  return refusal.status === 502 || refusal.status === 504 ? new HttpError(503, refusal.message) : refusal;
+}
+
+/** @param onWait called when all that is left of the request is to wait */
+export async function serve(
+  deps: ServeDeps,
+  message: IncomingMessage,
+  response: ServerResponse,
+  onWait: () => void,
+): Promise<void> {
+  const gone = new AbortController();
+  response.on('close', () => gone.abort());
+  const { method = '', url = '/' } = message;
+  const [path = '', ...query] = url.split('?');
+  let of_session = sessionSecretOf(message) !== null;
+  let streamed = false;
+  const audit = new RequestAudit(deps, message);
+  try {
+    refuseForeign(message);
+    const { resource, params } = route(method, path);
+    audit.route = resource;
+    audit.objects = Object.values(params);
+    if (resource.login || resource.before_login) refuseForeignOrigin(message);
+    of_session ||= resource.own_account === true;
+    if (of_session) response.setHeader('cache-control', 'no-store');
+    response.setHeader('x-content-type-options', 'nosniff');
+    const admit = () => authorize(deps, resource, message);
+    const client = await admit();
+    const user = client.name;
+    const cluster = audit.admitted(client);
+    streamed = resource.binary === true;
+    const text = streamed ? '' : await readBody(message);
+    // The body may have taken long to arrive.
+    client.recheck();
+    const request: RapiRequest = {
+      path: params,
+      query: new QueryArgs(query.join('?')),
+      body: streamed
+        ? message.iterator({ destroyOnReturn: false })
+        : parseBody(text, message.headers['content-type']),
+      request_id: requestId(deps, message, user, text),
+      last_event_id: message.headers['last-event-id']?.toString() ?? null,
+      signal: gone.signal,
+      stale_ms: client.stale_ms,
+      access: {
+        sessions: deps.sessions,
+        caller: client.caller,
+        address: message.socket.remoteAddress ?? '',
+        headers: message.headers,
+        setHeader: (name, value) => response.setHeader(name, value),
+        noteLogin: (outcome) => {
+          audit.login = outcome;
+        },
+      },
+    };
+    audit.body = request.body;
+    if (resource.waits || resource.events) onWait();
+    const answer = await resource.answer(request, cluster);
+    await audit.succeeded(answer);
+    const { events } = resource;
+    if (events) return await stream(deps, (send) => events(request, cluster, send), client, admit, response);
+    if (user && resource.opcodes.length > 0)
+      deps.env.log('info', 'job submitted through the remote API', { user, method, path, job: answer });
+    if (resource.text_type) response.writeHead(200, { 'content-type': resource.text_type }).end(answer);
+    else await sendJson(response, 200, answer);
+  } catch (error) {
+    if (!response.headersSent) void audit.failed(error);
+    if (gone.signal.aborted) return;
+    const refusal = of_session ? toSessionError(error) : toHttpError(error);
+    if (refusal.status === 500)
+      deps.env.log('error', 'remote API request failed', {
+        method,
+        url: path,
+        error: (error as Error).stack,
+      });
+    if (response.headersSent) {
+      response.destroy();
+      return;
+    }
+    const headers: Record<string, string> = { ...refusal.extras.headers };
+    const scheme = bearerOf(message.headers.authorization) === null ? 'Basic' : 'Bearer';
+    // With this header, a browser would show its own login dialog.
+    if (refusal.status === 401 && !of_session && !isFromPage(message))
+      headers['www-authenticate'] = `${scheme} realm="${realm}"`;
+    // What is left of the request is not read. Only an upload, or a body that was announced as too large, is discarded, until the
+    // request times out: most clients send all of it before they read the answer, and would only see EPIPE.
+    const discard = streamed || (refusal.status === 413 && 'content-length' in message.headers);
+    if (streamed) message.resume();
+    if (!message.complete && !discard) headers['connection'] = 'close';
+    await sendJson(response, refusal.status, errorBody(refusal), headers);
+  }
+}
+
+async function stream(
+  deps: ServeDeps,
+  events: (send: SendEvent) => Promise<void>,
+  client: Client,
+  admit: () => Promise<unknown>,
+  response: ServerResponse,
+): Promise<void> {
+  const { send, beat } = openEvents(response);
+  const refused = Promise.withResolvers<never>();
+  const stop = watchAccess(deps, { client, admit, beat, onLost: refused.reject });
+  try {
+    await Promise.race([events(send), refused.promise]);
+    response.end();
+  } finally {
+    stop();
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * A member's part in the authority of the remote API. Every member has one, also without an API of its own: only a leader makes
+ * or renews the authority, and any member may lead. It does so when it needs one itself, or when another asks.
+ */
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { readJson, writeDurableJson } from '../../../../drivers/process/durable-file.ts';
+import type { Member } from '../../../base/member-types.ts';
+import {
+  endOf,
+  makeAuthority,
+  type PemPair,
+  renewAuthority,
+  startOf,
+} from '../../../base/secrets/make-certificate.ts';
+import { createAuthority, needsRenewal } from './authority.ts';
+
+const ask_timeout_ms = 5_000;
+
+/**
+ * Answers the authority as it is now; null: there is none yet, or nobody who answers has its key.
+ * @param dir this node's own directory for it
+ */
+export function keepAuthority(member: Member, dir: string): () => Promise<PemPair | null> {
+  const { state, mesh, env } = member;
+  const authority_path = join(dir, 'authority.json');
+  const published = () => state.get('cluster', 'cluster')?.rapi_authority || null;
+  const stored = async () => (await readJson(authority_path)) as PemPair | null;
+  const authority = createAuthority({
+    published,
+    publish: async (cert) => {
+      const command = { type: 'cluster-set', time: env.wall_s(), changes: { rapi_authority: cert } } as const;
+      await member.leader.call('lead.propose', { command }, { timeout_ms: ask_timeout_ms, repeat: false });
+    },
+    leads: () => {
+      const { role, established } = member.replica.status();
+      return role === 'leader' && established && state.get('cluster', 'cluster') !== undefined;
+    },
+    stored,
+    async store(pair) {
+      await mkdir(dir, { recursive: true, mode: 0o700 });
+      await writeDurableJson(authority_path, pair);
+    },
+    make: () => makeAuthority(dir, member.file.cluster_name),
+    renew: (pair) => renewAuthority(dir, pair),
+    others: () =>
+      state
+        .list('nodes')
+        .filter((node) => node.member !== member.file.member)
+        .map((node) => node.member),
+    ask: (of) => mesh.call(of, 'rapi.authority', {}, { timeout_ms: ask_timeout_ms }),
+    endOf,
+    startOf,
+    now_ms: env.now_ms,
+    wall_s: env.wall_s,
+  });
+  mesh.handle('rapi.authority', stored);
+
+  /** Two looks at a time would make two authorities. */
+  let refreshing: Promise<PemPair | null> | null = null;
+  const refresh = () => {
+    refreshing ??= authority().finally(() => {
+      refreshing = null;
+    });
+    return refreshing;
+  };
+  mesh.handle('rapi.tend', () => refresh().then(() => null));
+
+  return async () => {
+    // One that was begun for somebody else may be of a former authority.
+    await Promise.allSettled([refreshing]);
+    const found = await refresh();
+    const good = found !== null && !needsRenewal({ endOf, startOf, wall_s: env.wall_s }, found.cert);
+    if (!good && member.replica.status().role !== 'leader')
+      // Not waited for: what the leader publishes comes by the log, and is looked at then.
+      member.leader
+        .call('rapi.tend', {}, { timeout_ms: ask_timeout_ms, repeat: true })
+        .catch((error: Error) =>
+          env.log('info', 'cannot request the CA of the remote API from the leader', {
+            error: error.message,
+          }),
+        );
+    return found;
+  };
+}

@@ -1,0 +1,126 @@
+/** The leader asks the providers again for the groups of users who have a session or a token. Realms do not wait for each other. */
+
+import { externalName } from '../../../config/access/external-users.ts';
+import type { ExternalUser, Realm } from '../../../config/access/realm-schemas.ts';
+import { clock_tolerance_s } from '../../../config/lifetimes/lifetime.ts';
+import { askProvider } from '../../../drivers/sign-on/ask-provider.ts';
+import type { Answer, Question } from '../../../drivers/sign-on/types.ts';
+import { propose } from '../../base/api/member-calls.ts';
+import { readState } from '../../base/api/read-state.ts';
+import type { Member } from '../../base/member-types.ts';
+import { providerOf, userOf, versionOf } from './identities.ts';
+
+const batch_size = 16;
+const max_pause_s = 30;
+
+/** A renewal is due after a third of the time, so that a short outage of the provider logs nobody out. */
+function dueUsers({ state, env }: Member, realm: Realm): readonly ExternalUser[] {
+  const now_s = env.wall_s();
+  // A confirmation from the future no longer counts, so it is renewed too.
+  const isDue = (age_s: number): boolean => age_s >= realm.valid_s / 3 || age_s < -clock_tolerance_s;
+  const credentials = [...state.list('sessions'), ...state.list('api_tokens')];
+  const owners = new Set(
+    credentials.filter(({ expires }) => (expires ?? Infinity) > now_s).map(({ owner }) => owner),
+  );
+  return state
+    .list('external_users')
+    .filter((user) => user.realm === realm.name && owners.has(user.id))
+    .filter(({ refresh_token }) => realm.settings.type === 'ldap' || refresh_token !== null)
+    .filter(({ confirmed_at }) => confirmed_at !== null && isDue(now_s - confirmed_at));
+}
+
+/** Returns null if the answer changes nothing. */
+async function updatedUser(
+  member: Member,
+  realm: Realm,
+  old: ExternalUser,
+  answer: Answer,
+  time: number,
+): Promise<ExternalUser | null> {
+  if (answer.type === 'failed')
+    return answer.refresh_token ? { ...old, refresh_token: await member.seal(answer.refresh_token) } : null;
+  if (answer.type === 'identity' && answer.subject === old.subject) {
+    const { groups, refresh_token } = await userOf(member, realm, answer, time);
+    return { ...old, groups, confirmed_at: time, refresh_token: refresh_token ?? old.refresh_token };
+  }
+  member.env.log('info', 'the identity provider no longer confirms a user', { user: externalName(old) });
+  return { ...old, confirmed_at: null, refresh_token: null };
+}
+
+async function renewBatch(member: Member, realm: Realm, users: readonly ExternalUser[]): Promise<void> {
+  const time = member.env.wall_s();
+  const questions = users.map(
+    ({ subject, login, refresh_token }): Question => ({
+      type: 'renew',
+      subject,
+      login,
+      refresh_token: refresh_token && member.unseal(refresh_token),
+    }),
+  );
+  const answers = await askProvider(providerOf(member, realm), questions);
+  await Promise.all(
+    users.map(async (old, at) => {
+      const user = await updatedUser(member, realm, old, answers[at]!, time);
+      if (user)
+        await propose(member, {
+          type: 'external-check',
+          time,
+          version: versionOf(realm),
+          user,
+          replaces: old.confirmed_at,
+        });
+    }),
+  );
+  const failure = answers.find((answer) => answer.type === 'failed');
+  if (failure) throw new Error(failure.reason);
+}
+
+/** Returns what stops it. A cluster without users of realms has no timer for this. */
+export function keepConfirmingUsers(member: Member): () => void {
+  const { env, state, replica } = member;
+  const timers = new Map<string, () => void>();
+  let stopped = false;
+  const leads = (): boolean => !stopped && replica.status().leader === member.file.member;
+  const warn = (realm: string) => (error: Error) =>
+    env.log('warn', 'cannot confirm the users of a realm', { realm, error: error.message });
+
+  async function renew(name: string): Promise<void> {
+    const asked = new Set<string>();
+    while (leads()) {
+      // A refresh token may be valid only once, so it must come from the current state.
+      await readState(member, false);
+      const realm = state.get('realms', name);
+      if (!realm) return;
+      const users = dueUsers(member, realm)
+        .filter(({ id }) => !asked.has(id))
+        .slice(0, batch_size);
+      if (users.length === 0) return;
+      for (const { id } of users) asked.add(id);
+      await renewBatch(member, realm, users).catch(warn(name));
+    }
+  }
+
+  async function round(name: string): Promise<void> {
+    await renew(name).catch(warn(name));
+    timers.delete(name);
+    schedule();
+  }
+
+  function schedule(): void {
+    if (stopped || state.count('external_users') === 0) return;
+    for (const { name, valid_s } of state.list('realms'))
+      if (!timers.has(name))
+        timers.set(
+          name,
+          env.after(1000 * Math.min(max_pause_s, valid_s / 10), () => void round(name)),
+        );
+  }
+
+  const unwatch = member.onApplied(schedule);
+  schedule();
+  return () => {
+    stopped = true;
+    unwatch();
+    for (const cancel of timers.values()) cancel();
+  };
+}

@@ -1,0 +1,266 @@
+/**
+ * What a leader does beyond replicating: grants leases, runs jobs, decides on repairs, keeps the voters in order.
+ * Made when its term's own entry is applied, ended at once when the lead is lost; a new one knows nothing of an old
+ * one but what is in the log.
+ */
+
+import { type Command, checkCommand } from '../../config/commands.ts';
+import { default_ha } from '../../config/defaults.ts';
+import { loggedLease } from '../../config/ha/fencing.ts';
+import { meta_key } from '../../config/keys.ts';
+import type { Evidence } from '../../config/model.ts';
+import { plainData } from '../../config/store/plain-data.ts';
+import { Refused } from '../../config/store/refused.ts';
+import type { ReplicaApi } from '../../consensus/api.ts';
+import type { Mesh } from '../../mesh/mesh-types.ts';
+import { startArchiver } from '../../ops/engine/archiver.ts';
+import { createJobEngine } from '../../ops/engine/engine.ts';
+import { opcodes } from '../../ops/opcodes/registry.ts';
+import { createBackupScheduler } from '../../ops/planning/backup-scheduler.ts';
+import { createBalancer } from '../../ops/planning/balancer.ts';
+import type { PlacementEngine } from '../../ops/planning/placement-queue.ts';
+import type { JobEngine, LiveNode, OpsPorts } from '../../ops/types.ts';
+import type { Env } from '../../runtime/env.ts';
+import type { CrashPoint } from '../base/host/crash-point.ts';
+import type { Machine } from '../base/store/machine.ts';
+import { createClockRates } from '../cluster/ha/clock-rates.ts';
+import { createHaLoop, type HaLoop } from '../cluster/ha/ha-loop.ts';
+import { CommandRefused } from '../cluster/leader/command-refused.ts';
+import { createOverloadWatch } from '../cluster/leader/overload.ts';
+import { createLeaseGranter, type LeaseGranter } from '../cluster/lease/lease-granter.ts';
+import { holdsLeases } from '../cluster/recovery/recover-hold.ts';
+import { createVoterReconciler } from '../cluster/voters/reconciler.ts';
+import type { MemberStanding } from '../cluster/voters/standing.ts';
+import { voterNodes } from '../cluster/voters/voter-nodes.ts';
+import { answeringGuests } from '../local/guests/readiness.ts';
+import { createSiteLoop, type SiteLoop, type SiteLoopDeps } from '../local/sites/leader/site-loop.ts';
+import type { AskSite } from '../local/sites/protocol.ts';
+import { createOpsPorts, proposeCommand } from './ops-ports.ts';
+
+export interface LeaderDuties {
+  readonly term: number;
+  readonly engine: JobEngine;
+  readonly granter: LeaseGranter;
+  readonly ports: OpsPorts;
+  readonly sites: SiteLoop;
+  live(): ReadonlyMap<string, LiveNode>;
+  evidence(node_uuid: string, instance_uuid?: string): Evidence | null;
+  /** Takes an operator's word that a node is off in that boot. @throws CommandRefused while it is heard */
+  vouch(uuid: string, vouch: { boot: number; by: string; text: string }): Promise<void>;
+  /** What the choice of voters waits for or lacks, in words; '' when all is as it should be. */
+  votersReason(): string;
+  /** {@link HaLoop.awaitsPeer} */
+  awaitsPeer(): boolean;
+  /** {@link HaLoop.held} */
+  held(): string;
+  /** {@link HaLoop.liftBrake} */
+  liftBrake(): Promise<readonly string[] | null>;
+  readonly leave: HaLoop['leave'];
+  standings(): readonly MemberStanding[];
+  /** @throws CommandRefused `invalid` with nothing proposed, for a command that no replica would take */
+  propose(command: Command): Promise<{ index: number; value: unknown }>;
+  /** Entries were applied. */
+  wake(): void;
+  stop(): void;
+}
+
+export interface LeaderDutiesDeps {
+  readonly env: Env;
+  readonly machine: Machine;
+  readonly replica: ReplicaApi;
+  readonly mesh: Mesh;
+  readonly askSite: AskSite;
+  readonly checkStandbys: SiteLoopDeps['checkStandbys'];
+  readonly self_member: number;
+  readonly self_boot: number;
+  /** {@link ColdStartDeps.is_cold} */
+  readonly is_cold: boolean;
+  readonly placement: PlacementEngine;
+  /** Since when this agent's mesh listens, on its own clock. */
+  readonly mesh_since_ms: number;
+  /** A member was taken out of the Raft group: tell it while it may still hear. */
+  memberRemoved(member: number): Promise<void>;
+  /** Of another host, by an out-of-band program. */
+  isPowered(program: string, node: string): Promise<boolean>;
+  powerOff(program: string, node: string): Promise<void>;
+  /** Tests only; null in a real agent. */
+  readonly crash: CrashPoint | null;
+}
+
+/** What is of the wrong shape is refused before it costs an entry of every log. @throws CommandRefused `invalid` */
+function checkShape(command: Command): void {
+  try {
+    checkCommand(plainData(command));
+  } catch (error) {
+    if (error instanceof Refused) throw new CommandRefused(error.refusal.code, error.message);
+    throw error;
+  }
+}
+
+export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderDuties {
+  const { env, machine, replica, mesh } = deps;
+  const { state } = machine;
+  let stopped = false;
+  const since_ms = env.now_ms();
+
+  /** A turn later: then the granter has the report, and there is an engine. */
+  const nodesChanged = () => queueMicrotask(() => engine.nodesChanged());
+  const clocks = createClockRates();
+  const overload = createOverloadWatch();
+  const isOverloaded = (): boolean => overload.isOverloaded(state.count('nodes'), env.now_ms());
+  const granter = createLeaseGranter({
+    heard(renewal, now_ms) {
+      clocks.note(renewal.node, renewal.boot, renewal.sent_at_ms, now_ms);
+      overload.note(renewal, now_ms);
+      nodesChanged();
+    },
+    now_ms: env.now_ms,
+    after: env.after,
+    readIndex: () => replica.readIndex(),
+    applied: () => replica.status().applied,
+    ha: () => state.get('cluster', 'cluster')?.ha ?? default_ha,
+    loggedBoot: (uuid) => state.get('nodes', uuid)?.boot ?? null,
+    hold: () => {
+      if (awaitsPeer()) return true;
+      const { ha } = state.get('cluster', 'cluster') ?? { ha: default_ha };
+      const kill_ms = Math.max(
+        ...state.list('nodes').map((node) => loggedLease(ha, node).kill_ms),
+        ha.kill_ms,
+      );
+      const longest = { ...ha, kill_ms };
+      return holdsLeases(state.get('meta', meta_key)?.recovery, longest, env.now_ms() - deps.mesh_since_ms);
+    },
+    log: env.log,
+  });
+  const propose = async (command: Command) => {
+    if (stopped)
+      throw Object.assign(new Error('no longer the leader'), { code: 'not-leader', outcome: 'not-proposed' });
+    checkShape(command);
+    return proposeCommand(replica, command);
+  };
+  const { now_ms, wall_s, after, log } = env;
+  const sites = createSiteLoop(
+    { state, propose, ask: deps.askSite, checkStandbys: deps.checkStandbys, now_ms, wall_s, after, log },
+    term,
+  );
+  const ha: HaLoop = createHaLoop({
+    env,
+    machine,
+    granter,
+    clocksOff: clocks.off,
+    self_member: deps.self_member,
+    self_boot: deps.self_boot,
+    voters() {
+      const { voters, voters_outgoing } = replica.status().configuration;
+      return voters_outgoing.length === 0 ? voters : null;
+    },
+    votesAlone: () => replica.status().configuration.voters.length === 1,
+    term,
+    since_ms,
+    earlier_grants_ms: replica.status().predecessors?.quorum_at_ms,
+    propose,
+    isPowered: deps.isPowered,
+    powerOff: deps.powerOff,
+    onSilence: nodesChanged,
+    cold_start: {
+      is_cold: deps.is_cold,
+      live: () => granter.live(),
+      answered: sites.answered,
+      readyGuests: async (node) =>
+        answeringGuests(
+          await mesh.call(state.get('nodes', node)!.member, 'guest.details', {}, { timeout_ms: 5_000 }),
+        ),
+    },
+    isOverloaded,
+  });
+  const { awaitsPeer } = ha;
+  const voters = createVoterReconciler({
+    env,
+    replica,
+    self: deps.self_member,
+    isUp: (member) => mesh.isUp(member),
+    nodes: () => voterNodes(state),
+    candidatePoolSize: () => state.get('cluster', 'cluster')?.candidate_pool_size ?? 5,
+    async renew(member) {
+      const node = state.list('nodes').find((one) => one.member === member);
+      if (node === undefined) return;
+      await propose({ type: 'node-renew', time: env.wall_s(), uuid: node.uuid, if_member: member });
+    },
+    leaseMs: () => (state.get('cluster', 'cluster')?.ha ?? default_ha).lease_ms,
+  });
+  const general_ports = createOpsPorts({
+    env,
+    state,
+    replica,
+    mesh,
+    term,
+    placement: deps.placement,
+    live: (uuid) => granter.liveOf(uuid),
+    evidence: (uuid, instance) => ha.evidence(uuid, instance),
+    barLease: (uuid) => granter.bar(uuid),
+    memberRemoved: deps.memberRemoved,
+  });
+  const ports: OpsPorts = {
+    ...general_ports,
+    sites,
+    isOverloaded,
+    async removeMember(member) {
+      await voters.removeMember(member);
+      // Before its removal is recorded: from then on the mesh does not reach it, and a later leader has no reason to try.
+      await deps.memberRemoved(member);
+    },
+  };
+  const propose_for_jobs = deps.crash?.wrap(ports.propose) ?? ports.propose;
+  const engine = createJobEngine({ ...ports, propose: propose_for_jobs }, opcodes);
+  engine.start(term);
+  const balancer = createBalancer(ports);
+  const scheduler = createBackupScheduler(ports);
+  const stopArchiver = startArchiver(ports);
+  const unwatch = machine.onChanges((_index, changes) => {
+    if (changes.some(({ table }) => table === 'nodes' || table === 'cluster' || table === 'groups'))
+      voters.wake();
+    if (changes.some(({ table }) => table === 'cluster')) balancer.wake();
+    if (changes.some(({ table }) => table === 'backup_schedules')) scheduler.wake();
+  });
+
+  return {
+    term,
+    engine,
+    granter,
+    ports,
+    sites,
+    live: () => granter.live(),
+    evidence: (uuid, instance) => ha.evidence(uuid, instance),
+    async vouch(uuid, vouch) {
+      const node = state.get('nodes', uuid);
+      const why = node === undefined ? `there is no node ${uuid}` : ha.confirmationRefusal(node);
+      if (why !== null) throw new CommandRefused('denied', why);
+      await propose({ type: 'node-word', time: env.wall_s(), uuid, vouch });
+    },
+    votersReason: () => voters.reason(),
+    awaitsPeer,
+    held: ha.held,
+    liftBrake: ha.liftBrake,
+    leave: ha.leave,
+    standings: () => voters.standings(),
+    propose,
+    wake() {
+      if (stopped) return;
+      engine.wake();
+      sites.wake();
+    },
+    stop() {
+      if (stopped) return;
+      stopped = true;
+      granter.stop();
+      engine.stop();
+      ha.stop();
+      voters.stop();
+      balancer.stop();
+      scheduler.stop();
+      sites.stop();
+      stopArchiver();
+      unwatch();
+    },
+  };
+}

@@ -1,0 +1,287 @@
+/** Wires together what every member runs, leader or not: its lease, job steps, mirrored disks and the guard. */
+
+import type { Command } from '../../config/commands.ts';
+import type { ReplicaApi } from '../../consensus/api.ts';
+import type { KeeperClient } from '../../keeper/keeper-client.ts';
+import type { Mesh } from '../../mesh/mesh-types.ts';
+import type { Env } from '../../runtime/env.ts';
+import type { AgentOptions } from '../base/agent-options.ts';
+import type { Host } from '../base/host/host.ts';
+import { guardVolumes } from '../base/host/volume-guard.ts';
+import { type ClusterKey, createClusterKey } from '../base/secrets/cluster-key.ts';
+import type { Journal } from '../base/steps/journal.ts';
+import type { ActionWorld } from '../base/steps/types.ts';
+import type { Machine } from '../base/store/machine.ts';
+import type { LeaderClient } from '../cluster/leader/leader-client.ts';
+import { haParams, type NodeLease, startNodeLease } from '../cluster/lease/start.ts';
+import type { MemberFile } from '../cluster/membership/member-file.ts';
+import type { ShutdownActivity } from '../cluster/shutdown/deps.ts';
+import type { ShutdownServerDeps } from '../cluster/shutdown/peer-methods.ts';
+import { createReturnRecord } from '../cluster/shutdown/return-record.ts';
+import { createOpenCaptures } from '../local/disks/open-captures.ts';
+import { createDrbdLoop } from '../local/drbd/loop.ts';
+import { createCpuRecord } from '../local/guests/cpu-record.ts';
+import { createEndedGuests } from '../local/guests/ended-guests.ts';
+import { startNodeReport } from '../local/guests/node-report.ts';
+import { createRemainsLoop } from '../local/guests/remains.ts';
+import { createHookRecord } from '../local/hooks/hook-record.ts';
+import { createWatcherHooks } from '../local/hooks/watcher-hooks.ts';
+import { HostMemory } from '../local/memory/host-memory.ts';
+import { ComparisonLoop } from '../local/mirror/comparison/loop.ts';
+import { createMirrorLoop, type MirrorLoop, relayedDisks } from '../local/mirror/loop.ts';
+import { createStoppedLoop } from '../local/mirror/stopped-loop.ts';
+import { type NetworkLoop, startNetworkLoop } from '../local/networks/network-loop.ts';
+import { type ProbeLoop, startProbeLoop } from '../local/probes/probe-loop.ts';
+import { probe_factories } from '../local/probes/registry.ts';
+import { createSiteClient } from '../local/sites/link/client.ts';
+import { createStaleCopyRemover } from '../local/snapshots/stale-copies.ts';
+import { createStepServer, type StepServer } from '../local/steps/step-server.ts';
+import type { EventLog } from '../services/api/events.ts';
+import { timeScale } from '../services/health/facts.ts';
+import type { HostDrivers } from './make-drivers.ts';
+
+/** For a call to another node during a job step. */
+const ask_timeout_ms = 10_000;
+const propose_timeout_ms = 8_000;
+
+export interface NodeServicesDeps {
+  readonly env: Env;
+  readonly options: AgentOptions;
+  readonly host: Pick<Host, 'measures' | 'sealer'>;
+  readonly keeper: KeeperClient;
+  readonly drivers: HostDrivers;
+  readonly file: Pick<MemberFile, 'node_uuid' | 'member'>;
+  readonly version: string;
+  readonly certificate?: ActionWorld['certificate'];
+  readonly machine: Pick<Machine, 'state' | 'onChanges'>;
+  readonly state: Machine['state'];
+  readonly replica: ReplicaApi;
+  readonly mesh: Mesh;
+  readonly leader: LeaderClient;
+  readonly journal: Journal;
+  readonly events: EventLog;
+  peers(): readonly number[];
+  masterIpProblem(): Promise<string>;
+  readonly addressProblems: NonNullable<ActionWorld['addressProblems']>;
+  readonly disconnect: NonNullable<ActionWorld['disconnect']>;
+  flush(): Promise<unknown>;
+}
+
+export interface NodeServices extends Pick<NodeLease, 'lease' | 'releases' | 'updateKeeperPeers'> {
+  readonly world: ActionWorld;
+  readonly steps: StepServer;
+  readonly secrets: ClusterKey;
+  readonly activity: ShutdownActivity;
+  readonly probeNow: ProbeLoop['refresh'];
+  isArmed(): boolean;
+  replicatingDisks: ShutdownServerDeps['replicatingDisks'];
+  storageProblems(): readonly string[];
+  readonly enforcedNics: NetworkLoop['enforced'];
+  warmUp(): void;
+  /** Call when entries were applied. */
+  wake(): void;
+  /** Starts no more work, and ends the programs of running steps. */
+  retire(reason: string): Promise<void>;
+  /** The first half of a shutdown: stops everything that proposes to the Raft log. */
+  stopProposing(): void;
+  /** The second half: stops the lease and the guard. */
+  stop(): void;
+}
+
+export function startNodeServices(deps: NodeServicesDeps): NodeServices {
+  const { env, options, host, keeper, state, replica, mesh, leader, journal, events } = deps;
+  const { node_uuid, member } = deps.file;
+  const drbd = createDrbdLoop({
+    env,
+    state,
+    drivers: deps.drivers,
+    node_uuid,
+    mayStart: () => leaseRefusal(),
+    propose,
+  });
+  const volumes = guardVolumes({ ...deps.drivers, storage: drbd.storage });
+  const drivers = { ...deps.drivers, storage: volumes.storage };
+  const node = { env, state, drivers, volumes, node_uuid, boot: keeper.boot };
+  // The lease starts before these, and uses them as soon as it runs.
+  let mirrors: readonly MirrorLoop[] = [];
+  let probes: ProbeLoop | undefined;
+  let onLeaseChange: () => void = () => undefined;
+
+  async function propose(command: Command): Promise<void> {
+    const once = { timeout_ms: propose_timeout_ms, repeat: false };
+    const { index } = await leader.call('lead.propose', { command }, once);
+    await replica.waitApplied(index, propose_timeout_ms);
+  }
+  const ask: ActionWorld['ask'] = async (uuid, method, params, timeout_ms = ask_timeout_ms) => {
+    const other = state.get('nodes', uuid);
+    if (!other) throw new Error(`node ${uuid} is not in the configuration`);
+    return mesh.call(other.member, method, params, { timeout_ms });
+  };
+  const leaseRefusal = (): string | null => lease.mayStart();
+  const activity: ShutdownActivity = { running: 0, stopping: 0 };
+  const mayStart = (): string | null => lease.mayStart() ?? watchdog.refusal();
+
+  const ended_guests = createEndedGuests();
+  const memory = new HostMemory({ ...node, propose });
+  const report = startNodeReport({
+    ...node,
+    options,
+    events,
+    version: deps.version,
+    ended_guests,
+    memory,
+    measures: host.measures,
+    mayStart: leaseRefusal,
+    isShuttingDown: () => activity.running > 0,
+    probes: () => probes?.report(),
+    storageChanged: () => probes?.hostChanged(),
+    mirrorProgress: () => [...mirrors, drbd].flatMap((loop) => loop.progress()),
+  });
+  const { lease, watchdog, disarm, releases, updateKeeperPeers, startGuard } = startNodeLease({
+    ...{ ...node, keeper, replica, mesh, propose },
+    self_member: member,
+    peers: deps.peers,
+    facts: report.collect,
+    changed: () => onLeaseChange(),
+  });
+  const isCurrent = () => lease.mayStart() === null;
+  const recordHooks = createHookRecord({ ...node, driver: drivers.hooks, isCurrent, propose });
+  const recordReturn = createReturnRecord({ ...node, activity, isCurrent, propose });
+  const recordCpus = createCpuRecord({ ...node, isCurrent, propose });
+  const remains = createRemainsLoop({ ...node, isCurrent });
+  const stale_snapshots = createStaleCopyRemover({ ...node, isCurrent, propose });
+  const networks =
+    drivers.guest_networks && startNetworkLoop({ ...deps, node_uuid, isCurrent }, drivers.guest_networks);
+  const runWatcherHooks = createWatcherHooks(env, state, drivers.hooks);
+  const secrets = createClusterKey({ ...node, sealer: host.sealer, propose });
+  const sites = createSiteClient({ ...node, unseal: secrets.unseal });
+
+  const world: ActionWorld = {
+    ...node,
+    captures: createOpenCaptures(env.after),
+    log_dir: options.log_dir,
+    version: deps.version,
+    mayStart,
+    outdated_keeper: keeper.is_outdated === true,
+    fenceTest: () => keeper.fenceTest(),
+    adopt: (pid) => keeper.adopt(pid),
+    stopping: ended_guests.stopping,
+    watchEnd: ended_guests.watch,
+    unseal: secrets.unseal,
+    certificate: deps.certificate ?? (async () => null),
+    measures: host.measures,
+    memory,
+    ask,
+    sites,
+    propose,
+    masterIpProblem: deps.masterIpProblem,
+    addressProblems: deps.addressProblems,
+    disconnect: deps.disconnect,
+    probeNow: () => probes!.refresh(),
+    flush: deps.flush,
+    hash: () => ({ index: state.index, hash: state.hash() }),
+  };
+  const mirror_deps = { ...node, mayStart: leaseRefusal, ask, propose };
+  mirrors = [createMirrorLoop(mirror_deps), createStoppedLoop(mirror_deps)];
+  // Simulated hosts have no data that could decay.
+  const comparisons = host.measures.facts && new ComparisonLoop(mirror_deps, mesh);
+  drbd.wake();
+  drivers.follow(state, node_uuid, (tag) => {
+    if (activity.stopping > 0) return 'this host is shutting down';
+    return isAssignedHere(node, tag) ? mayStart() : `${tag} is not assigned to this node in its current boot`;
+  });
+  const warmUp = () => drivers.warmUp?.(state.get('cluster', 'cluster')?.enabled_hypervisors ?? []);
+  warmUp();
+  const steps: StepServer = createStepServer({
+    world,
+    adaptActions: drivers.adaptActions,
+    journal,
+    term: () => replica.status().term,
+    waitApplied: (index, timeout_ms) => replica.waitApplied(index, timeout_ms),
+    acted() {
+      lease.renewSoon();
+      guard.acted();
+    },
+  });
+
+  probes = startProbeLoop(
+    probe_factories.flatMap(
+      (create) => create({ ...world, options, mesh, runningSteps: steps.running }) ?? [],
+    ),
+    {
+      env,
+      scale: () => timeScale({ ha: haParams(state) }),
+      mayRun: () =>
+        lease.left_ms() > 0 && activity.running === 0 && state.get('nodes', node_uuid) !== undefined,
+      changed: lease.renewSoon,
+    },
+  );
+
+  const guard = startGuard();
+  onLeaseChange = () => {
+    guard.wake();
+    watchdog.wake();
+    secrets.wake();
+    recordHooks();
+    recordCpus();
+    recordReturn();
+    networks?.leaseChanged();
+    stale_snapshots.wake();
+    remains.wake();
+    runWatcherHooks();
+    releases.wake();
+    disarm.wake();
+    if (lease.stage() === 'kill' && disarm.isArmed()) steps.leaseLost();
+  };
+  keeper.onExit((exit) => {
+    ended_guests.exited(exit);
+    remains.exited(exit.name);
+    env.log('info', 'process exited', {
+      name: exit.name,
+      code: exit.code,
+      signal: exit.signal,
+      log: exit.log_tail,
+    });
+    lease.renewSoon();
+  });
+
+  return {
+    ...{ lease, releases, updateKeeperPeers, world, steps, secrets, warmUp, activity },
+    probeNow: probes.refresh,
+    isArmed: disarm.isArmed,
+    replicatingDisks: async () => new Set([...(await relayedDisks(mirror_deps)), ...drbd.replicating()]),
+    storageProblems: report.storageProblems,
+    wake() {
+      for (const part of [lease, guard, watchdog, releases, disarm, ...mirrors, drbd, steps, stale_snapshots])
+        part.wake();
+      sites.wake();
+      probes.wake();
+    },
+    enforcedNics: async () => networks?.enforced() ?? [],
+    retire(reason) {
+      guard.stop();
+      const closed = steps.close(reason);
+      return networks ? closed.then(networks.retire) : closed;
+    },
+    stopProposing() {
+      comparisons?.stop();
+      for (const part of [watchdog, secrets, releases, disarm, ...mirrors, drbd, stale_snapshots])
+        part.stop();
+    },
+    stop() {
+      for (const part of [lease, report, guard, remains, networks, sites, probes]) part?.stop();
+    },
+  };
+}
+
+/** Whether this node, in this boot, owns the guest `UUID:EPOCH` or is the target of its migration. */
+function isAssignedHere(
+  { state, node_uuid, boot }: Pick<ActionWorld, 'state' | 'node_uuid' | 'boot'>,
+  tag: string,
+): boolean {
+  const [uuid = '', epoch] = tag.split(':');
+  const { owner, migration } = state.get('instances', uuid) ?? {};
+  return [owner, migration].some(
+    (given) => given?.node === node_uuid && given.boot === boot && given.epoch === Number(epoch),
+  );
+}

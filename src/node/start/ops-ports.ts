@@ -1,0 +1,189 @@
+/**
+ * What the job engine sees of the world, on the leader, for one term.
+ */
+
+import type { State } from '../../config/api.ts';
+import type { ApplyResult, Command } from '../../config/commands.ts';
+import type { Evidence } from '../../config/model.ts';
+import { encodeCommand } from '../../config/store/codec.ts';
+import type { ReplicaApi } from '../../consensus/api.ts';
+import type { Mesh } from '../../mesh/mesh-types.ts';
+import { createPlacementQueue, type PlacementEngine } from '../../ops/planning/placement-queue.ts';
+import { type LiveNode, NodeCallError, type OpsPorts } from '../../ops/types.ts';
+import { type VerbName, verbTraits } from '../../ops/verbs/node-verbs.ts';
+import type { Env } from '../../runtime/env.ts';
+import { CommandRefused } from '../cluster/leader/command-refused.ts';
+import { measuredLoad } from '../services/monitor/measured-load.ts';
+import { surveyProviders } from '../services/query/fields/provider-fields.ts';
+import { answerJob } from '../services/query/for-jobs.ts';
+import { surveyOs } from '../services/query/os-survey.ts';
+
+/** The job holds its locks meanwhile, so this is well below the time until a failover. */
+const filters_timeout_ms = 3_000;
+
+/** Proposes, waits until applied here, and turns a refusal into an error. */
+export async function proposeCommand(
+  replica: Pick<ReplicaApi, 'propose'>,
+  command: Command,
+): Promise<{ index: number; value: unknown }> {
+  const { index, result } = await replica.propose(encodeCommand(command));
+  const applied = result as ApplyResult;
+  if (!applied.ok) throw new CommandRefused(applied.error.code, applied.error.message);
+  return { index, value: applied.value };
+}
+
+/** How long one attempt at a verb may stay unanswered. A second attempt with the same key joins the first. */
+const default_attempt_minutes = 2;
+/** `closed`: the node's agent is being stopped, and comes back; the act goes on or is done again under its key. */
+const retry_codes = new Set(['unreachable', 'broken', 'timeout', 'busy', 'remote-busy', 'closed']);
+/** How often evidence against the node is looked for while a call waits for it. */
+const evidence_every_ms = 1_000;
+
+export interface OpsPortsDeps {
+  readonly env: Env;
+  readonly state: State;
+  readonly replica: ReplicaApi;
+  readonly mesh: Pick<Mesh, 'call'>;
+  readonly term: number;
+  readonly placement: PlacementEngine;
+  live(node_uuid: string): LiveNode | undefined;
+  evidence(node_uuid: string, instance_uuid?: string): Evidence | null;
+  barLease(node_uuid: string): () => void;
+  /** Resolves when it has heard, or did not for a while; never rejects. */
+  memberRemoved(member: number): Promise<void>;
+}
+
+export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
+  const { env, state, replica, mesh } = deps;
+
+  function pause(delay_ms: number, signal: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const done = () => {
+        cancel();
+        signal.removeEventListener('abort', done);
+        resolve();
+      };
+      const cancel = env.after(delay_ms, done);
+      signal.addEventListener('abort', done);
+      if (signal.aborted) done();
+    });
+  }
+
+  /** A node that hangs answers nothing: evidence of its loss must end the wait. */
+  function watchEvidence(node_uuid: string, lost: AbortController): () => void {
+    let cancel: () => void = () => undefined;
+    const look = () => {
+      if (deps.evidence(node_uuid) !== null) lost.abort();
+      else cancel = env.after(evidence_every_ms, look);
+    };
+    cancel = env.after(evidence_every_ms, look);
+    return () => cancel();
+  }
+
+  /** Repeats a call that got no answer, until the node is lost. @throws NodeCallError */
+  async function untilAnswered<T>(
+    node_uuid: string,
+    verb: VerbName | 'ping',
+    signal: AbortSignal,
+    send: (member: number, options: { timeout_ms: number; signal: AbortSignal }) => Promise<T>,
+  ): Promise<T> {
+    const minutes = verb === 'ping' ? undefined : verbTraits(verb).attempt_minutes;
+    for (let attempt = 0; ; attempt += 1) {
+      if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
+      const node = state.get('nodes', node_uuid);
+      if (!node) throw new NodeCallError('node-lost', `node ${node_uuid} is no longer in the cluster`);
+      const lost = deps.evidence(node_uuid);
+      if (lost) throw new NodeCallError('node-lost', lost.text);
+      const found_lost = new AbortController();
+      const unwatch = watchEvidence(node_uuid, found_lost);
+      try {
+        return await send(node.member, {
+          timeout_ms: (minutes ?? default_attempt_minutes) * 60_000,
+          // The act itself belongs to its step in the log (steps/step-server.ts): this ends the wait for it.
+          signal: AbortSignal.any([signal, found_lost.signal]),
+        });
+      } catch (error) {
+        const code = (error as { code?: string }).code ?? '';
+        if (code === 'failed') throw new NodeCallError('failed', (error as Error).message);
+        if (code === 'refused') throw new NodeCallError('refused', (error as Error).message);
+        if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
+        if (found_lost.signal.aborted) continue;
+        if (!retry_codes.has(code)) throw new NodeCallError('failed', (error as Error).message);
+        env.log('debug', 'retrying a node call', { node: node.name, verb, code, attempt });
+      } finally {
+        unwatch();
+      }
+      await pause(Math.min(1000, 20 * 2 ** Math.min(attempt, 6)) * (0.5 + env.random()), signal);
+    }
+  }
+
+  return {
+    state,
+    propose: (command) => proposeCommand(replica, command),
+    call: (node_uuid, key, index, verb, args, onNote, signal) =>
+      untilAnswered(node_uuid, verb, signal, (member, options) =>
+        mesh.call(member, 'node.call', { key, term: deps.term, index, verb, args }, { ...options, onNote }),
+      ),
+    verifyNode: (node_uuid, signal) =>
+      untilAnswered(node_uuid, 'node.verify', signal, (member, options) =>
+        mesh.call(member, 'node.verify', { index: state.index }, options),
+      ),
+    async ping(node_uuid, signal) {
+      // Older releases also have this method, and it answers from memory.
+      await untilAnswered(node_uuid, 'ping', signal, (member, options) =>
+        mesh.call(member, 'member.peers', { index: state.index }, options),
+      );
+    },
+    async filterProblems(node_uuid) {
+      const node = state.get('nodes', node_uuid);
+      if (node === undefined) return [];
+      const problems = await mesh
+        .call(node.member, 'firewall.enforced', { index: state.index }, { timeout_ms: filters_timeout_ms })
+        .then(
+          ({ nics }) => nics.flatMap(({ problem }) => problem ?? []),
+          (error: Error) => [error.message],
+        );
+      return problems.map((text) => `node ${node.name}: ${text}`);
+    },
+    placement: createPlacementQueue({ state, engine: deps.placement, live: deps.live }),
+    measuredLoad: () => measuredLoad(deps),
+    async query(question) {
+      const { leader, configuration } = replica.status();
+      const live = new Map<string, LiveNode>();
+      for (const { uuid } of state.list('nodes')) {
+        const report = deps.live(uuid);
+        if (report) live.set(uuid, report);
+      }
+      const world = { state, live, leader, voters: configuration.voters, wall_s: env.wall_s(), ganeti: true };
+      if ('filter' in question && question.what === 'extstorage')
+        return answerJob({ ...world, providers: await surveyProviders(deps, world) }, question);
+      const of_os = 'filter' in question && question.what === 'os';
+      return answerJob(of_os ? { ...world, definitions: await surveyOs(deps, world) } : world, question);
+    },
+    live: deps.live,
+    evidence: deps.evidence,
+    barLease: deps.barLease,
+    async removeMember(member) {
+      const { configuration } = replica.status();
+      if (configuration.voters.includes(member) || configuration.learners.includes(member)) {
+        await replica.changeMembers([{ type: 'remove', id: member }]);
+      }
+      // Before its removal is recorded: from then on the mesh does not reach it, and a later leader has no reason to try.
+      await deps.memberRemoved(member);
+    },
+    voters() {
+      const { voters, voters_outgoing } = replica.status().configuration;
+      return [...new Set([...voters, ...voters_outgoing])];
+    },
+    leader() {
+      const { leader } = replica.status();
+      return state.list('nodes').find((node) => node.member === leader)?.uuid ?? '';
+    },
+    now_ms: env.now_ms,
+    wall_s: env.wall_s,
+    after: env.after,
+    uuid: env.uuid,
+    random: env.random,
+    log: env.log,
+  };
+}

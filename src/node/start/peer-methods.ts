@@ -1,0 +1,81 @@
+/** The peer calls that every node answers about its own host, guests and disks. */
+
+import type { Mesh } from '../../mesh/mesh-types.ts';
+import type { Host } from '../base/host/host.ts';
+import type { ActionWorld } from '../base/steps/types.ts';
+import { serveCommands } from '../local/admin/command-server.ts';
+import { verifyNode } from '../local/admin/node.ts';
+import { serveBackupDirectories } from '../local/backups/stores.ts';
+import { serveDiskReads } from '../local/disks/disk-copy.ts';
+import { hasMarker, marker_method } from '../local/disks/node-storage.ts';
+import { serveBackupReads } from '../local/exports/backup-read.ts';
+import { serveExports } from '../local/exports/export-server.ts';
+import { serveConsoles } from '../local/guests/console-server.ts';
+import { serveDryStarts } from '../local/guests/dry-start.ts';
+import { serveMigrationEndpoints } from '../local/guests/migration-endpoint.ts';
+import { serveImageReads } from '../local/images/images.ts';
+import { serveHashes } from '../local/mirror/compare.ts';
+import { serveFollow } from '../local/mirror/follow.ts';
+import { serveStoppedCopies } from '../local/mirror/stopped-copy.ts';
+import { serveConnections } from '../local/networks/migrate-connections.ts';
+import type { NetworkLoop } from '../local/networks/network-loop.ts';
+import { serveSnapshotReads } from '../local/snapshots/transfer.ts';
+import { catch_up_timeout_ms, type StepServer } from '../local/steps/step-server.ts';
+import { readOwnLog } from '../services/api/methods/log-methods.ts';
+
+export interface NodeMethodsDeps {
+  readonly world: ActionWorld;
+  readonly steps: Pick<StepServer, 'serve'>;
+  readonly mesh: Pick<Mesh, 'handle' | 'handleStream'>;
+  readonly host: Pick<Host, 'readLog'>;
+  /** Whether other members may run commands and write files here. */
+  readonly remote_commands: boolean;
+  readonly enforcedNics: NetworkLoop['enforced'];
+  catchUp(): Promise<void>;
+  waitApplied(index: number, timeout_ms: number): Promise<void>;
+}
+
+export function serveNodeMethods({
+  world,
+  steps,
+  mesh,
+  host,
+  remote_commands,
+  enforcedNics,
+  catchUp,
+  waitApplied,
+}: NodeMethodsDeps): void {
+  const { env, state, drivers, node_uuid, boot } = world;
+  mesh.handle('node.call', (_from, call, ctx) => steps.serve(call, (progress) => ctx.note(progress)));
+  mesh.handle('node.verify', async (_from, { index = 0 }) => {
+    await waitApplied(index, catch_up_timeout_ms);
+    return verifyNode(world);
+  });
+  mesh.handle('firewall.enforced', async (_from, { index }) => {
+    await waitApplied(index, catch_up_timeout_ms);
+    return { nics: await enforcedNics(), problems: drivers.guest_networks?.problems.list() ?? [] };
+  });
+  mesh.handle(marker_method, async (_from, { name }) => hasMarker(world, String(name)));
+  mesh.handle('os.list', () => drivers.os.list());
+  mesh.handle('storage.providers', async () =>
+    (await Promise.all([...drivers.storage.values()].map((driver) => driver.providers?.() ?? []))).flat(),
+  );
+  mesh.handle('guest.details', async () =>
+    (await Promise.all([...drivers.hypervisors.values()].map((driver) => driver.details?.() ?? []))).flat(),
+  );
+  mesh.handle('log.read', (_from, params) => readOwnLog(host, params));
+  serveCommands({ env, mesh, driver: drivers.commands, allowed: remote_commands });
+  const node = { env, state, drivers, mesh, node_uuid, boot, catchUp };
+  serveConsoles(node);
+  serveDryStarts(node);
+  serveHashes(node);
+  serveDiskReads(node);
+  serveSnapshotReads(node);
+  serveBackupReads(node);
+  serveBackupDirectories(node);
+  serveExports(node);
+  serveImageReads(node);
+  serveStoppedCopies({ ...node, volumes: world.volumes }, serveFollow(node));
+  serveMigrationEndpoints(node);
+  serveConnections(world, mesh);
+}

@@ -1,0 +1,136 @@
+/** The real host: directories under the agent's data directory, libp2p, and what the kernel says. */
+
+import { constants } from 'node:fs';
+import { mkdir, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { storage_probe } from '../../drivers/health/storage-probe.ts';
+import { hasAddress, hostAddresses } from '../../drivers/host/addresses.ts';
+import { checkHost } from '../../drivers/host/host-check.ts';
+import { host_facts } from '../../drivers/host/host-facts.ts';
+import { readLog } from '../../drivers/host/log-file.ts';
+import { lookUpName } from '../../drivers/network/name-lookup.ts';
+import { readJson, removeDurable, writeDurableJson } from '../../drivers/process/durable-file.ts';
+import { requireProgram } from '../../drivers/process/program-path.ts';
+import { filesFor, filesIn } from '../../drivers/storage/storage-files.ts';
+import { createMesh } from '../../mesh/libp2p-mesh.ts';
+import { meshGeneration } from '../../mesh/mesh-generation.ts';
+import { typedMesh } from '../../mesh/mesh-types.ts';
+import type { Env } from '../../runtime/env.ts';
+import type { AgentOptions } from '../base/agent-options.ts';
+import type { Host, Measures, Records, Space } from '../base/host/host.ts';
+import { openRealDisk } from '../base/host/real-disk.ts';
+import type { Identity } from '../base/secrets/identity.ts';
+import { createSealer } from '../base/secrets/sealing.ts';
+import { openImage } from '../base/store/image.ts';
+import { openJobArchive } from '../base/store/job-archive.ts';
+import { createPlacementWorker } from '../cluster/leader/placement-worker.ts';
+
+const stores = ['log', 'state', 'journal', 'archive'] as const;
+
+export const agentLogPath = (options: AgentOptions): string => join(options.log_dir, 'agent.log');
+
+export function createRealHost(options: AgentOptions, identity: Identity, env: Env): Host {
+  const at = (name: (typeof stores)[number]) => join(options.data_dir, name);
+  return {
+    peer_id: identity.peer_id,
+    // The first half of it is the key, the second one its public half.
+    sealer: createSealer(identity.private_key.raw.subarray(0, 32)),
+    measures: createRealMeasures((message, fields) => env.log('warn', message, fields)),
+    addresses: hostAddresses,
+    check: checkHost,
+    readLog: (cursor, count) => readLog(agentLogPath(options), cursor, count),
+    membership: recordsIn(options.data_dir),
+    openLogDisk: () => openRealDisk(at('log')),
+    openImage: () => openImage(at('state')),
+    async openJournalRecords() {
+      await mkdir(at('journal'), { recursive: true, mode: 0o700 });
+      return recordsIn(at('journal'));
+    },
+    openJobArchive: () => openJobArchive(at('archive'), env),
+    async wipe() {
+      for (const name of stores) await removeDurable(at(name));
+    },
+    wipeLog: () => removeDurable(at('log')),
+    openPlacement: () => createPlacementWorker({ env }),
+    openMesh: async (self_member, cluster) =>
+      typedMesh(
+        await createMesh({
+          private_key: identity.private_key,
+          self_member,
+          listen: self_member === 0 ? [] : options.listen,
+          env,
+          generation: meshGeneration(env),
+          ...(cluster && { cluster }),
+        }),
+      ),
+  };
+}
+
+/** JSON files in a directory that exists. */
+export function recordsIn(directory: string): Records {
+  const pathOf = (name: string) => join(directory, name);
+  return {
+    list: () => readdir(directory),
+    read: (name) => readJson(pathOf(name)),
+    write: (name, value) => writeDurableJson(pathOf(name), value),
+    remove: (name) => removeDurable(pathOf(name)),
+    pathOf,
+  };
+}
+
+/** @param warn is told of a directory that cannot be looked at, once for each reason. */
+export function createRealMeasures(
+  warn: (message: string, fields: Record<string, unknown>) => void,
+): Measures {
+  const told = new Map<string, string>();
+  return {
+    // Well within a lease: an agent that has just started renews it only once it has facts.
+    storage_patience_ms: 3_000,
+    storage: storage_probe,
+    facts: host_facts,
+    async disk(directory) {
+      try {
+        const stats = await filesIn(directory).statfs(directory);
+        const mib = (blocks: number) => Math.floor((blocks * stats.bsize) / (1024 * 1024));
+        told.delete(directory);
+        return { total: mib(stats.blocks), free: mib(stats.bavail) } satisfies Space;
+      } catch (error) {
+        // Not made yet, or not to be reached: nothing can be put there. A lease is renewed all the same: a host must not
+        // lose its guests because a mount of it is stale.
+        const { code = '', message } = error as NodeJS.ErrnoException;
+        if (code !== 'ENOENT' && told.get(directory) !== code)
+          warn('cannot read a storage directory', { directory, error: message });
+        told.set(directory, code);
+        return { total: 0, free: 0 };
+      }
+    },
+    async usedBy(directory) {
+      let blocks = 0;
+      for (const path of await filesIn(directory).filesUnder(directory)) {
+        // Removed meanwhile: it takes nothing.
+        const stat = await filesIn(directory)
+          .lstat(path)
+          .catch((error: NodeJS.ErrnoException) => {
+            if (error.code === 'ENOENT') return { blocks: 0 };
+            throw error;
+          });
+        blocks += stat.blocks;
+      }
+      return Math.ceil((blocks * 512) / (1024 * 1024));
+    },
+    lookUpName,
+    hasAddress,
+    requireProgram,
+    async isProgram(path) {
+      if (!path.startsWith('/')) return false;
+      const files = filesFor(path);
+      return files
+        .access(path, constants.X_OK)
+        .then(() => files.stat(path))
+        .then(
+          ({ is_file }) => is_file,
+          () => false,
+        );
+    },
+  };
+}

@@ -1,0 +1,16 @@
+/**
+ * Run by bin/skeind before it starts the keeper, which would restart an agent with bad options for ever.
+ * Exits with 2 if the options are bad. With `--version` it prints the version.
+ */
+import { parseAgentOptions, UsageError } from '../base/agent-options.ts';
+import { version } from '../base/host/version.ts';
+
+const argv = process.argv.slice(2);
+try {
+  if (argv[0] === '--version') process.stdout.write(`skeind ${version}\n`);
+  else parseAgentOptions(argv, process.env);
+} catch (error) {
+  if (!(error instanceof UsageError)) throw error;
+  process.stderr.write(`skeind: ${error.message}\nTry: skeind --help\n`);
+  process.exitCode = 2;
+}
