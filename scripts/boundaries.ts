@@ -20,6 +20,13 @@ const typesOf = (path: string): Allowed => ({ path, types: true });
 const disk_templates = all('src/config/disk-templates.ts');
 const everything: readonly Allowed[] = [all('')];
 
+/** The layers of the agent, lowest first. A layer may import values only from those before it. */
+const node_layers = ['base', 'local', 'cluster', 'services', 'start'].map((name) => `src/node/${name}/`);
+const below_node = 'consensus config placement drivers ops ganeti runtime mesh gate keeper'
+  .split(' ')
+  .map((name) => all(`src/${name}/`));
+const runtime = all('src/runtime/');
+
 /** The table of docs/architecture.md; a folder may always import itself. */
 const import_table: readonly { readonly folder: string; readonly may: readonly Allowed[] }[] = [
   { folder: 'src/text/', may: [] },
@@ -53,7 +60,14 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
     ],
   },
   { folder: 'src/ganeti/', may: [all('src/config/')] },
-  { folder: 'src/node/', may: [all('src/')] },
+  { folder: 'src/runtime/', may: [all('src/config/levels.ts'), all('src/drivers/process/data-reserve.ts')] },
+  { folder: 'src/mesh/', may: [runtime, typesOf('src/consensus/')] },
+  { folder: 'src/gate/', may: [runtime, all('src/drivers/mirror/gate/')] },
+  { folder: 'src/keeper/', may: [runtime, all('src/drivers/')] },
+  ...node_layers.map((folder, at) => ({
+    folder,
+    may: [...below_node, ...node_layers.slice(0, at).map(all), typesOf('src/node/')],
+  })),
   {
     folder: 'cli/htools/',
     may: [
@@ -189,6 +203,8 @@ export function checkBoundaries(path: string, source: string): readonly Violatio
   const report = (at: number, message: string): void => {
     violations.push({ file: path, line: source.slice(0, at).split('\n').length, message });
   };
+  if (path.startsWith('src/') && !import_table.some(({ folder }) => path.startsWith(folder)))
+    report(0, 'this file is in no layer: expected a folder that docs/architecture.md lists');
   const io = allowsIo(path);
   for (const found of importsOf(source, code)) {
     const wrong = found.specifier.startsWith('.')

@@ -15,7 +15,10 @@ const exceptions: readonly { readonly path: RegExp; readonly names?: readonly st
   { path: /^cli\/(ganeti\/describe|htools\/show-policy)\.ts$/ },
   { path: /^src\/placement\/model\/(cluster|default-policy)\.ts$/ },
   // Ganeti has a data collector of this name.
-  { path: /^src\/(config\/cluster\/data-collectors|node\/monitor\/mond\/collectors)\.ts$/, names: ['drbd'] },
+  {
+    path: /^src\/(config\/cluster\/data-collectors|node\/services\/monitor\/mond\/collectors)\.ts$/,
+    names: ['drbd'],
+  },
 ];
 
 /** These are also ordinary words, so they count only on a line that is about templates. */

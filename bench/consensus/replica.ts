@@ -20,8 +20,8 @@ import {
 } from '../../src/consensus/index.ts';
 import type { Configuration, Entry, SnapshotMeta, StateMachine } from '../../src/consensus/types.ts';
 import { createMesh } from '../../src/mesh/libp2p-mesh.ts';
+import type { MeshPeer } from '../../src/mesh/mesh-types.ts';
 import { openRealDisk } from '../../src/node/base/host/real-disk.ts';
-import type { MeshPeer } from '../../src/node/base/peer-calls.ts';
 import { loadOrCreateIdentity } from '../../src/node/base/secrets/identity.ts';
 import { createRealEnv } from '../../src/runtime/real-env.ts';
 import { JoinedWrites } from './client.ts';

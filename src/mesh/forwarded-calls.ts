@@ -4,12 +4,11 @@
  * who asks may be listed here.
  */
 import { z } from 'zod';
-import type { PeerMethod } from '../node/base/peer-calls.ts';
 import { type RawMesh, RpcError, type RpcHandler } from './mesh-types.ts';
 
 export const forward_method = 'mesh.forward';
 
-export const forwarded_methods: ReadonlySet<string> = new Set<PeerMethod>([
+export const forwarded_methods: ReadonlySet<string> = new Set([
   'os.list',
   'storage.providers',
   'usage.history',

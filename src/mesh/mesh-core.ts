@@ -4,7 +4,6 @@
  * member is reported up only while both its streams are open, and down at once when either fails.
  */
 import type { Transport } from '../consensus/types.ts';
-import type { MeshPeer } from '../node/base/peer-calls.ts';
 import { deadlineSignal } from '../runtime/deadline.ts';
 import { acceptByteStream, type ByteStreamHandler, greetByteStream } from './byte-stream.ts';
 import type { Carrier, CarrierConnection, CarrierEvents, CarrierStream, MeshEnv } from './carrier.ts';
@@ -20,7 +19,7 @@ import {
   stream_protocol,
 } from './limits.ts';
 import type { LinkSession } from './link-session.ts';
-import type { CallOptions } from './mesh-types.ts';
+import type { CallOptions, MeshPeer } from './mesh-types.ts';
 import { type ByteStream, type MeshCluster, type RawMesh, RpcError, type RpcHandler } from './mesh-types.ts';
 import { PeerLink } from './peer-link.ts';
 import { first_generation } from './rpc/rpc-frame.ts';

@@ -3,8 +3,13 @@
  * purpose, and a request/answer layer. Implemented over libp2p, and in memory for sim/ and tests.
  */
 import type { Transport } from '../consensus/types.ts';
-import type { MeshPeer, PeerMethod, PeerNote, PeerParams, PeerResult } from '../node/base/peer-calls.ts';
 import type { Topology } from './standing-links.ts';
+
+export interface MeshPeer {
+  readonly member: number;
+  readonly peer_id: string;
+  readonly addresses: readonly string[];
+}
 
 /** Which life of its cluster a host is a member of: `cluster recover` begins a new one (docs/internals/consensus.md). */
 export interface ClusterGeneration {
@@ -20,25 +25,6 @@ export interface MeshCluster {
   /** `member` greeted from another generation: nothing else passes between the two. */
   other(member: number, theirs: ClusterGeneration): void;
 }
-
-/** The mesh as agents use it: calls are typed by methods.ts. */
-export interface Mesh extends Omit<RawMesh, 'call' | 'handle'> {
-  /** See {@link RawMesh.call}. */
-  call<M extends PeerMethod>(
-    member: number,
-    method: M,
-    params: PeerParams<M>,
-    options: CallOptions<PeerNote<M>>,
-  ): Promise<PeerResult<M>>;
-  /** See {@link RawMesh.handle}. */
-  handle<M extends PeerMethod>(
-    method: M,
-    handler: RpcHandler<PeerParams<M>, PeerResult<M>, PeerNote<M>>,
-  ): void;
-}
-
-/** The one place where payloads get their types. Only authenticated members can send them. */
-export const typedMesh = (mesh: RawMesh): Mesh => mesh as Mesh;
 
 export interface CallOptions<Note = unknown> {
   readonly timeout_ms: number;

@@ -7,7 +7,6 @@
  * A newer connection replaces the one in use, unless it is from before the peer restarted.
  */
 
-import type { MeshPeer } from '../node/base/peer-calls.ts';
 import { Backoff } from '../runtime/backoff.ts';
 import { deadlineSignal } from '../runtime/deadline.ts';
 import {
@@ -21,7 +20,7 @@ import type { DialQueue } from './dial-queue.ts';
 import { mesh_limits, raft_protocol, rpc_protocol } from './limits.ts';
 import { LinkBacklog, notConnected, type SessionUse } from './link-backlog.ts';
 import { LinkSession } from './link-session.ts';
-import type { CallOptions, MeshCluster, RpcHandler } from './mesh-types.ts';
+import type { CallOptions, MeshCluster, MeshPeer, RpcHandler } from './mesh-types.ts';
 import type { LinkKind } from './standing-links.ts';
 import { errorText } from './wire.ts';
 

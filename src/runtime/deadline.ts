@@ -2,7 +2,7 @@
  * An abort signal with a time limit on the clock handed in. Always cleared by whoever made it. Reasons are texts here and in all
  * of the mesh: an error of its own for each would be most of what a call that nobody waits for any more costs.
  */
-import type { MeshEnv } from '../mesh/carrier.ts';
+import type { Env } from './env.ts';
 
 export interface Deadline {
   readonly signal: AbortSignal;
@@ -11,7 +11,7 @@ export interface Deadline {
   clear(): void;
 }
 
-export function deadlineSignal(env: MeshEnv, timeout_ms: number): Deadline {
+export function deadlineSignal(env: Pick<Env, 'after'>, timeout_ms: number): Deadline {
   const controller = new AbortController();
   const clear = env.after(timeout_ms, () => controller.abort('timed out'));
   return {
@@ -26,7 +26,7 @@ export function deadlineSignal(env: MeshEnv, timeout_ms: number): Deadline {
 
 /** Rejects with what `onTimeout` makes if `promise` has not settled in time; the promise itself goes on. */
 export function within<T>(
-  env: MeshEnv,
+  env: Pick<Env, 'after'>,
   timeout_ms: number,
   promise: Promise<T>,
   onTimeout: () => Error,

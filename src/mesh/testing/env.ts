@@ -1,9 +1,8 @@
 /** What the tests of the mesh share: real time, and waiting for conditions. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { MeshPeer } from '../../node/base/peer-calls.ts';
 import type { MeshEnv } from '../carrier.ts';
-import type { RawMesh } from '../mesh-types.ts';
+import type { MeshPeer, RawMesh } from '../mesh-types.ts';
 
 /** `logs` collects what is said at warn and error. */
 export function testEnv(logs: string[] = []): MeshEnv {

@@ -2,7 +2,6 @@
 
 import type { Change, StateView } from '../../config/api.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
-import type { Mesh } from '../../mesh/mesh-types.ts';
 import type { ProbeReport } from '../../ops/host-problems.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import type { AddressProblem } from '../../ops/verbs/host-verbs.ts';
@@ -24,6 +23,7 @@ import type { CrashPoint } from './host/crash-point.ts';
 import type { Drivers } from './host/drivers.ts';
 import type { Host } from './host/host.ts';
 import type { ChangesHandler } from './store/machine.ts';
+import type { Mesh } from './typed-mesh.ts';
 
 export interface Member {
   readonly options: AgentOptions;

@@ -15,6 +15,7 @@ import type { MirrorPeer } from '../../drivers/mirror/types.ts';
 import type { Bridges, EnforcedNic } from '../../drivers/network/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
+import type { MeshPeer } from '../../mesh/mesh-types.ts';
 import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
 import type { CertificateReport, NodeVerifyReport } from '../../ops/verbs/host-verbs.ts';
 import type { VerbName } from '../../ops/verbs/node-verbs.ts';
@@ -219,12 +220,6 @@ export type AskNode = <M extends PeerMethod>(
   params: PeerParams<M>,
   timeout_ms?: number,
 ) => Promise<PeerResult<M>>;
-
-export interface MeshPeer {
-  readonly member: number;
-  readonly peer_id: string;
-  readonly addresses: readonly string[];
-}
 
 export interface HeldPort {
   readonly host: string;

@@ -1,9 +1,9 @@
 /** Wires together what every member runs, leader or not: its lease, job steps, mirrored disks and the guard. */
 
 import type { Command } from '../../config/commands.ts';
+import { haParams, timeScale } from '../../config/ha/ha-settings.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import type { KeeperClient } from '../../keeper/keeper-client.ts';
-import type { Mesh } from '../../mesh/mesh-types.ts';
 import type { Env } from '../../runtime/env.ts';
 import type { AgentOptions } from '../base/agent-options.ts';
 import type { Host } from '../base/host/host.ts';
@@ -12,8 +12,9 @@ import { type ClusterKey, createClusterKey } from '../base/secrets/cluster-key.t
 import type { Journal } from '../base/steps/journal.ts';
 import type { ActionWorld } from '../base/steps/types.ts';
 import type { Machine } from '../base/store/machine.ts';
+import type { Mesh } from '../base/typed-mesh.ts';
 import type { LeaderClient } from '../cluster/leader/leader-client.ts';
-import { haParams, type NodeLease, startNodeLease } from '../cluster/lease/start.ts';
+import { type NodeLease, startNodeLease } from '../cluster/lease/start.ts';
 import type { MemberFile } from '../cluster/membership/member-file.ts';
 import type { ShutdownActivity } from '../cluster/shutdown/deps.ts';
 import type { ShutdownServerDeps } from '../cluster/shutdown/peer-methods.ts';
@@ -37,7 +38,7 @@ import { createSiteClient } from '../local/sites/link/client.ts';
 import { createStaleCopyRemover } from '../local/snapshots/stale-copies.ts';
 import { createStepServer, type StepServer } from '../local/steps/step-server.ts';
 import type { EventLog } from '../services/api/events.ts';
-import { timeScale } from '../services/health/facts.ts';
+import { real_actions } from './actions.ts';
 import type { HostDrivers } from './make-drivers.ts';
 
 /** For a call to another node during a job step. */
@@ -194,7 +195,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   warmUp();
   const steps: StepServer = createStepServer({
     world,
-    adaptActions: drivers.adaptActions,
+    actions: drivers.adaptActions?.(real_actions) ?? real_actions,
     journal,
     term: () => replica.status().term,
     waitApplied: (index, timeout_ms) => replica.waitApplied(index, timeout_ms),

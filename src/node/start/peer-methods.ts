@@ -1,8 +1,8 @@
 /** The peer calls that every node answers about its own host, guests and disks. */
 
-import type { Mesh } from '../../mesh/mesh-types.ts';
 import type { Host } from '../base/host/host.ts';
 import type { ActionWorld } from '../base/steps/types.ts';
+import type { Mesh } from '../base/typed-mesh.ts';
 import { serveCommands } from '../local/admin/command-server.ts';
 import { verifyNode } from '../local/admin/node.ts';
 import { serveBackupDirectories } from '../local/backups/stores.ts';

@@ -14,7 +14,6 @@ import { requireProgram } from '../../drivers/process/program-path.ts';
 import { filesFor, filesIn } from '../../drivers/storage/storage-files.ts';
 import { createMesh } from '../../mesh/libp2p-mesh.ts';
 import { meshGeneration } from '../../mesh/mesh-generation.ts';
-import { typedMesh } from '../../mesh/mesh-types.ts';
 import type { Env } from '../../runtime/env.ts';
 import type { AgentOptions } from '../base/agent-options.ts';
 import type { Host, Measures, Records, Space } from '../base/host/host.ts';
@@ -23,6 +22,7 @@ import type { Identity } from '../base/secrets/identity.ts';
 import { createSealer } from '../base/secrets/sealing.ts';
 import { openImage } from '../base/store/image.ts';
 import { openJobArchive } from '../base/store/job-archive.ts';
+import { typedMesh } from '../base/typed-mesh.ts';
 import { createPlacementWorker } from '../cluster/leader/placement-worker.ts';
 
 const stores = ['log', 'state', 'journal', 'archive'] as const;

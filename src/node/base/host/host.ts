@@ -9,10 +9,11 @@ import type { Finding, HostCheckContext, HostCheckSettings } from '../../../driv
 import type { HostFacts } from '../../../drivers/host/host-facts.ts';
 import type { LogCursor, LogPage } from '../../../drivers/host/log-file.ts';
 import type { FoundName } from '../../../drivers/network/types.ts';
-import type { Mesh, MeshCluster } from '../../../mesh/mesh-types.ts';
+import type { MeshCluster } from '../../../mesh/mesh-types.ts';
 import type { PlacementService } from '../../cluster/leader/placement-service.ts';
 import type { Image } from '../store/image.ts';
 import type { JobArchive } from '../store/job-archive.ts';
+import type { Mesh } from '../typed-mesh.ts';
 
 /** Small JSON values by name, each written whole and durable when the promise resolves. */
 export interface Records {

@@ -18,6 +18,9 @@ import type { Measures } from '../host/host.ts';
 import type { VolumeGuard } from '../host/volume-guard.ts';
 import type { AskNode } from '../peer-calls.ts';
 
+/** An answer of `mayStart` that begins with this text ends by itself, so a step waits instead of failing. */
+export const catching_up = 'this node is still catching up with the Raft log';
+
 export interface ActionWorld {
   readonly env: Env;
   readonly state: StateView;

@@ -7,10 +7,11 @@ import { type TestContext, test } from 'node:test';
 import type { Command } from '../../../config/commands.ts';
 import type { Job } from '../../../config/model.ts';
 import { stateWith, three_nodes } from '../../../config/testing/fixtures.ts';
-import { type Mesh, RpcError, type RpcHandler } from '../../../mesh/mesh-types.ts';
+import { RpcError, type RpcHandler } from '../../../mesh/mesh-types.ts';
 import { createTestEnv } from '../../../runtime/testing/env.ts';
 import { shareArchive } from '../../services/api/shared-archive.ts';
 import type { QueryFilter } from '../../services/query/types.ts';
+import type { Mesh } from '../typed-mesh.ts';
 import { feedArchive, withArchived } from './archived-jobs.ts';
 import { openJobArchive } from './job-archive.ts';
 

@@ -21,7 +21,6 @@ import { no_memory, observe, probationMs } from './observe.ts';
 import { retryDelayMs, runsNot } from './repair/attempts.ts';
 import type { HaWorld } from './world.ts';
 
-export { instancePriority } from '../../../config/ha/start-order.ts';
 export { evidenceFor, evidenceOn, isHealthy, isSuspect } from './evidence.ts';
 export { calmMs, type HaMemory, no_memory, observe, stormThreshold } from './observe.ts';
 export { retryDelayMs } from './repair/attempts.ts';

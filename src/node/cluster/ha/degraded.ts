@@ -9,9 +9,9 @@
 import { byUuid } from '../../../config/by-uuid.ts';
 import { ailingNodes } from '../../../config/ha/degraded.ts';
 import { autorepairPolicy, permitsMigration } from '../../../config/ha/protected.ts';
+import { instancePriority } from '../../../config/ha/start-order.ts';
 import type { Ailing, Instance, Job, Node } from '../../../config/model.ts';
 import { canMigrate } from '../../../ops/planning/can-migrate.ts';
-import { instancePriority } from './decide.ts';
 import { isHealthy } from './evidence.ts';
 import { calmMs } from './observe.ts';
 import { runsNot } from './repair/attempts.ts';

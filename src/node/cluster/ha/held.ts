@@ -1,17 +1,9 @@
 /** What holds repair back in the whole cluster, in words that name the way on. Pure. */
 import type { Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { named } from '../../../text/names.ts';
 import { type EvidenceView, evidenceFor, isSuspect } from './evidence.ts';
 import { calmMs } from './observe.ts';
-
-const most_named = 8;
-
-/** The first few by name, and how many more. */
-export function named(nodes: readonly Pick<Node, 'name'>[]): string {
-  const names = nodes.map(({ name }) => name).sort();
-  const more = names.length > most_named ? ` and ${names.length - most_named} more` : '';
-  return `${names.slice(0, most_named).join(', ')}${more}`;
-}
 
 /** @param awaited by a lone voter (lone-voter.ts); none: it is the storm brake */
 export function heldText(view: EvidenceView, awaited: readonly Node[]): string {

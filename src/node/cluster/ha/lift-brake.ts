@@ -3,9 +3,9 @@
  * so. Those count for no storm, so that it holds for any later leader, and for no later storm. No evidence is waived. Pure.
  */
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { named } from '../../../text/names.ts';
 import { decide, type HaWorld, isSuspect, no_memory, stormThreshold } from './decide.ts';
 import type { HaAction } from './ha-types.ts';
-import { named } from './held.ts';
 
 type Loss = Extract<HaAction, { type: 'node-health' }>;
 

@@ -6,13 +6,13 @@
  * not well (its copies are the source), nor while as many copies as allowed are on their way from there.
  */
 import { byUuid } from '../../../config/by-uuid.ts';
-import { default_ha } from '../../../config/defaults.ts';
 import { isReusable } from '../../../config/disks/kept-replicas.ts';
 import { contestedCopy, soundNode } from '../../../config/ha/good-replica.ts';
+import { copyPatienceMs } from '../../../config/ha/ha-settings.ts';
 import { autorepairPolicy, permitsFixStorage } from '../../../config/ha/protected.ts';
+import { instancePriority } from '../../../config/ha/start-order.ts';
 import type { DiskMirror, Instance, Job, Node } from '../../../config/model.ts';
 import { lastingProblem } from '../../../ops/opcodes/disk/disk-problems.ts';
-import { instancePriority } from './decide.ts';
 import { evidenceFor, isHealthy, silentMs } from './evidence.ts';
 import { retryDelayMs, runsNot } from './repair/attempts.ts';
 import type { HaWorld } from './world.ts';
@@ -93,11 +93,6 @@ export function copiesToReplace(world: HaWorld, attempts: CopyAttempts): readonl
     count(owner.node);
     return [{ instance: instance.uuid, reason }];
   });
-}
-
-/** After so long a silence its host's copies are given up. */
-export function copyPatienceMs(ha: HaWorld['ha']): number {
-  return ha.fix_storage_after_ms ?? default_ha.fix_storage_after_ms!;
 }
 
 function secondOf({ owner }: Instance, copies: readonly DiskMirror[]): string | undefined {

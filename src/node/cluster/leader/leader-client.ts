@@ -4,9 +4,9 @@
  * request id. A proposal whose outcome is unknown is not repeated here; the caller is told.
  */
 import type { ReplicaApi } from '../../../consensus/api.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import { RpcError } from '../../../mesh/mesh-types.ts';
 import type { PeerMethod, PeerNote, PeerParams, PeerResult } from '../../base/peer-calls.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 
 export interface LeaderClient {
   /**

@@ -1,11 +1,11 @@
 /** The peer calls that only the leader answers, and the relay that forwards lease renewals to it. */
 
 import type { StateView } from '../../../config/api.ts';
+import { haParams } from '../../../config/ha/ha-settings.ts';
 import { isPauseOp } from '../../../config/ha/watcher-pause.ts';
 import { jobKey, meta_key } from '../../../config/keys.ts';
 import type { OpInput } from '../../../config/model.ts';
 import type { ReplicaApi } from '../../../consensus/api.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import { fullNames } from '../../../ops/engine/full-names.ts';
 import { gatherJob, type SubmittedJob } from '../../../ops/engine/submission.ts';
 import { tell_wait_every_ms } from '../../../ops/engine/waiting.ts';
@@ -13,8 +13,8 @@ import { opcodes } from '../../../ops/opcodes/registry.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { PeerNote, PeerParams } from '../../base/peer-calls.ts';
 import type { ClusterKey } from '../../base/secrets/cluster-key.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import type { LeaderDuties } from '../../start/leader-duties.ts';
-import { haParams } from '../lease/start.ts';
 import { lagsOf } from './lags.ts';
 import { proposeJoin } from './propose-join.ts';
 

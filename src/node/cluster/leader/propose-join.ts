@@ -5,10 +5,10 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
+import { haParams } from '../../../config/ha/ha-settings.ts';
 import { replicaPartners } from '../../../config/nodes/apply-reinstall.ts';
 import type { LeaderDuties } from '../../start/leader-duties.ts';
 import { suspect_at } from '../lease/node-lease.ts';
-import { haParams } from '../lease/start.ts';
 import { CommandRefused } from './command-refused.ts';
 
 export function proposeJoin(

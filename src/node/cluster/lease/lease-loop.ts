@@ -5,7 +5,7 @@
 
 import type { HaParams } from '../../../config/model.ts';
 import type { ReplicaApi } from '../../../consensus/api.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import type { LeaseGrant, LeaseRenewal, LeaseStage, SentRenewal } from '../ha/ha-types.ts';
 import { createHostReport, type HostReportDeps } from './host-report.ts';
 import { createNodeLease, nextHarmAtMs } from './node-lease.ts';

@@ -3,6 +3,8 @@
  * Guarantees: the lease is counted from the sending of a renewal, never from a reply's arrival; a late grant of an
  * older renewal or term changes nothing. It must never say that something may start on an index not yet applied here.
  */
+
+import { catching_up } from '../../base/steps/types.ts';
 import type { LeaseGrant, LeaseRenewal, LeaseStage, LeaseState } from '../ha/ha-types.ts';
 
 /** Fractions of L since the last granted renewal was sent. */
@@ -66,9 +68,6 @@ export function nextHarmAtMs(now_ms: number, lease: LeaseState): number | null {
       return null;
   }
 }
-
-/** This refusal ends by itself, so a step waits for that. */
-export const catching_up = 'this node is still catching up with the Raft log';
 
 /**
  * Why nothing may be started or resumed now; null when it may. The caller also needs the applied epoch that names this

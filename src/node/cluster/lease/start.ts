@@ -2,10 +2,9 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
-import { default_ha } from '../../../config/defaults.ts';
 import { usesDrbd } from '../../../config/disk-templates.ts';
+import { haParams } from '../../../config/ha/ha-settings.ts';
 import { levelHas } from '../../../config/levels.ts';
-import type { HaParams } from '../../../config/model.ts';
 import type { KeeperClient } from '../../../keeper/keeper-client.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import type { Disarm } from './disarm.ts';
@@ -18,9 +17,6 @@ import { createReleaseRecord } from './release-record.ts';
 import type { WatchdogRecord } from './watchdog-record.ts';
 import { createWatchdogRecord } from './watchdog-record.ts';
 import { releaseUrl } from './who-server.ts';
-
-export const haParams = (state: Pick<StateView, 'get'>): HaParams =>
-  state.get('cluster', 'cluster')?.ha ?? default_ha;
 
 export interface NodeLeaseDeps
   extends Pick<

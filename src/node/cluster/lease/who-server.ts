@@ -4,6 +4,7 @@
  * for a keeper whose agent is gone: what that has signed, it may say here (keeper/release.ts).
  */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
+import { who_port } from '../../base/host/ports.ts';
 
 export interface WhoAnswer {
   readonly name: string;
@@ -20,8 +21,6 @@ export interface WhoServer {
   close(): Promise<void>;
 }
 
-/** Where every node says who it is. */
-export const who_port = 1821;
 const release_path = '/released';
 /** 2,000 epochs, as the log takes. */
 const max_body_bytes = 262_144;

@@ -2,9 +2,9 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { ReplicaApi } from '../../../consensus/api.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { Host } from '../../base/host/host.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import type { EventHooks } from '../../local/hooks/event-hooks.ts';
 import type { LeaderClient } from '../leader/leader-client.ts';
 import { lackedAddresses } from './address-check.ts';

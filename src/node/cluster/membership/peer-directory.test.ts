@@ -2,10 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StateView } from '../../../config/api.ts';
 import { accept, stateWith, three_nodes } from '../../../config/testing/fixtures.ts';
-import type { RpcHandler } from '../../../mesh/mesh-types.ts';
+import type { MeshPeer, RpcHandler } from '../../../mesh/mesh-types.ts';
 import type { Topology } from '../../../mesh/standing-links.ts';
 import { createTestEnv } from '../../../runtime/testing/env.ts';
-import type { MeshPeer } from '../../base/peer-calls.ts';
 import { createPeerDirectory, type PeerDirectoryDeps } from './peer-directory.ts';
 
 const peer = (member: number, number = member): MeshPeer => ({

@@ -18,9 +18,9 @@ import { levelHas } from '../../../config/levels.ts';
 import type { Node } from '../../../config/model.ts';
 import type { ReplicaStatus } from '../../../consensus/api.ts';
 import type { Configuration } from '../../../consensus/types.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
+import type { MeshPeer } from '../../../mesh/mesh-types.ts';
 import type { Env } from '../../../runtime/env.ts';
-import type { MeshPeer } from '../../base/peer-calls.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import { timeoutFactor } from '../lease/timeout-factor.ts';
 
 export interface PeerDirectoryDeps {

@@ -13,9 +13,9 @@
 import type { StateView } from '../../../config/api.ts';
 import type { ReplicaStatus } from '../../../consensus/api.ts';
 import { bootstrapLog } from '../../../consensus/index.ts';
+import type { MeshPeer } from '../../../mesh/mesh-types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { Host } from '../../base/host/host.ts';
-import type { MeshPeer } from '../../base/peer-calls.ts';
 import { type MemberFile, writeMemberFile } from './member-file.ts';
 
 /** Before the replica is opened: resolves with the file to go on with. */

@@ -4,8 +4,8 @@
  * a host is told by its operator (`skein node leave --force`).
  */
 
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import type { Env } from '../../../runtime/env.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 
 const call_timeout_ms = 1_500;
 const tell_for_ms = 3_000;

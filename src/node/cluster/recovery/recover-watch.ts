@@ -5,7 +5,7 @@
 import { tryDecodeCommand } from '../../../config/store/codec.ts';
 import type { DiskLogStore } from '../../../consensus/index.ts';
 import type { Entry } from '../../../consensus/types.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 
 export interface LastEntry {
   readonly index: number;

@@ -1,11 +1,11 @@
 /** Keeps this host up while guests on other hosts still need its replicas or its vote. Every wait has a deadline. */
 
+import { haParams } from '../../../config/ha/ha-settings.ts';
 import { instancePriority } from '../../../config/ha/start-order.ts';
 import { meta_key } from '../../../config/keys.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import type { ShutdownStatus } from '../../base/peer-calls.ts';
-import { haParams } from '../lease/start.ts';
 import { poll_ms, reachesLeader, type ShutdownDeps, sleep, type Tell } from './deps.ts';
 import { localGuests, type StopPlan } from './stop-guests.ts';
 

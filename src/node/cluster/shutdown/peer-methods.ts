@@ -1,7 +1,7 @@
 /** Answers the other hosts during their shutdown, and during that of the cluster. */
 
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import type { ShutdownStatus } from '../../base/peer-calls.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import type { ShutdownDeps } from './deps.ts';
 import type { HostShutdown } from './host-shutdown.ts';
 import { localGuests } from './stop-guests.ts';

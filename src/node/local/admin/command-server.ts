@@ -3,8 +3,8 @@
  * members only, and their agents take such orders from root alone (docs/reference/hooks.md).
  */
 import type { CommandDriver } from '../../../drivers/commands/types.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import type { Env } from '../../../runtime/env.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 
 export interface CommandServerDeps {
   readonly env: Pick<Env, 'log'>;

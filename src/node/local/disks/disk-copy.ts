@@ -6,11 +6,12 @@
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
-import { type Mesh, RpcError } from '../../../mesh/mesh-types.ts';
+import { RpcError } from '../../../mesh/mesh-types.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { type Drivers, storageOf } from '../../base/host/drivers.ts';
 import type { ReadAsk } from '../../base/peer-calls.ts';
 import { findOpenStep } from '../../base/steps/open-step.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import { activateDisk } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 

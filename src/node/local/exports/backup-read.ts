@@ -2,10 +2,10 @@
 import type { StateView } from '../../../config/api.ts';
 import type { BackupDriver } from '../../../drivers/export/types.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import type { BackupReadAsk } from '../../base/peer-calls.ts';
 import { findOpenStep } from '../../base/steps/open-step.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import { catchUpToJudge, readRange } from '../disks/disk-copy.ts';
 
 export const backup_read_method = 'backup.read';

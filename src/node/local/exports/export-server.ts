@@ -2,10 +2,10 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { ChunkReader } from '../../../drivers/export/types.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import { findOpenStep } from '../../base/steps/open-step.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import { catchUpToJudge } from '../disks/disk-copy.ts';
 import { packChunk, unpackChunk } from './export-chunks.ts';
 

@@ -3,9 +3,9 @@
  * stream is opened: a refusal in the stream itself would look like something the guest has said.
  */
 import type { StateView } from '../../../config/api.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { type Drivers, hypervisorOf } from '../../base/host/drivers.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import {
   checkLocalConsole,
   localConsoleLog,

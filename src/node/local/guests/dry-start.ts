@@ -2,9 +2,9 @@
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
 import { DriverError } from '../../../drivers/types.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import { type Drivers, hypervisorOf } from '../../base/host/drivers.ts';
 import type { DryStart } from '../../base/peer-calls.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import { guestSpec } from './guest-spec.ts';
 
 interface Host {

@@ -7,8 +7,8 @@
 import type { StateView } from '../../../config/api.ts';
 import { featureOf } from '../../../drivers/hypervisor/features.ts';
 import type { Migration } from '../../../drivers/hypervisor/types.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import { type Drivers, hypervisorOf } from '../../base/host/drivers.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 
 /** It is shorter than the timeout of the call, so that the source gets an answer. */
 const load_timeout_ms = 8_000;

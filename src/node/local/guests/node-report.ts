@@ -2,6 +2,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
+import { haParams } from '../../../config/ha/ha-settings.ts';
 import { known_levels } from '../../../config/levels.ts';
 import type { ProbeReport } from '../../../ops/host-problems.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -9,7 +10,6 @@ import type { AgentOptions } from '../../base/agent-options.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import type { Measures, Space } from '../../base/host/host.ts';
 import type { LeaseRenewal } from '../../cluster/ha/ha-types.ts';
-import { haParams } from '../../cluster/lease/start.ts';
 import type { EventLog } from '../../services/api/events.ts';
 import type { HostMemory } from '../memory/host-memory.ts';
 import type { MirrorLoop } from '../mirror/loop.ts';

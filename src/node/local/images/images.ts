@@ -6,11 +6,11 @@ import { projectUsage } from '../../../config/projects/usage.ts';
 import { imageError } from '../../../drivers/image/image-driver.ts';
 import type { ImageDriver, ImageTask } from '../../../drivers/image/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import { projectByUuid } from '../../../ops/members/scope.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import type { ActionContext, Actions, ActionWorld } from '../../base/steps/types.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 
 export function imageDriver({ images }: Pick<Drivers, 'images'>): ImageDriver {
   if (images === undefined) throw new DriverError('unsupported', 'this node cannot use images');

@@ -7,9 +7,9 @@ import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import { type Drivers, storageOf } from '../../base/host/drivers.ts';
 import type { HashAsk } from '../../base/peer-calls.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import { replicatedDisks } from './disks.ts';
 
 export const hash_method = 'mirror.hash';

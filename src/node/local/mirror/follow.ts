@@ -6,10 +6,10 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { contestedCopy } from '../../../config/ha/good-replica.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { type Drivers, storageOf } from '../../base/host/drivers.ts';
 import type { SyncAsk } from '../../base/peer-calls.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import { activateDisk } from '../guests/disk-activation.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
 

@@ -5,6 +5,8 @@
 
 import { default_ha } from '../../../config/defaults.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
+import { copyPatienceMs } from '../../../config/ha/ha-settings.ts';
+import { instancePriority } from '../../../config/ha/start-order.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Instance } from '../../../config/model.ts';
 import { mirrorJobs } from '../../../drivers/hypervisor/features.ts';
@@ -12,8 +14,6 @@ import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { MirrorJob, MirrorStatus } from '../../../drivers/mirror/types.ts';
 import { copiesNoDisks } from '../../../ops/opcodes/disk/secondary-replica.ts';
 import { within } from '../../../runtime/within.ts';
-import { instancePriority } from '../../cluster/ha/decide.ts';
-import { copyPatienceMs } from '../../cluster/ha/secondary-replicas.ts';
 import type { MirrorView } from './decide.ts';
 import { type DiskMemory, isNewlyFailed, type MirrorLeft, newDiskMemory, progressOf } from './disk-memory.ts';
 import { isSecondaryLeaving, type MirroredDisk, mirroredDisks } from './disks.ts';

@@ -3,8 +3,8 @@ import { nicFilter } from '../../../config/firewall/nic-filter.ts';
 import { networkOfNic } from '../../../config/firewall/policy.ts';
 import type { Instance } from '../../../config/model.ts';
 import { heldNics } from '../../../config/networks/pool.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 
 /** The guest is paused meanwhile. Whatever takes longer is copied while it runs on the target. */
 const longest_pause_ms = 300;

@@ -1,10 +1,10 @@
 /** The interface of a probe: a check that a host repeats in the background (docs/internals/probes.md). */
 
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import type { HostProblem } from '../../../ops/host-problems.ts';
 import type { AgentOptions } from '../../base/agent-options.ts';
 import type { ActProgress } from '../../base/steps/running-acts.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 
 export interface ProbeWorld extends ActionWorld {
   readonly options: AgentOptions;

@@ -5,11 +5,11 @@ import type { Snapshot } from '../../../config/model.ts';
 import { holesBy, readHoles } from '../../../drivers/storage/holes.ts';
 import { needReserve } from '../../../drivers/storage/space-reserve.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
-import type { Mesh } from '../../../mesh/mesh-types.ts';
 import { isReachable, nodeName } from '../../../ops/opcodes/snapshot/snapshot-lookup.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { findOpenStep } from '../../base/steps/open-step.ts';
 import type { ActionContext, Actions, ActionWorld } from '../../base/steps/types.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import { copying } from '../disks/disk.ts';
 import { catchUpToJudge, copyDiskHere, readRange } from '../disks/disk-copy.ts';
 import {

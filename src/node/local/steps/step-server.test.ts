@@ -11,7 +11,8 @@ import { createTestEnv, settled, type TestEnv } from '../../../runtime/testing/e
 import type { StepCall } from '../../base/peer-calls.ts';
 import { openJournal } from '../../base/steps/journal.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
-import { catching_up } from '../../cluster/lease/node-lease.ts';
+import { catching_up } from '../../base/steps/types.ts';
+import { real_actions } from '../../start/actions.ts';
 import { recordsIn } from '../../start/real-host.ts';
 import { createStepServer, type StepServer } from './step-server.ts';
 
@@ -129,6 +130,7 @@ async function createRig(t: TestContext): Promise<Rig> {
     hash: () => ({ index: 0, hash: '' }),
   } as unknown as ActionWorld;
   const server = createStepServer({
+    actions: real_actions,
     world,
     journal: await openJournal(recordsIn(await mkdtemp(join(dir, 'journal-')))),
     term: () => rig.term,

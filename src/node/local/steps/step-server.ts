@@ -19,8 +19,7 @@ import type { StepCall } from '../../base/peer-calls.ts';
 import type { Journal, Outcome, Undo } from '../../base/steps/journal.ts';
 import { type ActProgress, createRunningActs } from '../../base/steps/running-acts.ts';
 import type { ActionContext, Actions, ActionWorld } from '../../base/steps/types.ts';
-import { catching_up } from '../../cluster/lease/node-lease.ts';
-import { real_actions } from '../../start/actions.ts';
+import { catching_up } from '../../base/steps/types.ts';
 
 /** Thrown when there is nothing to do for this call; `code` travels to the caller. */
 export class StepRefused extends Error {
@@ -42,7 +41,7 @@ export interface StepServer {
 export interface StepServerDeps {
   readonly world: ActionWorld;
   readonly journal: Journal;
-  readonly adaptActions?: ((real: Actions) => Actions) | undefined;
+  readonly actions: Actions;
   /** The highest term this replica knows. */
   term(): number;
   waitApplied(index: number, timeout_ms: number): Promise<void>;
@@ -89,8 +88,7 @@ async function actWhenCurrent(
 }
 
 export function createStepServer(deps: StepServerDeps): StepServer {
-  const { world, journal } = deps;
-  const actions = deps.adaptActions?.(real_actions) ?? real_actions;
+  const { world, journal, actions } = deps;
   const acts = createRunningActs(world.env.after);
   let closed: string | null = null;
 

@@ -3,6 +3,7 @@
  * target cannot delay a failover. While there is no target, no timer runs here.
  */
 import type { AlertTarget } from '../../../config/alerts/alert-schemas.ts';
+import { timeScale } from '../../../config/ha/ha-settings.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Message, Notify } from '../../../drivers/notify/types.ts';
 import type { ApiHandler } from '../../base/api/api-server.ts';
@@ -10,7 +11,6 @@ import { bindMethods } from '../../base/api/method.ts';
 import type { Member } from '../../base/member-types.ts';
 import { site_status_methods } from '../../local/sites/status/status-methods.ts';
 import { createFactCollector } from '../health/collect-facts.ts';
-import { timeScale } from '../health/facts.ts';
 import { health_methods } from '../health/health-methods.ts';
 import { alert_methods } from './alert-methods.ts';
 import type { CourierPorts } from './courier.ts';

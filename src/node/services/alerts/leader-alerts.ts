@@ -1,8 +1,8 @@
 /** The leader's part in alerting, for one term: it records changes of the problems in the Raft log, and delivers them. */
 import type { Command } from '../../../config/commands.ts';
+import { timeScale } from '../../../config/ha/ha-settings.ts';
 import type { Member } from '../../base/member-types.ts';
 import type { FactCollector } from '../health/collect-facts.ts';
-import { timeScale } from '../health/facts.ts';
 import { findProblems } from '../health/find-problems.ts';
 import { Courier, type CourierPorts } from './courier.ts';
 import { no_memory, review } from './review.ts';

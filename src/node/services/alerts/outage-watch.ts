@@ -1,10 +1,10 @@
 /** Reports a lost quorum. The alert cannot go into the Raft log, so the node keeps it in a file that outlasts its agent. */
 import { join } from 'node:path';
 import type { Alert } from '../../../config/alerts/alert-schemas.ts';
+import { timeScale } from '../../../config/ha/ha-settings.ts';
 import { readJson, writeDurableJson } from '../../../drivers/process/durable-file.ts';
 import type { Member } from '../../base/member-types.ts';
 import type { FactCollector } from '../health/collect-facts.ts';
-import { timeScale } from '../health/facts.ts';
 import { Courier, type CourierPorts } from './courier.ts';
 import { nextOutage, reporters } from './outage.ts';
 

@@ -1,9 +1,10 @@
 /** Decides which node reports a lost quorum, and when. Without a leader nothing can be agreed, so each node decides alone. Pure. */
 import type { Alert } from '../../../config/alerts/alert-schemas.ts';
+import { timeScale } from '../../../config/ha/ha-settings.ts';
 import type { Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { quorumProblem } from '../health/cluster-problems.ts';
-import { type Facts, timeScale } from '../health/facts.ts';
+import type { Facts } from '../health/facts.ts';
 import { calmMs, toAlert } from './review.ts';
 
 /** They report if all voters are gone. */

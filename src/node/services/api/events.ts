@@ -4,17 +4,9 @@
  */
 import type { Change } from '../../../config/api.ts';
 import { jobKey } from '../../../config/keys.ts';
-import type {
-  Disk,
-  Instance,
-  Job,
-  Node,
-  OpInput,
-  PowerOff,
-  WatchdogTest,
-  Word,
-} from '../../../config/model.ts';
+import type { Disk, Instance, Job, Node, PowerOff, WatchdogTest, Word } from '../../../config/model.ts';
 import type { ClusterEvent } from '../../base/api/api-data.ts';
+import { jobSummary } from '../../base/api/job-summary.ts';
 
 const kept_events = 5000;
 
@@ -114,28 +106,6 @@ function describeCopies(
   return behind.length === 0
     ? `${iv_name} is in sync on ${mirror.nodes.map(nodeName).join(' and ')}`
     : `${iv_name} is out of sync on ${behind.join(' and ')}: only the replica on ${mirror.in_sync.map(nodeName).join(' and ')} is up to date (epoch ${mirror.epoch})`;
-}
-
-/** Parameters that tell what an opcode is about, the first that it has. */
-const subjects = [
-  'instance_name',
-  'image_name',
-  'node_name',
-  'network_name',
-  'group_name',
-  'name',
-  'duration',
-] as const;
-
-/** `INSTANCE_CREATE(web1)`, as Ganeti writes it. */
-export function opSummary(input: OpInput): string {
-  const subject = subjects.map((key) => input[key]).find((value) => value !== undefined && value !== null);
-  const name = input.OP_ID.replace(/^OP_/, '');
-  return typeof subject === 'string' || typeof subject === 'number' ? `${name}(${subject})` : name;
-}
-
-export function jobSummary(job: Job): string {
-  return job.ops.map(({ input }) => opSummary(input)).join(',');
 }
 
 /** What an agent knows when it starts: without it the first change of everything would read as its making. */

@@ -12,6 +12,7 @@ import { isOutOfSyncOn, keptReplicas } from '../../../config/disks/kept-replicas
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import { waitForSite, waitForTurn } from '../../../config/ha/cold-start.ts';
 import { openChoice } from '../../../config/ha/good-replica.ts';
+import { copyPatienceMs } from '../../../config/ha/ha-settings.ts';
 import { isDisarmedForShutdown, waitsForHost } from '../../../config/ha/planned-shutdown.ts';
 import {
   type AutorepairPolicy,
@@ -30,7 +31,6 @@ import { cluster_key, meta_key } from '../../../config/keys.ts';
 import type { Cluster, Disk, Instance, Job, JobOp, Node } from '../../../config/model.ts';
 import { instanceJobs } from '../../cluster/ha/job-watch.ts';
 import { jobInTheWay } from '../../cluster/ha/repair/delayed-repairs.ts';
-import { copyPatienceMs } from '../../cluster/ha/secondary-replicas.ts';
 import { fenceConfirmationText, powerOffText } from './events.ts';
 
 const not_guarded =

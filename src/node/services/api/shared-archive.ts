@@ -5,11 +5,12 @@
 import type { StateView } from '../../../config/api.ts';
 import { jobKey, meta_key } from '../../../config/keys.ts';
 import type { Job } from '../../../config/model.ts';
-import { type Mesh, RpcError } from '../../../mesh/mesh-types.ts';
+import { RpcError } from '../../../mesh/mesh-types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
 import type { PeerParams, PeerResult } from '../../base/peer-calls.ts';
 import type { JobArchive } from '../../base/store/job-archive.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import { job_fields, withProjectName } from '../query/fields/job-fields.ts';
 import { compileFilter } from '../query/filter.ts';
 import type { QueryFilter } from '../query/types.ts';

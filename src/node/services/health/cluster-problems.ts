@@ -2,8 +2,8 @@
 import { isDisarmedForShutdown, isPlannedDown } from '../../../config/ha/planned-shutdown.ts';
 import type { Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { named } from '../../../text/names.ts';
 import { counted } from '../../../text/quantities.ts';
-import { named } from '../../cluster/ha/held.ts';
 import {
   clusterSubject,
   type Facts,

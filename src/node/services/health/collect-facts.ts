@@ -1,6 +1,7 @@
 /** Collects the facts about a cluster's health on any member. It has no timer: the slow parts are renewed when somebody asks. */
 
 import { poolOf } from '../../../config/disk-templates.ts';
+import { timeScale } from '../../../config/ha/ha-settings.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Cluster } from '../../../config/model.ts';
 import { isRepair } from '../../../ops/engine/urgent-repairs.ts';
@@ -18,7 +19,7 @@ import { spaceOfPool } from '../../local/guests/pools.ts';
 import type { SiteSurveys } from '../../local/sites/status/status-types.ts';
 import { surveySites } from '../../local/sites/status/survey.ts';
 import { type BackgroundValue, backgroundValue } from './background-value.ts';
-import { type Facts, isReachable, timeScale } from './facts.ts';
+import { type Facts, isReachable } from './facts.ts';
 
 export interface FactCollector {
   /** Only what this member knows without any work. @param led whether a leader has just answered */

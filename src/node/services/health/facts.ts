@@ -56,11 +56,6 @@ export function sentence(label: string, fragment: string): string {
   return fragment === '' ? '' : `${label}: ${fragment.replace(/\.$/, '')}.`;
 }
 
-/** Times are given for the default lease of 10 s. A cluster with a shorter lease reacts sooner, and so do its alerts. */
-export function timeScale({ ha }: Pick<Cluster, 'ha'>): number {
-  return Math.min(1, ha.lease_ms / 10_000);
-}
-
 /** A new leader has no reports yet, so the connection decides until one arrives. */
 export function isReachable({ leader, live, connected, cluster }: Facts, node: Node): boolean {
   if (leader === null) return connected.has(node.uuid);

@@ -1,19 +1,12 @@
 /** Instances that are down or paused on a full disk, and those that were restarted or failed over lately. Pure. */
 import { waitForSite, waitForTurn } from '../../../config/ha/cold-start.ts';
+import { timeScale } from '../../../config/ha/ha-settings.ts';
 import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
 import type { Instance, Job } from '../../../config/model.ts';
 import { isRepair } from '../../../ops/engine/urgent-repairs.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { jobInTheWay } from '../../cluster/ha/repair/delayed-repairs.ts';
-import {
-  type Facts,
-  type Finding,
-  instanceState,
-  reportOf,
-  sentence,
-  shouldRun,
-  timeScale,
-} from './facts.ts';
+import { type Facts, type Finding, instanceState, reportOf, sentence, shouldRun } from './facts.ts';
 import { maintenance_s } from './node-problems.ts';
 
 /** A crash or a failover counts as a problem for this long. It exceeds the longest pause between two restarts. */

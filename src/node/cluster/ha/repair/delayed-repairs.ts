@@ -1,7 +1,7 @@
 /** Says which job keeps repair from starting a guest, for `instance why`, `ha status`, the health report and alerts. Pure. */
 import type { StateView } from '../../../../config/api.ts';
 import type { Job } from '../../../../config/model.ts';
-import { jobSummary } from '../../../services/api/events.ts';
+import { jobSummary } from '../../../base/api/job-summary.ts';
 import { type InstanceJobs, instanceJobs } from '../job-watch.ts';
 
 const named = (job: Job): string => `job ${job.id} (${jobSummary(job)})`;

@@ -6,12 +6,12 @@ import { clusterParameter } from '../../../../config/cluster/cluster-parameters.
 import { levelHasCommand } from '../../../../config/commands.ts';
 import { comparisonOf } from '../../../../config/disks/comparisons.ts';
 import type { ComparisonOutcome } from '../../../../config/disks/tables.ts';
-import type { Mesh } from '../../../../mesh/mesh-types.ts';
+import { timeScale } from '../../../../config/ha/ha-settings.ts';
 import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
 import { bytes_per_mib } from '../../../../text/quantities.ts';
 import { hypervisorOf, storageOf } from '../../../base/host/drivers.ts';
 import type { ActionWorld } from '../../../base/steps/types.ts';
-import { timeScale } from '../../../services/health/facts.ts';
+import type { Mesh } from '../../../base/typed-mesh.ts';
 import { chunk_bytes, type Hasher, hash_method, hasherOf, mayDiscard } from '../compare.ts';
 import { type MirroredDisk, mirroredDisks, otherNode } from '../disks.ts';
 import { isUsedByJob } from '../stopped-loop.ts';

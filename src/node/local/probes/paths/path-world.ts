@@ -1,6 +1,6 @@
 /** What the probes of network paths need, and their common limits. */
 import type { Node } from '../../../../config/model.ts';
-import type { Mesh } from '../../../../mesh/mesh-types.ts';
+import type { Mesh } from '../../../base/typed-mesh.ts';
 import type { ProbeWorld } from '../probe.ts';
 
 export interface PathWorld extends Pick<ProbeWorld, 'env' | 'state' | 'node_uuid' | 'ask'> {

@@ -3,7 +3,7 @@ import type { Node } from '../../../../config/model.ts';
 import { gate_name } from '../../../../drivers/mirror/gate-process.ts';
 import type { Address, PortDriver } from '../../../../drivers/paths/types.ts';
 import { gate_port_offset } from '../../../base/agent-options.ts';
-import { who_port } from '../../../cluster/lease/who-server.ts';
+import { who_port } from '../../../base/host/ports.ts';
 import { ask_timeout_ms, connect_timeout_ms, type PathWorld } from './path-world.ts';
 import { isInService } from './peers.ts';
 import { isFailure, type Path, portProblem, type Verdict } from './port-problems.ts';

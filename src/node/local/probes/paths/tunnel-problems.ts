@@ -4,7 +4,7 @@ import type { Network, Node } from '../../../../config/model.ts';
 import { default_overlay_mtu } from '../../../../config/networks/network-schemas.ts';
 import { tunnel_port } from '../../../../drivers/network/overlay/names.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
-import { named } from '../../../cluster/ha/held.ts';
+import { named } from '../../../../text/names.ts';
 
 /** Any working path carries packets of this size. */
 export const tiny_mtu = 64;

@@ -6,7 +6,7 @@ import { isShared, runsOnAnyNode, templateOf, volumeTemplate } from '../../../..
 import { DriverError } from '../../../../drivers/types.ts';
 import { type HostProblem, start_checks } from '../../../../ops/host-problems.ts';
 import { hypervisorKey, type Requirement, storageKey } from '../../../../ops/planning/requirements.ts';
-import { named } from '../../../cluster/ha/held.ts';
+import { named } from '../../../../text/names.ts';
 import type { ProbeFactory, ProbeWorld } from '../probe.ts';
 import { type BridgeSurvey, createBridgeSurvey, scriptProblems } from './bridges.ts';
 import { checkRequirement } from './check-requirement.ts';

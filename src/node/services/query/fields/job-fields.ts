@@ -6,7 +6,7 @@ import { withoutSecrets } from '../../../../config/jobs/secrets.ts';
 import type { Job, JobOp, OpInput } from '../../../../config/model.ts';
 import { projectByUuid } from '../../../../ops/members/scope.ts';
 import { redactUrls } from '../../../../text/redact.ts';
-import { opSummary } from '../../api/events.ts';
+import { opSummary } from '../../../base/api/job-summary.ts';
 import { type Field, field } from '../field.ts';
 import { projectField } from './project-fields.ts';
 

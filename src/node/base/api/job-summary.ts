@@ -1,0 +1,25 @@
+/** One-line descriptions of jobs, for lists and events. */
+
+import type { Job, OpInput } from '../../../config/model.ts';
+
+/** The first of these parameters that an opcode has says what it is about. */
+const subjects = [
+  'instance_name',
+  'image_name',
+  'node_name',
+  'network_name',
+  'group_name',
+  'name',
+  'duration',
+] as const;
+
+/** `INSTANCE_CREATE(web1)`, as Ganeti writes it. */
+export function opSummary(input: OpInput): string {
+  const subject = subjects.map((key) => input[key]).find((value) => value !== undefined && value !== null);
+  const name = input.OP_ID.replace(/^OP_/, '');
+  return typeof subject === 'string' || typeof subject === 'number' ? `${name}(${subject})` : name;
+}
+
+export function jobSummary(job: Job): string {
+  return job.ops.map(({ input }) => opSummary(input)).join(',');
+}
