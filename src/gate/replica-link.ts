@@ -6,6 +6,7 @@ import { connect, type TLSSocket } from 'node:tls';
 import type { Backoff } from '../runtime/backoff.ts';
 import { deadlineSignal } from '../runtime/deadline.ts';
 import type { Env } from '../runtime/env.ts';
+import { sleep } from '../runtime/sleep.ts';
 import type { PrimarySpec } from './control-protocol.ts';
 import { gate_limits } from './limits.ts';
 import { preambleOf, type Refusal, readAnswer } from './preamble.ts';
@@ -44,7 +45,7 @@ export interface Link {
 /** Tries until there is a link; null when the search was ended before. Never rejects. */
 export async function findReplica(search: Search): Promise<Link | null> {
   const { spec, identity, env, backoff, signal } = search;
-  if (search.pause_first) await pause(env, backoff.next(), signal);
+  if (search.pause_first) await sleep(env, backoff.next(), signal);
   while (!signal.aborted) {
     const deadline = deadlineSignal(env, gate_limits.link_timeout_ms);
     try {
@@ -54,22 +55,9 @@ export async function findReplica(search: Search): Promise<Link | null> {
     } finally {
       deadline.clear();
     }
-    await pause(env, backoff.next(), signal);
+    await sleep(env, backoff.next(), signal);
   }
   return null;
-}
-
-function pause(env: Pick<Env, 'after'>, delay_ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve();
-    const done = () => {
-      cancel();
-      signal.removeEventListener('abort', done);
-      resolve();
-    };
-    const cancel = env.after(delay_ms, done);
-    signal.addEventListener('abort', done);
-  });
 }
 
 /** A paused link on which NBD requests may follow. Aborting destroys it while it is being made. */

@@ -12,9 +12,9 @@ import {
   nextRestart,
   type RestartState,
 } from '../runtime/restart-policy.ts';
+import type { KeeperOutput } from './keeper-protocol.ts';
 import { runQueueWaitMs } from './proc-stat.ts';
 import { ProcessorWait } from './processor-wait.ts';
-import type { KeeperOutput } from './protocol-more.ts';
 
 export interface AgentProcessOptions {
   readonly argv: readonly string[];

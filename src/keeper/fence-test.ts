@@ -5,7 +5,9 @@
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { sleep } from '../runtime/sleep.ts';
 import { writeWhole } from './keeper-file.ts';
+import { timers } from './timers.ts';
 import type { Watchdog } from './watchdog.ts';
 import type { WatchdogFacts } from './watchdog-device.ts';
 
@@ -37,7 +39,7 @@ export function runFenceTest(options: Tested & { readonly data_dir: string }): P
   const path = fileOf(options.data_dir);
   return timeReset(
     options,
-    (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+    (ms) => sleep(timers, ms),
     (test) => (test === null ? rmSync(path, { force: true }) : writeWhole(path, test)),
   );
 }

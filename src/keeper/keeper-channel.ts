@@ -5,7 +5,7 @@
 import type { Duplex } from 'node:stream';
 import { DriverError } from '../drivers/types.ts';
 import { encodeLine, LineReader } from '../runtime/json-lines.ts';
-import type { KeeperInput, KeeperOutput } from './protocol-more.ts';
+import type { KeeperInput, KeeperOutput } from './keeper-protocol.ts';
 
 /** A message of the keeper that is not the answer to a request. */
 export type KeeperEvent = Exclude<KeeperOutput, { type: 'reply' }>;

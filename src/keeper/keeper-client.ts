@@ -7,8 +7,8 @@ import { dropOomProtection } from '../drivers/process/oom-score.ts';
 import type { KeptProcess, ProcessKeeper, ProcessSpec } from '../drivers/process/types.ts';
 import { prepareFreeze } from './freezer.ts';
 import { KeeperChannel, type KeeperEvent } from './keeper-channel.ts';
+import type { KeeperInput, KeeperOutput } from './keeper-protocol.ts';
 import { keeper_protocol_version, keeper_revision } from './keeper-protocol.ts';
-import type { KeeperInput, KeeperOutput } from './protocol-more.ts';
 
 export type Welcome = Extract<KeeperOutput, { type: 'welcome' }>;
 export type Fenced = { readonly frozen: readonly string[]; readonly killed: readonly string[] };

@@ -6,6 +6,7 @@
 import { dirname } from 'node:path';
 import type { MasterIpDriver } from '../drivers/master-ip/types.ts';
 import type { KeptProcess, ProcessSpec } from '../drivers/process/types.ts';
+import { sleep } from '../runtime/sleep.ts';
 import { AgentProcess } from './agent-process.ts';
 import {
   agentPatienceMs,
@@ -19,14 +20,15 @@ import {
 import { type FenceTest, runFenceTest } from './fence-test.ts';
 import { type Freezer, removeFreezer } from './freezer.ts';
 import { type KeeperFile, saveKeeperFile } from './keeper-file.ts';
+import type { KeeperInput } from './keeper-protocol.ts';
 import { keeper_protocol_version, keeper_revision } from './keeper-protocol.ts';
 import { MasterGuard } from './master-guard.ts';
 import { parseKeeperInput } from './parse-input.ts';
 import { type ProcessExit, ProcessTable } from './process-table.ts';
-import type { KeeperInput } from './protocol-more.ts';
 import { epochOf, flushDisks, isReleased, type Release, signRelease, tellRelease } from './release.ts';
 import { Reload } from './reload.ts';
 import { pause_variable, pauseTimeMs } from './start-guard/pause-time.ts';
+import { timers } from './timers.ts';
 import { Watchdog } from './watchdog.ts';
 import type { WatchdogDevice } from './watchdog-device.ts';
 import { DomainRecords, domainRefusal } from './xen-domain.ts';
@@ -106,7 +108,7 @@ export class Keeper {
     this.#watchdog = new Watchdog({
       device: options.watchdog,
       now_ms: options.now_ms,
-      after,
+      after: timers.after,
       lease: () => this.#lease,
       guarded: () => (this.#armed ? this.#table.guarded() : { present: 0, unproven: 0 }),
       log: options.log,
@@ -114,7 +116,7 @@ export class Keeper {
     this.#master = new MasterGuard(
       {
         now_ms: options.now_ms,
-        after,
+        after: timers.after,
         driver: options.masterIpDriver,
         persist: (master) => this.#save((file) => ({ ...file, master })),
         onDropped: (params, error) => this.#agent.send({ type: 'master-dropped', params, error }),
@@ -173,7 +175,7 @@ export class Keeper {
     this.#options.log('shutting down: stopping the agent, the master IP and all guests');
     await this.#agent.stop(agent_stop_timeout_ms);
     this.#master.drop();
-    await Promise.race([this.#master.idle(), delay(end_timeout_ms)]);
+    await Promise.race([this.#master.idle(), sleep(timers, end_timeout_ms)]);
     this.#master.close();
     const left = this.#table.list();
     await Promise.all(
@@ -194,7 +196,7 @@ export class Keeper {
         this.#options.log('a control group is still busy', { base: this.#options.freezer.base });
         break;
       }
-      await delay(25);
+      await sleep(timers, 25);
     }
   }
 
@@ -558,13 +560,4 @@ export class Keeper {
 /** A step's program has no epoch to release, and no other agent can save it. */
 function isGuardedGuest(process: KeptProcess): boolean {
   return process.protected && process.tag !== '';
-}
-
-function after(delay_ms: number, fn: () => void): () => void {
-  const timer = setTimeout(fn, delay_ms);
-  return () => clearTimeout(timer);
-}
-
-function delay(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

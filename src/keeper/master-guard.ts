@@ -4,6 +4,7 @@
  * the next keeper. It never starts the address, and it does not stop trying until the address is gone.
  */
 import type { MasterIpDriver, MasterIpParams } from '../drivers/master-ip/types.ts';
+import { sleep } from '../runtime/sleep.ts';
 import { within } from '../runtime/within.ts';
 import { max_ahead_ms } from './fence-action.ts';
 
@@ -144,7 +145,7 @@ export class MasterGuard {
         this.#options.onDropped(params, error);
         return;
       }
-      await new Promise<void>((resolve) => this.#options.after(retry_ms, resolve));
+      await sleep(this.#options, retry_ms);
     }
   }
 

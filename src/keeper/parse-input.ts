@@ -4,7 +4,7 @@
  */
 import type { MasterIpParams } from '../drivers/master-ip/types.ts';
 import type { Cpuset, KeptDomain, ProcessSpec } from '../drivers/process/types.ts';
-import type { KeeperInput } from './protocol-more.ts';
+import type { KeeperInput } from './keeper-protocol.ts';
 
 export type ParsedInput =
   | { readonly ok: true; readonly input: KeeperInput }

@@ -7,6 +7,7 @@
 import { type ChildProcess, spawn as spawnChild } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import type { KeptProcess, ProcessSpec } from '../drivers/process/types.ts';
+import { sleep } from '../runtime/sleep.ts';
 import { watchAdopted } from './adopted.ts';
 import { setCpuset } from './cpusets.ts';
 import type { FenceProcess } from './fence-action.ts';
@@ -14,6 +15,7 @@ import * as group from './freezer.ts';
 import { HeldSockets } from './held-sockets.ts';
 import { findSetpriv, isLaunched, isUntied, launchArguments } from './launch.ts';
 import { isRunning, procStat } from './proc-stat.ts';
+import { timers } from './timers.ts';
 import type { Guarded } from './watchdog.ts';
 import { type DomainRecords, XenDomain } from './xen-domain.ts';
 
@@ -234,7 +236,7 @@ export class ProcessTable {
         if (entry?.child.pid === pid) this.#kill(entry);
         throw new Error(`${spec.name} did not start within ${launch_timeout_ms / 1000} s`);
       }
-      await new Promise((resolve) => setTimeout(resolve, step_ms));
+      await sleep(timers, step_ms);
       waited_ms += step_ms;
     }
     if (spec.protected && isUntied(pid)) {
@@ -264,7 +266,7 @@ export class ProcessTable {
           `${name} still exists ${timeout_ms / 1000} s after SIGKILL (process state ${state}; D means blocked on I/O)`,
         );
       }
-      await new Promise((resolve) => setTimeout(resolve, step_ms));
+      await sleep(timers, step_ms);
       waited_ms += step_ms;
     }
   }
@@ -332,7 +334,7 @@ export class ProcessTable {
       if (entry.in_kernel && isDomainStill(entry)) break;
       if (waited_ms >= hold_timeout_ms)
         throw new Error(`${name} is not frozen after ${hold_timeout_ms / 1000} s`);
-      await new Promise((resolve) => setTimeout(resolve, hold_look_ms));
+      await sleep(timers, hold_look_ms);
       if (!entry.held || entry.dying) throw new Error(`${name} was unfrozen or killed in the meantime`);
     }
     entry.paused_proven = true;
@@ -429,7 +431,7 @@ export class ProcessTable {
 
   async #bury(entry: Entry): Promise<void> {
     for (let step_ms = 1; !group.isGroupGone(entry.group) || !group.removeGroup(entry.group); ) {
-      await new Promise((resolve) => setTimeout(resolve, step_ms));
+      await sleep(timers, step_ms);
       step_ms = Math.min(step_ms * 2, longest_look_ms);
     }
     if (entry.spec.domain) {

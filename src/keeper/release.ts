@@ -8,6 +8,8 @@ import { execFile } from 'node:child_process';
 import { createPrivateKey, sign } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { sleep } from '../runtime/sleep.ts';
+import { timers } from './timers.ts';
 
 export interface Release {
   /** uuid of the node. */
@@ -120,12 +122,12 @@ export async function tellRelease(
   // Each by itself: one that is silent holds up no other that had no leader to turn to a moment ago.
   const tell = async (url: string, at: number): Promise<void> => {
     // One, then two more, then four: each that takes it writes it into the log.
-    await new Promise((resolve) => setTimeout(resolve, Math.floor(Math.log2(at + 1)) * next_ones_ms));
+    await sleep(timers, Math.floor(Math.log2(at + 1)) * next_ones_ms);
     for (let pause_ms = first_pause_ms; ; pause_ms = Math.min(2 * pause_ms, longest_pause_ms)) {
       if (!is_over && (await post(url))) return;
       if (is_over || performance.now() + pause_ms > until_ms)
         throw new Error(`${url} did not accept the release`);
-      await new Promise((resolve) => setTimeout(resolve, pause_ms));
+      await sleep(timers, pause_ms);
     }
   };
   // One is enough: others may be gone, and what is released next waits for this.

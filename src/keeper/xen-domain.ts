@@ -4,9 +4,10 @@
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isDrained } from '../drivers/hypervisor/xen/disk-backends.ts';
 import { domainsOf, type Xl, xl } from '../drivers/hypervisor/xen/xl.ts';
+import { sleep } from '../runtime/sleep.ts';
+import { timers } from './timers.ts';
 import type { WatchdogFacts } from './watchdog-device.ts';
 
 export interface XenTools {
@@ -17,7 +18,7 @@ export interface XenTools {
 
 type Log = (message: string, fields?: Record<string, unknown>) => void;
 
-const real_tools: XenTools = { xl, isDrained, sleep };
+const real_tools: XenTools = { xl, isDrained, sleep: (ms) => sleep(timers, ms) };
 const look_ms = 10;
 const longest_look_ms = 1_000;
 const sweep_timeout_ms = 120_000;

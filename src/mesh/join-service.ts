@@ -4,7 +4,8 @@
  * this file only makes sure that asking is cheap to refuse.
  */
 
-import { deadlineSignal, within } from '../runtime/deadline.ts';
+import { deadlineSignal } from '../runtime/deadline.ts';
+import { within } from '../runtime/within.ts';
 import {
   type Carrier,
   type CarrierConnection,
@@ -94,9 +95,9 @@ export class JoinService {
       const late = () =>
         new RpcError('timeout', `joining took longer than ${mesh_limits.join_timeout_ms / 1000} s`);
       const result = await within(
-        this.#env,
-        mesh_limits.join_timeout_ms,
+        (delay_ms, fn) => this.#env.after(delay_ms, fn),
         handler(connection.peer_id, request),
+        mesh_limits.join_timeout_ms,
         late,
       );
       return [1, result];

@@ -23,25 +23,3 @@ export function deadlineSignal(env: Pick<Env, 'after'>, timeout_ms: number): Dea
     },
   };
 }
-
-/** Rejects with what `onTimeout` makes if `promise` has not settled in time; the promise itself goes on. */
-export function within<T>(
-  env: Pick<Env, 'after'>,
-  timeout_ms: number,
-  promise: Promise<T>,
-  onTimeout: () => Error,
-): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const cancel = env.after(timeout_ms, () => reject(onTimeout()));
-    promise.then(
-      (value) => {
-        cancel();
-        resolve(value);
-      },
-      (error: unknown) => {
-        cancel();
-        reject(error);
-      },
-    );
-  });
-}

@@ -1,22 +1,21 @@
 /**
- * A bound on waiting for something that has none of its own. The act itself goes on: what it does late must be
- * harmless, or looked at again.
+ * A timeout for work that has none of its own. The work is not canceled, so whatever it does late must be harmless, or
+ * must be checked again.
  */
 
-/** Settles as `act` does, or rejects after `timeout_ms`, naming `what`. */
+import { seconds } from '../text/quantities.ts';
+import type { Env } from './env.ts';
+
+/** Settles as `act` does, or rejects after the timeout. @param what names the work in the error, or makes the error */
 export function within<T>(
-  after: (delay_ms: number, fn: () => void) => () => void,
+  after: Env['after'],
   act: Promise<T>,
   timeout_ms: number,
-  what: string,
+  what: string | (() => Error),
 ): Promise<T> {
   return new Promise((resolve, reject) => {
     const cancel = after(timeout_ms, () =>
-      reject(
-        new Error(
-          `${what} took more than ${timeout_ms < 1000 ? `${Math.round(timeout_ms)} ms` : `${Math.round(timeout_ms / 100) / 10} s`}`,
-        ),
-      ),
+      reject(typeof what === 'string' ? new Error(`${what} took more than ${seconds(timeout_ms)}`) : what()),
     );
     act.then(resolve, reject).finally(cancel);
   });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { DiskSpec } from '../storage/types.ts';
-import { createBackupDriver } from './export-driver.ts';
+import { createExportDriver } from './export-driver.ts';
 
 const uuid = '0b9b5f6a-53a8-47f3-a0a2-6d5b1d1d7c02';
 
@@ -12,7 +12,7 @@ test('a backup is there once it is complete, and the former one until then, whoe
   const top = await mkdtemp(join(tmpdir(), 'backup-'));
   t.after(() => rm(top, { recursive: true }));
   const dir = join(top, 'export');
-  const driver = createBackupDriver(dir);
+  const driver = createExportDriver(dir);
   assert.deepEqual([await driver.list(), await driver.describe('web1')], [[], null]);
 
   const write = async (text: string): Promise<void> => {

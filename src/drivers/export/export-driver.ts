@@ -34,7 +34,7 @@ async function dumpSize(path: string): Promise<number | null> {
 }
 
 /** @param dir is made when the first backup is */
-export function createBackupDriver(dir: string): BackupDriver {
+export function createExportDriver(dir: string): BackupDriver {
   const files = filesIn(dir);
   const { mkdir, readdir, rename, rm, stat, syncDirectory, withFile } = files;
   const drafts = new Map<

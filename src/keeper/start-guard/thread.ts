@@ -14,7 +14,7 @@ import { encodeLine } from '../../runtime/json-lines.ts';
 import { agent_start_timeout_ms } from '../agent-process.ts';
 import { bootTimeMs } from '../boot-clock.ts';
 import { prepareFreeze } from '../freezer.ts';
-import type { KeeperInput } from '../protocol-more.ts';
+import type { KeeperInput } from '../keeper-protocol.ts';
 
 export interface GuardOrder {
   readonly keeper_fd: number;

@@ -8,7 +8,7 @@ import { createBackupFilesDriver } from '../../drivers/backup-files/files-driver
 import { backup_store_driver } from '../../drivers/backup-store/store-driver.ts';
 import { createTemporaryDirectories } from '../../drivers/backup-store/temporary-directories.ts';
 import { createCommandDriver } from '../../drivers/commands/command-driver.ts';
-import { createBackupDriver } from '../../drivers/export/export-driver.ts';
+import { createExportDriver } from '../../drivers/export/export-driver.ts';
 import { createHealthDriver } from '../../drivers/health/health-driver.ts';
 import { createHookDriver } from '../../drivers/hooks/hook-driver.ts';
 import { createHypervisorDrivers } from '../../drivers/hypervisor/registry.ts';
@@ -110,7 +110,7 @@ export function createDrivers(
     guest_networks,
     switches: createSwitchDriver(),
     paths: { ports: createPortDriver(), tunnels: tunnel_driver, targets: target_signs },
-    backup: createBackupDriver(join(options.data_dir, 'export')),
+    backup: createExportDriver(join(options.data_dir, 'export')),
     backup_stores: backup_store_driver,
     burnin_directories: createTemporaryDirectories(join(options.data_dir, 'burnin')),
     backup_files: createBackupFilesDriver({

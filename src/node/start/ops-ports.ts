@@ -11,6 +11,7 @@ import { createPlacementQueue, type PlacementEngine } from '../../ops/planning/p
 import { type LiveNode, NodeCallError, type OpsPorts } from '../../ops/types.ts';
 import { type VerbName, verbTraits } from '../../ops/verbs/node-verbs.ts';
 import type { Env } from '../../runtime/env.ts';
+import { sleep } from '../../runtime/sleep.ts';
 import type { Mesh } from '../base/typed-mesh.ts';
 import { CommandRefused } from '../cluster/leader/command-refused.ts';
 import { measuredLoad } from '../services/monitor/measured-load.ts';
@@ -56,19 +57,6 @@ export interface OpsPortsDeps {
 export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
   const { env, state, replica, mesh } = deps;
 
-  function pause(delay_ms: number, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const done = () => {
-        cancel();
-        signal.removeEventListener('abort', done);
-        resolve();
-      };
-      const cancel = env.after(delay_ms, done);
-      signal.addEventListener('abort', done);
-      if (signal.aborted) done();
-    });
-  }
-
   /** A node that hangs answers nothing: evidence of its loss must end the wait. */
   function watchEvidence(node_uuid: string, lost: AbortController): () => void {
     let cancel: () => void = () => undefined;
@@ -113,7 +101,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       } finally {
         unwatch();
       }
-      await pause(Math.min(1000, 20 * 2 ** Math.min(attempt, 6)) * (0.5 + env.random()), signal);
+      await sleep(env, Math.min(1000, 20 * 2 ** Math.min(attempt, 6)) * (0.5 + env.random()), signal);
     }
   }
 

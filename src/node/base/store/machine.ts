@@ -18,6 +18,7 @@ import type {
   SnapshotMeta,
   StateMachine,
 } from '../../../consensus/types.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { type Image, ImageError, type ImageMeta, image_version } from './image.ts';
 import { readSnapshot, writeSnapshot } from './snapshot-stream.ts';
 
@@ -133,7 +134,7 @@ class ImageMachine implements Machine {
   async #hashInTurns(): Promise<void> {
     const { after } = this.#env;
     for (let turn = 0; after !== undefined && turn < most_hash_turns; turn++) {
-      await new Promise<void>((resolve) => void after(0, resolve));
+      await sleep({ after }, 0);
       if (this.state.prepareHash(hashed_per_turn)) return;
     }
   }

@@ -9,6 +9,7 @@
  * The operator's pre hooks may refuse a `start`, or hold it up. A `stop` they can only delay, and not for long.
  */
 import type { MasterIpParams } from '../../../drivers/master-ip/types.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { createMasterAddress, type MasterAddressDeps, same } from './master-address.ts';
 
 export interface MasterRoleDeps extends MasterAddressDeps {
@@ -114,7 +115,7 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
             ? `something removed it from ${params.netdev}; run skein cluster deactivate-master-ip, then activate-master-ip`
             : 'its start script or a hook has not finished')
         );
-      await new Promise<void>((resolve) => void env.after(check_pause_ms, resolve));
+      await sleep(env, check_pause_ms);
     }
   }
 

@@ -3,7 +3,6 @@ import { test } from 'node:test';
 import type { LeaseGrant } from '../ha/ha-types.ts';
 import {
   createNodeLease,
-  leaseTransition,
   nextHarmAtMs,
   no_node_lease,
   stageOf,
@@ -70,22 +69,6 @@ test('starts only on a lease that is ok and an index that is applied', () => {
   assert.match(startRefusal(4000, taken.lease, 40) ?? '', /suspect/);
   assert.match(startRefusal(11_000, taken.lease, 40) ?? '', /kill/);
   assert.match(startRefusal(0, no_node_lease.lease, 40) ?? '', /no lease yet/);
-});
-
-test('what a change of stage asks for', () => {
-  assert.deepEqual(
-    [
-      leaseTransition('ok', 'suspect'),
-      leaseTransition('suspect', 'pause'),
-      leaseTransition('ok', 'kill'),
-      leaseTransition('kill', 'ok'),
-      leaseTransition('pause', 'ok'),
-      leaseTransition('suspect', 'ok'),
-      leaseTransition('kill', 'pause'),
-      leaseTransition('pause', 'pause'),
-    ],
-    ['find-path', 'pause', 'kill', 'resume', 'resume', 'none', 'none', 'none'],
-  );
 });
 
 test('the holder tells whether a grant counted', () => {

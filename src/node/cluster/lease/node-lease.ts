@@ -81,24 +81,6 @@ export function startRefusal(now_ms: number, lease: LeaseState, applied: number)
   return null;
 }
 
-export type LeaseTransition = 'none' | 'find-path' | 'pause' | 'kill' | 'resume';
-
-/** What a change of stage asks of the agent. Going down, each stage includes what the ones before it ask. */
-export function leaseTransition(from: LeaseStage, to: LeaseStage): LeaseTransition {
-  if (from === to) return 'none';
-  switch (to) {
-    case 'ok':
-      return from === 'suspect' ? 'none' : 'resume';
-    case 'suspect':
-      // Back from a pause but late again: nothing is resumed on a lease that is already in doubt.
-      return 'find-path';
-    case 'pause':
-      return from === 'kill' ? 'none' : 'pause';
-    case 'kill':
-      return 'kill';
-  }
-}
-
 /** The functions above around one memory: the form the agent's loop uses. */
 export interface NodeLease {
   state(): LeaseState;

@@ -4,6 +4,7 @@
  */
 import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 
 const first_pause_ms = 250;
 const last_pause_ms = 10_000;
@@ -41,8 +42,6 @@ export async function endGuests(deps: EndGuestsDeps, tries: number): Promise<voi
     deps.env.log('error', 'cannot stop all guests', { left });
     if (attempt >= tries) throw new Error(`cannot stop these guests: ${left.join('; ')}`);
     const pause_ms = Math.min(last_pause_ms, first_pause_ms * 2 ** Math.min(attempt, 8));
-    await new Promise<void>((resolve) => {
-      deps.env.after(pause_ms, resolve);
-    });
+    await sleep(deps.env, pause_ms);
   }
 }

@@ -4,7 +4,6 @@ import {
   createJoinToken,
   hashJoinSecret,
   JoinTokenError,
-  joinSecretMatches,
   parseJoinToken,
   peersToJoin,
 } from './join-token.ts';
@@ -34,9 +33,6 @@ describe('join token', () => {
     assert.deepEqual({ ...token, secret: '' }, { ...input, secret: '' });
     assert.deepEqual(parseJoinToken(` ${text.slice(0, 40)}\r\n  ${text.slice(40)}\n`, 1999), token);
     assert.equal(secret_hash, hashJoinSecret(token.secret));
-    assert.ok(joinSecretMatches(token.secret, secret_hash));
-    assert.ok(!joinSecretMatches(`${token.secret.slice(1)}A`, secret_hash));
-    assert.ok(!joinSecretMatches(token.secret, 'abc'));
     assert.ok(!secret_hash.includes(token.secret));
   });
 

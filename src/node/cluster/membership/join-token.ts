@@ -3,7 +3,7 @@
  * is for a human to carry; a checksum tells a damaged paste from a wrong token. Only the secret's hash goes into the
  * log. Pure: time and randomness come in.
  */
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import type { Node } from '../../../config/model.ts';
 
@@ -140,13 +140,6 @@ export function parseJoinToken(text: string, now_unix_ms: number): JoinToken {
 /** sha256 of the secret's text, in hexadecimal: what the log holds. */
 export function hashJoinSecret(secret: string): string {
   return createHash('sha256').update(secret).digest('hex');
-}
-
-/** In constant time. */
-export function joinSecretMatches(secret: string, secret_hash: string): boolean {
-  const a = Buffer.from(hashJoinSecret(secret), 'hex');
-  const b = Buffer.from(secret_hash, 'hex');
-  return a.byteLength === b.byteLength && timingSafeEqual(a, b);
 }
 
 function check(value: unknown): JoinToken {

@@ -9,6 +9,7 @@ import { known_levels } from '../../../config/levels.ts';
 import { normalizeName } from '../../../config/validate.ts';
 import { bootstrapLog } from '../../../consensus/index.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import type { AgentOptions } from '../../base/agent-options.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
 import type { Host } from '../../base/host/host.ts';
@@ -120,7 +121,7 @@ async function askMembers(deps: JoiningDeps, { token, name, primary_ip }: Joinin
       }
       if (busy.length === 0 || pause_ms === null) break;
       peers = busy;
-      await new Promise<void>((resolve) => void env.after(pause_ms * (1 + env.random()), resolve));
+      await sleep(env, pause_ms * (1 + env.random()));
     }
   } finally {
     await mesh.close();

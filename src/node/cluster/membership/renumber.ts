@@ -16,6 +16,7 @@ import {
 import { checkIp } from '../../../config/validate.ts';
 import { findNamed } from '../../../ops/engine/full-names.ts';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
 import { needNode, propose } from '../../base/api/member-calls.ts';
 import { clusterMethod } from '../../base/api/method.ts';
@@ -84,7 +85,7 @@ async function tellNodes(
           node: name,
           error: (error as Error).message,
         });
-        await new Promise<void>((resolve) => void env.after(retry_ms, resolve));
+        await sleep(env, retry_ms);
       }
     }
   }

@@ -5,6 +5,7 @@
  */
 
 import type { Env } from '../../../runtime/env.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 
 const call_timeout_ms = 1_500;
@@ -30,8 +31,6 @@ export async function tellRemoved({ env, mesh }: TellRemovedDeps, member: number
         return;
       }
     }
-    await new Promise<void>((resolve) => {
-      env.after(retry_ms, resolve);
-    });
+    await sleep(env, retry_ms);
   }
 }

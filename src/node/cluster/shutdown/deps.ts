@@ -2,7 +2,6 @@
 
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { LiveNode } from '../../../ops/types.ts';
-import type { Env } from '../../../runtime/env.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import type { LeaderClient } from '../leader/leader-client.ts';
 import type { LeaseLoop } from '../lease/lease-loop.ts';
@@ -30,9 +29,6 @@ export type Tell = (text: string, level?: 'info' | 'warn') => void;
 /** It is long enough for an election. A shutdown continues without a leader after this time. */
 export const leader_timeout_ms = 5_000;
 export const poll_ms = 250;
-
-export const sleep = ({ after }: Pick<Env, 'after'>, delay_ms: number): Promise<void> =>
-  new Promise((resolve) => void after(delay_ms, resolve));
 
 export const reachesLeader = ({ readBarrier }: ShutdownDeps, with_live = false): Promise<boolean> =>
   readBarrier(leader_timeout_ms, with_live).then(

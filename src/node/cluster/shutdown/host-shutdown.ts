@@ -10,8 +10,9 @@ import { cluster_key, jobKey, meta_key } from '../../../config/keys.ts';
 import type { Job } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { go_down_id } from '../../../ops/planning/going-down.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { named } from '../../../text/names.ts';
-import { leader_timeout_ms, poll_ms, reachesLeader, type ShutdownDeps, sleep, type Tell } from './deps.ts';
+import { leader_timeout_ms, poll_ms, reachesLeader, type ShutdownDeps, type Tell } from './deps.ts';
 import { awaitGuestsElsewhere, awaitIndependence, reverseStartOrder } from './other-hosts.ts';
 import { kill_allowance_ms, localGuests, type StopPlan, stopGuests } from './stop-guests.ts';
 

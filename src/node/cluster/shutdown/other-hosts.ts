@@ -5,8 +5,9 @@ import { instancePriority } from '../../../config/ha/start-order.ts';
 import { meta_key } from '../../../config/keys.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import type { ShutdownStatus } from '../../base/peer-calls.ts';
-import { poll_ms, reachesLeader, type ShutdownDeps, sleep, type Tell } from './deps.ts';
+import { poll_ms, reachesLeader, type ShutdownDeps, type Tell } from './deps.ts';
 import { localGuests, type StopPlan } from './stop-guests.ts';
 
 /** Hosts that get the same signal begin their shutdowns within this time. Until then, any host may be about to. */

@@ -4,10 +4,11 @@
  */
 
 import type { GuestInfo } from '../../../drivers/hypervisor/types.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { within } from '../../../runtime/within.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { stopInstance } from '../../local/guests/instance.ts';
-import { poll_ms, type ShutdownDeps, sleep, type Tell } from './deps.ts';
+import { poll_ms, type ShutdownDeps, type Tell } from './deps.ts';
 
 export type LocalGuest = GuestInfo & { readonly hypervisor: string };
 

@@ -1,4 +1,6 @@
 /** Verbs about certificates of the remote API, which takes up a new one by itself (rapi/rapi.ts). */
+
+import { sleep } from '../../../runtime/sleep.ts';
 import { pemProblem } from '../../base/secrets/make-certificate.ts';
 import type { Actions } from '../../base/steps/types.ts';
 
@@ -17,7 +19,7 @@ export const awaitCertificate: Actions['node.certificate'] = async (
     const now = await certificate();
     if (now?.state === 'unusable') throw new Error(`${now.path} cannot be used: ${now.problem}`);
     if (now?.state !== 'former') return { given: now?.state === 'given' ? now.path : '' };
-    await new Promise<void>((resolve) => void env.after(poll_ms, resolve));
+    await sleep(env, poll_ms);
   }
   throw new Error(
     `the remote API still serves the old certificate after ${timeout_ms / 1000} s; see the agent log on that node`,

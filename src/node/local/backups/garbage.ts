@@ -1,5 +1,6 @@
 /** Removes the files that no backup needs. */
 
+import { sleep } from '../../../runtime/sleep.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { type Catalog, garbageOf } from './catalog.ts';
 import type { OpenSeries } from './series.ts';
@@ -23,7 +24,7 @@ export async function removeGarbage(
   for (let waited_ms = 0; garbage.length > 0 && world.mayStart() !== null; waited_ms += poll_ms) {
     signal.throwIfAborted();
     if (waited_ms >= lease_timeout_ms) return [];
-    await new Promise<void>((resolve) => void world.env.after(poll_ms, resolve));
+    await sleep(world.env, poll_ms);
   }
   signal.throwIfAborted();
   await store.remove(folder, garbage);

@@ -6,6 +6,7 @@ import { levelHasCommand } from '../../../config/commands.ts';
 import { usesDiskGate, volumePath } from '../../../config/disk-templates.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
 import type { HashAsk } from '../../base/peer-calls.ts';
@@ -62,7 +63,7 @@ export function copying(
 ): Omit<CopyOptions, 'ask'> {
   return {
     now_ms: env.now_ms,
-    pause: (delay_ms) => new Promise((resolve) => void env.after(delay_ms, resolve)),
+    pause: (delay_ms) => sleep(env, delay_ms),
     progress(done) {
       ctx.signal.throwIfAborted();
       ctx.progress({ text, done, total, unit: 'bytes', eta_s: null });
@@ -118,7 +119,7 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
     size_bytes,
     bytes_per_s: resyncRate(state, mirrored, world.node_uuid),
     now_ms: env.now_ms,
-    pause: (delay_ms) => new Promise((resolve) => void env.after(delay_ms, resolve)),
+    pause: (delay_ms) => sleep(env, delay_ms),
     progress(done) {
       ctx.signal.throwIfAborted();
       ctx.progress({ text: 'comparing', done, total: size_bytes, unit: 'bytes', eta_s: null });

@@ -4,6 +4,7 @@ import { isShared } from '../../../config/disk-templates.ts';
 import { featureOf, unsupportedText } from '../../../drivers/hypervisor/features.ts';
 import type { GuestDisk } from '../../../drivers/hypervisor/types.ts';
 import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { activateDisk } from '../guests/disk-activation.ts';
@@ -41,7 +42,7 @@ export const mirrorDisks: Actions['disk.mirror'] = async (world, { instance: uui
     // Without a lease the job may have been rolled back, and another node may be removing the new volumes.
     if (ready && world.mayStart() === null) break;
     ctx.progress({ text: 'copying', done, total, unit: 'bytes', eta_s: null });
-    await new Promise<void>((resolve) => void world.env.after(poll_ms, resolve));
+    await sleep(world.env, poll_ms);
   }
   await moves.join(instance.name);
   return null;

@@ -24,7 +24,3 @@ export interface ReplicaDeps extends DrbdLoopDeps {
   readonly replication: Replication;
   isStopped(): boolean;
 }
-
-export function pause({ env }: Pick<DrbdLoopDeps, 'env'>, delay_ms: number): Promise<void> {
-  return new Promise((resolve) => void env.after(delay_ms, resolve));
-}

@@ -8,10 +8,11 @@ import { copyPatienceMs } from '../../../config/ha/ha-settings.ts';
 import { secondaryLeaves } from '../../../config/ha/planned-shutdown.ts';
 import type { ReplicationStatus } from '../../../drivers/storage/replication.ts';
 import type { DiskSpec, DiskUse } from '../../../drivers/storage/types.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import type { MirrorLeft } from '../mirror/disk-memory.ts';
 import { type Failing, failedAgain, keepsFailing } from '../mirror/failing.ts';
 import { decide, isConnected, type ReplicaView, type Step } from './decide.ts';
-import { pause, type ReplicaDeps } from './deps.ts';
+import type { ReplicaDeps } from './deps.ts';
 import { type LocalReplica, localSpec, recordedReplica, unrecordedReplica } from './records.ts';
 import { carryOut, type DeviceMemory, pairOf, recordAlone, settingsOf } from './steps.ts';
 
@@ -97,7 +98,7 @@ export class DrbdDevice {
       if (reason === null) return;
       if (!may_use || env.now_ms() >= end_ms || this.#deps.isStopped())
         throw new Error(`cannot activate disk ${spec.index} of ${spec.instance_name}: ${reason}`);
-      await pause(this.#deps, poll_ms);
+      await sleep(this.#deps.env, poll_ms);
     }
   }
 
@@ -114,7 +115,7 @@ export class DrbdDevice {
         } catch (error) {
           this.#report('record-alone', error as Error);
         }
-        await pause(this.#deps, poll_ms);
+        await sleep(this.#deps.env, poll_ms);
       }
       return false;
     } finally {

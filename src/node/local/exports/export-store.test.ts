@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { createBackupDriver } from '../../../drivers/export/export-driver.ts';
+import { createExportDriver } from '../../../drivers/export/export-driver.ts';
 import { readExportConfig } from '../../../ganeti/export-config.ts';
 import { createFakeWorld } from '../../../ops/testing/fake-world.ts';
 import type { ActionContext, ActionWorld } from '../../base/steps/types.ts';
@@ -25,7 +25,7 @@ function setUp(t: TestContext) {
   t.after(() => rmSync(top, { recursive: true }));
   const fake = createFakeWorld();
   const uuid = fake.addInstance('web', { template: 'file' });
-  const backup = createBackupDriver(top);
+  const backup = createExportDriver(top);
   const world = { state: fake.state, drivers: { backup } } as unknown as ActionWorld;
   const put = (file: string, text: string) => {
     mkdirSync(join(top, 'web'), { recursive: true });

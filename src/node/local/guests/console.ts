@@ -6,6 +6,7 @@ import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { FlowStream } from '../../../mesh/flow.ts';
 import { socketStream } from '../../../mesh/socket-stream.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { within } from '../../../runtime/within.ts';
 import type { ConsoleCheck } from '../../base/peer-calls.ts';
 import { SharedStreams } from './shared-stream.ts';
@@ -36,7 +37,7 @@ export async function checkLocalConsole(
 ): Promise<ConsoleCheck> {
   let info = driver.console(instance);
   for (let waited_ms = 0; info.kind === 'starting' && waited_ms < start_timeout_ms; waited_ms += poll_ms) {
-    await new Promise<void>((resolve) => void env.after(poll_ms, resolve));
+    await sleep(env, poll_ms);
     info = driver.console(instance);
   }
   if (info.kind !== 'unix') throw new Error(info.message || `${instance} has no serial console`);

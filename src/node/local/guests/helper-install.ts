@@ -7,6 +7,7 @@ import { fillPrivateOsParams } from '../../../config/params.ts';
 import type { HelperRun, Installation } from '../../../drivers/os/types.ts';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';
 import { type ActionContext, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { deactivateInstance } from './disk-activation.ts';
@@ -52,7 +53,7 @@ async function follow(
       if (ctx.signal.aborted) throw new Error('the helper VM was stopped');
       if (holds()) return true;
       if (env.now_ms() >= end_ms) return false;
-      await new Promise<void>((resolve) => void env.after(poll_interval_ms, resolve));
+      await sleep(env, poll_interval_ms);
     }
   }
   const hasEnded = () => poweredOff() !== undefined;

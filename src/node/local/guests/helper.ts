@@ -3,6 +3,7 @@
  * died, is ended by the step's undo, or when the job is over (leftovers.ts).
  */
 
+import { sleep } from '../../../runtime/sleep.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';
 import { type Actions, instanceOf } from '../../base/steps/types.ts';
 import { deactivateInstance } from './disk-activation.ts';
@@ -27,7 +28,7 @@ export const runHelper: Actions['helper.run'] = async (world, args, ctx) => {
   const end_ms = world.env.now_ms() + args.timeout_ms;
   const runs = async () => (await stateOfInstance(world, { instance, hypervisor }, ctx)).runs;
   while (!ctx.signal.aborted && world.env.now_ms() < end_ms && (await runs()))
-    await new Promise<void>((resolve) => world.env.after(poll_interval_ms, resolve));
+    await sleep(world.env, poll_interval_ms);
   const in_time = !(await runs());
   const grace_ms = ctx.signal.aborted ? Math.min(shutdown_ms, canceled_shutdown_ms) : shutdown_ms;
   await hypervisorOf(world.drivers, hypervisor).endHelper?.(name, helper.id, grace_ms);

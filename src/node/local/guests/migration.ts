@@ -14,6 +14,7 @@ import { RpcError } from '../../../mesh/mesh-types.ts';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import { isRunningAs } from '../../../ops/opcodes/instance/retired-devices.ts';
 import { exclusiveOn } from '../../../ops/planning/exclusive.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { sendChanges } from '../backups/migrate-changes.ts';
@@ -169,7 +170,7 @@ async function askEndpoint(
       const away = error instanceof RpcError && error.code === 'unreachable';
       if (!away || signal.aborted || waited_ms >= endpoint_timeout_ms) throw error;
     }
-    await new Promise<void>((resolve) => void world.env.after(endpoint_poll_ms, resolve));
+    await sleep(world.env, endpoint_poll_ms);
   }
 }
 
@@ -251,7 +252,7 @@ export const stayInstance: Actions['instance.stay'] = async (world, { instance: 
     const reason = now.migration === undefined ? world.mayStart() : 'its migration has not finished';
     if (reason === null) break;
     if (waited_ms >= stay_timeout_ms) throw new Error(`${instance.name} remains paused: ${reason}`);
-    await new Promise<void>((resolve) => void world.env.after(stay_poll_ms, resolve));
+    await sleep(world.env, stay_poll_ms);
   }
   if (await lives()) await driver.resume(instance.name);
   return null;

@@ -3,6 +3,7 @@
 import type { Instance } from '../../../config/model.ts';
 import type { GuestDetails } from '../../../drivers/hypervisor/types.ts';
 import type { Readiness } from '../../../ops/verbs/guest-verbs.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 
@@ -31,7 +32,7 @@ export const awaitReady: Actions['instance.await-ready'] = async (world, args, c
     const found = await readinessOf(world, instance);
     const is_booting = found === 'silent' || (found === 'wrote' && !args.until_write);
     if (!is_booting || env.now_ms() >= deadline_ms) return found;
-    await new Promise<void>((resolve) => void env.after(poll_ms, resolve));
+    await sleep(env, poll_ms);
     ctx.signal.throwIfAborted();
   }
 };

@@ -7,6 +7,7 @@ import { featureOf } from '../../../drivers/hypervisor/features.ts';
 import type { GuestSpec, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import { balloonPolicy } from '../../../ops/planning/ballooning.ts';
 import type { LiveNode } from '../../../ops/types.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { type Request, spareOf } from './decide.ts';
 import { Rounds, type RoundsDeps } from './rounds.ts';
 import { watchShrinking } from './shrink-watch.ts';
@@ -42,7 +43,7 @@ export class HostMemory {
   }
 
   #pause(): Promise<void> {
-    return new Promise((resolve) => void this.#deps.env.after(poll_ms, resolve));
+    return sleep(this.#deps.env, poll_ms);
   }
 
   /** Call it with the guests of each node report. It starts a round if one is due, and adds the results of the last. */

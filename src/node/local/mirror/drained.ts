@@ -7,6 +7,7 @@
 import type { Instance } from '../../../config/model.ts';
 import { mirrorJobs } from '../../../drivers/hypervisor/features.ts';
 import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { mirroredDisks } from './disks.ts';
 
@@ -46,6 +47,6 @@ export async function proveDrained(
     if (even === written.length) return jobs.some(({ own_failed }) => own_failed === true);
     if (waited_ms >= proof_timeout_ms || jobs.some(({ state }) => state === 'stopped' || state === 'none'))
       throw new Error(`some writes of ${instance.name} have not reached its secondary replicas`);
-    await new Promise<void>((resolve) => void world.env.after(poll_ms, resolve));
+    await sleep(world.env, poll_ms);
   }
 }

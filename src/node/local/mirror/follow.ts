@@ -7,6 +7,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { contestedCopy } from '../../../config/ha/good-replica.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { type Drivers, storageOf } from '../../base/host/drivers.ts';
 import type { SyncAsk } from '../../base/peer-calls.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
@@ -75,7 +76,7 @@ export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps
         if (!(await guestHere(instance.uuid))) return followed(from, ask);
         if (last) throw new Error(`a guest of ${instance.name} is still on this host`);
       }
-      await new Promise<void>((resolve) => void env.after(poll_ms, resolve));
+      await sleep(env, poll_ms);
     }
   }
 

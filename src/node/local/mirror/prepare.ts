@@ -7,6 +7,7 @@ import type { Command } from '../../../config/commands.ts';
 import { openChoice } from '../../../config/ha/good-replica.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { GuestMirror } from '../../../drivers/hypervisor/types.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
@@ -107,7 +108,7 @@ async function aloneWithAll(
         });
       },
     );
-    await new Promise<void>((resolve) => void world.env.after(attempt === 1 ? 0 : retry_ms, resolve));
+    await sleep(world.env, attempt === 1 ? 0 : retry_ms);
   }
 }
 

@@ -5,6 +5,7 @@
  */
 
 import { holesBy } from '../../../drivers/storage/holes.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { VolumeGuard } from '../../base/host/volume-guard.ts';
 import type { SyncAsk } from '../../base/peer-calls.ts';
@@ -56,7 +57,7 @@ export async function copyToSecondary(
       await ask(second, 'mirror.sync-write', { ...of_disk, offset: at, bytes });
       const rate_bytes_s = resyncRate(state, mirrored, node_uuid);
       const early_ms = rate_bytes_s === 0 ? 0 : begun_ms + (1000 * block_bytes) / rate_bytes_s - env.now_ms();
-      if (early_ms > 0) await new Promise<void>((resolve) => void env.after(early_ms, resolve));
+      if (early_ms > 0) await sleep(env, early_ms);
     }
   }
 

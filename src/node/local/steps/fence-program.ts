@@ -5,6 +5,7 @@
  */
 
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { withActiveDisks } from '../guests/disk-activation.ts';
@@ -23,7 +24,7 @@ export async function fenceProgram(
     const refusal = world.mayStart();
     if (refusal === null) return world.adopt(pid);
     if (waited_ms >= timeout_ms) throw new Error(`the script cannot run without a lease: ${refusal}`);
-    await new Promise<void>((resolve) => void world.env.after(poll_ms, resolve));
+    await sleep(world.env, poll_ms);
   }
   throw new Error('the script was not started');
 }

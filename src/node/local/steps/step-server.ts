@@ -15,6 +15,7 @@ import { cluster_key, stepKey } from '../../../config/keys.ts';
 import { DriverError } from '../../../drivers/types.ts';
 import type { Progress, StepKey } from '../../../ops/types.ts';
 import { verbTraits } from '../../../ops/verbs/node-verbs.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import type { StepCall } from '../../base/peer-calls.ts';
 import type { Journal, Outcome, Undo } from '../../base/steps/journal.ts';
 import { type ActProgress, createRunningActs } from '../../base/steps/running-acts.ts';
@@ -63,7 +64,7 @@ const catch_up_poll_ms = 100;
 /** Resolves when this node's replica has caught up with its lease, or at the deadline. */
 async function untilCurrent(world: ActionWorld, deadline_ms: number, signal?: AbortSignal): Promise<void> {
   while (world.mayStart()?.startsWith(catching_up) && world.env.now_ms() < deadline_ms && !signal?.aborted)
-    await new Promise<void>((resolve) => void world.env.after(catch_up_poll_ms, resolve));
+    await sleep(world.env, catch_up_poll_ms);
 }
 
 /** On a busy cluster, a node can fall behind the log in the middle of a step. */
@@ -80,7 +81,7 @@ async function actWhenCurrent(
       return await action(world, call.args, ctx);
     } catch (error) {
       if (!verbTraits(call.verb).repeatable || !String(error).includes(catching_up)) throw error;
-      await new Promise<void>((resolve) => void world.env.after(catch_up_poll_ms, resolve));
+      await sleep(world.env, catch_up_poll_ms);
       await untilCurrent(world, deadline_ms, ctx.signal);
       if (ctx.signal.aborted || world.env.now_ms() >= deadline_ms) throw error;
     }

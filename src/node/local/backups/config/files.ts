@@ -8,6 +8,7 @@ import { notEncrypted, config_folder_prefix as prefix } from '../../../../config
 import type { BackupStore } from '../../../../drivers/backup-store/types.ts';
 import { expiredBackups } from '../../../../ops/opcodes/schedule/retention.ts';
 import type { Env } from '../../../../runtime/env.ts';
+import { sleep } from '../../../../runtime/sleep.ts';
 import type { Actions } from '../../../base/steps/types.ts';
 import { idOfFile, manifestName, newBackupId, timeOfId } from '../manifest.ts';
 import { inOrder, nextPosition, type Orderable } from '../order.ts';
@@ -27,7 +28,7 @@ export interface ConfigBackup {
 const max_document_mib = 32;
 
 /** Thousands of secrets or objects in one turn of the event loop would delay heartbeats. */
-export const nextTurn = (env: Env): Promise<void> => new Promise((resolve) => env.after(0, resolve));
+export const nextTurn = (env: Env): Promise<void> => sleep(env, 0);
 
 /** In no order. */
 async function readFolder(

@@ -8,6 +8,7 @@ import { comparisonOf } from '../../../../config/disks/comparisons.ts';
 import type { ComparisonOutcome } from '../../../../config/disks/tables.ts';
 import { timeScale } from '../../../../config/ha/ha-settings.ts';
 import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
+import { sleep } from '../../../../runtime/sleep.ts';
 import { bytes_per_mib } from '../../../../text/quantities.ts';
 import { hypervisorOf, storageOf } from '../../../base/host/drivers.ts';
 import type { ActionWorld } from '../../../base/steps/types.ts';
@@ -165,7 +166,7 @@ export class ComparisonLoop {
   async #compare(mirrored: MirroredDisk, progress: Progress): Promise<number | null> {
     const { env, state, drivers, ask, node_uuid } = this.#world;
     const { disk, spec } = mirrored;
-    const pause = (delay_ms: number) => new Promise<void>((resolve) => void env.after(delay_ms, resolve));
+    const pause = (delay_ms: number) => sleep(env, delay_ms);
     const yielding =
       (hash: Hasher): Hasher =>
       (range) =>

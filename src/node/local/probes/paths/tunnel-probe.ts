@@ -7,6 +7,7 @@ import type { Network, Node } from '../../../../config/model.ts';
 import { canonical } from '../../../../config/networks/addresses.ts';
 import type { TunnelDriver } from '../../../../drivers/paths/types.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
+import { sleep } from '../../../../runtime/sleep.ts';
 import { canTunnel } from '../../networks/overlay-plan.ts';
 import type { Probe } from '../probe.ts';
 import { ask_timeout_ms, every_ms, isWorthAsking, type PathWorld } from './path-world.ts';
@@ -44,7 +45,7 @@ async function receiveFrom(
     if (before === null) throw new Error('this host is not set up for private networks');
     ({ is_at_fault } = await ask(peer.uuid, 'paths.send-tunnel', { mtu }, ask_timeout_ms));
     if ((await tunnels.received()) !== before) return true;
-    await new Promise<void>((resolve) => env.after(late_ms, resolve));
+    await sleep(env, late_ms);
     return (await tunnels.received()) !== before;
   }
   if (!(await arrives(mtus.at(-1)!)))

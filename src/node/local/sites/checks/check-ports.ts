@@ -5,6 +5,7 @@ import { mayCompare } from '../../../../config/sites/comparison.ts';
 import type { StandbyCheck, StandbyQuestion } from '../../../../config/sites/standby-check.ts';
 import type { SitePorts } from '../../../../ops/types.ts';
 import type { Env } from '../../../../runtime/env.ts';
+import { sleep } from '../../../../runtime/sleep.ts';
 import type { AskSite } from '../protocol.ts';
 
 export interface CheckDeps extends Pick<Env, 'now_ms' | 'after'> {
@@ -33,7 +34,7 @@ export function checkPorts(
     const elapsed = (): number => Math.ceil(deps.now_ms() - began_ms);
     let checks = await once(0);
     while (checks.some(({ is_pending }) => is_pending) && elapsed() < patience_ms && !signal.aborted) {
-      await new Promise<void>((resolve) => deps.after(pause_ms, resolve));
+      await sleep(deps, pause_ms);
       checks = await once(elapsed());
     }
     return checks;

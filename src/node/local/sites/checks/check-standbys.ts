@@ -14,6 +14,7 @@ import { isDifference, notes } from '../../../../ops/opcodes/site/standby/differ
 import { isHostDown } from '../../../../ops/opcodes/site/standby/relocate.ts';
 import { type Unmet, unmetRequirements } from '../../../../ops/planning/obstacles.ts';
 import { requirementsOf } from '../../../../ops/planning/requirements.ts';
+import { sleep } from '../../../../runtime/sleep.ts';
 import { redactSecrets } from '../../../../text/redact.ts';
 import type { SiteWorld } from '../types.ts';
 import { roomOn } from './room.ts';
@@ -139,7 +140,7 @@ export async function checkStandbys(
     const fits = roomOn(state, live, node);
     for (const instance of instances) {
       // Many standbys must not hold up leases and elections.
-      if (++count % instances_per_turn === 0) await new Promise<void>((resolve) => env.after(0, resolve));
+      if (++count % instances_per_turn === 0) await sleep(env, 0);
       const all = withProbed(world, unmet, instance, found.get(instance.uuid)!);
       checks.set(instance.uuid, toCheck(all, startObstacle(world, instance, all, fits)));
     }

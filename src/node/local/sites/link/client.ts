@@ -4,6 +4,7 @@ import type { StateView } from '../../../../config/api.ts';
 import { isPaired, type Site } from '../../../../config/sites/site.ts';
 import { CallRefused, type SiteLinkDriver } from '../../../../drivers/site-link/types.ts';
 import type { Env } from '../../../../runtime/env.ts';
+import { sleep } from '../../../../runtime/sleep.ts';
 import { oneLine } from '../../../../text/escape.ts';
 import type { Drivers } from '../../../base/host/drivers.ts';
 import { type AskSite, type SiteCall, site_calls } from '../protocol.ts';
@@ -105,7 +106,7 @@ export function createSiteClient({ env, state, drivers, unseal }: SiteClientDeps
     const site = usableSite(state, name);
     const { control, bulk, pace } = linkTo(site);
     const wait_ms = pace(site, (params as { bytes?: Uint8Array } | null)?.bytes?.length ?? 0, env.now_ms());
-    if (wait_ms > 0) await new Promise<void>((resolve) => env.after(wait_ms, resolve));
+    if (wait_ms > 0) await sleep(env, wait_ms);
     const [route, timeout_ms] = isBulk(call) ? [bulk, bulk_timeout_ms] : [control, call_timeout_ms];
     const answer = await route.call(call, params, timeout_ms, signal).catch((error: Error) => {
       usableSite(state, name);

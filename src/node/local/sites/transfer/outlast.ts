@@ -2,6 +2,7 @@
 
 import { CallRefused } from '../../../../drivers/site-link/types.ts';
 import type { Env } from '../../../../runtime/env.ts';
+import { sleep } from '../../../../runtime/sleep.ts';
 import type { AskSite } from '../protocol.ts';
 
 const retry_ms = 2_000;
@@ -29,7 +30,7 @@ export function outlastOutages(
       } catch (error) {
         if (error instanceof CallRefused || signal?.aborted || env.now_ms() >= until_ms) throw error;
       }
-      await new Promise<void>((resolve) => void env.after(retry_ms, resolve));
+      await sleep(env, retry_ms);
     }
   };
 }

@@ -2,6 +2,7 @@
 
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
 import type { SentPoint } from '../../../../ops/verbs/replica-verbs.ts';
+import { sleep } from '../../../../runtime/sleep.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '../../../base/steps/types.ts';
 import { hasBadChecksums } from '../points/save-point.ts';
 import type { AskSite, CallResult } from '../protocol.ts';
@@ -44,7 +45,7 @@ async function pause(
 ): Promise<void> {
   ctx.progress({ text, done: null, total: null, unit: '', eta_s: null });
   const delay_ms = Math.min(1_000, 100 + (env.now_ms() - since_ms) / 20);
-  await new Promise<void>((resolve) => void env.after(delay_ms, resolve));
+  await sleep(env, delay_ms);
   ctx.signal.throwIfAborted();
 }
 
