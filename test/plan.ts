@@ -69,7 +69,7 @@ export const subjects = {
   ],
   burnin_guest: ['cli/burnin/guest', 'scripts/burnin-guest.ts'],
   capture: ['src/**/*capture*', 'src/drivers/nbd', 'src/drivers/storage/copy-source.ts'],
-  commands: ['cli/{commands,options,output,runtime}', 'docs/guide/tutorial.md'],
+  commands: ['cli/{commands,options,output,runtime,subjects}', 'docs/guide/tutorial.md'],
   consensus: [
     'src/consensus',
     'src/config/ha',

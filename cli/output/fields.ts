@@ -1,42 +1,11 @@
 /**
- * How the fields of rows are shown: default columns, and one cell as text. Which fields there are, the agent says.
+ * How the fields of rows are chosen and shown. The agent says which fields there are.
  */
-import type { Cell, FieldDefinition, QueryKind } from '../../src/node/services/api/api-types.ts';
+import type { Cell, FieldDefinition } from '../../src/node/services/api/api-types.ts';
 import { formatSize, type SizeUnit } from '../options/sizes.ts';
+import { default_columns, type ListResource } from '../subjects/index.ts';
 
 export type Row = Readonly<Record<string, unknown>>;
-
-/** Ganeti's default columns. */
-const default_fields = {
-  instance: ['name', 'hypervisor', 'os', 'pnode', 'status', 'oper_ram'],
-  node: ['name', 'dtotal', 'dfree', 'mtotal', 'mnode', 'mfree', 'pinst_cnt', 'sinst_cnt'],
-  group: ['name', 'node_cnt', 'pinst_cnt', 'alloc_policy', 'ndparams'],
-  network: ['name', 'network', 'gateway', 'mac_prefix', 'group_list', 'tags'],
-  project: [
-    'name',
-    'usage.instances',
-    'usage.vcpus',
-    'quota.vcpus',
-    'usage.memory',
-    'quota.memory',
-    'usage.disk',
-    'quota.disk',
-  ],
-  firewall: ['name', 'rule_cnt', 'inst_cnt', 'network_list', 'description'],
-  disk: ['uuid', 'name', 'dev_type', 'size', 'instance.name', 'node'],
-  job: ['id', 'status', 'summary'],
-  filter: ['uuid', 'watermark', 'priority', 'predicates', 'action', 'reason_trail'],
-  export: ['node', 'export'],
-  os: ['name'],
-  snapshot: ['instance', 'name', 'ctime', 'status', 'size', 'consistency', 'nodes'],
-  replication: ['name', 'site', 'selection', 'every', 'keep', 'paused', 'instances'],
-  schedule: ['name', 'target', 'at', 'selection', 'keep', 'next_run', 'last_status', 'when'],
-  image: ['name', 'format', 'size', 'disk_size', 'nodes'],
-  extstorage: ['name', 'valid', 'dtotal', 'dfree'],
-  lock: ['name', 'mode', 'owner', 'pending'],
-} as const satisfies Partial<Record<QueryKind, readonly string[]>>;
-
-export type ListResource = keyof typeof default_fields;
 
 /** Fields for `-o`: `a,b` replaces the defaults, `+a,b` adds to them. */
 export function selectFields(
@@ -44,7 +13,7 @@ export function selectFields(
   option: string | undefined,
   beside: readonly string[] = [],
 ): readonly string[] {
-  const defaults: readonly string[] = [...default_fields[resource], ...beside];
+  const defaults: readonly string[] = [...default_columns[resource], ...beside];
   if (option === undefined || option === '') return defaults;
   const names = option
     .replace(/^\+/, '')

@@ -8,7 +8,8 @@ import { addExamples } from '../runtime/examples.ts';
 import { type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
-import { formatCell, type ListResource, selectFields } from './fields.ts';
+import type { ListResource } from '../subjects/index.ts';
+import { formatCell, selectFields } from './fields.ts';
 import { type Column, formatTable } from './table.ts';
 
 export interface ListOptions {

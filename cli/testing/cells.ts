@@ -1,14 +1,10 @@
 /** Answers of the stand-in agent to queries with filters: the agent's own code for them, over fixed rows. */
 import { field, offline } from '../../src/node/services/query/field.ts';
+import type { QueryKind } from '../../src/node/services/query/fields/index.ts';
 import { parseFilter } from '../../src/node/services/query/filter-text.ts';
 import { fieldsOf } from '../../src/node/services/query/query.ts';
 import { createResource } from '../../src/node/services/query/resource.ts';
-import {
-  QueryError,
-  type QueryKind,
-  type QueryWorld,
-  UnknownNames,
-} from '../../src/node/services/query/types.ts';
+import { QueryError, type QueryWorld, UnknownNames } from '../../src/node/services/query/types.ts';
 import { FakeError, type FakeHandler } from './fake-agent.ts';
 
 type Row = Readonly<Record<string, unknown>>;

@@ -1,6 +1,6 @@
 /** `npm run docs`: writes the generated pages of docs/reference. With `--check`, it only names those that are outdated. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { resources as queries } from '../../src/node/services/query/resources.ts';
+import { resources as queries } from '../../src/node/services/query/fields/index.ts';
 import { resources as routes } from '../../src/node/services/rapi/resources.ts';
 import { commandsPage } from './commands.ts';
 import { code, page, prose, table } from './markdown.ts';

@@ -5,7 +5,8 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { QueryAnswer, QueryKind } from '../../../src/node/services/query/types.ts';
+import type { QueryKind } from '../../../src/node/services/query/fields/index.ts';
+import type { QueryAnswer } from '../../../src/node/services/query/types.ts';
 import { cliOk, type Lab, rows } from '../../cluster/support.ts';
 import { furnish, secrets } from './furnish.ts';
 import { ganetiPeer } from './peer.ts';

@@ -7,8 +7,12 @@ import { runTool } from '../../../cli/lab/run-tool.ts';
 import { init, stateWith } from '../../../src/config/testing/fixtures.ts';
 import { tokenGuard } from '../../../src/node/services/access/token-guard.ts';
 import { api_methods } from '../../../src/node/services/api/api-methods.ts';
-import { resources as queries } from '../../../src/node/services/query/resources.ts';
-import { type QueryAnswer, type QueryKind, query_kinds } from '../../../src/node/services/query/types.ts';
+import {
+  type QueryKind,
+  resources as queries,
+  query_kinds,
+} from '../../../src/node/services/query/fields/index.ts';
+import type { QueryAnswer } from '../../../src/node/services/query/types.ts';
 import type { Resource } from '../../../src/node/services/rapi/resource.ts';
 import { resources } from '../../../src/node/services/rapi/resources.ts';
 import { Browser } from '../../../src/node/services/rapi/testing/browser.ts';

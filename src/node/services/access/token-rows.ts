@@ -2,9 +2,10 @@
 import { isAmong, namesAllowed, right_kinds } from '../../../config/access/api-token.ts';
 import type { Job } from '../../../config/model.ts';
 import { type Bearer, lacks, mayAll, needs, type Pass } from '../../base/api/bearer.ts';
+import type { QueryKind } from '../query/fields/index.ts';
+import { resources } from '../query/fields/index.ts';
 import type { Resource } from '../query/resource.ts';
-import { resources } from '../query/resources.ts';
-import type { QueryAnswer, QueryKind } from '../query/types.ts';
+import type { QueryAnswer } from '../query/types.ts';
 import { query_scopes } from './members/query-scopes.ts';
 import { isMember, readerOf } from './members/reader.ts';
 import { isOwn } from './token-jobs.ts';

@@ -10,7 +10,8 @@ import type { api_methods } from './api-methods.ts';
 export type { ConsoleData } from '../../../ops/opcodes/instance/console-data.ts';
 export type { ShutdownEvent } from '../../cluster/shutdown/host-shutdown.ts';
 export type { InstanceUsage, NodeUsage, Usage } from '../monitor/usage-types.ts';
-export type { Cell, FieldDefinition, FieldKind, QueryKind } from '../query/types.ts';
+export type { QueryKind } from '../query/fields/index.ts';
+export type { Cell, FieldDefinition, FieldKind } from '../query/types.ts';
 export type { FailoverReport, WhatIf } from './plan-types.ts';
 
 type Declared = typeof api_methods;

@@ -15,8 +15,9 @@ import type { Bearer } from '../../base/api/bearer.ts';
 import { createHaLoop } from '../../cluster/ha/ha-loop.ts';
 import { isKnownDisk } from '../../local/disks/leftovers.ts';
 import { permitOp } from '../access/token-ops.ts';
-import { resources } from '../query/resources.ts';
-import type { QueryFilter, QueryKind } from '../query/types.ts';
+import type { QueryKind } from '../query/fields/index.ts';
+import { resources } from '../query/fields/index.ts';
+import type { QueryFilter } from '../query/types.ts';
 
 let count = 0;
 

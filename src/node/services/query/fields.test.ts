@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { hypervisors } from '../../../config/hypervisors/index.ts';
+import { type QueryKind, query_kinds } from './fields/index.ts';
 import { fieldsOf } from './query.ts';
 import { recorded_fields } from './testing/recorded-fields.ts';
-import { type QueryKind, query_kinds } from './types.ts';
 
 test('every field that Ganeti lists is there, in its order, with its title and kind', () => {
   for (const [what, text] of Object.entries(recorded_fields)) {

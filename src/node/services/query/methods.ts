@@ -17,20 +17,13 @@ import { seesJob, visibleState } from '../access/members/visible-state.ts';
 import { guardRows } from '../access/token-rows.ts';
 import { clusterInfo } from '../rapi/routes/cluster-info.ts';
 import { createContext } from './context.ts';
+import { type QueryKind, query_kinds, resources } from './fields/index.ts';
 import { surveyProviders } from './fields/provider-fields.ts';
 import { parseFilter } from './filter-text.ts';
 import { surveyGuests } from './guest-details.ts';
 import { surveyOs } from './os-survey.ts';
 import { fieldsOf, plainRows, prepareQuery } from './query.ts';
-import { resources } from './resources.ts';
-import {
-  type QueryAnswer,
-  QueryError,
-  type QueryKind,
-  type QueryWorld,
-  query_kinds,
-  UnknownNames,
-} from './types.ts';
+import { type QueryAnswer, QueryError, type QueryWorld, UnknownNames } from './types.ts';
 
 const kind = z.enum(query_kinds);
 const names = z.array(z.string()).max(10_000);

@@ -5,10 +5,11 @@ import type { Instance, Node } from '../../../config/model.ts';
 import { createState } from '../../../config/store/state.ts';
 import { init, instanceAdd, node, nodeJoin, submit, tokenAdd } from '../../../config/testing/fixtures.ts';
 import type { LiveNode } from '../../../ops/types.ts';
+import { type QueryKind, query_kinds } from './fields/index.ts';
 import { nodeRole } from './fields/node-fields.ts';
 import { instanceStatus } from './instance-row.ts';
 import { fieldsOf, plainRows, prepareQuery, runQuery } from './query.ts';
-import { type QueryKind, type QueryWorld, query_kinds, UnknownNames } from './types.ts';
+import { type QueryWorld, UnknownNames } from './types.ts';
 
 type Guests = LiveNode['guests'];
 const guest = (uuid: string, state = 'running') => ({

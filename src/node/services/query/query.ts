@@ -1,9 +1,11 @@
 /**
  * Queries: what Ganeti's clients ask for with field names and a filter, and what Skein's own do with names.
  */
+
+import type { QueryKind } from './fields/index.ts';
+import { resources } from './fields/index.ts';
 import { type HiddenCell, type PreparedQuery, unknownField } from './resource.ts';
-import { resources } from './resources.ts';
-import type { FieldDefinition, QueryAnswer, QueryFilter, QueryKind, QueryWorld } from './types.ts';
+import type { FieldDefinition, QueryAnswer, QueryFilter, QueryWorld } from './types.ts';
 
 /**
  * Checks a query, so that what is wrong with it is said before anybody is asked for data.

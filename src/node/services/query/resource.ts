@@ -15,7 +15,6 @@ import {
   type FieldDefinition,
   type QueryAnswer,
   type QueryFilter,
-  type QueryKind,
   type QueryWorld,
   UnknownNames,
 } from './types.ts';
@@ -27,7 +26,7 @@ import {
 type RowAccess = 'cluster' | 'everything' | { readonly kind: NamedKind | 'job'; readonly field: string };
 
 interface ResourceTable<Row> {
-  readonly what: QueryKind;
+  readonly what: string;
   readonly access: RowAccess;
   readonly fields: readonly Field<Row>[];
   readonly rows: (context: QueryContext) => readonly Row[];

@@ -9,30 +9,6 @@ import type { OsDefinition } from '../../../drivers/os/types.ts';
 import type { ProviderReport } from '../../../drivers/storage/types.ts';
 import type { LiveNode } from '../../../ops/types.ts';
 
-export const query_kinds = [
-  'cluster',
-  'export',
-  'extstorage',
-  'filter',
-  'group',
-  'instance',
-  'job',
-  'lock',
-  'network',
-  'node',
-  'os',
-  // Not Ganeti's.
-  'disk',
-  'snapshot',
-  'image',
-  'firewall',
-  'project',
-  'schedule',
-  'replication',
-  'tag',
-] as const;
-export type QueryKind = (typeof query_kinds)[number];
-
 /** `unit`: MiB. `timestamp`: seconds. */
 export type FieldKind = 'unknown' | 'text' | 'bool' | 'number' | 'float' | 'unit' | 'timestamp' | 'other';
 
@@ -64,7 +40,7 @@ export class QueryError extends Error {
 export class UnknownNames extends Error {
   override readonly name = 'UnknownNames';
   readonly names: readonly string[];
-  constructor(what: QueryKind, names: readonly string[]) {
+  constructor(what: string, names: readonly string[]) {
     super(`${what} ${names.map((name) => JSON.stringify(name)).join(', ')} does not exist`);
     this.names = names;
   }

@@ -4,8 +4,9 @@ import { cluster } from '../../../config/cluster/cluster-schemas.ts';
 import type { Cluster } from '../../../config/model.ts';
 import { ipolicySchema } from '../../../ops/opcodes/common/ipolicy-change.ts';
 import { params, paramsByName } from '../../../ops/params.ts';
-import { resources } from '../query/resources.ts';
-import type { FieldKind, QueryKind } from '../query/types.ts';
+import type { QueryKind } from '../query/fields/index.ts';
+import { resources } from '../query/fields/index.ts';
+import type { FieldKind } from '../query/types.ts';
 import { objectOf } from './body-schema.ts';
 import { clusterInfo } from './routes/cluster-info.ts';
 

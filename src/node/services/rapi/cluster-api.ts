@@ -12,7 +12,8 @@ import { ApiFailure, type ApiHandler, toApiError } from '../../base/api/api-serv
 import { HttpError, shortened } from '../../base/api/http-error.ts';
 import type { Guard } from '../access/token-guard.ts';
 import type { ApiMethods } from '../api/api-types.ts';
-import type { QueryAnswer, QueryFilter, QueryKind } from '../query/types.ts';
+import type { QueryKind } from '../query/fields/index.ts';
+import type { QueryAnswer, QueryFilter } from '../query/types.ts';
 import { redactedMethods } from './redacted-methods.ts';
 import type { Dict, RapiRequest } from './request.ts';
 

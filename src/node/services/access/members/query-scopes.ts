@@ -1,8 +1,8 @@
 /** What roles add to each query resource. A resource that is not listed needs rights. Pure. */
 import type { TableName } from '../../../../config/model.ts';
 import { type Bearer, mayRead } from '../../../base/api/bearer.ts';
+import type { QueryKind } from '../../query/fields/index.ts';
 import type { HiddenCell } from '../../query/resource.ts';
-import type { QueryKind } from '../../query/types.ts';
 
 interface Scope {
   /** The tables that the query sees only in part. */

@@ -10,6 +10,7 @@ import { version } from '../../../base/host/version.ts';
 import { clusterInfo } from '../../rapi/routes/cluster-info.ts';
 import type { QueryContext } from '../context.ts';
 import { type Field, field, itemFields } from '../field.ts';
+import { createResource, type Resource } from '../resource.ts';
 import type { FieldKind } from '../types.ts';
 
 const kinds: Readonly<Record<ValueType['kind'], FieldKind>> = {
@@ -84,3 +85,11 @@ export const cluster_fields: readonly Field<QueryContext>[] = [
   field('nodes', 'Nodes', 'number', 'Number of nodes', ({ state }) => state.count('nodes')),
   field('instances', 'Instances', 'number', 'Number of instances', ({ state }) => state.count('instances')),
 ];
+
+export const cluster_resource: Resource = createResource({
+  what: 'cluster',
+  access: 'cluster',
+  fields: cluster_fields,
+  rows: (context) => (context.state.count('cluster') === 0 ? [] : [context]),
+  names: ({ cluster }) => [cluster.cluster_name, cluster.uuid],
+});

@@ -5,6 +5,7 @@ import { groupsNaming } from '../../../../config/firewall/group-rules.ts';
 import { memberInstances } from '../../../../config/firewall/members.ts';
 import type { SecurityGroup } from '../../../../config/model.ts';
 import { type Field, field, itemFields } from '../field.ts';
+import { createResource, type Resource } from '../resource.ts';
 import { projectField } from './project-fields.ts';
 
 export interface FirewallRow extends SecurityGroup {
@@ -45,3 +46,11 @@ export const firewall_fields: readonly Field<FirewallRow>[] = [
     groupsNaming(state.list('security_groups'), name),
   ),
 ];
+
+export const firewall_resource: Resource = createResource({
+  what: 'firewall',
+  access: 'everything',
+  fields: firewall_fields,
+  rows: ({ state }) => state.list('security_groups').map((group) => ({ ...group, state })),
+  names: ({ name, uuid }) => [name, uuid],
+});

@@ -7,6 +7,7 @@ import type { NodeGroup } from '../../../../config/model.ts';
 import { fillNdParams } from '../../../../config/params.ts';
 import type { QueryContext } from '../context.ts';
 import { type Field, field, itemFields, naturalOrder } from '../field.ts';
+import { createResource, type Resource } from '../resource.ts';
 import { group_cpu_fields } from './cpu-fields.ts';
 import { parameterFields } from './parameter-fields.ts';
 
@@ -82,3 +83,11 @@ export const group_fields: readonly Field<GroupRow>[] = [
   field('pinst_list', 'InstanceList', 'other', 'List of primary instances', (row) => sorted(primaries(row))),
   ...group_cpu_fields,
 ];
+
+export const group_resource: Resource = createResource({
+  what: 'group',
+  access: { kind: 'group', field: 'name' },
+  fields: group_fields,
+  rows: (context) => context.state.list('groups').map((group) => ({ context, group })),
+  names: ({ group }) => [group.name, group.uuid],
+});

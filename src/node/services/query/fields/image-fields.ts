@@ -4,13 +4,14 @@ import type { StateView } from '../../../../config/api.ts';
 import type { Image } from '../../../../config/model.ts';
 import { redactUrls } from '../../../../text/redact.ts';
 import { type Field, field } from '../field.ts';
+import { createResource, type Resource } from '../resource.ts';
 import { projectField } from './project-fields.ts';
 
 export interface ImageRow extends Image {
   readonly node_names: readonly string[];
 }
 
-export function imageRows(state: Pick<StateView, 'get' | 'list'>): readonly ImageRow[] {
+function imageRows(state: Pick<StateView, 'get' | 'list'>): readonly ImageRow[] {
   return state.list('images').map((image) => ({
     ...image,
     node_names: image.nodes.flatMap((uuid) => state.get('nodes', uuid)?.name ?? []),
@@ -37,3 +38,11 @@ export const image_fields: readonly Field<ImageRow>[] = [
   ),
   field('nodes', 'Nodes', 'other', 'Nodes that stored it when it was added', ({ node_names }) => node_names),
 ];
+
+export const image_resource: Resource = createResource({
+  what: 'image',
+  access: 'cluster',
+  fields: image_fields,
+  rows: ({ state }) => imageRows(state),
+  names: ({ name, uuid }) => [name, uuid],
+});

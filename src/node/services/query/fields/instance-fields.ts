@@ -8,11 +8,14 @@ import { redactedParams } from '../../../../config/jobs/secrets.ts';
 import { addressesOf } from '../../../../config/networks/pool.ts';
 import { attachmentOf, preferredAddress } from '../../../../config/networks/way-out.ts';
 import { fillOsParams, fillPrivateOsParams, paramsOfDisk } from '../../../../config/params.ts';
+import { normalizeName } from '../../../../config/validate.ts';
+import { findNamedInstance } from '../../../../ops/engine/full-names.ts';
 import { replicationStateOf } from '../../../local/sites/status/replication-state.ts';
 import { silentSince } from '../condition.ts';
 import { alias, type Field, field, itemFields } from '../field.ts';
 import { guest_detail_fields } from '../guest-details.ts';
-import type { InstanceRow } from '../instance-row.ts';
+import { InstanceRow } from '../instance-row.ts';
+import { createResource, type Resource } from '../resource.ts';
 import { device_fields } from './device-fields.ts';
 import { parameterFields } from './parameter-fields.ts';
 import { projectField } from './project-fields.ts';
@@ -389,3 +392,31 @@ export const instance_fields: readonly Field<InstanceRow>[] = [
   ...skeins_own,
   ...guest_detail_fields,
 ];
+
+const most_namesakes = 10;
+
+export const instance_resource: Resource = createResource({
+  what: 'instance',
+  access: { kind: 'instance', field: 'name' },
+  fields: instance_fields,
+  rows: (context) => context.state.list('instances').map((instance) => new InstanceRow(context, instance)),
+  names: ({ instance }) => [instance.name, instance.uuid],
+  one(context, name) {
+    const instance = findNamedInstance(context.state, name);
+    return instance && new InstanceRow(context, instance);
+  },
+  equal(context, field, value) {
+    if (typeof value !== 'string' || (field !== 'name' && field !== 'uuid')) return null;
+    const { state } = context;
+    const found =
+      field === 'uuid'
+        ? [state.get('instances', value)]
+        : [
+            ...state.find('instances', `name ${normalizeName(value)}`),
+            ...state.find('instances', `short ${normalizeName(value)}`),
+          ];
+    // Repeated in each part of a filter, a short name of many would cost more than one pass.
+    if (found.length > most_namesakes) return null;
+    return found.flatMap((instance) => (instance ? new InstanceRow(context, instance) : []));
+  },
+});

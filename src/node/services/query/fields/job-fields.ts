@@ -3,11 +3,14 @@
 import type { StateView } from '../../../../config/api.ts';
 import { opcodeReasons, submitterOf } from '../../../../config/jobs/reason-trail.ts';
 import { withoutSecrets } from '../../../../config/jobs/secrets.ts';
+import { jobKey } from '../../../../config/keys.ts';
 import type { Job, JobOp, OpInput } from '../../../../config/model.ts';
 import { projectByUuid } from '../../../../ops/members/scope.ts';
 import { redactUrls } from '../../../../text/redact.ts';
 import { opSummary } from '../../../base/api/job-summary.ts';
 import { type Field, field } from '../field.ts';
+import { locksWithWaiters } from '../lock-waiters.ts';
+import { createResource, type Resource } from '../resource.ts';
 import { projectField } from './project-fields.ts';
 
 /** Ganeti's summaries of these name no object, and clients compare them whole. */
@@ -184,7 +187,7 @@ export function heldLocks(jobs: readonly Job[]): readonly Omit<LockRow, 'pending
   return [...locks.values()];
 }
 
-export const lock_fields: readonly Field<LockRow>[] = [
+const lock_fields: readonly Field<LockRow>[] = [
   field('name', 'Name', 'other', 'Lock name', ({ name }) => name),
   field(
     'mode',
@@ -196,3 +199,31 @@ export const lock_fields: readonly Field<LockRow>[] = [
   field('owner', 'Owner', 'other', 'Current lock owner(s)', ({ owners }) => owners),
   field('pending', 'Pending', 'other', 'Jobs waiting for the lock', ({ pending }) => pending),
 ];
+
+function jobOf(state: StateView, id: string): JobRow | undefined {
+  const job = /^\d{1,12}$/.test(id) ? state.get('jobs', jobKey(Number(id))) : undefined;
+  return job && withProjectName(state, job);
+}
+
+export const job_resource: Resource = createResource({
+  what: 'job',
+  access: { kind: 'job', field: 'reason' },
+  fields: job_fields,
+  rows: ({ state, jobs }) => (jobs ?? state.list('jobs')).map((job) => withProjectName(state, job)),
+  names: ({ id }) => [String(id)],
+  one: ({ state }, name) => jobOf(state, name),
+  equal({ state, jobs }, field, value) {
+    if (jobs || field !== 'id' || typeof value !== 'number') return null;
+    const job = jobOf(state, String(value));
+    return job ? [job] : [];
+  },
+  ordered: true,
+});
+
+export const lock_resource: Resource = createResource({
+  what: 'lock',
+  access: 'everything',
+  fields: lock_fields,
+  rows: ({ state }) => locksWithWaiters(state),
+  names: ({ name }) => [name],
+});

@@ -3,6 +3,8 @@ import type { JobFilter } from '../../../../config/model.ts';
 import { forwardText } from '../../../../config/networks/forwards.ts';
 import { type Field, field, itemFields } from '../field.ts';
 import type { NetworkRow } from '../network-row.ts';
+import { networkRow } from '../network-row.ts';
+import { createResource, type Resource } from '../resource.ts';
 
 export const network_fields: readonly Field<NetworkRow>[] = [
   field('name', 'Network', 'text', 'Name', ({ name }) => name),
@@ -63,7 +65,7 @@ export const network_fields: readonly Field<NetworkRow>[] = [
   ),
 ];
 
-export const filter_fields: readonly Field<JobFilter>[] = [
+const filter_fields: readonly Field<JobFilter>[] = [
   field('uuid', 'UUID', 'other', 'Filter ID', ({ uuid }) => uuid),
   field(
     'watermark',
@@ -83,3 +85,19 @@ export const filter_fields: readonly Field<JobFilter>[] = [
     ({ reason_trail }) => reason_trail,
   ),
 ];
+
+export const network_resource: Resource = createResource({
+  what: 'network',
+  access: { kind: 'network', field: 'name' },
+  fields: network_fields,
+  rows: ({ state }) => state.list('networks').map((network) => networkRow(state, network)),
+  names: ({ name, uuid }) => [name, uuid],
+});
+
+export const filter_resource: Resource = createResource({
+  what: 'filter',
+  access: 'cluster',
+  fields: filter_fields,
+  rows: ({ state }) => state.list('filters'),
+  names: ({ uuid }) => [uuid],
+});

@@ -12,6 +12,7 @@ import type { LiveNode } from '../../../../ops/types.ts';
 import { nodeCondition } from '../condition.ts';
 import type { QueryContext } from '../context.ts';
 import { type Field, field, itemFields, naturalOrder, offline } from '../field.ts';
+import { createResource, type Resource } from '../resource.ts';
 import type { FieldKind, QueryWorld } from '../types.ts';
 import { node_cpu_fields } from './cpu-fields.ts';
 import { parameterFields } from './parameter-fields.ts';
@@ -423,3 +424,11 @@ export const node_fields: readonly Field<NodeRow>[] = [
   ...skeins_own,
   ...node_cpu_fields,
 ];
+
+export const node_resource: Resource = createResource({
+  what: 'node',
+  access: { kind: 'node', field: 'name' },
+  fields: node_fields,
+  rows: (context) => context.state.list('nodes').map((node) => ({ context, node })),
+  names: ({ node }) => [node.name, node.uuid],
+});

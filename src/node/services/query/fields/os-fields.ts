@@ -4,6 +4,7 @@ import type { OsDefinition } from '../../../../drivers/os/types.ts';
 import { usableNames } from '../../../local/guests/facts.ts';
 import type { QueryContext } from '../context.ts';
 import { type Field, field, naturalOrder } from '../field.ts';
+import { createResource, type Resource } from '../resource.ts';
 
 export interface OsRow {
   readonly context: QueryContext;
@@ -17,7 +18,7 @@ export interface OsRow {
 }
 
 /** One row a definition; nodes report it as `debian`, or as `debian+small` for each of its variants. */
-export function osRows(context: QueryContext): readonly OsRow[] {
+function osRows(context: QueryContext): readonly OsRow[] {
   const found = new Map<string, Map<string, Set<string>>>();
   for (const [uuid, { os }] of context.live) {
     const node = context.state.get('nodes', uuid);
@@ -152,3 +153,11 @@ export const os_fields: readonly Field<OsRow>[] = [
   ),
   field('nodes', 'Nodes', 'other', 'Nodes on which the OS is installed', ({ nodes }) => nodes, live),
 ];
+
+export const os_resource: Resource = createResource({
+  what: 'os',
+  access: 'cluster',
+  fields: os_fields,
+  rows: osRows,
+  names: ({ name, variants }) => [name, ...variants.map((variant) => `${name}+${variant}`)],
+});

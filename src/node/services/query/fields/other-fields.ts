@@ -5,6 +5,7 @@ import type { Disk } from '../../../../config/model.ts';
 import { projectOfDisk } from '../../../../config/projects/usage.ts';
 import type { QueryContext } from '../context.ts';
 import { type Field, field } from '../field.ts';
+import { createResource, type Resource } from '../resource.ts';
 import { projectField } from './project-fields.ts';
 
 export interface DiskRow {
@@ -78,7 +79,7 @@ export interface TagRow {
   readonly tag: string;
 }
 
-export function tagRows(state: StateView): readonly TagRow[] {
+function tagRows(state: StateView): readonly TagRow[] {
   const of = (kind: string, name: string, tags: readonly string[]) =>
     tags.map((tag) => ({ kind, name, tag }));
   return [
@@ -90,7 +91,7 @@ export function tagRows(state: StateView): readonly TagRow[] {
   ];
 }
 
-export const tag_fields: readonly Field<TagRow>[] = [
+const tag_fields: readonly Field<TagRow>[] = [
   field('tag', 'Tag', 'text', 'Tag', ({ tag }) => tag),
   field(
     'kind',
@@ -111,13 +112,39 @@ export interface ExportRow {
 }
 
 /** As its hosts have told lately. */
-export function exportRows({ state, heard }: QueryContext): readonly ExportRow[] {
+function exportRows({ state, heard }: QueryContext): readonly ExportRow[] {
   return state
     .list('nodes')
     .flatMap((node) => (heard(node)?.backups ?? []).map((name) => ({ node: node.name, export: name })));
 }
 
-export const export_fields: readonly Field<ExportRow>[] = [
+const export_fields: readonly Field<ExportRow>[] = [
   field('node', 'Node', 'text', 'Node name', ({ node }) => node, { compared: 'hostname', live: true }),
   field('export', 'Export', 'text', 'Export name', (row) => row.export, { live: true }),
 ];
+
+export const disk_resource: Resource = createResource({
+  what: 'disk',
+  access: 'everything',
+  fields: disk_fields,
+  rows: (context) => context.state.list('disks').map((disk) => ({ context, disk })),
+  names: ({ disk }) => (disk.name === null ? [disk.uuid] : [disk.uuid, disk.name]),
+  ordered: true,
+});
+
+export const tag_resource: Resource = createResource({
+  what: 'tag',
+  access: 'everything',
+  fields: tag_fields,
+  rows: ({ state }) => tagRows(state),
+  names: ({ name }) => [name],
+  ordered: true,
+});
+
+export const export_resource: Resource = createResource({
+  what: 'export',
+  access: 'everything',
+  fields: export_fields,
+  rows: exportRows,
+  names: ({ node }) => [node],
+});

@@ -10,13 +10,14 @@ import {
   quota_resources,
 } from '../../../../config/projects/usage.ts';
 import { type Field, field, itemFields } from '../field.ts';
+import { createResource, type Resource } from '../resource.ts';
 
 export interface ProjectRow extends Project {
   readonly state: StateView;
   readonly usage: () => Usage;
 }
 
-export function projectRow(state: StateView, project: Project): ProjectRow {
+function projectRow(state: StateView, project: Project): ProjectRow {
   let usage: Usage | undefined;
   return { ...project, state, usage: () => (usage ??= projectUsage(state, project.name)) };
 }
@@ -54,7 +55,7 @@ const namesOf = (
   uuids: readonly string[],
 ): readonly string[] => uuids.flatMap((uuid) => state.get(table, uuid)?.name ?? []);
 
-export const project_fields: readonly Field<ProjectRow>[] = [
+const project_fields: readonly Field<ProjectRow>[] = [
   field('name', 'Project', 'text', 'Name', ({ name }) => name),
   ...itemFields<ProjectRow>('Project', (row) => ({ ...row, tags: [] })).filter(({ name }) => name !== 'tags'),
   field('description', 'Description', 'text', 'Description', ({ description }) => description),
@@ -76,3 +77,11 @@ export const project_fields: readonly Field<ProjectRow>[] = [
   ),
   field('grants', 'Grants', 'other', 'Its members and their roles', ({ grants }) => grants),
 ];
+
+export const project_resource: Resource = createResource({
+  what: 'project',
+  access: 'everything',
+  fields: project_fields,
+  rows: ({ state }) => state.list('projects').map((project) => projectRow(state, project)),
+  names: ({ name, uuid }) => [name, uuid],
+});

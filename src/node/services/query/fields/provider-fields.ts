@@ -4,6 +4,7 @@ import type { ProviderReport } from '../../../../drivers/storage/types.ts';
 import type { Member } from '../../../base/member-types.ts';
 import { createContext, type QueryContext } from '../context.ts';
 import { type Field, field, naturalOrder } from '../field.ts';
+import { createResource, type Resource } from '../resource.ts';
 import type { QueryWorld } from '../types.ts';
 
 export interface ProviderRow {
@@ -40,7 +41,7 @@ export async function surveyProviders(
   return found;
 }
 
-export function providerRows(context: QueryContext): readonly ProviderRow[] {
+function providerRows(context: QueryContext): readonly ProviderRow[] {
   const { providers = new Map<string, readonly ProviderReport[]>(), state } = context;
   const answered = naturalOrder(
     state.list('nodes').filter(({ uuid }) => providers.has(uuid)),
@@ -90,7 +91,7 @@ const spaceOf = ({ nodes }: ProviderRow) => nodes.find(({ found }) => found?.spa
 
 const live = { live: true } as const;
 
-export const provider_fields: readonly Field<ProviderRow>[] = [
+const provider_fields: readonly Field<ProviderRow>[] = [
   field('name', 'Name', 'text', 'ExtStorage provider name', ({ name }) => name, live),
   field('node_status', 'NodeStatus', 'other', 'Status from node', nodeStatus, live),
   field('nodegroup_status', 'NodegroupStatus', 'other', 'Overall Nodegroup status', groupStatus, live),
@@ -132,3 +133,11 @@ export const provider_fields: readonly Field<ProviderRow>[] = [
     live,
   ),
 ];
+
+export const extstorage_resource: Resource = createResource({
+  what: 'extstorage',
+  access: 'everything',
+  fields: provider_fields,
+  rows: providerRows,
+  names: ({ name }) => [name],
+});

@@ -3,6 +3,7 @@ import type { StateView } from '../../../../config/api.ts';
 import { ruleCovers } from '../../../../config/sites/coverage.ts';
 import type { ReplicationRule } from '../../../../config/sites/site.ts';
 import { type Field, field } from '../field.ts';
+import { createResource, type Resource } from '../resource.ts';
 
 export interface ReplicationRow extends ReplicationRule {
   readonly state: Pick<StateView, 'get' | 'list'>;
@@ -29,7 +30,7 @@ const instanceNames = (row: ReplicationRow): readonly string[] =>
     .flatMap((instance) => (ruleCovers(row, instance) ? [instance.name] : []))
     .sort();
 
-export const replication_fields: readonly Field<ReplicationRow>[] = [
+const replication_fields: readonly Field<ReplicationRow>[] = [
   field('name', 'Rule', 'text', 'Name', ({ name }) => name),
   field('site', 'Site', 'text', 'The site that it replicates to', ({ site }) => site),
   field('selection', 'Covers', 'text', 'How it chooses its instances', selection),
@@ -40,3 +41,11 @@ export const replication_fields: readonly Field<ReplicationRow>[] = [
   field('paused', 'Paused', 'bool', 'Whether it is paused', ({ paused }) => paused),
   field('instances', 'Instances', 'other', 'Primary instances that it covers now', instanceNames),
 ];
+
+export const replication_resource: Resource = createResource({
+  what: 'replication',
+  access: 'everything',
+  fields: replication_fields,
+  rows: ({ state }) => state.list('replication_rules').map((rule) => ({ ...rule, state })),
+  names: ({ name }) => [name],
+});

@@ -5,6 +5,7 @@ import { type BackupSchedule, retention_rules } from '../../../../config/backups
 import { jobKey } from '../../../../config/keys.ts';
 import { calendarText } from '../../../../ops/opcodes/schedule/calendar-text.ts';
 import { type Field, field } from '../field.ts';
+import { createResource, type Resource } from '../resource.ts';
 
 export interface ScheduleRow extends BackupSchedule {
   readonly state: Pick<StateView, 'get' | 'list'>;
@@ -70,3 +71,11 @@ export const schedule_fields: readonly Field<ScheduleRow>[] = [
   field('last_job', 'LastJob', 'number', 'The job of that run', ({ last_run }) => last_run?.job ?? null),
   field('last_status', 'LastStatus', 'text', 'The status of that job', lastStatus),
 ];
+
+export const schedule_resource: Resource = createResource({
+  what: 'schedule',
+  access: 'everything',
+  fields: schedule_fields,
+  rows: ({ state }) => state.list('backup_schedules').map((schedule) => ({ ...schedule, state })),
+  names: ({ name }) => [name],
+});

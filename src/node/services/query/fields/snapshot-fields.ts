@@ -8,6 +8,7 @@ import {
   nodesWith,
 } from '../../../../config/snapshots/snapshots.ts';
 import { type Field, field } from '../field.ts';
+import { createResource, type Resource } from '../resource.ts';
 import { projectField } from './project-fields.ts';
 
 export interface SnapshotRow extends Snapshot {
@@ -17,7 +18,7 @@ export interface SnapshotRow extends Snapshot {
 }
 
 /** A snapshot whose instance is gone is left out. Its volumes only wait for their node to delete them. */
-export function snapshotRows(state: Pick<StateView, 'get' | 'list'>): readonly SnapshotRow[] {
+function snapshotRows(state: Pick<StateView, 'get' | 'list'>): readonly SnapshotRow[] {
   return state
     .list('snapshots')
     .toSorted(bySnapshotOrder)
@@ -33,7 +34,7 @@ export function snapshotRows(state: Pick<StateView, 'get' | 'list'>): readonly S
     });
 }
 
-export const snapshot_fields: readonly Field<SnapshotRow>[] = [
+const snapshot_fields: readonly Field<SnapshotRow>[] = [
   field('name', 'Snapshot', 'text', 'Name', ({ name }) => name),
   field('instance', 'Instance', 'text', 'Name of its instance', ({ instance_name }) => instance_name),
   field('uuid', 'UUID', 'text', 'Snapshot UUID', ({ uuid }) => uuid),
@@ -74,3 +75,12 @@ export const snapshot_fields: readonly Field<SnapshotRow>[] = [
     ({ paused_ms = 0 }) => paused_ms,
   ),
 ];
+
+export const snapshot_resource: Resource = createResource({
+  what: 'snapshot',
+  access: { kind: 'instance', field: 'instance' },
+  fields: snapshot_fields,
+  rows: ({ state }) => snapshotRows(state),
+  ordered: true,
+  names: ({ instance_name, name, uuid }) => [`${instance_name}/${name}`, uuid],
+});

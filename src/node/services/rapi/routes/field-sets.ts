@@ -1,6 +1,5 @@
 /** What `bulk=1` and single objects answer, by Ganeti's names (its field sets), and what it adds to them. */
 import { type DrbdSetting, toGanetiTemplate } from '../../../../config/disk-templates.ts';
-import type { QueryKind } from '../../query/types.ts';
 import { type Dict, isDict } from '../request.ts';
 
 const common = ['ctime', 'mtime', 'uuid', 'serial_no', 'tags'] as const;
@@ -31,7 +30,7 @@ export const field_sets = {
     ...['reserved_ranges', 'reserved_ranges6'],
   ],
   filter: ['watermark', 'priority', 'predicates', 'action', 'reason_trail', 'uuid'],
-} as const satisfies Partial<Record<QueryKind, readonly string[]>>;
+} as const satisfies Record<string, readonly string[]>;
 
 export const job_fields = [
   ...['id', 'ops', 'status', 'summary', 'opstatus', 'received_ts', 'start_ts', 'end_ts'],

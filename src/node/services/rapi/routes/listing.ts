@@ -1,7 +1,8 @@
 /** Lists of objects, single objects and their tags: the same for every kind. */
 
 import { HttpError } from '../../../base/api/http-error.ts';
-import type { QueryFilter, QueryKind } from '../../query/types.ts';
+import type { QueryKind } from '../../query/fields/index.ts';
+import type { QueryFilter } from '../../query/types.ts';
 import { listOf, rowOf, shortOrBulk, text } from '../answer-schema.ts';
 import type { ClusterApi } from '../cluster-api.ts';
 import type { Dict, RapiRequest } from '../request.ts';

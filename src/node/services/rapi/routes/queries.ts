@@ -1,7 +1,8 @@
 /** `/2/query`: rows of the table of resources. */
 
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
-import { type QueryFilter, type QueryKind, query_kinds } from '../../query/types.ts';
+import { type QueryKind, query_kinds } from '../../query/fields/index.ts';
+import type { QueryFilter } from '../../query/types.ts';
 import { definitions, having, listOf } from '../answer-schema.ts';
 import { objectOf } from '../body-schema.ts';
 import { dictBody, type RapiRequest } from '../request.ts';
