@@ -1,0 +1,153 @@
+/** The first half of a member's start: its stores, its connections to the other members, and Raft. */
+
+import { levelHas } from '../../config/levels.ts';
+import { openReplica } from '../../consensus/index.ts';
+import type { KeeperClient } from '../../keeper/keeper-client.ts';
+import type { ClusterGeneration } from '../../mesh/mesh-types.ts';
+import type { Env } from '../../runtime/env.ts';
+import type { AgentOptions } from '../base/agent-options.ts';
+import type { CrashPoint } from '../base/host/crash-point.ts';
+import type { Host } from '../base/host/host.ts';
+import type { Member } from '../base/member-types.ts';
+import { openJournal } from '../base/steps/journal.ts';
+import type { ActionWorld } from '../base/steps/types.ts';
+import { openStores } from '../base/store/storage-fault.ts';
+import { createLeaderClient } from '../cluster/leader/leader-client.ts';
+import { createLeaderReads } from '../cluster/leader/leader-reads.ts';
+import { timeoutFactor } from '../cluster/lease/timeout-factor.ts';
+import { watchAddresses } from '../cluster/membership/address-watch.ts';
+import type { MemberFile } from '../cluster/membership/member-file.ts';
+import type { PeerDirectory } from '../cluster/membership/peer-directory.ts';
+import { finishRejoin, watchOwnNumber } from '../cluster/membership/rejoin.ts';
+import { meshCluster } from '../cluster/recovery/mesh-cluster.ts';
+import { serveSurvey } from '../cluster/recovery/recover-survey.ts';
+import { watchLog } from '../cluster/recovery/recover-watch.ts';
+import { createEventLog } from '../services/api/events.ts';
+import type { HostDrivers } from './make-drivers.ts';
+
+export interface MemberDeps {
+  readonly options: AgentOptions;
+  readonly env: Env;
+  readonly host: Host;
+  readonly keeper: KeeperClient;
+  readonly drivers: HostDrivers;
+  readonly file: MemberFile;
+  readonly version: string;
+  /** Tests only; null in a real agent. */
+  readonly crash: CrashPoint | null;
+  /** Moves a damaged state image out of the way, durably; absent: a member with one cannot start. */
+  readonly setImageAside?: () => Promise<void>;
+  /** Of its remote API; absent: it has none. */
+  readonly certificate?: ActionWorld['certificate'];
+  /** This host was removed from the cluster, or the cluster is no more. */
+  left(reason: string): void;
+  /** This life of the agent is to end and another to begin; the guests go on. */
+  restart(reason: string): void;
+  /** Absent: that a later generation of the cluster was heard of is only logged. Called each time. */
+  superseded?(theirs: ClusterGeneration): void;
+}
+
+export type OpenedMember = Awaited<ReturnType<typeof openMember>>;
+export type MemberCore = ReturnType<typeof startCore>;
+
+/** Opens the stores and the mesh. Nothing is applied or sent yet. */
+export async function openMember(deps: MemberDeps) {
+  const { env, host } = deps;
+  const file = await finishRejoin(host, deps.file);
+  const opened = await openStores({ host, env, setImageAside: deps.setImageAside });
+  const { machine } = opened;
+  const { log, last } = watchLog(opened.log);
+  const { state } = machine;
+  const journal = await openJournal(await host.openJournalRecords());
+  const mesh = await host.openMesh(
+    file.member,
+    meshCluster({ env, state, file, superseded: deps.superseded }),
+  );
+  const mesh_since_ms = env.now_ms();
+  const placement = host.openPlacement();
+  return {
+    ...deps,
+    file,
+    machine,
+    state,
+    log,
+    last,
+    spool: opened.spool,
+    journal,
+    mesh,
+    mesh_since_ms,
+    placement,
+  };
+}
+
+/** Starts Raft, which begins to apply the entries of its log. */
+export function openRaft({
+  options,
+  env,
+  file,
+  machine,
+  state,
+  log,
+  spool,
+  mesh,
+}: OpenedMember): Member['replica'] {
+  return openReplica(
+    {
+      id: file.member,
+      timing: options.timing,
+      limits: options.raft_limits ?? {},
+      adaptive: () => levelHas(state.get('cluster', 'cluster')?.feature_level ?? 1, 'adaptive timing'),
+      relayTimeoutFactor: () => timeoutFactor(state),
+    },
+    { log, machine, transport: mesh.raft, env, spool },
+  );
+}
+
+/** Starts the parts that need only Raft and the mesh. */
+export function startCore(opened: OpenedMember, directory: PeerDirectory, replica: Member['replica']) {
+  const { env, file, state, mesh, last } = opened;
+  const { peers } = directory;
+  // The latest configuration counts, so that replaying the log does not dial every former voter.
+  const followVoters = (): void => directory.setConfiguration(replica.status().configuration);
+  followVoters();
+  replica.on('configuration', followVoters);
+  const surveyRecovery = serveSurvey({ env, mesh, replica, state, file, last });
+  const addresses = watchAddresses({
+    ...opened,
+    state,
+    node_uuid: file.node_uuid,
+    hasLeader: () => replica.status().leader !== 0,
+  });
+  const own_number = watchOwnNumber({ ...opened, replica, state, file, peers, peersSaved: addresses.wake });
+  const leader = createLeaderClient({
+    mesh,
+    replica,
+    now_ms: env.now_ms,
+    after: env.after,
+    random: env.random,
+  });
+  const nodeName = (uuid: string) => state.get('nodes', uuid)?.name ?? uuid;
+  const events = createEventLog(
+    nodeName,
+    {
+      nodes: state.list('nodes'),
+      instances: state.list('instances'),
+      disks: state.list('disks'),
+      jobs: state.list('jobs'),
+    },
+    (name) => state.get('projects', name)?.uuid,
+  );
+  const applied_handlers = new Set<() => void>();
+  const onApplied: Member['onApplied'] = (handler) => {
+    applied_handlers.add(handler);
+    return () => applied_handlers.delete(handler);
+  };
+  const reads = createLeaderReads({ env, leader, replica });
+  return {
+    ...{ ...opened, node_uuid: file.node_uuid, directory, replica, surveyRecovery, addresses, own_number },
+    ...{ leader, events, reads, nodeName, onApplied },
+    tellApplied(): void {
+      for (const handler of applied_handlers) handler();
+    },
+  };
+}
