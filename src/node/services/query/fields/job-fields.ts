@@ -9,7 +9,6 @@ import { projectByUuid } from '../../../../ops/members/scope.ts';
 import { redactUrls } from '../../../../text/redact.ts';
 import { opSummary } from '../../../base/api/job-summary.ts';
 import { type Field, field } from '../field.ts';
-import { locksWithWaiters } from '../lock-waiters.ts';
 import { createResource, type Resource } from '../resource.ts';
 import { projectField } from './project-fields.ts';
 
@@ -166,40 +165,6 @@ export const job_fields: readonly Field<JobRow>[] = [
   ),
 ];
 
-export interface LockRow {
-  readonly name: string;
-  readonly exclusive: boolean;
-  readonly owners: readonly string[];
-  readonly pending: readonly (readonly [mode: string, jobs: readonly string[]])[];
-}
-
-/** Every lock that a running job holds. */
-export function heldLocks(jobs: readonly Job[]): readonly Omit<LockRow, 'pending'>[] {
-  const locks = new Map<string, { readonly name: string; exclusive: boolean; readonly owners: string[] }>();
-  for (const { id, status, locks: held } of jobs) {
-    if (status !== 'running' && status !== 'canceling') continue;
-    for (const { name, exclusive } of held) {
-      const lock = locks.get(name) ?? { name, exclusive, owners: [] };
-      lock.owners.push(`job${id}`);
-      locks.set(name, lock);
-    }
-  }
-  return [...locks.values()];
-}
-
-const lock_fields: readonly Field<LockRow>[] = [
-  field('name', 'Name', 'other', 'Lock name', ({ name }) => name),
-  field(
-    'mode',
-    'Mode',
-    'other',
-    'Mode in which the lock is currently acquired (exclusive or shared)',
-    ({ exclusive }) => (exclusive ? 'exclusive' : 'shared'),
-  ),
-  field('owner', 'Owner', 'other', 'Current lock owner(s)', ({ owners }) => owners),
-  field('pending', 'Pending', 'other', 'Jobs waiting for the lock', ({ pending }) => pending),
-];
-
 function jobOf(state: StateView, id: string): JobRow | undefined {
   const job = /^\d{1,12}$/.test(id) ? state.get('jobs', jobKey(Number(id))) : undefined;
   return job && withProjectName(state, job);
@@ -218,12 +183,4 @@ export const job_resource: Resource = createResource({
     return job ? [job] : [];
   },
   ordered: true,
-});
-
-export const lock_resource: Resource = createResource({
-  what: 'lock',
-  access: 'everything',
-  fields: lock_fields,
-  rows: ({ state }) => locksWithWaiters(state),
-  names: ({ name }) => [name],
 });

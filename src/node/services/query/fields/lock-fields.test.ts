@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { init, stateWith } from '../../../config/testing/fixtures.ts';
-import { cluster_params, cluster_shared } from '../../../ops/opcodes/common/lookup.ts';
-import { locksWithWaiters } from './lock-waiters.ts';
+import { init, stateWith } from '../../../../config/testing/fixtures.ts';
+import { cluster_params, cluster_shared } from '../../../../ops/opcodes/common/lookup.ts';
+import { locksWithWaiters } from './lock-fields.ts';
 
 test('a job is pending for a lock that it cannot share, unless it waits for another job', () => {
   const job = {
