@@ -81,7 +81,7 @@ function notesOf(site: string, { name, role, removed, error, standby }: Replica)
   ].flatMap((note) => (note ? `${name}: ${oneLine(note)}` : []));
 }
 
-const pointRows = ({ name, points, before_restores }: Replica, now_s: number): string[][] =>
+const pointRows = ({ name, points, before_restores = [] }: Replica, now_s: number): string[][] =>
   points.map(({ id, time, size_bytes, local }) => [
     name,
     id,
@@ -92,10 +92,11 @@ const pointRows = ({ name, points, before_restores }: Replica, now_s: number): s
   ]);
 
 function siteLines(site: Site, now_s: number, with_points: boolean): readonly string[] {
-  const { replicas, link } = site;
+  // An agent that has not been reloaded since an upgrade reports no conflicts.
+  const { replicas, link, conflicts = [] } = site;
   const there = link === 'up' ? 'There' : 'There (last known)';
   const notes = [
-    ...site.conflicts.map(
+    ...conflicts.map(
       ({ name, reason }) => `${name}: conflict: ${reason}; shut the guest down at one of the sites`,
     ),
     ...replicas.flatMap((replica) => notesOf(site.name, replica)),

@@ -67,6 +67,12 @@ export const replica_verbs = {
   'replica.verify': verb<PointRef & DiskPart, { differing_bytes: number }>(on_disks),
   /** Saves the disks of a standby as a new point. */
   'replica.seed': verb<{ instance: string }, StoredPoint>(on_disks),
-  /** Deletes these points, and the files of abandoned transfers. It refuses the applied and the newest point. */
-  'replica.prune': verb<{ instance: string; ids: readonly string[] }>({ lease: false, abortable: true }),
+  /**
+   * Deletes these points, and the files of abandoned transfers. It refuses the applied and the newest point. With
+   * `removed`, they have expired because their instance was removed, and that must still hold.
+   */
+  'replica.prune': verb<{ instance: string; ids: readonly string[]; removed?: true }>({
+    lease: false,
+    abortable: true,
+  }),
 };

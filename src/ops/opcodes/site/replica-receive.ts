@@ -148,14 +148,15 @@ function deletePoints(
   node: string,
   instance: string,
   ids: readonly string[],
+  why: { readonly removed?: true } = {},
 ): Promise<null> {
   const commit = () => [{ type: 'replica-points-remove', time: ctx.wall(), instance, ids } as const];
-  return ctx.step('prune', node, 'replica.prune', { instance, ids }, { commit });
+  return ctx.step('prune', node, 'replica.prune', { instance, ids, ...why }, { commit });
 }
 
 async function expire(ctx: RunContext, instance: string, ids: readonly string[]): Promise<void> {
   const { node } = await ctx.learn('expire-node', () => placePoint(ctx, instance, ids[0]!));
-  await deletePoints(ctx, node, instance, ids);
+  await deletePoints(ctx, node, instance, ids, { removed: true });
 }
 
 async function receive(ctx: RunContext, instance: string, work: Work): Promise<void> {

@@ -1,6 +1,7 @@
 /** Deletes expired recovery points, and what interrupted jobs and transfers have left. */
 
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
+import { secondsToExpiry } from '../../../../config/sites/standby.ts';
 import type { Actions } from '../../../base/steps/types.ts';
 import { type Catalog, entriesOf, readCatalog } from '../../backups/catalog.ts';
 import { removeGarbage } from '../../backups/garbage.ts';
@@ -18,7 +19,7 @@ function unrecorded(catalog: Catalog, { instance, points, incoming }: SiteReplic
 }
 
 /** The manifests go first, so an interruption leaves only files that the next call removes. */
-export const prunePoints: Actions['replica.prune'] = async (world, { instance, ids }, ctx) => {
+export const prunePoints: Actions['replica.prune'] = async (world, { instance, ids, removed }, ctx) => {
   const { state } = world;
   const started_s = world.env.wall_s();
   const series = await openPoints(world, needStandby(state, instance), ctx);
@@ -28,6 +29,10 @@ export const prunePoints: Actions['replica.prune'] = async (world, { instance, i
   const replica = needStandby(state, instance);
   const needed = ids.find((id) => id === replica.applied || id === replica.points.at(-1)?.id);
   if (needed !== undefined) throw new Error(`recovery point ${needed} is still needed`);
+  if (removed && secondsToExpiry(state, replica) !== 0)
+    throw new Error(
+      'the recovery points are kept, because the instance has returned or --keep-removed has changed',
+    );
   const unwanted = [...ids, ...unrecorded(catalog, replica)];
   ctx.signal.throwIfAborted();
   await store.remove(folder, unwanted.map(manifestName));
