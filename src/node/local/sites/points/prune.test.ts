@@ -23,7 +23,12 @@ test('the points of a removed instance are deleted only if they have still expir
       site_replicas: { role: 'standby', folder: 'web', points, life: { removed }, removed_s: 100 },
     };
     const state = { get: (table) => tables[table], list: () => [], find: () => [] };
-    const world = { state, env: { wall_s: () => 0 }, drivers: { backup_stores: backup_store_driver } };
+    const world = {
+      state,
+      mayStart: () => null,
+      env: { wall_s: () => 0 },
+      drivers: { backup_stores: backup_store_driver },
+    };
     return prunePoints(world, { instance: 'web', ids: [points[0].id], removed: true }, { signal: t.signal });
   }
 
