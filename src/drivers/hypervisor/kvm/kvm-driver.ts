@@ -104,7 +104,8 @@ async function capabilities(choice: QemuChoice, networks: Networks): Promise<Cap
     if (!(error instanceof DriverError)) throw error;
     return { available: false, reason: `${error.message}; ${error.hint}`, details: {} };
   }
-  const { stdout } = await runCommand([qemu, '--version'], { timeout_ms: command_timeout_ms });
+  // A host that is busy, but could still start a guest in time, must not refuse a failover.
+  const { stdout } = await runCommand([qemu, '--version'], { timeout_ms: default_start_timeout_ms });
   const { accel, reason } = await choice.accelerator(qemu, {});
   const version = stdout.split('\n')[0] ?? '';
   const details = { qemu, version, accel, accel_reason: reason, network: [...networks.keys()] };
