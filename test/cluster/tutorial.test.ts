@@ -25,6 +25,8 @@ function substitutions(lab: Lab): readonly (readonly [string, string])[] {
     // Debian needs a package mirror, and a guest of its size is slow to copy and to emulate.
     ['-s 4g -B memory=1g -o skein-debian', '--ignore-ipolicy -s 64m -B memory=128m -o skein-busybox'],
     ['-O "gateway=192.0.2.1,ssh_key=$(cat web1-key.pub)"', ''],
+    // The three hosts share this machine's cores, and their guests are emulated.
+    ['skein cluster burnin', 'skein cluster burnin --parallel --disk-size 8m'],
   ];
 }
 
@@ -89,7 +91,7 @@ async function run(lab: Lab, node: string, command: string, expected: string): P
   const args = command.trim().split(/\s+/).slice(1);
   const deadline = Date.now() + (/ (list|verify)\b/.test(command) ? 2 * patience_ms : 0);
   for (;;) {
-    const { code, stdout, stderr } = await cli(lab, node, args, { timeout_ms: 3 * patience_ms });
+    const { code, stdout, stderr } = await cli(lab, node, args, { timeout_ms: 6 * patience_ms });
     if (code === 0 && shows(stderr + stdout, expected)) return stdout;
     assert.ok(
       Date.now() < deadline,
@@ -99,7 +101,7 @@ async function run(lab: Lab, node: string, command: string, expected: string): P
   }
 }
 
-test('the tutorial works as it is written', { skip, timeout: 380_000 }, async (t) => {
+test('the tutorial works as it is written', { skip, timeout: 580_000 }, async (t) => {
   const lab = await withLab(t, { hypervisor: 'kvm', init: false });
   let page = readFileSync(join(packageRoot(), 'docs/guide/tutorial.md'), 'utf8').replace(
     /\bhost(\d)/g,
