@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withHookedLab } from '../../cluster/jobs-support.ts';
+import { rows } from '../../cluster/support.ts';
 import { prepareQemu10 } from '../../walk/sites/qemu10.ts';
 import { allSteps, assertPassed, burnin } from './support/command.ts';
 import { contentsOf } from './support/leftovers.ts';
@@ -22,4 +23,6 @@ test('a burn-in passes with QEMU 10 and leaves nothing', { skip }, async (t) => 
     ...['bridge', 'private'].flatMap((link) => [`${link} traffic n1 n2`, `${link} migration n1 n2`]),
   ]);
   assert.deepEqual(await contentsOf(lab), before);
+  const jobs = JSON.stringify(await rows(lab, 'n1', 'job'));
+  assert.ok(/ in ([\d.]+ m?s); downtime (?!\1)/.test(jobs), 'every guest was paused for its whole migration');
 });
