@@ -12,12 +12,12 @@ const look_every_ms = 5_000;
 const keepalive_every_ms = 40_000;
 const clean_up_timeout_ms = 10 * 60_000;
 
-/** Passes each state of a job to a function, and prints nothing. */
+/** Passes each state of a job to a function, and prints only what the job is waiting for. */
 class JobReader extends JobView {
   private readonly onJob: (job: Job) => void;
 
   constructor({ session }: Run, onJob: JobReader['onJob']) {
-    super(withoutStatusLine(session), false);
+    super(withoutStatusLine(session), true);
     this.onJob = onJob;
   }
 

@@ -27,6 +27,8 @@ const parse = parser({
 
 /** A new leader needs a moment to hear from every node. */
 const reports_timeout_ms = 10_000;
+/** A node that has returned takes no instance for about a minute. */
+const returning_timeout_ms = 5 * 60_000;
 
 function needOnlyRun({ state, job }: RunContext): void {
   const earlier = supervisors(state).find(({ id }) => id < job);
@@ -40,8 +42,11 @@ function needOnlyRun({ state, job }: RunContext): void {
 
 async function needAllHosts(ctx: RunContext): Promise<void> {
   const trouble = (): string | null => troubleOf(ctx.state, ctx.ports.live);
-  if (!(await ctx.until(() => trouble() === null, reports_timeout_ms, 'all nodes to be reachable')))
-    throw wrongState(`a burn-in needs every host, but ${trouble()}`);
+  const isReturning = (): boolean =>
+    ctx.state.list('nodes').some(({ offline, health }) => !offline && health === 'returning');
+  await ctx.until(() => trouble() === null, reports_timeout_ms, 'all nodes to be reachable');
+  await ctx.until(() => !isReturning(), returning_timeout_ms, 'a returning node to accept instances');
+  if (trouble() !== null) throw wrongState(`a burn-in needs every host, but ${trouble()}`);
 }
 
 async function supervise(ctx: RunContext, run: string, idle_s: number): Promise<void> {
