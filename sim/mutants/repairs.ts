@@ -97,10 +97,9 @@ export const repair_mutants: readonly Mutant[] = [
   },
   {
     name: 'ailing-everywhere-believed',
-    danger:
-      'With a bad health check on all hosts nothing has anywhere to go any more, not even from a lost one.',
+    danger: 'With a bad health check on all hosts no host accepts a new instance any more.',
     simulator: 'scenarios',
-    scenario: 'ailing-everywhere',
+    scenario: 'ailing-everywhere-takes-instances',
     edits: [
       {
         file: 'src/config/ha/degraded.ts',
