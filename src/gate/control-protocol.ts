@@ -1,18 +1,25 @@
 /**
- * What keeper and gate say to each other over the gate's control socket: one JSON object a line (docs/internals/mirror.md). Every
- * command has an `id` and gets one reply; events come to every controller in between. Pure.
+ * The messages between the agent and the disk gate on the gate's control socket, with one JSON object on each line
+ * (docs/internals/mirror.md). Every command has an `id` and gets one reply. Between replies, the gate sends events to
+ * all connected clients.
+ *
+ * A disk's epoch is a counter that fences outdated primaries. A release lets the guest write without its secondary
+ * replica. The role `replica` is the secondary's, and `close-door` fences its replica.
  */
 import { gate_limits } from './limits.ts';
 
-/** What both sides of a disk must agree on to the letter; the preamble of a connection is this and a version. */
+/**
+ * The gates of both hosts must agree on these fields exactly. A connection between them begins with these fields and a
+ * version.
+ */
 export interface DiskIdentity {
   readonly cluster: string;
-  /** uuid */
+  /** The UUID of the instance. */
   readonly instance: string;
-  /** uuid; also the name of the export that QEMU asks the gate for. */
+  /** The UUID of the disk. It is also the name of the NBD export that QEMU requests from the gate. */
   readonly disk: string;
   readonly epoch: number;
-  /** Which replica is meant. */
+  /** The UUID of the node that has the secondary replica. */
   readonly replica: string;
   readonly size_bytes: number;
 }
@@ -29,16 +36,19 @@ export interface PrimarySpec extends DiskIdentity {
   readonly socket: string;
   readonly peer: Peer;
   readonly patience_ms: number;
-  /** The highest epoch whose release is known to be withdrawn; 0: none. */
+  /** The gate must refuse a release for this epoch and all lower ones. It is 0 if none was withdrawn. */
   readonly withdrawn_epoch: number;
 }
 
 export interface ReplicaSpec extends DiskIdentity {
-  /** Of the primary's certificate. */
+  /** The fingerprint of the primary's certificate. */
   readonly peer_fingerprint: string;
-  /** Nobody but this process may ever have been connected to it; another one than before says that the former is gone. */
+  /**
+   * The local NBD export of the replica. No other process may ever have connected to it. A changed value tells the gate
+   * that the previous export has ended.
+   */
   readonly export: { readonly socket: string; readonly name: string };
-  /** The highest epoch whose door is known to be closed; 0: none. */
+  /** The gate must refuse connections with this epoch and all lower ones. It is 0 if none is fenced. */
   readonly closed_epoch: number;
 }
 
@@ -83,7 +93,7 @@ export type Command =
 
 export interface Reply {
   readonly type: 'reply';
-  /** null: the line had none that could be read. */
+  /** It is null if the command had no readable ID. */
   readonly id: number | null;
   readonly ok: boolean;
   readonly value: unknown;
@@ -95,13 +105,13 @@ export interface Event {
   readonly role: Role;
   readonly disk: string;
   readonly epoch: number;
-  /** Why; '' where there is nothing to say. */
+  /** The cause of the event. It may be empty. */
   readonly reason: string;
-  /** Requests not answered. */
+  /** The number of NBD requests that are unanswered. */
   readonly in_flight: number;
 }
 
-/** A command that was understood and cannot be carried out; it has changed nothing unless it says so. */
+/** The gate refuses a command. The command has changed nothing, unless the message says otherwise. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
 }
@@ -172,7 +182,10 @@ const shapes: Shapes = {
 type Fields = Readonly<Record<string, unknown>>;
 type AnyShape = { readonly [key: string]: Check<unknown> | AnyShape };
 
-/** What is wrong with the first field that is not as the shape says; '' when all are, and there are no others. */
+/**
+ * Describes the first field that does not match the shape, or that the shape does not have. It returns '' if there is
+ * none.
+ */
 function firstFault(fields: Fields, shape: AnyShape, prefix: string): string {
   for (const [key, value] of Object.entries(fields)) {
     if (!Object.hasOwn(shape, key)) return `${prefix}${key} is ${shown(value)}, expected no such field`;

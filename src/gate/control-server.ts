@@ -1,6 +1,7 @@
 /**
- * The gate's control socket, mode 0600: commands in, replies and events out. A line that is no command is answered and
- * changes nothing; one that is no JSON, or a controller that does not read, costs that controller its connection only.
+ * Serves the gate's control socket, which has the mode 0600. An invalid command gets an error reply and changes
+ * nothing. A client that sends invalid JSON, or that does not read its replies, loses its connection, and nothing else
+ * is affected.
  */
 import { chmod } from 'node:fs/promises';
 import { connect, createServer, type Server, type Socket } from 'node:net';
@@ -32,7 +33,7 @@ export class ControlServer {
     if (fd === undefined) await chmod(path, 0o600);
   }
 
-  /** To every controller. */
+  /** Sends an event to every connected client. */
   send(event: Event): void {
     for (const socket of this.#sockets) write(socket, event);
   }
@@ -77,7 +78,7 @@ export class ControlServer {
         socket.destroySoon();
       }
     });
-    // What an error means is seen at the close.
+    // Every error is followed by `close`, whose handler cleans up.
     socket.on('error', () => undefined);
     socket.on('close', () => this.#sockets.delete(socket));
   }
@@ -96,7 +97,7 @@ function isAnswered(path: string): Promise<boolean> {
       socket.destroy();
       resolve(answered);
     };
-    // No such file, or nobody behind it: the next step says what else may be wrong.
+    // Usually the file is missing or stale. If something else is wrong, the attempt to listen reports it.
     socket.once('error', () => settle(false)).once('connect', () => settle(true));
   });
 }

@@ -1,8 +1,10 @@
 /**
- * One connection from the primary's gate to the local export. Guarantees: once `cut` says `true`, nothing that came over
- * this connection can reach the disk any more. What the export has begun to carry out cannot be called back, so its
- * answers are waited for; a request that came in part only dies with the connection. A small write that is alone in
- * flight bypasses the export, and is waited for even if the export is gone.
+ * On the secondary node, this relays one connection from the primary's gate to the local NBD export of the replica.
+ *
+ * Once `cut` has resolved with true, no request from this connection can reach the disk any more. Requests that the
+ * export has begun cannot be canceled, so `cut` waits for their replies. An incomplete request is discarded with the
+ * connection. A small write that is the only request in flight is written directly to the file, and `cut` waits for it
+ * even if the export has ended.
  */
 import { connect, type Socket } from 'node:net';
 import { SumTeller } from '../drivers/mirror/gate/checksums.ts';
@@ -14,12 +16,15 @@ import { ReplicaFile } from './replica-file.ts';
 import { forward, resumeOnDrain } from './sockets.ts';
 
 export interface OpenExport {
-  /** Paused; requests may follow. */
+  /** The socket is paused. Its handshake is complete, so requests may be sent. */
   readonly socket: Socket;
   readonly size_bytes: number;
 }
 
-/** Connects and asks for the export. Rejects with what is wrong with it; a time limit is the caller's. */
+/**
+ * Connects to the export and performs the handshake. It rejects if the export is unsuitable, or does not answer in
+ * time.
+ */
 export async function openExport(at: {
   readonly socket: string;
   readonly name: string;
@@ -69,7 +74,7 @@ export class ExportSession {
   #cut_reason: string | null = null;
   #bytes_received = 0;
 
-  /** @param onCut the session is of no use any more. */
+  /** @param onCut is called once, when the session stops accepting requests */
   constructor(
     epoch: number,
     link: Socket,
@@ -132,15 +137,16 @@ export class ExportSession {
   }
 
   /**
-   * Takes nothing more from the primary. Resolves with whether all that the export had got was answered; false: it hung
-   * up before, and may still carry something out. As long as it does neither, this does not resolve.
+   * Accepts no more requests from the primary. It resolves with true when the export has answered all that it has
+   * received. It resolves with false if the export closed the connection before that, in which case it may still
+   * execute a write. Until one of the two happens, it does not resolve.
    */
   cut(reason: string): Promise<boolean> {
     if (this.#cut_reason === null) {
       this.#cut_reason = reason;
       this.#onCut(reason, this.#guard.in_flight);
       this.#link.destroy();
-      // It may have been stopped for a link that reads no more.
+      // Backpressure from the destroyed link may have paused this socket, but the remaining replies must be read.
       this.#socket.resume();
       this.#endIfSettled();
     }
@@ -195,7 +201,10 @@ export class ExportSession {
     if (this.#guard.fault !== null) void this.cut(`${who}: ${this.#guard.fault.message}`);
   }
 
-  /** Our end is closed only now: an export that is hung up on answers nothing, and carries on all the same. */
+  /**
+   * The connection to the export is closed only after its last reply. If it were closed earlier, the export would still
+   * execute its requests, and the gate could not tell when they had ended.
+   */
   #endIfSettled(): void {
     if (this.#cut_reason !== null && this.#guard.settled) this.#socket.destroy();
   }

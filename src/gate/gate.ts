@@ -1,6 +1,7 @@
 /**
- * The disk gate of one node: all its disks in both roles, and what a controller may ask of them (docs/internals/mirror.md). It
- * remembers nothing across its own death; whoever starts it tells it again, with the highest epochs withdrawn and closed.
+ * The disk gate of one node. It holds the node's primary and secondary disks, and executes the agent's commands for
+ * them (docs/internals/mirror.md). The gate stores nothing. After its restart, the agent configures every disk again,
+ * including the epochs that are fenced.
  */
 import type { Env } from '../runtime/env.ts';
 import {
@@ -20,7 +21,7 @@ import type { TlsIdentity } from './tls-identity.ts';
 export interface GateOptions {
   /** Path of the control socket. */
   readonly control: string;
-  /** Where the gates of other nodes connect; null: this one holds no replicas. */
+  /** The address to which the gates of other nodes connect. If it is null, this gate serves no secondary replicas. */
   readonly listen: Address | null;
   readonly identity: TlsIdentity;
   /** Listening descriptors that a supervisor holds, by the path of their socket. */
@@ -34,13 +35,13 @@ export interface Gate {
   close(): Promise<void>;
 }
 
-/** Rejects when a socket cannot be made; then nothing is left open. */
+/** Rejects if it cannot listen on a socket, and leaves nothing open in that case. */
 export async function startGate(options: GateOptions): Promise<Gate> {
   const { env, identity } = options;
   const inherited = new Map(options.inherited);
   const primaries = new Map<string, PrimaryDisk>();
   const replicas = new Map<string, ReplicaDisk>();
-  /** Each path is one disk's, or the controllers'. */
+  /** The socket paths that are in use. No two disks may share one, and none may use the control socket. */
   const sockets = new Set([options.control]);
   let listen = options.listen;
   const peers = listen === null ? null : new ReplicaServer({ env, identity, disks: replicas });
@@ -100,7 +101,8 @@ export async function startGate(options: GateOptions): Promise<Gate> {
       disk = new PrimaryDisk(spec, { env, identity, fd, onEvent });
       primaries.set(spec.disk, disk);
       sockets.add(spec.socket);
-      // Closed with the disk: it is good for one life of it.
+      // The inherited descriptor is closed when the disk is removed, so it must not be used again if the disk is added
+      // later.
       inherited.delete(spec.socket);
     }
     try {

@@ -1,36 +1,45 @@
-/** Every size, count and time of the disk gate, in one table. Nothing in it grows or waits without one of these. */
+/** All limits and timeouts of the disk gate. Every queue and every wait in the gate is bounded by one of them. */
 export const gate_limits = {
-  /** Disks in each role. */
+  /** The number of primary disks, and also the number of secondary disks. */
   max_disks: 1024,
-  /** Requests of one disk that are sent on and not answered. QEMU's client has 16. */
+  /** The number of unanswered requests of one disk. QEMU's client sends at most 16. */
   max_in_flight: 256,
-  /** The largest write that takes a shortcut. Larger ones are limited by throughput, not by latency. */
+  /**
+   * Writes up to this size take the gate's paths for low latency. Larger ones are limited by throughput, and would gain
+   * nothing.
+   */
   max_small_write_bytes: 128 << 10,
   /** How much of an incomplete write is collected before it is passed to the export. */
   max_collected_bytes: 256 << 10,
-  /** Connections to a disk's socket that wait for the one that is served. QEMU has one. */
+  /** A disk's socket serves one connection at a time, and this many others may wait. QEMU needs only one. */
   max_waiting: 4,
-  /** Connections of peers; twice as many as disks, for one that comes back before its former one is gone. */
+  /**
+   * The number of connections from other gates. It allows two for each disk, because a peer may reconnect before its
+   * old connection has ended.
+   */
   max_links: 2048,
-  /** Preamble and its answer. */
+  /** The size of the first message of a connection between gates, and of its answer. */
   max_frame_bytes: 4096,
-  /** From a peer's connection to its preamble. */
+  /** Another gate has this long after connecting to send its first message. */
   greeting_timeout_ms: 5_000,
-  /** One attempt of the primary's: TCP, TLS and the answer, for which the replica may have to settle first. */
+  /**
+   * The time for one attempt of the primary's gate to connect. It covers TCP, TLS and the answer, before which the
+   * secondary may wait for `settle_timeout_ms`.
+   */
   link_timeout_ms: 12_000,
-  /** The local export's connection and handshake. */
+  /** The time to connect to the local NBD export and to complete the handshake. */
   export_timeout_ms: 3_000,
-  /** For the export to answer what a cut connection left in it. */
+  /** The local NBD export has this long to answer the remaining requests of a connection that was closed. */
   settle_timeout_ms: 8_000,
-  /** For a socket that was destroyed to be closed. */
+  /** The time that a destroyed socket may take to close. */
   close_timeout_ms: 2_000,
   retry_min_ms: 100,
   retry_max_ms: 2_000,
   keep_alive_ms: 5_000,
   max_controllers: 16,
-  /** Commands of one controller that are not answered. */
+  /** The number of unanswered commands of one client of the control socket. */
   max_commands: 64,
-  /** A controller that does not read is dropped when this much waits for it. */
+  /** A client of the control socket is disconnected when it has left this much output unread. */
   max_unread_bytes: 4 << 20,
   max_patience_ms: 3_600_000,
 } as const;

@@ -1,6 +1,7 @@
 /**
- * The gate's process, one a node. It holds what its arguments say and what controllers told it, nothing on disk; on
- * SIGTERM it ends, which stalls the guests of its disks until the next one is told of them.
+ * The entry point of the disk gate, of which each node runs one. It knows only its arguments and the agent's commands,
+ * and stores nothing. It ends on SIGTERM. Writes to its mirrored disks then stall until the agent has configured a new
+ * gate.
  */
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
@@ -78,7 +79,8 @@ function parseDescriptor(text: string): [string, number] {
 
 async function run(): Promise<void> {
   const env = createRealEnv('gate');
-  // For what is measured here a clock that stands still in a suspend will do, and it costs no system call.
+  // The gate has no lease deadlines, so it may use a clock that stops while the host is suspended. That clock needs no
+  // system call.
   const gate = await startGate({
     ...parseOptions(process.argv.slice(2)),
     env: { ...env, now_ms: () => performance.now() },
@@ -89,7 +91,7 @@ async function run(): Promise<void> {
   process.on('SIGINT', end);
 }
 
-// A reader of our log that went away must not stall the guests.
+// If the reader of the log has gone, the write error must not end the gate, which would stall the guests.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);
 if (process.argv.includes('--help')) {
   process.stdout.write(usage);

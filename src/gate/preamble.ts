@@ -1,6 +1,6 @@
 /**
- * What two gates say to each other before the first NBD byte: the primary's preamble and the replica's answer, each one
- * JSON object with its length in front. Pure.
+ * The messages that two disk gates exchange before NBD begins: the primary's preamble, which names the disk, and the
+ * secondary's answer. Each is one JSON object, preceded by its length. This file does no I/O.
  */
 import type { DiskIdentity } from './control-protocol.ts';
 
@@ -22,7 +22,7 @@ type Answer =
     }
   | ({ readonly v: typeof preamble_version; readonly ok: false } & Refusal);
 
-/** @param sums checksums may be asked for; a primary that knows of none does not look at it */
+/** @param sums the primary may request block checksums. An older gate ignores this field. */
 export const acceptance = (size_bytes: number, sums = false): Answer => ({
   v: preamble_version,
   ok: true,
@@ -33,7 +33,7 @@ export const refusalAnswer = (refusal: Refusal): Answer => ({ v: preamble_versio
 
 const identity_fields = ['cluster', 'instance', 'disk', 'epoch', 'replica', 'size_bytes'] as const;
 
-/** @throws Error when the frame is no JSON object. */
+/** @throws Error if the frame is not a JSON object */
 export function parseObject(frame: Uint8Array): Readonly<Record<string, unknown>> {
   const value: unknown = JSON.parse(new TextDecoder().decode(frame));
   if (value === null || typeof value !== 'object' || Array.isArray(value))
@@ -48,13 +48,13 @@ export function preambleOf(disk: DiskIdentity): Readonly<Record<string, unknown>
   return { v: preamble_version, cluster, instance, disk: disk.disk, epoch, replica, size_bytes };
 }
 
-/** For a disk that is not here, or not for this peer. */
+/** The refusal for a disk that this gate does not have, or that expects another peer. */
 export const unknownDisk = (preamble: Readonly<Record<string, unknown>>): Refusal => ({
   code: 'unknown-disk',
   reason: `disk ${shown(preamble['disk'])} is not replicated here`,
 });
 
-/** What keeps a preamble from being exactly that of `expected`; null: nothing. */
+/** Returns the reason why a preamble does not match `expected` exactly, or null if it matches. */
 export function preambleRefusal(
   preamble: Readonly<Record<string, unknown>>,
   expected: DiskIdentity,
@@ -74,7 +74,7 @@ export function preambleRefusal(
     : { code: 'mismatch', reason: `${count} fields, expected ${identity_fields.length + 1}` };
 }
 
-/** @returns the refusal, or null when the replica takes the disk. @throws Error on an answer that is none. */
+/** Returns the secondary's refusal, or null if it accepts the connection. @throws Error if the answer is malformed */
 export function readAnswer(answer: Readonly<Record<string, unknown>>, size_bytes: number): Refusal | null {
   if (answer['v'] !== preamble_version)
     throw new Error(`answer has version ${shown(answer['v'])}, expected ${preamble_version}`);

@@ -1,7 +1,13 @@
 /**
- * One disk on the node that runs its guest. QEMU connects to a unix socket and is served according to the mode: `relay`
- * to the replica, `hold` not at all, `release` with EIO. Guarantees: QEMU never sees an error in another mode than
- * `release`; whatever goes wrong drops both sides, so that the guest waits; a new life begins in `relay`.
+ * One mirrored disk on the node that runs its guest. QEMU sends the requests for the secondary replica to a Unix
+ * socket, and the mode decides what happens to them:
+ *
+ * - `relay` forwards them to the secondary's gate. A newly configured disk begins in this mode.
+ * - `hold` leaves them unanswered, so the guest's writes wait.
+ * - `release` answers them with EIO, so QEMU stops mirroring and the guest continues with one replica.
+ *
+ * QEMU must never see an error in another mode than `release`, because it would then acknowledge writes that the
+ * secondary lacks. On any failure, the gate therefore closes both connections instead, and the guest waits.
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
@@ -42,13 +48,13 @@ export class PrimaryDisk {
   #guard: TransmissionGuard | null = null;
   /** Why the last connection was dropped, or why there is none. */
   #reason = '';
-  /** Ends the search for a link. */
+  /** It aborts the attempts to connect to the secondary. */
   #search: AbortController | null = null;
-  /** The last link failed while it was used: the next attempt waits a moment. */
+  /** The last connection to the secondary failed while it was in use, so the next attempt begins after a delay. */
   #broke = false;
   #compares = false;
   #path: string | null = null;
-  /** Open only while QEMU's connection is relayed. */
+  /** The local replica's file. It is open only while QEMU's connection is relayed. */
   #file: ReplicaFile | null = null;
   #bytes_sent = 0;
   #answered_with_error = 0;
@@ -98,7 +104,7 @@ export class PrimaryDisk {
     };
   }
 
-  /** Takes another epoch, replica or peer. @throws CommandError, and nothing has changed. */
+  /** Applies a new epoch, secondary node or address. @throws CommandError, in which case nothing has changed */
   update(spec: PrimarySpec): void {
     if (spec.socket !== this.#spec.socket)
       throw new CommandError(`socket is ${spec.socket}, expected ${this.#spec.socket} as before`);
@@ -116,7 +122,10 @@ export class PrimaryDisk {
     this.#restart('the disk was reconfigured');
   }
 
-  /** Resolves when the mode is in effect: after a release, when no EIO can be sent any more. @throws CommandError */
+  /**
+   * Resolves when the mode is in effect. If the previous mode was `release`, no further EIO can reach QEMU by then.
+   * @throws CommandError
+   */
   async setMode(mode: Mode, epoch: number): Promise<void> {
     const before = this.#release.mode;
     this.#release = changeMode(this.#release, mode, epoch, this.#spec.epoch);
@@ -134,7 +143,7 @@ export class PrimaryDisk {
     );
   }
 
-  /** Whether large writes are compared before they are sent, where the replica offers that. */
+  /** Sets whether checksums are compared before a large write is sent, if the secondary's gate offers that. */
   compare(on: boolean): void {
     this.#compares = on;
   }
@@ -146,7 +155,9 @@ export class PrimaryDisk {
     this.#closeFile();
   }
 
-  /** QEMU's further attempts to connect are refused by the kernel, which stalls the guest as well. */
+  /**
+   * Stops serving the disk. The kernel then refuses QEMU's attempts to reconnect, so the guest waits and sees no error.
+   */
   async close(): Promise<void> {
     const down = new Promise((resolve) => this.#server.close(resolve));
     for (const socket of this.#waiting.splice(0)) socket.destroy();
@@ -157,7 +168,7 @@ export class PrimaryDisk {
   }
 
   #onConnection(socket: Socket): void {
-    // What an error means is seen at the close.
+    // Every error is followed by `close`, whose handler cleans up.
     socket.on('error', () => undefined);
     if (this.#client === null) this.#serve(socket);
     else if (this.#waiting.length < gate_limits.max_waiting) this.#waiting.push(socket);
@@ -169,7 +180,7 @@ export class PrimaryDisk {
     this.#client = client;
     socket.on('close', () => {
       if (!client.dropped) {
-        // QEMU is through with this disk, or dead: nobody waits.
+        // QEMU has stopped using this disk, or has died, so no request is waiting any more.
         this.#drop(client, 'QEMU closed the connection');
         this.#watch.idle('QEMU closed the connection');
       }
@@ -180,7 +191,10 @@ export class PrimaryDisk {
     this.#advance();
   }
 
-  /** Makes the mode of now true: for a client that was promised nothing yet in place, for others by dropping them. */
+  /**
+   * Applies the current mode and peer. If QEMU's handshake has not begun, its connection is kept. Otherwise it is
+   * closed, and QEMU reconnects.
+   */
   #restart(reason: string): void {
     this.#search?.abort();
     if (this.#client?.greeted === true) this.#drop(this.#client, reason);
@@ -254,7 +268,8 @@ export class PrimaryDisk {
     const { socket } = client;
     this.#guard = guard;
     this.#last_refusal = '';
-    // Behind the guard: checksums are no progress, or a replica that can only be read would never be seen to stall.
+    // The exchange of checksums is hidden from `guard`, so it does not count as progress. Otherwise a secondary that
+    // can be read but not written would never appear to be stalled.
     const asker = new SumAsker(() => sums && this.#compares);
     const send = (requests: readonly Buffer[]): void => {
       const pieces = asker.requests.push(requests);
@@ -276,7 +291,8 @@ export class PrimaryDisk {
       if (guard.in_flight < before) {
         this.#watch.answered(guard.in_flight > 0);
         this.#backoff.reset();
-        // What the last connection left is through: its reason must not be taken for why later writes wait.
+        // The requests that the previous connection left have been answered. Its failure must not be reported as the
+        // reason for a later stall.
         if (guard.in_flight === 0 || ++answers > gate_limits.max_in_flight) this.#reason = '';
       }
       if (guard.fault !== null) this.#drop(client, `replica: ${guard.fault.message}`, true);
@@ -303,7 +319,10 @@ export class PrimaryDisk {
     this.#file = null;
   }
 
-  /** Both sides go, and QEMU is told nothing: it connects again and asks again for what is unanswered. */
+  /**
+   * Closes the connections to QEMU and to the secondary without sending an error. QEMU reconnects, and repeats its
+   * unanswered requests.
+   */
   #drop(client: QemuClient, reason: string, broke = false): void {
     if (client.dropped) return;
     client.drop();

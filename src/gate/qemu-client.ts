@@ -1,7 +1,7 @@
 /**
- * QEMU's connection to a disk's socket. Before it is greeted it waits, and may be kept waiting for anything; from the
- * greeting on a change of mind means to drop it. Guarantees: whatever it says that it must not is reported, and once it
- * is dropped nothing more is written to it.
+ * QEMU's NBD connection to a disk's socket. Until the gate sends its greeting, QEMU simply waits, and the gate can
+ * still decide how to serve it. After the greeting, the gate must close the connection to change that. Every protocol
+ * violation is reported, and nothing is written to a connection that was dropped.
  */
 import type { Socket } from 'node:net';
 import { ErrorAnswers } from '../drivers/mirror/gate/error-answers.ts';
@@ -15,7 +15,7 @@ export class QemuClient {
   #greeted = false;
   #dropped = false;
 
-  /** @param onFault the client is to be dropped. */
+  /** @param onFault is called on a protocol violation, and must drop the connection */
   constructor(socket: Socket, onFault: (reason: string) => void) {
     this.socket = socket;
     this.#onFault = (reason) => onFault(`QEMU: ${reason}`);
@@ -29,7 +29,7 @@ export class QemuClient {
     return this.#greeted;
   }
 
-  /** By us: QEMU will be back. */
+  /** Whether the gate has closed the connection, in which case QEMU will reconnect. */
   get dropped(): boolean {
     return this.#dropped;
   }
@@ -39,7 +39,7 @@ export class QemuClient {
     this.socket.destroy();
   }
 
-  /** Goes through the handshake. @param then requests follow. */
+  /** Performs the NBD handshake. @param then is called when it is complete and requests follow */
   greet(served: ServedExport, then: () => void): void {
     const handshake = new ServerHandshake(served);
     this.#greeted = true;
@@ -56,7 +56,7 @@ export class QemuClient {
     this.socket.write(ServerHandshake.greeting());
   }
 
-  /** @param onRequests takes what comes after the handshake; answers with what is wrong with it, or null. */
+  /** @param onRequests receives all bytes after the handshake, and returns a protocol error or null */
   relay(onRequests: (chunk: Buffer) => Error | null): void {
     this.#onData = (chunk) => {
       const fault = onRequests(chunk);

@@ -1,6 +1,8 @@
 /**
- * In which mode a disk's gate is, and which commands may change that (docs/internals/mirror.md). A release is an
- * epoch's: once withdrawn it is never accepted again, for that epoch or a lower one. Pure.
+ * Decides which commands may change the mode of a disk on the primary's gate (docs/internals/mirror.md). The mode
+ * `release` lets the guest write without its secondary replica, and is given for one epoch of the disk. Leaving that
+ * mode withdraws the release. It is then never accepted again for that epoch or a lower one, so a delayed command
+ * cannot stop the mirroring to a replica that is in sync again. This file does no I/O.
  */
 import { CommandError, type Mode } from './control-protocol.ts';
 
@@ -8,7 +10,7 @@ export interface ReleaseState {
   readonly mode: Mode;
   /** The epoch of the release in effect; 0 in the other modes. */
   readonly released_epoch: number;
-  /** The highest epoch whose release was withdrawn; 0: none. */
+  /** The highest epoch whose release was withdrawn, or 0 if there is none. */
   readonly withdrawn_epoch: number;
 }
 
@@ -16,7 +18,9 @@ export function initialRelease(withdrawn_epoch: number): ReleaseState {
   return { mode: 'relay', released_epoch: 0, withdrawn_epoch };
 }
 
-/** The state after a command given under `epoch`. @throws {@link CommandError} when it comes too late. */
+/**
+ * Returns the state after a command for `epoch`. @throws {@link CommandError} if that epoch is outdated or withdrawn
+ */
 export function changeMode(state: ReleaseState, mode: Mode, epoch: number, disk_epoch: number): ReleaseState {
   const known = Math.max(disk_epoch, state.released_epoch);
   if (epoch < known) throw new CommandError(`mode ${mode}: epoch is ${epoch}, expected at least ${known}`);
@@ -33,7 +37,10 @@ export function changeMode(state: ReleaseState, mode: Mode, epoch: number, disk_
   return { ...state, mode, released_epoch: epoch };
 }
 
-/** The state when somebody remembers a withdrawal that we may not know of. @throws {@link CommandError} if it is of the release in effect. */
+/**
+ * Adopts a withdrawal that the agent has stored, and that this gate may not know of.
+ * @throws {@link CommandError} if it covers the release that is in effect
+ */
 export function raiseWithdrawn(state: ReleaseState, withdrawn_epoch: number): ReleaseState {
   if (state.mode === 'release' && withdrawn_epoch >= state.released_epoch)
     throw new CommandError(

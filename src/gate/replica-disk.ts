@@ -1,7 +1,9 @@
 /**
- * One disk on a node that holds a replica of it: which primary is let in to the local export, and when the door is shut.
- * Guarantees: one connection at a time reaches the export, and a later one only when nothing of the former can reach it
- * any more; so no old write lands on a newer one.
+ * One mirrored disk on its secondary node. It decides which primary may write to the local NBD export of the replica,
+ * and fences outdated primaries by their epoch. The agent configures it, and runs the export as a separate process.
+ *
+ * Only one connection at a time reaches the export. A new one is admitted only when no request of the previous one can
+ * reach the disk any more, so an old write never overwrites a newer one.
  */
 import type { TLSSocket } from 'node:tls';
 import type { Env } from '../runtime/env.ts';
@@ -22,17 +24,31 @@ export class ReplicaDisk {
   #spec: ReplicaSpec;
   #closed_epoch: number;
   #session: ExportSession | null = null;
-  /** The export hung up with requests unanswered: it is not used again until another one is named. */
+  /**
+   * The export closed its connection with unanswered requests, which it may still execute. No primary is admitted until
+   * the export is replaced.
+   */
   #unsettled = false;
-  /** The controller said of this export that what is read of it is on stable storage. */
+  /**
+   * The agent has confirmed that reads from this export return what is on stable storage, so checksums may be compared.
+   */
   #compares = false;
-  /** This export has answered an error: it may show what it could not write. */
+  /**
+   * This export has reported an error. Its cache may return data that it could not write, so checksums must not be
+   * compared.
+   */
   #failed = false;
-  /** The file behind this export, if the controller has named it. */
+  /** The file behind this export, if the agent has named it. */
   #path: string | null = null;
-  /** A write of the gate's own failed. The controller may have synced the next export before that, so it is not compared either. */
+  /**
+   * A write that the gate made directly to the file has failed. The agent may have synced the file for the next export
+   * before that failure, so that export's checksums must not be compared either.
+   */
   #write_failed = false;
-  /** Counts what makes an admission that is under way void. */
+  /**
+   * Each reconfiguration, fence and new connection raises this counter. An admission in progress is refused if it
+   * changes.
+   */
   #turn = 0;
   #bytes_received = 0;
   #reason = '';
@@ -66,7 +82,7 @@ export class ReplicaDisk {
     };
   }
 
-  /** Takes another epoch, primary or export. @throws CommandError, and nothing has changed. */
+  /** Applies a new epoch, primary or export. @throws CommandError, in which case nothing has changed */
   update(spec: ReplicaSpec): void {
     if (spec.epoch < this.#spec.epoch)
       throw new CommandError(`epoch is ${spec.epoch}, expected at least ${this.#spec.epoch}`);
@@ -82,7 +98,7 @@ export class ReplicaDisk {
     else this.#forgetExport('the export was replaced');
   }
 
-  /** Whether those who are let in from now on may ask for checksums; until another export is named. */
+  /** Sets whether future connections may request checksums. The setting ends when the export is replaced. */
   compare(on: boolean): void {
     this.#compares = on;
   }
@@ -97,7 +113,7 @@ export class ReplicaDisk {
     return this.#compares && !this.#failed;
   }
 
-  /** What keeps this preamble out; null: nothing. */
+  /** Returns why a connection with this preamble is refused, or null if it may be admitted. */
   refusal(preamble: Readonly<Record<string, unknown>>): Refusal | null {
     const { epoch } = this.#spec;
     const refusal = preambleRefusal(preamble, this.#spec);
@@ -113,7 +129,7 @@ export class ReplicaDisk {
       : null;
   }
 
-  /** Lets in a link whose preamble was good; whoever was in goes. Never rejects. */
+  /** Admits a connection whose preamble was accepted, after closing the previous one. It never rejects. */
   async admit(link: TLSSocket): Promise<void> {
     this.#turn += 1;
     const turn = this.#turn;
@@ -146,8 +162,9 @@ export class ReplicaDisk {
   }
 
   /**
-   * Lets nobody in for `epoch` or a lower one any more. Resolves when nothing that came through the door can reach the
-   * export. Rejects when that is not proven in time, with the door closed all the same; asked again, it waits again.
+   * Refuses all connections with this epoch or a lower one from now on. It resolves when none of their requests can
+   * reach the disk any more. If that is not proven in time, it rejects, but the epoch stays fenced, and another call
+   * waits again.
    */
   async fence(epoch: number, export_gone: boolean): Promise<void> {
     this.#closed_epoch = Math.max(this.#closed_epoch, epoch);
@@ -157,7 +174,7 @@ export class ReplicaDisk {
     if (session === null || session.epoch <= epoch) await this.#settle('the replica was fenced');
   }
 
-  /** For the end of the process, which ends every connection. */
+  /** Closes the connection without waiting for the export, because the gate's process is ending. */
   abandon(): void {
     this.#turn += 1;
     this.#forgetExport('the gate is stopping');

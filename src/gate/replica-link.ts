@@ -1,6 +1,6 @@
 /**
- * The primary's way to its replica. Guarantees: nothing is sent before the peer has proven to be the expected one, and
- * the link is handed out only after the replica took exactly this disk, epoch and size.
+ * Connects the primary's gate to the secondary's. Nothing is sent before the peer has proven that it has the expected
+ * key. The connection is returned only after the secondary has accepted exactly this disk, epoch and size.
  */
 import { connect, type TLSSocket } from 'node:tls';
 import type { Backoff } from '../runtime/backoff.ts';
@@ -13,7 +13,7 @@ import { preambleOf, type Refusal, readAnswer } from './preamble.ts';
 import { receiveObject, sendObject } from './sockets.ts';
 import { peerFingerprint, type TlsIdentity, tlsOptions } from './tls-identity.ts';
 
-/** The replica's gate was reached and does not take the disk. */
+/** The secondary's gate was reached, and has refused the disk. */
 export class LinkRefused extends Error {
   override readonly name = 'LinkRefused';
   readonly refusal: Refusal;
@@ -27,9 +27,9 @@ export interface Search {
   readonly spec: PrimarySpec;
   readonly identity: TlsIdentity;
   readonly env: Env;
-  /** Before every attempt but the first. */
+  /** The delay between two attempts. */
   readonly backoff: Backoff;
-  /** Before the first, too. */
+  /** Whether the first attempt is delayed too. */
   readonly pause_first: boolean;
   /** Ends the search. */
   readonly signal: AbortSignal;
@@ -38,11 +38,11 @@ export interface Search {
 
 export interface Link {
   readonly socket: TLSSocket;
-  /** The replica may be asked for checksums. */
+  /** Whether the secondary's gate offers block checksums. */
   readonly sums: boolean;
 }
 
-/** Tries until there is a link; null when the search was ended before. Never rejects. */
+/** Retries until it has a connection. It returns null if the signal is aborted first, and never rejects. */
 export async function findReplica(search: Search): Promise<Link | null> {
   const { spec, identity, env, backoff, signal } = search;
   if (search.pause_first) await sleep(env, backoff.next(), signal);
@@ -60,7 +60,7 @@ export async function findReplica(search: Search): Promise<Link | null> {
   return null;
 }
 
-/** A paused link on which NBD requests may follow. Aborting destroys it while it is being made. */
+/** Returns a paused connection that is ready for NBD requests. The signal destroys it only until then. */
 async function openLink(spec: PrimarySpec, identity: TlsIdentity, signal: AbortSignal): Promise<Link> {
   const { host, port, fingerprint } = spec.peer;
   const socket = connect({ host, port, ...tlsOptions(identity) });
@@ -68,7 +68,8 @@ async function openLink(spec: PrimarySpec, identity: TlsIdentity, signal: AbortS
   signal.addEventListener('abort', abort);
   try {
     await new Promise<void>((resolve, reject) => {
-      // Also the listener that an error after this needs; what it means is seen at the close.
+      // This listener stays, so that a later error does not crash the process. The `close` event then reports the
+      // failure.
       socket.on('error', reject);
       socket.once('close', () => reject(new Error('the peer closed the connection')));
       socket.once('secureConnect', resolve);

@@ -1,7 +1,7 @@
 /**
- * Where the gates of other nodes connect for the replicas that are here. Guarantees: a peer whose key no disk expects is
- * hung up on before anything it says is read, and no byte of NBD passes before its preamble was found to be exactly
- * that of a disk which expects this very peer.
+ * Accepts the connections of other nodes' gates to the secondary replicas on this node. A peer whose key no disk
+ * expects is disconnected before any of its data is read. No NBD byte is forwarded until the peer's first message, the
+ * preamble, has exactly matched a disk that expects this peer.
  */
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Env } from '../runtime/env.ts';
@@ -45,7 +45,7 @@ export class ReplicaServer {
     );
   }
 
-  /** Where it listens: the port that was given, or the one chosen for 0. */
+  /** Resolves with the address on which it listens. If port 0 was given, that has the port which the kernel chose. */
   async listen({ host, port }: Address): Promise<Address> {
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', reject);
@@ -67,11 +67,11 @@ export class ReplicaServer {
     await down;
   }
 
-  /** Never rejects. */
+  /** Authenticates a new connection, and passes it to its disk. It never rejects. */
   async #greet(link: TLSSocket): Promise<void> {
     this.#links.add(link);
     link.on('close', () => this.#links.delete(link));
-    // What an error means is seen at the close.
+    // Every error is followed by `close`, whose handler cleans up.
     link.on('error', () => undefined);
     try {
       const fingerprint = peerFingerprint(link);

@@ -1,4 +1,4 @@
-/** What both roles do with sockets. */
+/** Socket functions that the primary's and the secondary's side of the gate share. */
 import { existsSync, statSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Server, Socket } from 'node:net';
@@ -7,8 +7,8 @@ import { gate_limits } from './limits.ts';
 import { encodeObject, parseObject } from './preamble.ts';
 
 /**
- * Writes what may pass, in one piece; whoever it comes from waits until `to` has taken it (`resumeOnDrain`). A chunk that
- * passes as it is is not copied.
+ * Writes the pieces in one call. If `to` cannot keep up, `from` is paused until `resumeOnDrain` resumes it. A single
+ * piece is not copied.
  */
 export function forward(pieces: readonly Buffer[], from: Socket, to: Socket): void {
   const [first] = pieces;
@@ -25,8 +25,8 @@ export const sendObject = (socket: Socket, value: object): void =>
   void socket.write(joinFrames([encodeObject(value)]));
 
 /**
- * The one frame that the peer sends now. Leaves the socket paused, without listeners, and nothing read. Rejects when
- * more than that frame comes, or the socket ends; a time limit is the caller's.
+ * Reads exactly one frame, and leaves the socket paused and without its listeners. It rejects if further bytes arrive
+ * with the frame, or if the socket closes. The caller must apply a timeout.
  */
 export function receiveObject(socket: Socket): Promise<Readonly<Record<string, unknown>>> {
   return new Promise((resolve, reject) => {
@@ -60,8 +60,8 @@ export function receiveObject(socket: Socket): Promise<Readonly<Record<string, u
 }
 
 /**
- * Listens on a descriptor that a supervisor holds, or makes the socket at `path`, in place of one that was left.
- * @param onError for what goes wrong later (no descriptors left, say): it costs the connection concerned.
+ * Listens on an inherited descriptor, or else creates the socket at `path` and replaces any stale file there.
+ * @param onError gets later errors, such as a lack of descriptors, which affect only one connection
  */
 export async function listenUnix(
   server: Server,
@@ -80,25 +80,29 @@ export async function listenUnix(
   server.on('error', onError);
 }
 
-/** As {@link listenUnix}; a socket that is made here is sent to the keeper, if that started us, to outlive us. */
+/**
+ * Like {@link listenUnix}, but it also passes a new socket to the keeper, the supervisor that started this gate. The
+ * socket then stays open while the gate restarts.
+ */
 export async function listenHeld(
   server: Server,
   path: string,
   fd: number | undefined,
   onError: (error: Error) => void,
 ): Promise<void> {
-  // Its disk may have been forgotten since we were given it.
+  // If the file is gone, the disk was removed after the gate inherited the descriptor, and no client could reach that
+  // socket.
   const held = existsSync(path) ? fd : undefined;
   await listenUnix(server, path, held, onError);
   if (held !== undefined) return;
-  // Sent a server, Node would accept connections over there too.
+  // Only the raw handle is sent. If it were the server object, Node would also accept connections in the keeper.
   const { _handle: handle } = server as unknown as { readonly _handle: Server };
   process.send?.({ path, inode: statSync(path).ino }, handle, {}, (error) => {
     if (error !== null) onError(error);
   });
 }
 
-/** Resolves when the socket is closed; a socket that was destroyed says nothing more. */
+/** Resolves when the socket is closed. It checks first, because a closed socket does not emit the event again. */
 export function closed(socket: Socket): Promise<void> {
   return socket.closed ? Promise.resolve() : new Promise((resolve) => socket.once('close', () => resolve()));
 }

@@ -1,12 +1,15 @@
 /**
- * Notices that a guest waits and gets nowhere. It tells, and never acts. What a dropped connection left unanswered still
- * counts, since QEMU asks again for it: a connection that comes back and breaks again and again is a stall too. Pure.
+ * Detects that a guest's requests to its secondary replica make no progress. It only reports that, and never acts.
+ * Requests that a broken connection left unanswered still count, because QEMU repeats them. A connection that keeps
+ * breaking is therefore a stall too.
  */
 import type { Env } from '../runtime/env.ts';
 
 export interface StallHandlers {
   stalled(): void;
-  /** @param reason '' after progress; else why nobody waits any more. */
+  /**
+   * The stall has ended. @param reason is empty after progress, and otherwise says why no request is waiting any more
+   */
   goesOn(reason: string): void;
 }
 
@@ -14,9 +17,9 @@ export class StallWatch {
   readonly #env: Pick<Env, 'now_ms' | 'after'>;
   readonly #on: StallHandlers;
   patience_ms: number;
-  /** Since when a request is unanswered and none was answered. */
+  /** Since this time, requests have been waiting and none has been answered. */
   #data_since_ms: number | null = null;
-  /** Since when QEMU waits in its handshake. */
+  /** Since this time, QEMU has been waiting for its NBD handshake to complete. */
   #greeting_since_ms: number | null = null;
   #stalled = false;
   #cancel: (() => void) | null = null;
@@ -27,7 +30,7 @@ export class StallWatch {
     this.patience_ms = patience_ms;
   }
 
-  /** How long something has waited without any progress; null: nothing waits. */
+  /** How long QEMU has waited without any progress, or null if it is not waiting. */
   get waiting_ms(): number | null {
     const since_ms = this.#data_since_ms ?? this.#greeting_since_ms;
     return since_ms === null ? null : this.#env.now_ms() - since_ms;
@@ -48,20 +51,20 @@ export class StallWatch {
     this.#check('');
   }
 
-  /** A request is on its way. */
+  /** A request was sent to the secondary. */
   asked(): void {
     if (this.#data_since_ms !== null) return;
     this.#data_since_ms = this.#env.now_ms();
     this.#arm();
   }
 
-  /** @param more other requests are unanswered. */
+  /** A request was answered. @param more whether others are still unanswered */
   answered(more: boolean): void {
     this.#data_since_ms = more ? this.#env.now_ms() : null;
     this.#check('');
   }
 
-  /** Nobody waits any more: QEMU hung up, or is answered by ourselves. */
+  /** QEMU no longer waits for the secondary, because it has disconnected or because this gate answers it directly. */
   idle(reason: string): void {
     this.#data_since_ms = null;
     this.#greeting_since_ms = null;
@@ -83,7 +86,7 @@ export class StallWatch {
     });
   }
 
-  /** After progress: what was stalled goes on. */
+  /** Reports the end of a stall if there has been progress. */
   #check(reason: string): void {
     if (!this.#stalled || (this.waiting_ms ?? 0) >= this.patience_ms) return;
     this.#stalled = false;

@@ -1,22 +1,25 @@
 /**
- * Who a gate is to its peers: a certificate and its key. A peer is known by the fingerprint of its public key and by
- * nothing else; issuer, names and dates of a certificate are not looked at. TLS 1.3 only, so that whoever shows a
- * certificate has proven to hold its key.
+ * The certificate and key with which a disk gate authenticates itself. A peer is identified only by the fingerprint of
+ * its public key, and the issuer, names and dates of its certificate are ignored. Only TLS 1.3 is allowed, in which a
+ * peer that presents a certificate has proven that it holds the private key.
  */
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 
 export interface TlsIdentity {
-  /** PEM */
+  /** The certificate in PEM format. */
   readonly cert: string;
-  /** PEM */
+  /** The private key in PEM format. */
   readonly key: string;
   readonly fingerprint: string;
 }
 
 const key_types = ['ed25519', 'ec'];
 
-/** @param origin where the texts are from, for the message. @throws Error when they are no such pair. */
+/**
+ * @param origin names the files in error messages
+ * @throws Error unless the texts are a supported certificate and its private key
+ */
 export function tlsIdentity(cert: string, key: string, origin: string): TlsIdentity {
   let certificate: X509Certificate;
   let private_key: KeyObject;
@@ -42,13 +45,16 @@ export function fingerprintOf(certificate: X509Certificate): string {
     .digest('hex');
 }
 
-/** '' when the peer has shown no certificate. */
+/** Returns '' if the peer has presented no certificate. */
 export function peerFingerprint(socket: TLSSocket): string {
   const certificate = socket.getPeerX509Certificate();
   return certificate === undefined ? '' : fingerprintOf(certificate);
 }
 
-/** For `tls.connect` and `tls.createServer`: the peer is judged by its fingerprint afterwards. */
+/**
+ * Options for `tls.connect` and `tls.createServer`. They accept any certificate, so the caller must check the
+ * fingerprint.
+ */
 export function tlsOptions(identity: TlsIdentity) {
   const { cert, key } = identity;
   return { cert, key, rejectUnauthorized: false, minVersion: 'TLSv1.3' as const };

@@ -7,10 +7,13 @@ import { bytes_per_mib } from '../../text/quantities.ts';
 import { filesFor } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
 
-/** With less, each attempt would hold up the guest for next to nothing. */
+/** With less free space, each attempt would stall the guest and copy almost nothing. */
 const least_bytes = 16 * bytes_per_mib;
 
-/** @throws DriverError when its file system is read-only, or has no room for what the file has no blocks for yet */
+/**
+ * @throws DriverError if the file system is read-only, or has too little free space to fill the holes of the sparse
+ * file
+ */
 export async function checkFreeSpace(path: string): Promise<void> {
   const { access, stat, statfs } = filesFor(path);
   await access(path, constants.W_OK).catch((error: Error) => {

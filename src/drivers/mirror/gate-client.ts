@@ -1,4 +1,7 @@
-/** A controller of the gate: JSON lines over its control socket (docs/internals/mirror.md). Every command has a bound. */
+/**
+ * Sends commands to the disk gate as JSON lines over its control socket (docs/internals/mirror.md). Every command has a
+ * timeout.
+ */
 
 import { connect, type Socket } from 'node:net';
 import { seconds } from '../../text/quantities.ts';
@@ -7,7 +10,7 @@ import { DriverError } from '../types.ts';
 export type Fields = Readonly<Record<string, unknown>>;
 
 export interface GateClient {
-  /** Rejects with `failed` when it refuses, or is gone, and with `timeout`. */
+  /** Rejects with `failed` if the gate refuses the command or has ended, and with `timeout` if it does not answer. */
   ask(type: string, fields?: Fields): Promise<Fields>;
   close(): void;
 }
@@ -21,7 +24,7 @@ interface Waiter {
   reject(error: Error): void;
 }
 
-/** Rejects when nobody answers there. */
+/** Rejects if no gate accepts the connection in time. */
 export async function connectGate(path: string, timeout_ms: number): Promise<GateClient> {
   const socket = await open(path, timeout_ms);
   const waiters = new Map<number, Waiter>();
@@ -49,7 +52,7 @@ export async function connectGate(path: string, timeout_ms: number): Promise<Gat
       return;
     }
     const waiter = message['type'] === 'reply' ? waiters.get(message['id'] as number) : undefined;
-    if (waiter === undefined) return; // An event, or the answer to what was given up.
+    if (waiter === undefined) return; // It is an event, or the reply to a command that has timed out.
     waiters.delete(message['id'] as number);
     clearTimeout(waiter.timer);
     if (message['ok'] === true) waiter.resolve((message['value'] ?? {}) as Fields);

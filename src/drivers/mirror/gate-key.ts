@@ -1,4 +1,7 @@
-/** What this host's gate proves itself by to others: a key and a certificate of its own, made once (docs/internals/mirror.md). */
+/**
+ * The key and the self-signed certificate with which this host's disk gate authenticates itself to other gates. They
+ * are created once (docs/internals/mirror.md).
+ */
 import { createHash, X509Certificate } from 'node:crypto';
 import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -18,7 +21,7 @@ const timeout_ms = 30_000;
 /** Two disks may need the key for the first time at the same moment. */
 const turns = createTurns();
 
-/** Both files, in `dir`; made if there are none. */
+/** Returns the key and the certificate in `dir`, and creates them if they do not exist. */
 export const gateKey = (dir: string): Promise<GateKey> => turns.take(dir, () => readOrCreate(dir));
 
 async function readOrCreate(dir: string): Promise<GateKey> {
@@ -48,7 +51,7 @@ async function readOrCreate(dir: string): Promise<GateKey> {
     { timeout_ms },
   );
   for (const path of fresh) await sync(path);
-  // The certificate last: where it is there, the key is.
+  // The certificate is renamed last, because its presence is taken as proof that the key exists too.
   await rename(fresh[1], key);
   await rename(fresh[0], cert);
   await syncDirectory(dir);

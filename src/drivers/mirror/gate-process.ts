@@ -1,4 +1,7 @@
-/** The one disk gate of this host: a process of the keeper, which is started when it is first needed. */
+/**
+ * Each host has one disk gate. It is started when it is first needed, as a child of the keeper, the host's supervisor
+ * process.
+ */
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,13 +15,13 @@ import { connectGate, type Fields, type GateClient } from './gate-client.ts';
 import { gateKey } from './gate-key.ts';
 
 export interface GateOptions {
-  /** Key and promises: survives reboots. */
+  /** This directory survives reboots. It holds the gate's key and the recorded fencing epochs. */
   readonly data_dir: string;
-  /** Sockets. */
+  /** The directory for the gate's sockets. */
   readonly run_dir: string;
   readonly log_dir: string;
   readonly keeper: ProcessKeeper;
-  /** Where other hosts' gates connect; port 0: any. */
+  /** The address to which the gates of other hosts connect. Port 0 means any free port. */
   readonly listen: { readonly host: string; readonly port: number };
   /** Program and first arguments of the gate. */
   readonly gate_argv: readonly string[];
@@ -33,7 +36,7 @@ export interface GateProcess {
 export const gate_name = 'gate';
 const start_timeout_ms = 10_000;
 const command_timeout_ms = 10_000;
-/** Limits how many disks can take the gate's shortcuts for small writes at the same moment. */
+/** The gate writes or syncs small requests in Node's thread pool, so this many disks can do that at the same moment. */
 const gate_threads = 16;
 const poll_ms = 20;
 

@@ -28,7 +28,10 @@ export interface MirrorDriverOptions extends GateOptions, ExportOptions {
 /** A peer that can never connect. The gate is given it while the secondary's address is not known. */
 const no_peer: MirrorPeer = { host: '127.0.0.1', port: 9, fingerprint: '0'.repeat(64) };
 
-/** QEMU writes a device without the page cache, so only an image file has anything to sync early. */
+/**
+ * The gate starts to sync a small write before the guest asks for that. This helps only with an image file, because
+ * QEMU bypasses the page cache of a block device.
+ */
 const isImageFile = (path: string): boolean => isAbsolute(path) && !path.startsWith('/dev/');
 
 export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
@@ -133,7 +136,8 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
             export: export_at,
             closed_epoch,
           });
-          // A gate outlives its agent, and may be of an older version.
+          // The gate keeps running when the agent is upgraded, so it may be too old for this command. A gate that has
+          // it reports `compares`.
           if (settled && 'compares' in told)
             await gate.ask('compare', { role: 'replica', disk: spec.disk, on: true });
           // Only an export that was started just now is known to write the file at this path.
@@ -151,7 +155,8 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
             if ((await gateEntry(gate, 'primary', disk)) !== undefined)
               await gate.ask('remove', { role: 'primary', disk });
           });
-        // A gate removes only a socket that it made itself, and the keeper holds one for as long as it is there.
+        // The gate removes only sockets that it has created itself, and the keeper holds a socket open for as long as
+        // its file exists.
         await rm(socketPath(disk), { force: true });
         await promises.forget(disk);
       }),
@@ -175,7 +180,10 @@ async function capabilities(): Promise<Capabilities> {
   return { available: true, reason: '', details: {} };
 }
 
-/** If the agent died after it recorded a withdrawal, the gate still releases writes. This makes it hold them. */
+/**
+ * A release lets the guest write without its secondary replica. If the agent died after it had recorded the withdrawal
+ * of a release, the gate still allows that. This makes the gate hold the writes back.
+ */
 async function holdIfWithdrawn(
   gate: GateClient,
   known: Fields | undefined,

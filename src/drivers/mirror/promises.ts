@@ -1,7 +1,11 @@
 /**
- * What this host has promised of its mirrored disks, for good: up to which epoch no guest is let go on without its replica
- * any more (withdrawn), and up to which nobody is let in to write its copy (closed). On disk before anybody is told; never
- * lowered. A file that cannot be read promises nothing that could be relied on: whoever needs it fails.
+ * The permanent fencing promises that this host has made for each mirrored disk:
+ *
+ * - Up to `withdrawn_epoch`, this host no longer lets a guest write without its secondary replica.
+ * - Up to `closed_epoch`, it no longer lets another host write its local replica.
+ *
+ * A promise is stored before any other process learns of it, and an epoch is never lowered. If the file cannot be read,
+ * every operation that needs it fails, because it might otherwise break a promise.
  */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,16 +15,16 @@ import { createTurns } from '../process/turns.ts';
 import { DriverError } from '../types.ts';
 
 export interface Promised {
-  /** 0: none. */
+  /** For both epochs, 0 means that nothing was promised. */
   readonly withdrawn_epoch: number;
   readonly closed_epoch: number;
 }
 
 export interface Promises {
   of(disk: string): Promise<Promised>;
-  /** Durable when it resolves; what is lower than before changes nothing. */
+  /** The promise is durable when this resolves. An epoch that is lower than the stored one is ignored. */
   raise(disk: string, more: Partial<Promised>): Promise<void>;
-  /** The disk is gone: its uuid is never given again. */
+  /** Drops the promises for a removed disk. That is safe, because its UUID is never used again. */
   forget(disk: string): Promise<void>;
 }
 

@@ -43,7 +43,8 @@ async function runningExport(keeper: ProcessKeeper, disk: string) {
 async function startExport(options: ExportOptions, spec: MirrorSpec): Promise<string> {
   const { keeper, run_dir } = options;
   const socket = checkSocketPath(join(run_dir, `e-${options.uniqueName()}`));
-  // Copied zeros take no space, as in the primary replica. What the guest discards is not passed on.
+  // Zeros that a resync copies then take no space, as in the primary replica. The guest's own discard requests are not
+  // mirrored.
   const sparse = { discard: 'unmap' };
   const driver = (await isDevice(spec.path)) ? 'host_device' : 'file';
   const file = { driver, 'node-name': 'file', filename: spec.path, locking: 'off', ...sparse };
@@ -91,9 +92,11 @@ export async function exportFor(
   const running = await runningExport(keeper, spec.disk);
   const socket = exportSocket(running?.tag ?? '');
   const known = await gateEntry(gate, 'replica', spec.disk);
-  // Only with a new epoch, when nobody is connected who would wait for it.
+  // A resync by checksums needs a new export. It is restarted only when the epoch rises, because no primary is
+  // connected then whose writes would stall.
   const unfit = behind && known?.['compares'] === false && Number(known['epoch']) < spec.epoch;
-  // An export is as large as its file was when it began.
+  // An export keeps the size that its file had at its start. The tag includes the size, so a grown disk gets a new
+  // export.
   if (running?.tag === exportTag(spec, socket) && known !== undefined && !unfit)
     return { socket, started: false, settled: false };
   await endExport(keeper, spec.disk);

@@ -1,13 +1,17 @@
-/** Before a copy is compared: what is read of it has to be what its disk has, since what is the same is not written again. */
+/**
+ * Prepares a replica for a comparison. Reads must return what is really on the disk, because blocks that compare as
+ * equal are not written again.
+ */
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
 
 const timeout_ms = 60_000;
 
 /**
- * Writes what a guest that was killed left in the page cache, and empties that: Linux keeps pages that it could not write, as if it
- * had. (A flush through the export would not do: QEMU leaves it out until it has written something itself.)
- * @param path of a file that nobody writes
+ * Flushes what a killed guest has left in the page cache, and then drops the cache. Linux keeps pages that it failed to
+ * write as if they had been written. A flush through the NBD export would not do, because QEMU skips it until it has
+ * written something itself.
+ * @param path of a file that no process is writing
  */
 export async function settleCopy(path: string): Promise<void> {
   const how = ['count=0', 'conv=nocreat,notrunc,fdatasync', 'oflag=nocache', 'status=none'];

@@ -1,27 +1,31 @@
-/** The driver interface for disks that are replicated to a second host. */
+/**
+ * The driver interface for disks that are replicated to a second host. QEMU sends the writes for the secondary replica
+ * to its host's disk gate, which relays them to the gate of the other host. A disk's epoch is a counter in the Raft log
+ * that fences outdated primaries. A release lets the guest write without its secondary replica.
+ */
 
 import type { WindowReader } from '../storage/holes.ts';
 import type { DiskAccess } from '../storage/types.ts';
 import type { Capabilities } from '../types.ts';
 
-/** A disk that is kept on two hosts, as both are told of it (docs/internals/mirror.md). */
+/** A mirrored disk, as the gates of both hosts are configured with it (docs/internals/mirror.md). */
 export interface MirrorSpec {
   /** Name of the cluster. */
   readonly cluster: string;
-  /** uuid */
+  /** The UUID of the instance. */
   readonly instance: string;
-  /** uuid */
+  /** The UUID of the disk. */
   readonly disk: string;
-  /** Of the disk, not of the instance. */
+  /** The epoch of the disk, which differs from that of its instance. */
   readonly epoch: number;
-  /** uuid of the node that has the other copy than the owner's. */
+  /** The UUID of the node that has the secondary replica. */
   readonly replica: string;
   readonly size_bytes: number;
-  /** This host's own copy. */
+  /** The path of this host's replica. */
   readonly path: string;
 }
 
-/** Where a host's gate is reached by others, and what it proves itself by (SHA-256 of its public key). */
+/** The address of a host's gate, and the SHA-256 sum of the public key with which it authenticates itself. */
 export interface MirrorPeer {
   readonly host: string;
   readonly port: number;
@@ -34,15 +38,17 @@ export type MirrorStatus =
       readonly role: 'primary';
       readonly disk: string;
       readonly epoch: number;
-      /** `hold`: it is not told where the replica is, or not to use it yet; writes wait. */
+      /**
+       * In the mode `hold`, writes wait, because the gate does not know the secondary's address or must not use it yet.
+       */
       readonly mode: 'relay' | 'release' | 'hold';
-      /** For how long something has waited without progress; 0: nothing waits. */
+      /** How long requests have waited without any progress. It is 0 if none is waiting. */
       readonly waiting_ms: number;
-      /** {@link MirrorDriver.compare}. Absent: this gate cannot. */
+      /** The setting of {@link MirrorDriver.compare}. It is undefined if the gate is too old to compare. */
       readonly compares?: boolean;
-      /** The replica has let us in. */
+      /** Whether the secondary's gate has accepted the connection. */
       readonly connected: boolean;
-      /** Why not, or why it was dropped last; '' for nothing to say. */
+      /** Why the connection was refused or last ended. It is empty if there was no such event. */
       readonly reason: string;
     }
   | {
@@ -54,43 +60,47 @@ export type MirrorStatus =
     };
 
 /**
- * This host's side of its mirrored disks: the gate and the exports of the copies that others write. What it has promised
- * (epochs whose release was withdrawn, whose door was closed) it keeps over its own death and the host's.
+ * This host's side of its mirrored disks: the gate, and the NBD exports of its secondary replicas. The epochs that it
+ * has withdrawn or fenced are stored on disk, so they survive a restart of the agent or of the host.
  */
 export interface MirrorDriver {
   capabilities(): Promise<Capabilities>;
-  /** Where this host's gate listens, and what it proves itself by. Starts the gate unless it runs. */
+  /** Returns the port and the key fingerprint of this host's gate. It starts the gate if necessary. */
   identity(): Promise<Omit<MirrorPeer, 'host'>>;
-  /** The unix socket on which QEMU reaches a disk's replica; known before anything is there. */
+  /** The Unix socket on which QEMU reaches a disk's secondary replica. The path is known before the socket exists. */
   socketOf(disk: string): string;
   /**
-   * On the primary: makes the disk known under this epoch. Told another epoch or peer than before: the connections of the
-   * former are dropped, and what waits, waits. Begins as `hold` if it was not known.
-   * @param peer null: where the replica is is not known
+   * Configures the disk on the primary's gate. If the epoch or the peer has changed, the gate drops its connections,
+   * and waiting writes keep waiting. A disk that is new to the gate begins in the mode `hold`.
+   * @param peer null if the address of the secondary is not known
    */
   lead(spec: MirrorSpec, peer: MirrorPeer | null): Promise<void>;
   /**
-   * Lets the guest write without its replica. Rejects for an epoch whose release was withdrawn. Resolves when it is in
-   * effect.
+   * Lets the guest write without its secondary replica, and resolves when that is in effect. It rejects if the release
+   * of this epoch was withdrawn.
    */
   release(disk: string, epoch: number): Promise<void>;
   /**
-   * Withdraws the release of this epoch and every lower one for good, and then lets writes through to the replica, or has
-   * them wait for it.
+   * Permanently withdraws the release of this epoch and all lower ones. Writes are then relayed to the secondary
+   * replica, and wait while it is unreachable.
    */
   relay(disk: string, epoch: number): Promise<void>;
-  /** On the primary: whether of large writes only that is sent which the replica lacks, for one more way there and back. */
+  /**
+   * Sets whether the primary's gate compares checksums before a large write, and sends only the blocks that differ.
+   * That costs one more round trip.
+   */
   compare(disk: string, on: boolean): Promise<void>;
   /** Withdraws the release like {@link relay}, for a disk that no guest has open. The gate is not told. */
   withdraw(disk: string, epoch: number): Promise<void>;
   /** Finds the parts of this host's replica that read as zeros. */
   holes(replica: DiskAccess): WindowReader;
-  /** The highest epoch whose release was withdrawn here; 0: none. */
+  /** Returns the highest epoch whose release was withdrawn on this host, or 0 if there is none. */
   withdrawn(disk: string): Promise<number>;
   /**
-   * On the replica: lets that primary, and no other, write the copy under this epoch. Rejects if its door was closed.
-   * @param copy `failed`: it could not be written before: rejects as long as there is no room for more of it. `behind`: it does
-   * not count, and is made ready to be compared
+   * Lets the primary with this fingerprint, and no other, write this host's secondary replica in this epoch. It rejects
+   * if the epoch is fenced.
+   * @param copy with `failed`, an earlier write has failed, so the call rejects while there is no free space. With
+   * `behind`, the replica is out of sync, and is prepared for a comparison.
    */
   follow(
     spec: MirrorSpec,
@@ -98,23 +108,29 @@ export interface MirrorDriver {
     copy?: { readonly failed?: boolean; readonly behind?: boolean },
   ): Promise<void>;
   /**
-   * Lets nobody in under this epoch or a lower one, for good. Resolves when nothing that came in can reach the copy any
-   * more and nothing of ours has it open. Not known here: only the promise is kept.
+   * Permanently fences this host's replica against this epoch and all lower ones. It resolves when no earlier write can
+   * reach the replica any more, and neither the gate nor an export has it open. For a disk that the gate does not know,
+   * it only records the epoch.
    */
   close(disk: string, epoch: number): Promise<void>;
-  /** Knows nothing of it any more: its door is closed, nothing leads it. For a disk that is removed from this host. */
+  /** Fences a disk that is removed from this host, and then deletes it from the gate and from the recorded epochs. */
   forget(disk: string): Promise<void>;
   status(): Promise<readonly MirrorStatus[]>;
 }
 
-/** How a guest's own copy and its replica stand, as the hypervisor sees it. */
+/** The state of the hypervisor's job that mirrors a disk to its secondary replica. */
 export interface MirrorJob {
   readonly disk: string;
-  /** `none`: the guest runs without one. `stopped`: the replica could not be written; what differs is remembered. */
+  /**
+   * `none` means that the guest has no such job. `stopped` means that the secondary could not be written, and the job
+   * records the blocks that differ.
+   */
   readonly state: 'none' | 'stopped' | 'copying' | 'in-sync';
   readonly left_bytes: number;
-  /** The disk's epoch in which it began to remember what differs; 0: none. */
+  /** The epoch of the disk in which the job began to record the blocks that differ, or 0 if there is none. */
   readonly since: number;
-  /** The own copy has answered an error since the guest came here: it may be another than the replica. */
+  /**
+   * The primary replica has had an I/O error since the guest started on this host, so it may differ from the secondary.
+   */
   readonly own_failed?: true;
 }

@@ -1,27 +1,36 @@
 /**
- * Of a large write only what the replica lacks is sent (docs/internals/mirror.md, "Checksums"). The primary's gate keeps the write and
- * sends, under its handle, a read with a flag of our own; the replica's answers with checksums in place of the data; what
- * differs follows. Guarantees: the write is answered only when all of it is there. Until then it is in flight for QEMU, which
- * sends no other for the same place. Pure.
+ * Sends only those blocks of a large write that the secondary replica does not have yet (docs/internals/mirror.md,
+ * "Checksums"). The primary's gate holds the write back, and sends a read request with the same handle and a private
+ * flag. The secondary's gate answers with checksums instead of data, and the primary's gate then sends the blocks that
+ * differ.
+ *
+ * QEMU gets its reply only when the whole write is in the secondary replica. Until then, QEMU sends no other write for
+ * the same range. This file does no I/O.
  */
 import { hash } from 'node:crypto';
 import { type Message, MessageTap } from './message-tap.ts';
 import { command, reply_header_bytes, request_header_bytes, simple_reply_magic } from './nbd-wire.ts';
 
-/** As fine as QEMU remembers what differs. */
+/** This is the granularity of the bitmap in which QEMU records the blocks that differ. */
 export const block_bytes = 64 << 10;
 const sum_bytes = 32;
 const sums_flag = 0x8000;
 /** QEMU copies in pieces of this size at most. */
 const max_compared_bytes = 1 << 20;
-/** Writes that one becomes: each waits for the disk, and all of them together must not look like a stall. */
+/**
+ * One write is split into at most this many. Each waits for the disk, and together they must not take so long that the
+ * secondary appears to hang.
+ */
 const max_runs = 4;
 
 const no_data: Message = { data_bytes: 0 };
 
-/** What both ends share: a tap for each direction, and what is to become of replies. Requests have passed a guard. */
+/**
+ * Both gates intercept the requests and the replies of a connection. A `TransmissionGuard` has already validated the
+ * requests.
+ */
 abstract class Taps {
-  /** By handle, for good replies; an error passes as it is. */
+  /** How to treat the successful reply to each request, by its handle. A reply with an error is forwarded unchanged. */
   protected readonly expected = new Map<bigint, Message>();
   readonly requests = new MessageTap(request_header_bytes, (bytes, at) => {
     const type = bytes.readUInt16BE(at + 6);
@@ -40,15 +49,17 @@ abstract class Taps {
     return message ?? no_data;
   });
 
-  /** null: such a request passes. */
+  /** Says how to replace a request of this kind. It returns null if the request is forwarded unchanged. */
   protected abstract take(type: number, flags: number, length: number): Message | null;
 }
 
-/** The primary's end of one connection. Replies may lead to requests: push those, too, afterwards. */
+/**
+ * The primary's end of one connection. A reply can insert new requests, so call `requests.push` after `replies.push`.
+ */
 export class SumAsker extends Taps {
   readonly #compares: () => boolean;
 
-  /** @param compares is asked for each large write */
+  /** @param compares is called for each large write, and says whether checksums are compared for it */
   constructor(compares: () => boolean) {
     super();
     this.#compares = compares;
@@ -72,7 +83,9 @@ export class SumAsker extends Taps {
     return ask;
   }
 
-  /** Sends the next run; where none is left, the last reply is the write's. */
+  /**
+   * Sends the next range of blocks that differ. If none is left, the last reply goes to QEMU as the reply to its write.
+   */
   #goOn(write: Buffer, [run, ...rest]: readonly Run[], reply: Buffer): readonly Buffer[] {
     if (run === undefined) return [reply.subarray(0, reply_header_bytes)];
     const data = write.subarray(request_header_bytes).subarray(run.from, run.to);
@@ -86,7 +99,10 @@ export class SumAsker extends Taps {
   }
 }
 
-/** The replica's end of one connection: its export sees an ordinary read. */
+/**
+ * The secondary's end of one connection. It turns a request for checksums into an ordinary read, and hashes the data of
+ * the reply.
+ */
 export class SumTeller extends Taps {
   protected take(type: number, flags: number, length: number): Message | null {
     if (type !== command.read || flags !== sums_flag) return null;
@@ -103,7 +119,7 @@ export class SumTeller extends Taps {
   }
 }
 
-/** Offsets in a write's data; `to` may lie behind its end. */
+/** A range within the data of a write. `to` may be beyond the end of that data. */
 interface Run {
   readonly from: number;
   to: number;

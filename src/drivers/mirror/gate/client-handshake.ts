@@ -1,6 +1,7 @@
 /**
- * The client's part of the fixed newstyle handshake, spoken by the replica's gate to its export: the plain GO, nothing
- * negotiated, so that only simple replies can follow. Pure: bytes in, bytes out.
+ * The client's part of NBD's fixed newstyle handshake, which the secondary's gate performs with its local NBD export.
+ * It sends only the option GO and negotiates nothing, so that the server can send only simple replies. This file does
+ * no I/O.
  */
 import {
   fixed_newstyle_flag,
@@ -24,7 +25,7 @@ import {
 
 export interface ClientStep {
   readonly send: Buffer;
-  /** The export's size once the handshake is done: requests may follow. */
+  /** It is the export's size once the handshake is complete and requests may be sent. Before that it is null. */
   readonly size_bytes: number | null;
 }
 
@@ -42,7 +43,9 @@ export class ClientHandshake {
     this.#name = name;
   }
 
-  /** @throws {@link NbdFault} when the export is not there, is not writable or lacks a command, or talks nonsense. */
+  /**
+   * @throws {@link NbdFault} if the export is missing, is read-only, lacks a needed command, or violates the protocol
+   */
   push(chunk: Buffer): ClientStep {
     this.#buffered = Buffer.concat([this.#buffered, chunk]);
     if (!this.#greeted) return { send: this.#takeGreeting() ?? nothing, size_bytes: null };
@@ -79,7 +82,10 @@ export class ClientHandshake {
     return Buffer.concat([header, data]);
   }
 
-  /** true: acknowledged; false: more follows; null: not all of it is here. */
+  /**
+   * Returns true for the final acknowledgment, false for a reply that others follow, and null if the reply is still
+   * incomplete.
+   */
   #takeReply(): boolean | null {
     const bytes = this.#buffered;
     if (bytes.length < option_reply_header_bytes) return null;

@@ -1,6 +1,7 @@
 /**
- * Answers every request with EIO: how a guest is let go on without its replica. The answer is made when the whole
- * request has come, its data is thrown away. Guarantees no other answer.
+ * Answers every NBD request with EIO, and never with anything else. The errors make QEMU stop mirroring, so that the
+ * guest continues without its secondary replica. A request is answered when all of it has arrived, and its data is
+ * discarded.
  */
 import { HeaderScanner } from './header-scanner.ts';
 import { command, errorReply, NbdFault, request_header_bytes, requestPayload } from './nbd-wire.ts';
@@ -26,7 +27,7 @@ export class ErrorAnswers {
     return this.#scanner.fault;
   }
 
-  /** One answer for each request that this chunk completes. Look at `fault` afterwards. */
+  /** Returns one answer for each request that this chunk completes. The caller must check `fault` afterwards. */
   push(chunk: Buffer): readonly Buffer[] {
     this.#answers = [];
     this.#scanner.push(chunk);

@@ -1,8 +1,12 @@
 /**
- * Finds the headers in a stream of header, data, header, data … as it passes through. Data is never copied nor kept.
- * Guarantees: what it lets pass depends on the bytes alone, not on how they were cut into chunks; nothing of a header
- * passes before the whole of it was looked at, nor before the first of its data has come: alone it is of no use to the
- * other side, and QEMU sends both apart; after a fault nothing passes any more.
+ * Finds the headers in a stream of messages, each of which is a header followed by data. It never copies or keeps the
+ * data.
+ *
+ * - What it forwards depends only on the bytes, and not on how they were split into chunks.
+ * - It forwards no part of a header before the whole header has been checked.
+ * - It also holds a header back until the first of its data has arrived. QEMU sends the two separately, and the
+ *   receiver can do nothing with the header alone.
+ * - After a fault it forwards nothing.
  */
 import type { NbdFault } from './nbd-wire.ts';
 
@@ -16,7 +20,7 @@ export interface HeaderWatcher {
 
 export class HeaderScanner {
   readonly #watcher: HeaderWatcher;
-  /** A header of which only a part has come, or nothing of its data. */
+  /** The header that is held back, because it is incomplete or because none of its data has arrived. */
   readonly #held: Buffer;
   #held_bytes = 0;
   #data_left = 0;
@@ -31,12 +35,15 @@ export class HeaderScanner {
     return this.#fault;
   }
 
-  /** A header has come whole and not all of its data. */
+  /** Whether a complete header has arrived, but not yet all of its data. */
   get inData(): boolean {
     return this.#data_left > 0;
   }
 
-  /** What of the stream may pass now, in order: the chunk as it is, in nearly every case. Look at `fault` afterwards. */
+  /**
+   * Returns the bytes that may be forwarded now, which nearly always are the unchanged chunk. The caller must check
+   * `fault` afterwards.
+   */
   push(chunk: Buffer): readonly Buffer[] {
     if (this.#fault !== null) return [];
     const passed: Buffer[] = [];

@@ -1,36 +1,40 @@
 /**
- * Takes some messages out of a stream of header, data, header, data … and puts others in. Guarantees: the rest passes as
- * it comes, without being kept; nothing is put into the middle of a message. It checks nothing: that is the guard's.
+ * Replaces or inserts messages in a stream in which each message is a header followed by data. All other bytes are
+ * forwarded at once, without being buffered, and nothing is inserted in the middle of a message. It validates nothing,
+ * because `TransmissionGuard` does that.
  */
 
 export interface Message {
   readonly data_bytes: number;
-  /** Is given the whole message, and answers what goes on in its place. Absent: it passes. */
+  /**
+   * Receives the whole message, and returns what is forwarded instead. Without this function, the message is forwarded
+   * unchanged.
+   */
   readonly replace?: (whole: Buffer) => readonly Buffer[];
 }
 
 export class MessageTap {
   readonly #header_bytes: number;
   readonly #look: (bytes: Buffer, at: number) => Message;
-  /** The beginning of a header. */
+  /** The beginning of a header whose rest has not arrived yet. */
   #part: Buffer | null = null;
   #left_bytes = 0;
   #replace: Message['replace'];
   readonly #taken: Buffer[] = [];
   readonly #inserted: Buffer[] = [];
 
-  /** @param look at the header at `at` */
+  /** @param look inspects the header at the offset `at`, and says how its message is treated */
   constructor(header_bytes: number, look: (bytes: Buffer, at: number) => Message) {
     this.#header_bytes = header_bytes;
     this.#look = look;
   }
 
-  /** A whole message, to go out with a later {@link push}. */
+  /** Queues a whole message. A later {@link push} returns it between two other messages. */
   insert(...pieces: readonly Buffer[]): void {
     this.#inserted.push(...pieces);
   }
 
-  /** What goes on now. */
+  /** Returns the bytes that can be forwarded now. */
   push(chunks: readonly Buffer[]): readonly Buffer[] {
     const out = this.#left_bytes === 0 ? this.#inserted.splice(0) : [];
     for (const chunk of chunks) this.#scan(this.#part ? Buffer.concat([this.#part, chunk]) : chunk, out);

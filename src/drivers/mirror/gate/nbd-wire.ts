@@ -4,7 +4,7 @@
  * so that whatever else comes is a fault.
  */
 
-/** What the other side must not have said; the connection it came on is of no use any more. */
+/** The other side has violated the protocol, so the connection must be closed. */
 export class NbdFault extends Error {
   override readonly name = 'NbdFault';
 }
@@ -30,15 +30,19 @@ export const info = { export: 0, block_size: 3 } as const;
 export const command = { read: 0, write: 1, disconnect: 2, flush: 3, trim: 4, write_zeroes: 6 } as const;
 
 /**
- * What QEMU is told in every mode, and what an export must offer: has_flags, send_flush, send_fua, send_trim,
- * send_write_zeroes. Not fast_zero, whose ordinary answer is an error; nothing that brings other replies.
+ * The gate always announces these features to QEMU, so the secondary's export must offer them: has_flags, send_flush,
+ * send_fua, send_trim and send_write_zeroes. It omits fast_zero, for which an error is a normal answer, and every
+ * feature that needs other kinds of replies.
  */
 export const transmission_flags = 1 | 4 | 8 | 32 | 64;
 export const read_only_flag = 2;
 
-/** Most of one read or write: what QEMU's client and server take. */
+/** The largest read or write. QEMU's client and server have the same limit. */
 export const max_payload_bytes = 32 << 20;
-/** Most data of one option or of the answer to it, and most options in one handshake. QEMU sends some dozens and three. */
+/**
+ * The limits on the size of one option or its answer, and on the number of options in a handshake. QEMU sends three
+ * options of a few dozen bytes.
+ */
 export const max_option_bytes = 8192;
 export const max_options = 32;
 
@@ -63,12 +67,15 @@ export function writeReply(handle: bigint, error: { readonly code?: string | und
   return reply;
 }
 
-/** The reply that says EIO to the request whose header is at `at`. */
+/** Returns a reply with the error EIO for the request whose header is at the offset `at`. */
 export function errorReply(request: Buffer, at: number): Buffer {
   return writeReply(request.readBigUInt64BE(at + 8), { code: 'EIO' });
 }
 
-/** How many bytes of data follow the request whose header is at `at`; a fault if we do not know such a request. */
+/**
+ * Returns how many bytes of data follow the request whose header is at the offset `at`, or a fault if the request is
+ * invalid.
+ */
 export function requestPayload(bytes: Buffer, at: number): number | NbdFault {
   const magic = bytes.readUInt32BE(at);
   if (magic !== request_magic)

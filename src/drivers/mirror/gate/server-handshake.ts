@@ -1,7 +1,8 @@
 /**
- * The server's part of the fixed newstyle handshake, spoken to QEMU by the gate itself and never by the replica. It
- * understands EXPORT_NAME, INFO, GO and ABORT; every other option (structured replies, extended headers, TLS, meta
- * contexts) is answered as unsupported, so that only simple replies can follow. Pure: bytes in, bytes out.
+ * The server's part of NBD's fixed newstyle handshake. The primary's gate performs it with QEMU itself, and never
+ * forwards it to the secondary node. It supports the options EXPORT_NAME, INFO, GO and ABORT. It refuses all others
+ * (structured replies, extended headers, TLS, meta contexts), so that only simple replies are used. This file does no
+ * I/O.
  */
 import {
   fixed_newstyle_flag,
@@ -30,7 +31,10 @@ export interface ServedExport {
 
 export interface ServerStep {
   readonly send: Buffer;
-  /** `go`: requests follow. `abort`: the client leaves in good order. null: more is expected. */
+  /**
+   * It is `go` if requests follow, `abort` if the client has ended the handshake cleanly, and null while the handshake
+   * continues.
+   */
   readonly end: 'go' | 'abort' | null;
 }
 
@@ -57,7 +61,7 @@ export class ServerHandshake {
     return greeting;
   }
 
-  /** @throws {@link NbdFault} on anything that no such client sends. */
+  /** @throws {@link NbdFault} if the client violates the protocol, or asks for another export */
   push(chunk: Buffer): ServerStep {
     this.#buffered = Buffer.concat([this.#buffered, chunk]);
     const send: Buffer[] = [];

@@ -1,7 +1,7 @@
 /**
- * Watches one NBD connection after its handshake, both directions. Guarantees: requests that are sent on and not
- * answered are known and bounded in number; a reply passes only if it answers one of them; where `errors` is
- * `refuse`, no reply that reports an error ever passes.
+ * Validates both directions of one NBD connection after its handshake. It tracks the requests that were forwarded and
+ * not answered yet, and limits their number. A reply is forwarded only if it answers one of them. With `errors:
+ * 'refuse'`, a reply that reports an error is never forwarded.
  */
 import { HeaderScanner } from './header-scanner.ts';
 import {
@@ -17,7 +17,10 @@ import {
 
 export interface GuardOptions {
   readonly max_in_flight: number;
-  /** `refuse`: an error reply is a fault. `pass`: it is a reply like others, for somebody behind us who refuses it. */
+  /**
+   * With `refuse`, an error reply is a fault of the connection. With `pass`, it is forwarded, and the primary's gate
+   * refuses it later.
+   */
   readonly errors: 'refuse' | 'pass';
 }
 
@@ -29,7 +32,7 @@ export interface Write {
 
 export class TransmissionGuard {
   readonly #options: GuardOptions;
-  /** By handle: how many bytes a good reply carries. */
+  /** For each unanswered request, by its handle, this is the number of data bytes in a successful reply. */
   readonly #in_flight = new Map<bigint, number>();
   readonly #requests: HeaderScanner;
   readonly #replies: HeaderScanner;
@@ -63,14 +66,14 @@ export class TransmissionGuard {
     return this.#passed_error;
   }
 
-  /** What one side must not have said; null while all is well. */
+  /** The protocol violation that either side has committed, or null if there was none. */
   get fault(): NbdFault | null {
     return this.#requests.fault ?? this.#replies.fault;
   }
 
   /**
-   * No request that has passed whole is unanswered. One that has passed in part only, or not at all yet, is carried out by
-   * nobody, if nothing follows.
+   * Whether every request that was forwarded completely has been answered. An incomplete request does not count,
+   * because the server cannot execute it unless the rest follows.
    */
   get settled(): boolean {
     return this.complete_in_flight === 0;
@@ -93,12 +96,12 @@ export class TransmissionGuard {
     this.#in_flight.delete(handle);
   }
 
-  /** What of a chunk from the client may go to the server. */
+  /** Returns the parts of a chunk from the client that may be forwarded to the server. */
   requests(chunk: Buffer): readonly Buffer[] {
     return this.#requests.push(chunk);
   }
 
-  /** What of a chunk from the server may go to the client. */
+  /** Returns the parts of a chunk from the server that may be forwarded to the client. */
   replies(chunk: Buffer): readonly Buffer[] {
     return this.#replies.push(chunk);
   }

@@ -1,7 +1,10 @@
 /**
- * This host's part in `skein ha disarm`, and in a planned loss of the quorum (docs/internals/fencing.md, "Disarming"): its agent and keeper let guests run on without a lease.
- * Guarantees: they do so only after the log says that silence proves nothing of this node; and the log says that it does
- * again only after the keeper is armed. A host that is cut off when the cluster arms again stays as it is.
+ * This host's part in `skein ha disarm`, and in a planned loss of the quorum (docs/internals/fencing.md, "Disarming").
+ * While the host is disarmed, its agent and its keeper let guests run without a lease, so the leader must not fail them
+ * over merely because the host is unreachable.
+ *
+ * The host therefore disarms only after the Raft log has marked it as disarmed, and that mark is removed only after the
+ * keeper is armed again. A host that is unreachable when the period ends stays disarmed and marked.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -15,14 +18,17 @@ export interface DisarmDeps {
   readonly state: Pick<StateView, 'get'>;
   readonly keeper: Pick<KeeperClient, 'armed' | 'setArmed'>;
   readonly node_uuid: string;
-  /** A live lease, and all is applied that was committed when it was granted: what the state says holds now. */
+  /**
+   * Whether the local state is current: the lease is valid, and every entry that was committed at its grant has been
+   * applied.
+   */
   isCurrent(): boolean;
   propose(command: Command): Promise<void>;
 }
 
 export interface Disarm {
   isArmed(): boolean;
-  /** Entries were applied, or a lease was granted. */
+  /** Call it after entries were applied or a lease was granted. */
   wake(): void;
   stop(): void;
 }
@@ -44,7 +50,8 @@ export function createDisarm(deps: DisarmDeps): Disarm {
       env.log('warn', 'HA is disarmed: guests keep running without a lease');
       return;
     }
-    // Under a live lease: otherwise the keeper would end them all at once.
+    // This needs a valid lease, which `wake` has checked. Without one, the keeper would kill all HA-managed guests at
+    // once.
     await keeper.setArmed(true);
     armed = true;
     if (since === undefined) return;

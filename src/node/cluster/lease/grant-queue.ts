@@ -1,8 +1,12 @@
 /**
- * The leader's side of the leases, without waits: renewals come in, a quorum round begins, it ends, grants go out.
- * Guarantees (docs/internals/fencing.md, "Rules for the node"): a grant leaves only after a round that began after its renewal arrived (2);
- * it carries the index as of the end of that round (3); a barred node gets none (4); what was heard lives in this
- * term's memory only (7, 9); a renewal of an older boot counts for nothing (8). Every refusal says why.
+ * The leader's bookkeeping for leases, without timers or I/O. Nodes send renewals, the leader confirms its leadership
+ * in a quorum round, and then it grants them (docs/internals/fencing.md, "Rules for the leader").
+ *
+ * - A grant needs a round that began after its renewal arrived, so a deposed leader cannot grant.
+ * - A grant names the Raft index at the end of that round, which the node must apply before it starts a guest.
+ * - A barred node gets no grant. The leader bars a node while it acts on that node's failure.
+ * - Heartbeats are remembered only in memory, and only for this term.
+ * - A renewal from an earlier boot of the node is refused.
  */
 
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
@@ -20,7 +24,10 @@ interface Waiting {
   readonly answer: (answer: GrantAnswer) => void;
 }
 
-/** Values that an earlier grant or report named and that the node may hold until `until_ms`. */
+/**
+ * Lease timings from an earlier grant or renewal. The node may still use them until `until_ms`, even if the cluster's
+ * are shorter by now.
+ */
 interface Held {
   readonly lease_ms: number;
   readonly guard_slack_ms: number;
@@ -37,20 +44,20 @@ interface Known {
   report_index: number | undefined;
   wall_s: number | undefined;
   applied: number;
-  /** When `applied` last moved, or had nothing to move to. */
+  /** When the node's applied index last advanced, or was last up to date. */
   progressed_at_ms: number;
 }
 
 export interface GrantInput {
   readonly now_ms: number;
   readonly ha: HaParams;
-  /** The boot in the log; null: unknown node. */
+  /** The node's boot number in the Raft log, or null if the node is unknown. */
   readonly logged_boot: number | null;
   /** The leader's own applied index. */
   readonly applied: number;
 }
 
-/** More waiting renewals than any pool has nodes: beyond it somebody is broken, and the oldest is turned away. */
+/** No cluster has this many nodes. If more renewals are waiting, something is broken, and the oldest is refused. */
 export const max_waiting = 1024;
 
 export class GrantQueue {
@@ -59,7 +66,7 @@ export class GrantQueue {
   #waiting = new Map<string, Waiting>();
   #round: Map<string, Waiting> | null = null;
 
-  /** Takes a renewal in for the next round, or answers with a refusal at once. */
+  /** Queues a renewal for the next quorum round, or refuses it at once. */
   offer(renewal: LeaseRenewal, input: GrantInput, answer: (answer: GrantAnswer) => void): void {
     const known = this.#known.get(renewal.node);
     const refusal = this.#refusal(renewal, known, input);
@@ -71,7 +78,8 @@ export class GrantQueue {
     const fresh = this.#note(renewal, known, input);
     this.#known.set(node, fresh);
     if (input.now_ms - fresh.progressed_at_ms > horizonMs(input.ha, largest(fresh))) {
-      // Its heartbeat lives and its replica does not: what it believes is old, so what it holds must end.
+      // The node sends heartbeats but no longer applies the Raft log. It acts on an outdated state, so its lease must
+      // expire.
       answer({
         ok: false,
         reason: `the node has been stuck at Raft log entry ${renewal.applied} for too long`,
@@ -92,7 +100,7 @@ export class GrantQueue {
     const highest = Math.max(input.logged_boot, known?.boot ?? 0);
     if (boot < highest) return `the renewal is from boot ${boot}, but the node is already in boot ${highest}`;
     if (this.#bars.has(node)) return 'the node is being declared lost';
-    // By time and not by sequence: an agent that died and came back counts from one again, its host's clock does not.
+    // The order is judged by the sender's clock, because the sequence number begins again at 1 when its agent restarts.
     if (known !== undefined && known.boot === boot && sent_at_ms < known.sent_at_ms)
       return 'the renewal arrived out of order';
     return null;
@@ -129,7 +137,7 @@ export class GrantQueue {
     }
   }
 
-  /** True when a quorum round should begin now: somebody waits and none is under way. The caller starts it after this returns. */
+  /** Returns true if renewals are waiting and no round is in progress. The caller must then start a quorum round. */
   beginRound(): boolean {
     if (this.#round !== null || this.#waiting.size === 0) return false;
     this.#round = this.#waiting;
@@ -137,7 +145,7 @@ export class GrantQueue {
     return true;
   }
 
-  /** The round is over: everybody that it served is answered. `confirmed` null: it failed. */
+  /** Answers all renewals of the round that has ended. `confirmed` is null if the round reached no quorum. */
   endRound(confirmed: { readonly index: number; readonly term: number } | null, ha: HaParams): void {
     const round = this.#round;
     this.#round = null;
@@ -155,7 +163,10 @@ export class GrantQueue {
     }
   }
 
-  /** Rule 4: nothing is granted to the node until the returned function is called. Bars add up. */
+  /**
+   * Refuses all grants to the node until the returned function is called. If there are several bars, all must be
+   * lifted.
+   */
   bar(node: string): () => void {
     this.#bars.set(node, (this.#bars.get(node) ?? 0) + 1);
     let lifted = false;
@@ -168,7 +179,7 @@ export class GrantQueue {
     };
   }
 
-  /** What this term heard; nodes not heard are not in it. */
+  /** The last heartbeat of each node that has renewed its lease in this term. */
   heard(): ReadonlyMap<string, HeardNode> {
     return new Map(
       [...this.#known].map(([uuid, known]) => [
@@ -199,7 +210,7 @@ export class GrantQueue {
     return known && liveNode(known, now_ms);
   }
 
-  /** The lead is lost: nobody is answered with a grant any more, and nothing is remembered. */
+  /** Call it when the leadership is lost. It refuses all waiting renewals, and forgets everything. */
   clear(): void {
     for (const batch of [this.#waiting, this.#round]) {
       for (const { answer } of batch?.values() ?? []) answer({ ok: false, reason: 'no longer the leader' });
@@ -211,7 +222,10 @@ export class GrantQueue {
   }
 }
 
-/** Keeps the array of guests while they are the same: repair and placement then keep what they have made of it. */
+/**
+ * Reuses the previous array of guests if its contents are equal, because repair and placement cache results by its
+ * identity.
+ */
 function withKnownGuests(live: LeaseRenewal['live'], known: LeaseRenewal['live']): LeaseRenewal['live'] {
   return live !== known && sameData(known.guests, live.guests) ? { ...live, guests: known.guests } : live;
 }
@@ -220,7 +234,10 @@ function liveNode({ live, boot, heard_at_ms, wall_s }: Known, now_ms: number): L
   return { ...live, boot, age_ms: now_ms - heard_at_ms, ...(wall_s !== undefined && { wall_s }) };
 }
 
-/** Beyond L + K + 2 W on the slowest clock a value is in force nowhere. */
+/**
+ * After the failover timeout that follows from these timings, the node can no longer be using them, even if its clock
+ * is slow.
+ */
 function holdUntil(now_ms: number, ha: HaParams, lease_ms: number, guard_slack_ms: number): Held {
   const held = { lease_ms, guard_slack_ms, kill_ms: ha.kill_ms };
   return { ...held, until_ms: now_ms + horizonMs(ha, held) };

@@ -1,3 +1,9 @@
+/**
+ * Enforces the lease on this host's guests. In each pass, the guard lists the guests and acts by the stage of the lease:
+ * it pauses or kills HA-managed guests if the lease is late, and resumes them when it returns. It also kills guests that
+ * this node no longer owns. This file decides when a pass runs, and guest-fencer.ts acts.
+ */
+
 import type { Instance } from '../../../config/model.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import type { LeaseStage } from '../ha/ha-types.ts';
@@ -7,40 +13,48 @@ import { createGuestSweep } from './guest-sweep.ts';
 export interface GuardDeps extends FencerDeps {
   readonly drivers: Pick<Drivers, 'hypervisors' | 'storage'>;
   stage(): LeaseStage;
-  /** Until guests are next to be paused or killed if no grant comes; null: no such stage is ahead. */
+  /**
+   * The time until guests must next be paused or killed if the lease is not renewed, or null if no such stage is ahead.
+   */
   nextHarm_ms(): number | null;
-  /** false: guests run on without a lease for now. */
+  /** It returns false while HA is disarmed, when guests keep running without a lease. */
   isArmed(): boolean;
 }
 
 export interface Guard {
-  /** A renewal, a grant, an entry applied: looks if something that matters here is new. */
+  /**
+   * Call it after a renewal, a grant or an applied entry. It starts a pass if the lease's stage or an instance has
+   * changed.
+   */
   wake(): void;
-  /** Looks now if the next look is due within this time anyway, which saves the host a wake-up. */
+  /** Starts a pass now if the next one is due within this time anyway, which saves the host a wake-up. */
   lookEarly(within_ms: number): void;
-  /** A step has ended on this node: what it began may run since the last look. */
+  /**
+   * Call it when a step of a job has ended on this node. The step may have started a guest that the last pass did not
+   * see.
+   */
   acted(): void;
   stop(): void;
 }
 
 const idle_ms = 1_000;
-/** Until a look that proves what the last one did. */
+/** After pausing or killing a guest, the guard checks the result this much later. */
 const proof_ms = 50;
-/** Between two looks at a guest with which something failed. */
+/** The delay before a pass that has failed is repeated. */
 const retry_ms = 250;
 /**
  * How often the clock and the Raft log are polled while a pass may soon be due. Timers stop while the host is suspended
  * but the lease keeps expiring, and an entry that changes nothing does not wake the guard.
  */
 const glance_ms = 50;
-/** A timer comes up to this much too early, or a rounding error does. */
+/** A timer can fire this much too early, so a pass counts as due within this time. */
 const least_wait_ms = 1;
 
-/** What a look decides by, besides the guests themselves. */
+/** The inputs of a pass, apart from the list of guests. */
 interface Grounds {
   readonly stage: LeaseStage;
   readonly may_start: boolean;
-  /** The same array until an instance changes. */
+  /** The state returns the same array until an instance changes, so arrays are compared by identity. */
   readonly instances: readonly Instance[];
 }
 
@@ -51,9 +65,9 @@ export function createGuard(deps: GuardDeps): Guard {
   let stopped = false;
   let acting = false;
   let again = false;
-  /** Of the look begun last; null: before the first. */
+  /** The inputs of the latest pass, or null before the first. */
   let seen: Grounds | null = null;
-  /** When the next look is due whatever happens. */
+  /** The time of the next routine pass. */
   let due_ms = 0;
 
   const grounds = (): Grounds => ({
@@ -62,7 +76,10 @@ export function createGuard(deps: GuardDeps): Guard {
     instances: state.list('instances'),
   });
 
-  /** A look now could only find what the next one finds anyway: guests that began or ended by themselves. */
+  /**
+   * Whether the inputs are unchanged. A pass could then find only guests that have started or ended, which the routine
+   * pass finds too.
+   */
   function nothingNew(): boolean {
     if (seen === null) return false;
     const now = grounds();
@@ -87,7 +104,7 @@ export function createGuard(deps: GuardDeps): Guard {
   }
 
   function delayToNext(): number {
-    // Another stage asks for another act, whatever failed with the last one.
+    // A new stage needs a different action at once, so it does not wait for the retry of a failed one.
     if (deps.stage() !== seen?.stage) return 0;
     if (sweep.failed) return retry_ms;
     if (again || !nothingNew()) return 0;
@@ -95,7 +112,7 @@ export function createGuard(deps: GuardDeps): Guard {
   }
 
   let cancel: () => void = () => undefined;
-  /** Waits until the next look is due, a pause or kill is, or a glance may show that something is new. */
+  /** Sleeps until the next routine pass, the next stage that pauses or kills guests, or the next poll for changes. */
   function wait(): void {
     cancel();
     const harm_ms = deps.nextHarm_ms();
@@ -136,7 +153,7 @@ export function createGuard(deps: GuardDeps): Guard {
   return {
     wake() {
       if (sweep.failed || !nothingNew()) run();
-      // A lease of another length may end sooner than the one before.
+      // The timer is set again, because a new lease may be shorter and expire before the previous one would have.
       else if (!acting) wait();
     },
     lookEarly(within_ms) {

@@ -1,13 +1,19 @@
 /**
- * A keeper that asks once more in the moment of a start. Drivers wait for many things between the decision to start a
- * guest and the spawn; an agent that was frozen meanwhile has a fresh lease and an old decision. Guarantees: the answer
- * and the spawn's leaving are one moment, and the keeper judges it by the leases told before it.
+ * Wraps the keeper, which spawns guests, so that the lease and the ownership are checked again at the moment of the
+ * spawn. Drivers await many things after the decision to start a guest. An agent that was frozen meanwhile can have a
+ * fresh lease, although the instance has moved to another node.
+ *
+ * Nothing is awaited between the check and the request. The keeper therefore judges the request by a lease that was
+ * known at the check, and not by a later one.
  */
 
 import type { ProcessKeeper, ProcessSpec } from '../../../drivers/process/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
 
-/** @param refusal why this process may not start now (lease, applied index, or an epoch in its tag that is not ours any more); null when it may. */
+/**
+ * @param refusal returns why the process must not start now, or null. The reasons are an invalid lease, a Raft log that
+ * is not applied yet, and an epoch that this node no longer owns.
+ */
 export function guardedKeeper(
   keeper: ProcessKeeper,
   refusal: (spec: ProcessSpec) => string | null,

@@ -1,4 +1,11 @@
-/** Pauses, resumes and kills the guests of this host, each call with a time limit. The guard (guard.ts) decides when. */
+/**
+ * Pauses, resumes and kills the guests of this host, with a timeout on each call. The guard (guard.ts) decides when,
+ * and calls these functions in passes over all guests.
+ *
+ * The keeper is the supervisor process. When the lease expires, it freezes the guests that were reported to it as
+ * paused, and kills the others. A guest is "held" if the keeper has frozen its process at the agent's request. A
+ * process is "needed" if it is the source of a post-copy migration, and still has part of the guest's memory.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
@@ -20,16 +27,16 @@ export interface FencerDeps {
   readonly drivers: Pick<Drivers, 'storage'>;
   readonly node_uuid: string;
   readonly boot: number;
-  /** Until the lease ends. */
+  /** The time until the lease expires. */
   left_ms(): number;
-  /** null: a live lease whose index is applied here. */
+  /** Returns null if the lease is valid and the local state is current. Otherwise it returns the reason. */
   mayStart(): string | null;
   isProtected(instance: Instance): boolean;
-  /** Resolves when the keeper has taken it in. */
+  /** Tells the keeper whether the guest is proven to be paused, and resolves when the keeper has recorded that. */
   setPaused(name: string, proven: boolean): Promise<void>;
-  /** Freezes a guest as it is. Resolves when nothing of it executes. */
+  /** Freezes the guest's process without draining its I/O. It resolves when none of its threads runs. */
   hold(name: string): Promise<void>;
-  /** Lets it go on as it was, under a live lease. false: it was not held. */
+  /** Thaws a held guest, which needs a valid lease. It resolves with false if the guest was not held. */
   letGo(name: string): Promise<boolean>;
   /** A guest was paused, resumed or ended. */
   changed(): void;
@@ -51,10 +58,10 @@ export interface GuestFencer {
   endSuperseded(found: readonly Found[]): Promise<void>;
 }
 
-/** Longest that a pause may take; less when the lease ends before. */
+/** The timeout for pausing a guest. It is shorter if the lease expires sooner. */
 const pause_timeout_ms = 1_000;
 const pause_least_ms = 50;
-/** Longest wait for a kill, a resume, a word to the keeper; what hangs longer is looked at again. */
+/** The timeout for a kill, a resume or a request to the keeper. The next pass retries whatever has timed out. */
 const driver_timeout_ms = 10_000;
 
 export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFencer {
@@ -64,7 +71,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   const limited = <T>(act: Promise<T>, timeout_ms: number, what: string) =>
     within(env.after, act, timeout_ms, what);
   const paused = new Set<string>();
-  /** Tags of processes that are only needed for their memory, as the keeper was told. */
+  /** The sources of post-copy migrations, as `UUID:EPOCH`, that were already reported to the keeper as paused. */
   const needed = new Set<string>();
   /** Guests that this agent has held without stopping them first. They run as soon as they are thawed. */
   const only_held = new Set<string>();
@@ -88,7 +95,10 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     deps.changed();
   }
 
-  /** Superseded: its instance is gone, or belongs to another node, boot or epoch. Only a state that is current says so. */
+  /**
+   * Kills each guest whose instance was removed, or belongs to another node, boot or epoch. It acts only on a current
+   * state, because an outdated one could kill a rightful guest.
+   */
   async function endSuperseded(found: readonly Found[]): Promise<void> {
     if (deps.mayStart() !== null) return;
     await forEach(
@@ -99,21 +109,25 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
 
   async function pause({ driver, guest }: Found): Promise<void> {
     const timeout_ms = Math.min(pause_timeout_ms, Math.max(pause_least_ms, deps.left_ms()));
-    // Before the act: a pause that took effect after we gave it up must be undone too when the lease is back.
+    // This is recorded first. A pause that takes effect after its timeout must also be undone when the lease returns.
     paused.add(guest.name);
     const may_stop = !isMirrored(guest) || isAwaited(guest);
     if (may_stop) only_held.delete(guest.name);
     else if (!guest.held && !thawed.has(guest.name)) only_held.add(guest.name);
     const stands =
       may_stop && (await limited(driver.pause(guest.name, timeout_ms), timeout_ms, 'pausing the guest'));
-    // What would go on by itself is held as well: it would do so before anybody has compared its epoch.
+    // A guest that is not reliably paused is frozen. For example, QEMU resumes a guest when its migration fails, and it
+    // would then run before this node has checked that it still owns it.
     if (!stands) await limited(deps.hold(guest.name), timeout_ms, 'freezing the guest');
     env.log('warn', 'paused a guest: the lease was not renewed', { guest: guest.name });
     deps.changed();
     if (stands) await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'notifying the keeper');
   }
 
-  /** Without a lease the keeper freezes it, as one that is proven paused, and ends it not: its guest would be lost. */
+  /**
+   * Reports the source of a post-copy migration as paused. If the lease expires, the keeper then freezes it instead of
+   * killing it, which would lose the guest's memory.
+   */
   async function keepNeeded(found: readonly Found[]): Promise<void> {
     const now = new Map(
       found
@@ -134,9 +148,9 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     await forEach(found, async (one) => {
       if (isNeeded(one.guest)) return;
       const instance = state.get('instances', one.guest.uuid);
-      // What we do not know is treated as protected.
+      // A guest whose instance is unknown is fenced too, to be safe.
       if (instance && !deps.isProtected(instance)) return;
-      // Proof is what the hypervisor says now, not what was done some time ago.
+      // Only the state that the hypervisor reports now counts as proof. An earlier request to pause does not.
       if (paused.has(one.guest.name) && one.guest.state === 'paused') return;
       unproven = true;
       if (kill) await end(one, 'the lease expired before the guest was confirmed paused');
@@ -147,7 +161,8 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   async function resume(one: Found): Promise<void> {
     const { driver, guest } = one;
     if (!ours(guest)) return end(one, 'it was reassigned while this node had no lease');
-    // Asked in the moment in which lease and epoch were looked at, and judged by the keeper under the lease of then.
+    // Nothing was awaited since the lease and the epoch were checked, so the keeper judges this request by the same
+    // lease.
     if (guest.held && (await limited(deps.letGo(guest.name), driver_timeout_ms, 'thawing the guest'))) {
       if (!only_held.delete(guest.name)) {
         thawed.add(guest.name);
@@ -155,22 +170,22 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
       }
       return resumed(guest);
     }
-    // Of one that is on its way to another host, the log says who lets it go on.
+    // A guest that is being migrated stays paused. The migration's outcome in the Raft log decides where it resumes.
     if (isMigrating(guest)) return;
     const instance = state.get('instances', guest.uuid);
     const jobs = usesDiskGate(instance?.disk_template ?? '')
       ? await limited(mirrorJobs(driver, guest.name), list_timeout_ms, 'querying the disk mirrors')
       : null;
-    // Withdrawn before the resume: a guest that runs must not count as proven paused.
+    // The keeper is told first, because it must never take a running guest for one that is proven to be paused.
     await limited(deps.setPaused(guest.name, false), driver_timeout_ms, 'notifying the keeper');
-    // Looked up again: the wait may have outlived the lease, or the epoch.
+    // The conditions are checked again, because the lease or the ownership may have ended during the wait.
     if (deps.mayStart() !== null || !ours(guest) || isMigrating(guest)) {
       unresumed = true;
       await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'notifying the keeper');
       return;
     }
     if (instance && jobs !== null && !writesAllCopies(state, instance, jobs)) {
-      // It was sent here: whoever has its disks written to their second copies lets it go on then.
+      // The guest has just migrated here, and its disks are not mirrored yet. The migration resumes it once they are.
       paused.delete(guest.name);
       return;
     }
@@ -184,7 +199,10 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     deps.changed();
   }
 
-  /** It was held during a reload, and the guest on the other host waits for its memory. */
+  /**
+   * Thaws the source of a post-copy migration that was held during a reload of the agent. The guest on the target is
+   * waiting for its memory.
+   */
   async function thawNeeded({ guest }: Found): Promise<void> {
     await limited(deps.letGo(guest.name), driver_timeout_ms, 'thawing the guest');
     await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'notifying the keeper');
@@ -209,7 +227,10 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     );
   }
 
-  /** An earlier agent of this boot may have paused guests. During a reload, others hold them at any time. */
+  /**
+   * Takes over the guests that an earlier agent of this boot has paused. Held guests are taken over in every pass,
+   * because the keeper and the start guard can hold them at any time during a reload.
+   */
   function adoptPaused(found: readonly Found[]): void {
     for (const { guest } of found) if (guest.held) paused.add(guest.name);
     if (adopted || sweep.failed) return;

@@ -9,7 +9,9 @@ import { inactiveReason } from '../../../config/sites/standby.ts';
 import type { GuestInfo } from '../../../drivers/hypervisor/types.ts';
 
 export interface GuestRoles {
-  /** Its instance, if that is given to this node, boot and epoch, and no other site has become its primary. */
+  /**
+   * Returns the guest's instance if it is assigned to this node, boot and epoch, and no other site has taken it over.
+   */
   ours(guest: GuestInfo): Instance | null;
   isAwaited(guest: GuestInfo): boolean;
   isMirrored(guest: GuestInfo): boolean;
@@ -25,20 +27,26 @@ export function guestRoles(state: StateView, node_uuid: string, boot: number): G
     return owner.node === node_uuid && owner.boot === boot && owner.epoch === guest.epoch ? instance : null;
   };
 
-  /** A copy that waits for the state of a guest which is to come here: it runs nothing, and may stay. */
+  /**
+   * Whether the process is the target of a migration in progress. It runs no guest code yet, so it need not be killed.
+   */
   const isAwaited = (guest: GuestInfo): boolean => {
     const migration = state.get('instances', guest.uuid)?.migration;
     return migration?.node === node_uuid && migration.boot === boot && migration.epoch === guest.epoch;
   };
   /**
-   * What stops it waits for its writes, which wait for its replica: the same cut may have taken that away. So it is held as
-   * it is; its disks are safe, since whoever takes it over first blocks its writes to the other replica.
+   * Whether the guest has replicated disks. Pausing it would wait for its writes, which the same network failure may
+   * have stalled, so its process is frozen instead. That is safe, because a node that takes the instance over first
+   * blocks these writes to its own replica.
    */
   const isMirrored = (guest: GuestInfo): boolean =>
     isReplicated(state.get('instances', guest.uuid)?.disk_template ?? '');
   const isMigrating = (guest: GuestInfo): boolean =>
     state.get('instances', guest.uuid)?.migration !== undefined;
-  /** It has gone on elsewhere, and part of its memory is still in this process, which cannot run it any more. */
+  /**
+   * Whether the process is the source of a post-copy migration. It can no longer run the guest, but the target still
+   * needs part of its memory.
+   */
   const isNeeded = (guest: GuestInfo): boolean => {
     const from = state.get('instances', guest.uuid)?.memory_from;
     if (from?.node !== node_uuid || from.boot !== boot || from.epoch !== guest.epoch) return false;

@@ -1,3 +1,5 @@
+/** Lists this host's guests and acts on them for the lease guard. A failure with one guest does not affect the others. */
+
 import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { within } from '../../../runtime/within.ts';
@@ -11,7 +13,10 @@ export interface Found {
 }
 
 export interface GuestSweep {
-  /** Something has failed since the guard last cleared this, so the list may be incomplete and acts are to be repeated. */
+  /**
+   * Something has failed since the guard last cleared this flag. The list may then be incomplete, and the guard must
+   * try again.
+   */
   failed: boolean;
   list(): Promise<readonly Found[]>;
   forEach(found: readonly Found[], act: (one: Found) => Promise<void>): Promise<void>;
@@ -20,7 +25,10 @@ export interface GuestSweep {
 export function createGuestSweep(env: Env, drivers: Pick<Drivers, 'hypervisors'>): GuestSweep {
   const sweep: GuestSweep = { failed: false, list, forEach };
 
-  /** A driver that cannot list says nothing of its guests, and must not hide those of the others. */
+  /**
+   * Lists the guests of all hypervisors. If one driver fails, its guests are unknown, but those of the others are still
+   * returned.
+   */
   async function list(): Promise<readonly Found[]> {
     const lists = await Promise.all(
       [...drivers.hypervisors.values()].map(async (driver): Promise<readonly Found[]> => {
@@ -45,7 +53,7 @@ export function createGuestSweep(env: Env, drivers: Pick<Drivers, 'hypervisors'>
     return lists.flat();
   }
 
-  /** Does `act` for each, side by side; what fails with one is said and tried again. */
+  /** Runs `act` for all guests concurrently. An error is logged and sets `failed`, so that the guard tries again. */
   async function forEach(found: readonly Found[], act: (one: Found) => Promise<void>): Promise<void> {
     await Promise.all(
       found.map(async (one) => {

@@ -1,4 +1,7 @@
-/** Collects what a host reports with its renewals, one collection at a time. */
+/**
+ * Collects the report of resources and guests that a host sends with its lease renewals. Only one collection runs at a
+ * time.
+ */
 
 import { sameData } from '../../../config/store/canonical.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -7,14 +10,16 @@ import type { LeaseRenewal } from '../ha/ha-types.ts';
 export interface HostReportDeps {
   readonly env: Env;
   applied(): number;
-  /** @param thorough false: what changes slowly, such as free memory, may be repeated from the last thorough look */
+  /**
+   * @param thorough if false, values that change slowly, such as free memory, may be reused from an earlier collection
+   */
   facts(thorough: boolean): Promise<LeaseRenewal['live']>;
 }
 
 export interface HostReport {
   /** Null until the first collection has ended. It stays the same object while its contents are the same. */
   last(): LeaseRenewal['live'] | null;
-  /** What was applied when the collection of the last report began. */
+  /** The Raft index that this node had applied when it began to collect the last report. */
   index(): number;
   /**
    * Updates the report, unless that takes too long, as it does on storage that hangs. A host that can renew its lease
@@ -24,7 +29,7 @@ export interface HostReport {
   makeNextThorough(): void;
 }
 
-/** Every so many routine renewals, and whenever the host has changed, it is looked at thoroughly. */
+/** One in this many collections measures everything again. So does the first one after `makeNextThorough`. */
 const thorough_every = 10;
 
 export function createHostReport(deps: HostReportDeps): HostReport {
@@ -50,7 +55,9 @@ export function createHostReport(deps: HostReportDeps): HostReport {
       );
   }
 
-  /** A look that begins after this call: one under way may have missed what has just changed. */
+  /**
+   * Resolves after a collection that begins after this call, because one in progress may have missed the latest change.
+   */
   function lookAgain(): Promise<void> {
     if (collecting === null) {
       collecting = collect().finally(() => {

@@ -1,8 +1,10 @@
 /**
- * Runs the grant queue on the leader, for one term: a renewal waits for a quorum round that begins after it arrived,
- * rounds follow each other and serve all that waited. Routine renewals wait a while for others, so that a leader of many
- * nodes runs a few rounds a second and not one for each. Made when the term's own entry is applied, stopped when the lead
- * is lost; after `stop` nothing is granted.
+ * Grants leases on the leader, for one term. Each renewal waits for a quorum round that begins after it arrived. Only
+ * one round runs at a time, and it serves all renewals that were waiting. Routine renewals wait briefly for others, so
+ * that the leader of a large cluster needs only a few rounds a second.
+ *
+ * It is created when the first entry of the term is applied, and stopped when the leadership is lost. After `stop` it
+ * grants nothing.
  */
 import type { HaParams } from '../../../config/model.ts';
 import type { LiveNode } from '../../../ops/types.ts';
@@ -10,25 +12,25 @@ import type { HeardNode, LeaseGrant, LeaseRenewal, SentRenewal } from '../ha/ha-
 import { GrantQueue } from './grant-queue.ts';
 
 export interface LeaseGranterPorts {
-  /** Boot-time clock. */
+  /** The boot-time clock, which also counts the time in which the host is suspended. */
   now_ms(): number;
   after(delay_ms: number, fn: () => void): () => void;
-  /** Confirmed by a quorum round that begins after the call. */
+  /** Resolves with the commit index once a quorum round that began after the call has confirmed the leadership. */
   readIndex(): Promise<{ readonly index: number; readonly term: number }>;
   /** The leader's own applied index. */
   applied(): number;
-  /** In force by the applied state. */
+  /** The cluster's current settings for high availability. */
   ha(): HaParams;
-  /** The node's boot number in the applied state; null: no such node. */
+  /** The node's boot number in the applied state, or null if there is no such node. */
   loggedBoot(node_uuid: string): number | null;
-  /** Told of each renewal as it comes. */
+  /** It is called for each renewal when it arrives. */
   heard?(renewal: LeaseRenewal, now_ms: number): void;
-  /** Renewals are heard and none is granted (recover-hold.ts, ha/lone-voter.ts); absent: never. */
+  /** While this returns true, renewals count as heartbeats but none is granted (recover-hold.ts, ha/lone-voter.ts). */
   hold?(): boolean;
   log(level: 'debug' | 'info' | 'warn' | 'error', message: string, fields?: Record<string, unknown>): void;
 }
 
-/** A renewal that was not granted; `code` travels over the mesh. */
+/** The error for a renewal that was not granted. Its `code` is sent to the calling node. */
 export class LeaseRefused extends Error {
   readonly code = 'refused';
   constructor(reason: string) {
@@ -54,7 +56,7 @@ export function createLeaseGranter(ports: LeaseGranterPorts): LeaseGranter {
   let term: number | null = null;
   let stopGathering: (() => void) | null = null;
 
-  /** Well inside the 0.3 L after which a node would call itself suspect. */
+  /** This delay must stay well below 30 % of the lease, after which a node without a grant stops starting guests. */
   const gatherMs = () => 0.4 * ports.ha().renew_ms;
 
   function gather(): void {
@@ -79,7 +81,7 @@ export function createLeaseGranter(ports: LeaseGranterPorts): LeaseGranter {
       grants.endRound(confirmed, ports.ha());
       round();
     };
-    // A round as old as a lease could grant nothing that still counts.
+    // A round is abandoned after the length of a lease, because its grants would already have expired.
     const cancel = ports.after(ports.ha().lease_ms, () => end(null));
     ports.readIndex().then(
       (read) => {

@@ -1,6 +1,6 @@
 /**
- * The node's side of the lease: renews every H, directly or through any peer that still reaches the leader, tells the
- * keeper each new deadline, and answers whether a guest may start now.
+ * The node's side of its lease. It renews the lease every `renew_ms`, directly or through a peer that still reaches the
+ * leader. It tells the keeper, which fences the guests, each new deadline, and it says whether a guest may start now.
  */
 
 import type { HaParams } from '../../../config/model.ts';
@@ -18,12 +18,14 @@ export interface LeaseLoopDeps extends HostReportDeps {
   readonly self_member: number;
   peers(): readonly number[];
   ha(): HaParams;
-  /** Whether every leader accepts a renewal without a report. Absent: no. */
+  /** Whether every possible leader accepts a renewal without the host's report. The default is false. */
   mayOmitReport?(): boolean;
-  /** Whether the cluster uses adaptive timing. Absent: no. */
+  /**
+   * Whether the cluster's feature level has adaptive timing, which sends fewer extra renewals. The default is false.
+   */
   isAdaptive?(): boolean;
   setLease(deadline_ms: number, guard_slack_ms: number): void;
-  /** The stage may have changed. */
+  /** It is called whenever the stage of the lease may have changed. */
   changed(): void;
   /** A routine renewal begins, and the next one follows after `interval_ms`. Other periodic work may share this wake-up. */
   onRoutine?(interval_ms: number): void;
@@ -31,14 +33,16 @@ export interface LeaseLoopDeps extends HostReportDeps {
 
 export interface LeaseLoop {
   stage(): LeaseStage;
-  /** null: yes. */
+  /** Returns null if a guest may start now, and otherwise the reason why not. */
   mayStart(): string | null;
   left_ms(): number;
-  /** Until guests are next to be paused or killed if no grant comes; null: no such stage is ahead. */
+  /**
+   * The time until guests must next be paused or killed if the lease is not renewed, or null if no such stage is ahead.
+   */
   nextHarm_ms(): number | null;
   /** What this host has last reported about itself; null before the first report. */
   lastReport(): LeaseRenewal['live'] | null;
-  /** Renews now: the live data changed. */
+  /** Renews at once, so that the leader learns of a change in the host's report. */
   renewSoon(): void;
   /** Entries were applied. Renews now if they have shortened the interval, as the first ones after a join may. */
   wake(): void;
@@ -50,9 +54,9 @@ interface InFlight {
   readonly at_ms: number;
 }
 
-/** Renewals without an answer that one member may have from us. */
+/** The number of unanswered renewals that this node may have with one other node. */
 const max_calls_per_member = 3;
-/** Peers asked at a time to pass a renewal on. */
+/** The number of peers that are asked at once to relay a renewal to the leader. */
 const max_relays = 4;
 /** With more peers than this only one is asked, because many late nodes would otherwise flood an overloaded cluster. */
 const many_peers = 32;
@@ -64,10 +68,10 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   let sequence = 0;
   let relay_turn = 0;
   let stopped = false;
-  /** Calls without an answer, oldest first, by the member asked. */
+  /** The unanswered calls to each member, oldest first. */
   const in_flight = new Map<number, readonly InFlight[]>();
   let cancel: () => void = () => undefined;
-  /** What the timer of the next renewal was set with. */
+  /** The interval with which the timer of the next renewal was set. */
   let interval_ms = 0;
   let timer_delay_ms = 0;
   /** The report that was sent last, and the term of the leader that is known to have it. */
@@ -104,7 +108,10 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     deps.changed();
   }
 
-  /** Whom to ask: the leader; when that path is in doubt, some peers that are up, others each time, to pass it on. */
+  /**
+   * Chooses where to send a renewal. If the lease is late or the leader is not connected, some connected peers are also
+   * asked to relay it, and they change each time.
+   */
   function targets(): readonly { member: number; method: 'lead.renew' | 'relay.renew' }[] {
     const { leader } = replica.status();
     const direct = leader === 0 ? [] : [{ member: leader, method: 'lead.renew' as const }];
@@ -117,8 +124,9 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   }
 
   /**
-   * Room for one more call to a member, or null: it has its share, and the oldest is young enough to be answered yet. An
-   * old one (a frozen leader's) makes room, so that whoever leads next is asked at once.
+   * Reserves one of the calls that a member may have outstanding. It returns null if all are in use and the oldest may
+   * still be answered. An older call, for example to a frozen leader, is aborted, so that it does not delay the next
+   * renewal.
    */
   function room(member: number): AbortController | null {
     const calls = in_flight.get(member) ?? [];
@@ -172,8 +180,8 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     }
   }
 
-  // Before the first grant of this agent's life nothing is known of an earlier agent's lease: nothing is started, and
-  // what runs is left to the keeper, whose deadline still stands.
+  // Before its first grant, a restarted agent does not know the lease of its predecessor. The stage `suspect` starts
+  // nothing and stops nothing. The keeper still enforces the earlier deadline.
   const stage = (): LeaseStage => (lease.state().deadline_ms === 0 ? 'suspect' : lease.stage(env.now_ms()));
 
   function tick(urgent: boolean, thorough = urgent): void {
@@ -190,7 +198,8 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     if (!urgent) deps.onRoutine?.(interval_ms);
     deps.changed();
   }
-  // The host has not changed with the leader. While nobody leads, the routine renewals look for a path.
+  // A new leader gets a renewal at once, but the host need not be measured again. While there is no leader, the routine
+  // renewals are enough.
   const off = replica.on('role', ({ leader }) => {
     if (leader !== 0 || !deps.isAdaptive?.()) tick(true, false);
   });

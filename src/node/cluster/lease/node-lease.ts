@@ -1,19 +1,22 @@
 /**
- * The node's own side of its lease (docs/internals/fencing.md, "Rules for the node" and the table after it). Pure over (grants, now).
- * Guarantees: the lease is counted from the sending of a renewal, never from a reply's arrival; a late grant of an
- * older renewal or term changes nothing. It must never say that something may start on an index not yet applied here.
+ * The node's view of its lease, as pure functions of its grants and the time (docs/internals/fencing.md, "Rules for the
+ * node").
+ *
+ * - A lease is counted from when its renewal was sent, so a delayed answer cannot extend it.
+ * - A late grant for an older renewal or term changes nothing.
+ * - No guest may start before this node has applied the Raft index that the grant names.
  */
 
 import { catching_up } from '../../base/steps/types.ts';
 import type { LeaseGrant, LeaseRenewal, LeaseStage, LeaseState } from '../ha/ha-types.ts';
 
-/** Fractions of L since the last granted renewal was sent. */
+/** The stages begin at these fractions of the lease's length, counted from when the last granted renewal was sent. */
 export const suspect_at = 0.3;
 export const pause_at = 0.65;
 
 export interface NodeLeaseMemory {
   readonly lease: LeaseState;
-  /** Of the newest grant taken. */
+  /** The term and the sequence number of the newest accepted grant. */
   readonly term: number;
   readonly sequence: number;
 }
@@ -25,8 +28,8 @@ export const no_node_lease: NodeLeaseMemory = {
 };
 
 /**
- * Takes a grant in, or returns the same object when it must not count.
- * @param sent the renewal that it answers: a grant that names another sending (an earlier boot's, say) is refused.
+ * Applies a grant. It returns the same object if the grant must be ignored.
+ * @param sent the renewal that it should answer. A grant for another one, such as one from an earlier boot, is ignored.
  */
 export function takeGrant(
   memory: NodeLeaseMemory,
@@ -56,7 +59,10 @@ export function stageOf(now_ms: number, lease: LeaseState): LeaseStage {
   return since_ms >= suspect_at * lease.lease_ms ? 'suspect' : 'ok';
 }
 
-/** When the next stage begins that asks for an act on guests, if no grant comes; null: none is ahead. */
+/**
+ * The time at which guests must next be paused or killed if the lease is not renewed. It is null if the lease has
+ * expired.
+ */
 export function nextHarmAtMs(now_ms: number, lease: LeaseState): number | null {
   switch (stageOf(now_ms, lease)) {
     case 'ok':
@@ -70,8 +76,8 @@ export function nextHarmAtMs(now_ms: number, lease: LeaseState): number | null {
 }
 
 /**
- * Why nothing may be started or resumed now; null when it may. The caller also needs the applied epoch that names this
- * node and boot, looked up in the same moment: between this answer and the act there may be no wait.
+ * Returns why no guest may be started or resumed now, or null. The caller must also check that this node and boot own
+ * the instance, and must not await anything between these checks and the action.
  */
 export function startRefusal(now_ms: number, lease: LeaseState, applied: number): string | null {
   if (lease.deadline_ms === 0) return 'this node has no lease yet';
@@ -81,24 +87,25 @@ export function startRefusal(now_ms: number, lease: LeaseState, applied: number)
   return null;
 }
 
-/** The functions above around one memory: the form the agent's loop uses. */
+/** The functions above, bound to the state of one lease. */
 export interface NodeLease {
   state(): LeaseState;
-  /** True when the grant counted. */
+  /** Returns true if the grant was accepted. */
   take(grant: LeaseGrant, sent?: Pick<LeaseRenewal, 'sequence' | 'sent_at_ms'>): boolean;
   stage(now_ms: number): LeaseStage;
-  /** null: yes; otherwise why not. */
+  /** Returns null if a guest may start now, and otherwise the reason why not. */
   mayStart(now_ms: number, applied: number): string | null;
 }
 
-/** More than are granted in the first stage of one. */
+/** So many leases are remembered. Fewer are granted while one of them is still in the stage `ok`. */
 const most_recent = 8;
 
 export function createNodeLease(): NodeLease {
   let memory = no_node_lease;
   /**
-   * The latest leases. In its first stage each of them is good for what this node has applied, as if the grants after it were
-   * still on their way: a busy log would else refuse a start each time that a renewal is an entry ahead.
+   * The latest leases. Any of them that is still in the stage `ok` allows a start if its own index is applied, just as
+   * if the later grants were still in transit. Otherwise a busy cluster would refuse starts whenever the newest grant
+   * is one entry ahead of this node.
    */
   let recent: readonly LeaseState[] = [];
   return {
@@ -112,7 +119,7 @@ export function createNodeLease(): NodeLease {
     stage: (now_ms) => stageOf(now_ms, memory.lease),
     mayStart(now_ms, applied) {
       const refusal = startRefusal(now_ms, memory.lease, applied);
-      // The last one's end holds in any case: it may be shorter than those before it.
+      // The newest lease must be in the stage `ok` in any case, because it may be shorter than the earlier ones.
       if (refusal === null || stageOf(now_ms, memory.lease) !== 'ok') return refusal;
       return recent.some((lease) => startRefusal(now_ms, lease, applied) === null) ? null : refusal;
     },

@@ -1,4 +1,7 @@
-/** Whether a release comes from the keeper of the node that it speaks of. */
+/**
+ * Verifies a release. That is a keeper's signed statement that it has killed some guests and will never start their
+ * epochs again, so they may fail over at once. It must be signed by the node that it names.
+ */
 import { peerIdFromString } from '@libp2p/peer-id';
 import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';
@@ -11,7 +14,7 @@ const release_schema = z.object({
   epochs: z.array(z.object({ uuid: z.string(), epoch: z.int().min(1) })).max(2_000),
 });
 
-/** null: it is not signed with the key of a node of this cluster, or is no release. */
+/** Returns null if the message is malformed, or is not signed with the key of the node that it names. */
 export async function checkRelease(state: Pick<StateView, 'get'>, given: unknown): Promise<Release | null> {
   const signed = signed_schema.safeParse(given);
   if (!signed.success) return null;
@@ -20,7 +23,7 @@ export async function checkRelease(state: Pick<StateView, 'get'>, given: unknown
   try {
     value = JSON.parse(text);
   } catch {
-    return null; // no JSON, so no release
+    return null;
   }
   const release = release_schema.safeParse(value);
   if (!release.success) return null;

@@ -1,7 +1,9 @@
 /**
- * Has the log say which guests a host has given up for good (docs/internals/fencing.md, "Evidence", `released`), so that others may start
- * them at once: for this host's own keeper, and for those whose agent is gone. What a keeper has promised is told until
- * the log has it, since this host can never start it again under that epoch.
+ * Records in the Raft log which guests a keeper has released, that is, killed with the promise never to start their
+ * epochs again (docs/internals/fencing.md, "Release by the keeper"). Other nodes may then start them at once.
+ *
+ * It records the releases of this host's keeper, and those that keepers without an agent send here. This host's own are
+ * retried until the log has them, because the guests cannot run here again without a new epoch.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -19,9 +21,9 @@ export interface ReleaseRecordDeps {
 }
 
 export interface ReleaseRecord {
-  /** A release that is certain to be that node's. Resolves when it is in the log. */
+  /** Records a release whose signature was already verified. It resolves when the Raft log has it. */
   take(release: Release): Promise<void>;
-  /** Entries were applied, or a lease was granted. */
+  /** Call it after entries were applied or a lease was granted. */
   wake(): void;
   stop(): void;
 }
@@ -39,7 +41,7 @@ export function createReleaseRecord(deps: ReleaseRecordDeps): ReleaseRecord {
     return deps.propose({ type: 'instances-released', time: env.wall_s(), node, boot, epochs, text });
   };
 
-  /** This host's own, of which the log does not know that they are over. */
+  /** The instances that this host's keeper has released, and that the Raft log does not mark as released yet. */
   function untold(): Release['epochs'] {
     const { released } = keeper;
     if (Object.keys(released).length === 0) return [];

@@ -1,6 +1,7 @@
 /**
- * Has the log say what this host's watchdog is, since it makes every leader wait longer for this node (docs/internals/fencing.md,
- * "Watchdog"). Nothing protected may be started here before the log knows a W that is longer than the cluster's.
+ * Records this host's watchdog in the Raft log (docs/internals/fencing.md, "Watchdog"). If its timeout is longer than
+ * the cluster's `kill_ms`, the leader must wait longer before it fails this node's guests over. No HA-managed guest may
+ * start here until the log has that timeout.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -14,15 +15,15 @@ export interface WatchdogRecordDeps {
   readonly state: Pick<StateView, 'get'>;
   readonly keeper: Pick<KeeperClient, 'boot' | 'watchdog' | 'fence_test'>;
   readonly node_uuid: string;
-  /** Whether the state here is that of now. */
+  /** Whether this node's copy of the state is current. */
   isCurrent(): boolean;
   propose(command: Command): Promise<void>;
 }
 
 export interface WatchdogRecord {
-  /** Why nothing may be started yet; null: it may. */
+  /** Returns why no guest may start yet, or null. */
   refusal(): string | null;
-  /** Entries were applied, or a lease was granted. */
+  /** Call it after entries were applied or a lease was granted. */
   wake(): void;
   stop(): void;
 }
@@ -37,7 +38,8 @@ export function createWatchdogRecord(deps: WatchdogRecordDeps): WatchdogRecord {
 
   function isRecorded(): boolean {
     const node = state.get('nodes', deps.node_uuid);
-    // An earlier boot's: the leader records this one first.
+    // The Raft log still has an earlier boot of this node. The watchdog is recorded after the leader has recorded this
+    // boot.
     if (node === undefined || node.boot !== boot) return true;
     const known = node.watchdog;
     if (watchdog === null) return known === undefined || (known.boot === boot && known.identity === '');

@@ -1,7 +1,9 @@
 /**
- * A read-only word about this node over HTTP, on every address of the host, the master's included: who answers here,
- * and does it lead. For health checks and for people with curl; it needs no quorum, and is bounded. It changes nothing but
- * for a keeper whose agent is gone: what that has signed, it may say here (keeper/release.ts).
+ * A small HTTP server on every address of the host, including the master IP. It says which node answers and whether
+ * that node is the leader, for health checks and for curl. It needs no quorum, and limits its connections and requests.
+ *
+ * It has only one request that changes anything. The keeper of a host whose agent has died posts its signed release
+ * here, which says that its guests may fail over (src/keeper/release.ts).
  */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { who_port } from '../../base/host/ports.ts';
@@ -22,7 +24,7 @@ export interface WhoServer {
 }
 
 const release_path = '/released';
-/** 2,000 epochs, as the log takes. */
+/** This is enough for a release of 2,000 guests, which is the most that one entry of the Raft log accepts. */
 const max_body_bytes = 262_144;
 
 export const releaseUrl = (ip: string): string =>
@@ -47,7 +49,7 @@ export function startWhoServer(
   port: number,
   host: string,
   answer: () => WhoAnswer,
-  /** Resolves with whether it was taken. */
+  /** Resolves with whether the release was valid and was recorded. */
   takeRelease: (signed: unknown) => Promise<boolean> = () => Promise.resolve(false),
 ): Promise<WhoServer> {
   const server: Server = createServer(
