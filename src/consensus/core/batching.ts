@@ -10,7 +10,7 @@ const full_batch = 128;
 
 /** The last index that this member sends to learners of the tree without being asked. */
 export function batchEnd(s: CoreState): number {
-  // Older learners cannot ask for an entry.
+  // Without adaptive timing, learners may be of an older release that cannot ask for an entry, so nothing is batched.
   if (!s.adaptive) return s.commit;
   if (s.commit - s.batch_end >= full_batch) closeBatch(s);
   return s.batch_end;

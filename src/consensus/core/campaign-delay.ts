@@ -1,10 +1,11 @@
 /**
- * Who begins when a leader's connection closes. All voters see it at about the same time; if all campaigned at once,
- * votes would split. So they go in the order of their numbers, a short while apart.
+ * Decides which voter campaigns first when the connection to the leader closes. All voters notice that at about the
+ * same time, and would split the vote if they campaigned at once. They therefore start in the order of their member
+ * numbers.
  */
 import type { Configuration, MemberId } from '../types.ts';
 
-/** Between one and the next: long enough for a pre-vote and a vote to go round a network of one site. */
+/** The delay between two voters' campaigns. It is long enough for a pre-vote and a vote within one site's network. */
 const ticks_apart = 2;
 
 /** How many ticks `id` waits before it campaigns, now that `leader` is lost. The first of the others does not wait. */

@@ -15,28 +15,33 @@ interface Known {
 export class ConfigHistory {
   #known: Known[];
 
-  /** @param entries the log's entries; config entries at or below `base.index` are contained in `base` already */
+  /**
+   * @param entries The log's entries. Those at or below `base.index` are skipped, because `base` already reflects them.
+   */
   constructor(base: Known, entries: readonly Entry[]) {
     this.#known = [base];
     this.appended(entries.filter((entry) => entry.index > base.index));
   }
 
-  /** The one in effect. */
+  /** The configuration in effect, which is the newest one, committed or not. */
   get current(): Configuration {
     return this.#newest().configuration;
   }
 
-  /** The index of the entry that brought the one in effect, or of the snapshot that did. */
+  /** The index of the entry or snapshot that the current configuration came from. */
   get current_index(): number {
     return this.#newest().index;
   }
 
-  /** The one in effect as of `commit`. */
+  /** Returns the configuration that was in effect at the index `commit`. */
   committed(commit: number): Configuration {
     return (this.#known.findLast((known) => known.index <= commit) ?? this.#known[0]!).configuration;
   }
 
-  /** Takes note of the config entries among `entries`, after dropping what they replace. True when the one in effect changed. */
+  /**
+   * Records the configurations in `entries`, and drops those that they overwrite. Returns whether the current one
+   * changed.
+   */
   appended(entries: readonly Entry[]): boolean {
     const first = entries[0];
     if (first === undefined) return false;
@@ -53,7 +58,7 @@ export class ConfigHistory {
     return this.#newest() !== before;
   }
 
-  /** Everything up to `commit` is final: what it supersedes may be forgotten. */
+  /** Drops the configurations before the last committed one, because no truncation can roll back to them. */
   forget(commit: number): void {
     const final = this.#known.findLastIndex((known) => known.index <= commit);
     if (final > 0) this.#known.splice(0, final);

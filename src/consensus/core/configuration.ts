@@ -1,10 +1,11 @@
 /**
- * Reading and writing a {@link Configuration}: who is in it, who votes, and its form inside a config entry.
- * A configuration is a value: nothing here changes one. The encoding has a fixed key order, so equal means equal bytes.
+ * Reads and encodes a {@link Configuration}, which lists a Raft group's voters and learners. During a change of voters
+ * it may be "joint", with an incoming and an outgoing set. Configurations are immutable. The encoding has a fixed key
+ * order, so equal configurations have equal bytes.
  */
 import type { Configuration, MemberId } from '../types.ts';
 
-/** Nobody: what a new learner has until the log reaches it. */
+/** The configuration without members, which a new learner has until it receives the log. */
 export const empty_configuration: Configuration = {
   voters: [],
   voters_outgoing: [],
@@ -29,18 +30,18 @@ export function isJoint(configuration: Configuration): boolean {
   return configuration.voters_outgoing.length > 0;
 }
 
-/** Whether `id` counts in either half. */
+/** Whether `id` is among the incoming or the outgoing voters. */
 export function isVoter(configuration: Configuration, id: MemberId): boolean {
   return configuration.voters.includes(id) || configuration.voters_outgoing.includes(id);
 }
 
-/** Everybody that the leader replicates to, itself included, sorted. */
+/** Returns all voters and learners, including the leader, in sorted order. */
 export function membersOf(configuration: Configuration): readonly MemberId[] {
   const { voters, voters_outgoing, learners, learners_next } = configuration;
   return sorted([...voters, ...voters_outgoing, ...learners, ...learners_next]);
 }
 
-/** Whether `id` is the only one who votes. */
+/** Whether `id` is the only voter. */
 export function isLoneVoter(configuration: Configuration, id: MemberId): boolean {
   return !isJoint(configuration) && configuration.voters.length === 1 && configuration.voters[0] === id;
 }

@@ -1,6 +1,6 @@
 /**
- * The surface of the pure core. It has no clock, no I/O and no randomness of its own: it is stepped with ticks and
- * messages, and hands back {@link Ready}s.
+ * The interface of the pure Raft core, which has no clock, I/O or randomness of its own. The caller feeds it ticks and
+ * messages. It returns {@link Ready} objects, which list what the caller must persist, send and apply.
  */
 
 import type {
@@ -28,13 +28,16 @@ export interface CoreOptions {
   readonly max_inflight_bytes: number;
   /** Uncommitted payload bytes that the leader accepts before it answers `busy`. */
   readonly max_uncommitted_bytes: number;
-  /** Absent: as in relay-types.ts. */
+  /** When and how widely learners relay entries to other learners. The default is `relay_limits` in relay-plan.ts. */
   readonly relays?: RelayLimits;
-  /** A commit index that has nothing to travel with waits for {@link Core.tellCommit}. Absent: it is sent at once. */
+  /**
+   * If true, a new commit index that no other message carries waits for {@link Core.tellCommit}. By default it is sent
+   * at once.
+   */
   readonly defer_commit?: boolean;
-  /** See `ReplicaOptions.adaptive`. */
+  /** Whether to use adaptive timing, which all members must support. See `ReplicaOptions.adaptive`. */
   readonly adaptive?: () => boolean;
-  /** See `ReplicaOptions.relayTimeoutFactor`. */
+  /** The factor that lengthens the timeouts for relayed learners. See `ReplicaOptions.relayTimeoutFactor`. */
   readonly relayTimeoutFactor?: (() => number) | undefined;
   /** Uniform in [0, 1). */
   readonly random: () => number;
@@ -46,7 +49,7 @@ export interface CoreInitial {
   readonly entries: readonly Entry[];
   /** The state machine's durable index (>= snapshot.index): entries up to here are not handed out again. */
   readonly applied: number;
-  /** Why this member's storage cannot be relied on: it only listens. Absent: it can. */
+  /** Describes the damage if this member's storage is unreliable. The member then receives entries, but never votes. */
   readonly fault?: string;
 }
 
@@ -66,46 +69,65 @@ export interface Core {
   lateLeader(): MemberId;
   /** The leader's host does not answer: forget the leader, and start a pre-vote in `delay_ticks`. */
   leaderUnreachable(delay_ticks: number): void;
-  /** Leader only: the silence of the majority that elected it, as of the election. */
+  /** Only for a leader: for how long its voters had had no contact with an earlier leader when they elected it. */
   electedAfter(): Silence;
   step(message: Message): void;
   propose(payloads: readonly Uint8Array[]): ProposeResult;
-  /** One change or a joint one, as needed. Refused while another is unapplied or before an own-term entry is committed. */
+  /**
+   * Proposes a membership change, by joint consensus if necessary. It is refused while another change is not yet
+   * applied, and before an entry of the leader's term is committed.
+   */
   proposeChange(changes: readonly MemberChange[]): ProposeResult;
-  /** Leader only: a read that must be confirmed by a quorum round begun from now on. False: not the leader, or no own-term entry committed yet. */
+  /**
+   * Requests a linearizable read, which a majority must confirm in a heartbeat round that begins after this call.
+   * Returns false if this member is not the leader, has committed no entry of its term, or has too many waiting reads.
+   */
   requestRead(context: number): boolean;
   /** The connection to the leader closed: forget it and start a pre-vote in `delay_ticks` (0: now). No effect when `id` does not lead. */
   leaderLost(id: MemberId, delay_ticks: number): void;
   /** Flow control: the connection to a peer came up (probe it at once) or went down. */
   peer(id: MemberId, up: boolean): void;
-  /** Somebody waits for this committed entry. A learner that is fed in batches then asks the leader for it. */
+  /**
+   * Notes that a local caller waits for this committed entry. A learner that gets batches then asks the leader for it.
+   */
   awaitIndex(index: number): void;
   /** Leader: the commit index, if a member has not been told it yet; otherwise 0. */
   untoldCommit(): number;
-  /** Leader: members that have not heard of commit index `upto` are told the present one. */
+  /** On a leader, sends the current commit index to the members that have not been sent one of at least `upto`. */
   tellCommit(upto: number): void;
   transfer(to: MemberId): ProposeResult;
   stepDown(): void;
-  /** Leader: the chunks of a snapshot to `to` were all taken, or not. */
+  /** Tells a leader whether the member `to` has accepted all chunks of a snapshot. */
   snapshotSent(to: MemberId, ok: boolean): void;
   /**
-   * Follower: commits up to a snapshot, if the log has its last entry. True: the log store must stay as it is, since what
-   * follows there may have been acknowledged. False: it is to be replaced, then {@link installed}.
+   * On a follower, commits up to a received snapshot if the log already has the snapshot's last entry. If it returns
+   * true, the caller must keep the log store, because later entries may have been acknowledged. Otherwise the caller
+   * replaces the store with the snapshot and calls {@link installed}.
    */
   fastForward(meta: SnapshotMeta): boolean;
-  /** Follower: a snapshot was installed in log store and state machine. Ignored when the log already reaches it. */
+  /**
+   * Tells a follower that its log store and state machine now hold a snapshot. It is ignored if that index is already
+   * committed.
+   */
   installed(meta: SnapshotMeta): void;
-  /** null: nothing to do. Never hands out the same thing twice. */
+  /** Returns the pending work, or null if there is none. No work is returned twice. */
   ready(): Ready | null;
-  /** Everything of the Readys up to `seq` is durable. The core goes on meanwhile. */
+  /** Reports that the writes of all Readys up to `seq` are durable. The core may be used while writes are pending. */
   synced(seq: number): void;
   /** The state machine has applied everything up to `index`. */
   applied(index: number): void;
-  /** A durable image covers `meta`: entries up to `meta.index - keep` may leave memory. */
+  /** Reports that the state up to `meta` is saved durably, so entries up to `meta.index - keep` may leave memory. */
   compacted(meta: SnapshotMeta, keep: number): void;
-  /** Whether the leader's quorum round that is over last began at most this many ticks ago; 0 when not leader. */
+  /**
+   * Returns the ticks since the start of the last heartbeat round that a majority answered, or 0 if this member does
+   * not lead. The result exceeds any timeout if there is no such round, or if the target of a transfer may have been
+   * elected.
+   */
   quorumAgeTicks(): number;
   status(): CoreStatus;
-  /** Leader only: how far each member's log matches, by number; elsewhere nothing. Costs more with each member. */
+  /**
+   * Returns how far each member's log matches, sorted by member number, or nothing on a non-leader. Its cost grows with
+   * the group.
+   */
   progress(): readonly MemberProgress[];
 }

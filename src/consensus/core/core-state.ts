@@ -1,7 +1,9 @@
 /**
- * The state of one member (thesis, figure 3.1) and the few ways in which it may change.
- * Each of them asserts what must hold: terms only grow, one vote a term, a committed prefix stays. What the state
- * changes *for* is decided elsewhere: election.ts, follower.ts, leader.ts.
+ * The state of one Raft member (Ongaro's thesis, figure 3.1), and the methods that change it. They assert that terms
+ * only grow, that there is one vote per term, and that committed entries are never replaced. election.ts, follower.ts
+ * and leader.ts decide when to call them.
+ *
+ * A relay is a learner that forwards entries to other learners. A round is one numbered heartbeat of the leader.
  */
 
 import { InvariantError, invariant } from '../invariant.ts';
@@ -20,7 +22,7 @@ import { LeaderContact } from './succession.ts';
 
 /** What exists only while this member leads. */
 export interface Leadership {
-  /** The other members that the leader feeds itself: all voters among them. */
+  /** The progress of the members to which the leader sends entries directly. That includes all other voters. */
   readonly progress: Map<MemberId, Progress>;
   readonly relays: Relays;
   readonly rounds: QuorumRounds;
@@ -32,8 +34,8 @@ export interface Leadership {
   uncommitted_bytes: number;
   transfer: { readonly to: MemberId; elapsed: number; told: boolean } | null;
   /**
-   * Heirs that were told to campaign, and whose transfer was then given up: they may still do so, and win at once. With
-   * the last round and the last entry as of then.
+   * The targets of abandoned leadership transfers that were already told to campaign. They may still do so, and win at
+   * once. Each value holds the last round and the last log index when the transfer was abandoned.
    */
   readonly told: Map<MemberId, { readonly round: number; readonly last_index: number }>;
 }
@@ -46,30 +48,32 @@ export class CoreState {
   readonly timer: ElectionTimer;
   readonly contact: LeaderContact;
   configs: ConfigHistory;
-  /** What a follower gets when the log no longer reaches it. */
+  /** The snapshot that a follower gets if it needs entries that the log no longer has. */
   image: SnapshotMeta;
   role: Role = 'follower';
   leader: MemberId = 0;
   /** Ticks since this core was made. */
   now = 0;
-  /** Ticks since a leader was heard or a vote given. */
+  /** The ticks since this member last had a message from a leader or granted a vote. */
   silent_ticks = 0;
   /** Answers of the campaign under way. */
   votes = new Map<MemberId, boolean>();
-  /** What the voters for this member have reported in its last real campaign. */
+  /** For how long each member that voted for this one had been without a leader. Pre-votes do not report that. */
   silences = new Map<MemberId, Silence>();
   leadership: Leadership | null = null;
-  /** Whom this member feeds for the leader. */
+  /** The learners to which this member forwards entries, or null if it is not a relay. */
   relaying: Relaying | null = null;
-  /** The newest round of this term that came with a duty or through a relay. */
+  /** The newest round of this term that this member received as a relay or through a relay. */
   relayed_round = 0;
-  /** Whom this member asked last for what is committed, without a leader to tell it (seek.ts). */
+  /** The member that this one last asked for committed entries while it had no leader (seek.ts). */
   sought: MemberId = 0;
   /** The last index of the last batch for the learners of the relay tree (batching.ts). */
   batch_end = 0;
-  /** The highest index that somebody waits for here, and the commit index at which the leader was last asked for it. */
+  /**
+   * The highest index that a local caller waits for, and the commit index at which the leader was last asked for it.
+   */
   readonly awaited = { index: 0, asked_at_commit: -1 };
-  /** Members known to have damaged storage, and why; this one among them. A number that is here never leaves. */
+  /** The members known to have damaged storage, possibly including this one, with the reasons. None is ever removed. */
   readonly faulty = new Map<MemberId, string>();
   #term: number;
   #vote: MemberId;
@@ -88,7 +92,8 @@ export class CoreState {
     if (initial.fault !== undefined) this.faulty.set(this.id, initial.fault);
     this.timer = new ElectionTimer(options.election_ticks, options.random);
     this.contact = new LeaderContact(options.election_ticks);
-    // A snapshot may have been installed before this member had heard of its term: then it has not voted in it either.
+    // A snapshot may have been installed before this member stored the snapshot's term. It cannot have voted in that
+    // term.
     const behind = snapshot.term > hard_state.term;
     this.#term = behind ? snapshot.term : hard_state.term;
     this.#vote = behind ? 0 : hard_state.vote;
@@ -132,7 +137,7 @@ export class CoreState {
     return this.options.adaptive?.() === true;
   }
 
-  /** The leadership; only for a leader. */
+  /** The leader's state. Reading it on any other member throws. */
   get lead(): Leadership {
     if (this.leadership === null)
       throw new InvariantError(`member ${this.id} is ${this.role} and does not lead`);
@@ -144,7 +149,9 @@ export class CoreState {
     return this.log.matches(this.#commit, this.#term);
   }
 
-  /** Whether this member only listens: what it acknowledged before may be lost, and its vote with it. */
+  /**
+   * Whether this member must not vote or campaign, because its damaged storage may have lost entries and its last vote.
+   */
   get listensOnly(): boolean {
     return this.faulty.has(this.id);
   }
@@ -155,12 +162,13 @@ export class CoreState {
    */
   get promotable(): boolean {
     if (this.listensOnly) return false;
-    // It has heard of a recovery, and its log ends before that: the voters named there have given up what they knew.
+    // A forced recovery from a lost majority raises the term by `term_step`. This member has seen such a term, but its
+    // log ends before the recovery, so the voters that it lists are obsolete and may have discarded their old logs.
     if (this.term - this.log.lastTerm >= term_step) return false;
     return isVoter(this.configuration, this.id) || isVoter(this.configs.committed(this.#commit), this.id);
   }
 
-  /** No leader is known, or it was silent for an election timeout. */
+  /** Whether no leader is known, or the leader has sent nothing for an election timeout. */
   get leaderIsLost(): boolean {
     return this.leader === 0 || this.silent_ticks >= this.options.election_ticks;
   }
@@ -179,7 +187,7 @@ export class CoreState {
     this.#vote = id;
   }
 
-  /** No effect when `index` is committed already. True when it was not. */
+  /** Raises the commit index to `index`. Returns false, and does nothing, if `index` is already committed. */
   commitTo(index: number): boolean {
     if (index <= this.#commit) return false;
     invariant(index <= this.log.lastIndex, () => {
@@ -204,7 +212,7 @@ export class CoreState {
     return this.configs.appended(entries);
   }
 
-  /** Committed entries that are durable here and were not handed out. */
+  /** Returns the committed, locally durable entries that have not yet been returned for applying. */
   takeCommitted(): Entry[] {
     const upto = this.#committable;
     if (upto <= this.#handed) return [];
@@ -226,7 +234,7 @@ export class CoreState {
     this.#applied = Math.max(this.#applied, index);
   }
 
-  /** Log store and state machine now stand at `meta`. */
+  /** Resets this state after the log store and the state machine were replaced with the snapshot `meta`. */
   restore(meta: SnapshotMeta): void {
     this.log.restore(meta);
     this.configs = new ConfigHistory(meta, []);

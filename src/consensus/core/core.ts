@@ -1,10 +1,11 @@
 /**
- * The pure Raft core: stepped with ticks, messages and requests, it hands back what to persist, send and apply.
- * It keeps Raft's promises whatever is lost, repeated or reordered between its calls, and asserts its own invariants at
- * all times (InvariantError: the replica must end). It must never touch a clock, a disk, a network or chance other than
- * `options.random`, and never hands out anything before what it depends on.
+ * The pure Raft core. It takes ticks, messages and requests, and returns what to persist, send and apply. It keeps
+ * Raft's guarantees even if messages are lost, repeated or reordered. It always asserts its invariants, and after an
+ * InvariantError the member must terminate. It must never use a clock, a disk, a network or any randomness except
+ * `options.random`, and never returns work before the work that it depends on.
  *
- * This file only decides who deals with what. See election.ts, follower.ts, leader.ts, replication.ts.
+ * This file only dispatches to election.ts, follower.ts, leader.ts and replication.ts. A relay is a learner that
+ * forwards the leader's heartbeats and committed entries to other learners.
  */
 
 import { invariant } from '../invariant.ts';
@@ -47,7 +48,9 @@ import { disclaim, onSeek, seek, seekAwaited, seekOn } from './seek.ts';
 import { continueTransfer, stepDown, transfer } from './transfer.ts';
 import { becomeFollower } from './transitions.ts';
 
-/** What {@link Core.quorumAgeTicks} answers for a leader none of whose rounds is over: longer than any timeout. */
+/**
+ * The result of {@link Core.quorumAgeTicks} if the leader cannot rely on any heartbeat round. It exceeds every timeout.
+ */
 export const no_quorum_round = Number.MAX_SAFE_INTEGER;
 
 /** @throws InvariantError when what was found on disk contradicts itself; RangeError for options that make no sense. */
@@ -78,7 +81,7 @@ class RaftCore implements Core {
     if (mayCampaign(s)) {
       campaign(s, false);
     } else if (s.role === 'follower') {
-      // A learner: it can only say that it knows no leader any more.
+      // A member that may not campaign, such as a learner, only forgets its leader when the timer expires.
       s.leader = 0;
       s.timer.rest();
     }
@@ -219,7 +222,7 @@ class RaftCore implements Core {
     if (!writes && outbox.isEmpty && !s.hasCommitted()) return null;
     const seq = outbox.nextSeq();
     const entries = s.log.takeUnwritten(seq);
-    // The commit index alone is worth no write: it rides on the next one.
+    // A changed commit index alone does not justify a disk write. It is stored with the next write.
     if (writes) outbox.handedOut(seq, hard_state);
     return {
       seq,
@@ -253,7 +256,8 @@ class RaftCore implements Core {
     const s = this.#s;
     if (s.leadership === null) return 0;
     const { rounds, transfer: under_way } = s.leadership;
-    // Whoever was told to campaign may win without waiting for silence: the lead may be relied on no longer.
+    // The target of a transfer that was told to campaign can win without an election timeout, so a recent round no
+    // longer shows that this member still leads.
     if (rounds.over_began_at === null || under_way?.told === true) return no_quorum_round;
     if (heirIsAtLarge(s)) return no_quorum_round;
     return s.now - rounds.over_began_at;
@@ -296,21 +300,23 @@ class RaftCore implements Core {
       .sort((a, b) => a.id - b.id);
   }
 
-  /** Appends, heartbeats and snapshots: a sign of life of a leader, unless it has been superseded. */
+  /** Handles appends, heartbeats and snapshots. They show that a leader is alive, unless their term is out of date. */
   #fromLeader(m: Extract<Message, { type: 'append' | 'heartbeat' | 'snapshot' }>): void {
     const s = this.#s;
     if (m.term < s.term) {
-      // Tell the sender the term: with pre-vote nothing else would, and this member could not follow it.
+      // The rejection tells the stale leader the newer term. With pre-vote, no other message would, and this member
+      // could never follow that leader.
       s.outbox.send(rejection(s, m.from));
       return;
     }
-    // Entries from others than the leader say nothing of it, a relay's heartbeat does.
+    // Entries that another member forwards do not show that the leader is alive, but a forwarded heartbeat does.
     if (!isSecondHand(m)) becomeFollower(s, m.term, leaderNamedBy(m));
     else if (s.role !== 'follower') becomeFollower(s, m.term, 0);
     if (m.type === 'append') {
       const before = s.commit;
       onAppend(s, m);
-      // Only after news: each answer that comes twice would begin one more chain of questions.
+      // This asks for more entries only after progress. Otherwise each duplicated answer would start another chain of
+      // requests.
       if (s.commit > before) seekOn(s, m);
     } else if (m.type === 'heartbeat') onHeartbeat(s, m);
   }
@@ -336,7 +342,9 @@ class RaftCore implements Core {
   }
 }
 
-/** A granted pre-vote names the term that would be entered: nobody has, yet. */
+/**
+ * A granted pre-vote carries a term that the candidate has not entered yet, so it must not raise the receiver's term.
+ */
 function isPromise(m: Message): boolean {
   return m.type === 'vote-reply' && m.pre && m.granted;
 }
@@ -345,7 +353,7 @@ function isSecondHand(m: Message): boolean {
   return m.type === 'append' && m.relayed === true;
 }
 
-/** Who leads, going by this message: its sender, or whom a relay names; 0 if it does not say. */
+/** Returns the leader according to this message: its sender, or the member that a relay names. It is 0 if unknown. */
 function leaderNamedBy(m: Message): MemberId {
   if (m.type === 'heartbeat') return m.relay?.leader ?? m.from;
   if (isSecondHand(m)) return 0;

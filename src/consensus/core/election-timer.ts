@@ -1,7 +1,8 @@
 /**
- * When to campaign next, in ticks. Silence is given one to two election timeouts (thesis, section 3.4); once the leader
- * counts as lost, an undecided or refused campaign is repeated soon, with a doubling back-off, since the only thing that
- * can be in its way is another member's campaign or one that has yet to notice.
+ * Counts the ticks until this member's next campaign. A member waits one to two election timeouts for a message from
+ * the leader (Ongaro's thesis, section 3.4). Once the leader is considered lost, a failed campaign is repeated soon,
+ * with a doubling back-off. The only possible obstacles are a rival campaign, or a voter that has not noticed the loss
+ * yet.
  */
 
 /** The first repetition comes after this many ticks at least, and fewer than `first_retry_ticks + retry_spread_ticks`. */
@@ -21,7 +22,7 @@ export class ElectionTimer {
     this.rest();
   }
 
-  /** A leader was heard, or a vote given: a whole timeout from now. */
+  /** Restarts the full timeout, as after a message from the leader or after granting a vote. */
   rest(): void {
     this.#campaigns = 0;
     this.#left = this.#election_ticks + this.#draw(this.#election_ticks);
@@ -41,26 +42,26 @@ export class ElectionTimer {
     this.#left = delay_ticks;
   }
 
-  /** A campaign began: when to begin another if this one comes to nothing. */
+  /** Call it when a campaign begins. It schedules the next campaign, in case this one fails. */
   campaigned(): void {
     const ticks = (first_retry_ticks + this.#draw(retry_spread_ticks)) * 2 ** this.#campaigns;
     if (ticks <= this.#election_ticks) {
       this.#wait = ticks;
       this.#campaigns++;
     } else {
-      // At the cap, still drawn: equal waits would make rivals meet again each time.
+      // The wait stays random at its upper limit, because equal waits would make rival candidates collide every time.
       const half = Math.ceil(this.#election_ticks / 2);
       this.#wait = half + this.#draw(this.#election_ticks - half + 1);
     }
     this.#left = this.#wait;
   }
 
-  /** The campaign's requests leave only now, after a sync: its answers get the same time again. */
+  /** Restarts the campaign's wait, because its vote requests are sent only now, after a disk sync. */
   asked(): void {
     this.#left = this.#wait;
   }
 
-  /** True when it is time. */
+  /** Advances the timer by one tick, and returns whether it has expired. */
   tick(): boolean {
     this.#left--;
     return this.#left <= 0;

@@ -15,7 +15,9 @@ import { becomeFollower } from './transitions.ts';
 type VoteRequest = Extract<Message, { type: 'vote' }>;
 type VoteReply = Extract<Message, { type: 'vote-reply' }>;
 
-/** Begins a campaign: by pre-vote, or at once when there is nobody to ask or the leader itself asked for it. */
+/**
+ * Begins a campaign with a pre-vote. That is skipped for the only voter, and for the target of a leadership transfer.
+ */
 export function campaign(s: CoreState, transfer: boolean): void {
   s.leader = 0;
   s.votes.clear();
@@ -38,14 +40,16 @@ export function mayCampaign(s: CoreState): boolean {
 
 export function onVoteRequest(s: CoreState, m: VoteRequest): void {
   if (s.listensOnly) {
-    // Its log and its last vote may be lost. The refusal says why, so that the candidate can tell.
+    // This member's storage is damaged, so it may have lost entries and its last vote. The refusal tells the candidate
+    // so.
     reply(s, m, s.term, false);
     return;
   }
-  // The leader that this member follows may ask too: then it knows itself that it no longer leads.
+  // A member with a live leader refuses to vote, unless that leader itself is asking, which shows that it has stepped
+  // down.
   const loyal = !s.leaderIsLost && s.leader !== m.from;
   if (!m.transfer && loyal && m.term >= s.term) {
-    // A real vote gets no answer, lest its higher term spread; a pre-vote may as well learn that it is refused.
+    // A real vote request of a higher term is ignored, so that its term does not spread. Others can safely be refused.
     if (m.pre || m.term === s.term) reply(s, m, s.term, false);
     return;
   }
@@ -57,8 +61,8 @@ export function onVoteRequest(s: CoreState, m: VoteRequest): void {
   if (!m.pre && m.term > s.term) becomeFollower(s, m.term, 0);
   const free = m.term > s.term || s.vote === m.from || (s.vote === 0 && s.leader === 0);
   const granted = free && s.log.isUpToDate(m.last_index, m.last_term);
-  // Of two that ask at the same time the higher number stands back, lest their votes split. Its timer goes on: if the
-  // other cannot win it asks again soon.
+  // If two members ask for pre-votes at once, the one with the higher number withdraws, to avoid a split vote. Its
+  // timer keeps running, so it tries again soon if the other cannot win.
   if (granted && m.pre && s.role === 'pre-candidate' && m.from < s.id) becomeFollower(s, s.term, 0);
   if (granted && !m.pre) {
     s.voteFor(m.from);
@@ -78,7 +82,7 @@ export function onVoteReply(s: CoreState, m: VoteReply): void {
   countVotes(s);
 }
 
-/** A Ready was synced: this member's own vote may count now. */
+/** Call it after a disk sync. It counts this candidate's vote for itself if that vote is now durable. */
 export function countOwnVote(s: CoreState): void {
   if (s.role !== 'candidate' || s.votes.has(s.id) || !ownVoteIsDurable(s)) return;
   s.timer.asked();
@@ -96,7 +100,7 @@ function countVotes(s: CoreState): void {
     case 'pending':
       break;
     case 'lost':
-      // The timer goes on: the next attempt comes after its back-off.
+      // The election timer keeps running, so the next campaign begins after its back-off.
       becomeFollower(s, s.term, 0);
       break;
     case 'won':

@@ -1,15 +1,15 @@
 /**
- * The tail of the log that is held in memory, with what is known of its durability.
- * It guarantees that `durable` only ever covers entries that are still in the log: a write that was under way when its
- * entries were replaced counts for nothing (the append ABA race). It must never drop an entry that is not durable, and
- * knows nothing of commitment: the caller guards the committed prefix.
+ * The tail of the Raft log that is held in memory, and how much of it is durable. `durable` covers only entries that
+ * are still in the log: if entries are replaced while they are being written, that write does not make their
+ * replacements durable (an ABA race). Compaction never drops an entry that is not durable. This class does not know the
+ * commit index, so the caller must protect committed entries.
  */
 import { invariant } from '../invariant.ts';
 import type { Entry, SnapshotMeta } from '../types.ts';
 
 interface Write {
   readonly seq: number;
-  /** The highest index written that has not been replaced since; below the first one written if all were. */
+  /** The highest index of this write that has not been replaced since. It is below `first` if all were replaced. */
   last: number;
   readonly first: number;
 }
@@ -21,11 +21,14 @@ export class EntryLog {
   #durable: number;
   #writes: Write[] = [];
 
-  /** @param entries durable ones; they may begin at or before `snapshot.index`, but must reach it without a gap */
+  /**
+   * @param entries The entries on disk. They may overlap the snapshot, but there must be no gap between it and them.
+   */
   constructor(snapshot: Pick<SnapshotMeta, 'index' | 'term'>, entries: readonly Entry[]) {
     const first = entries[0];
     if (first !== undefined && first.index <= snapshot.index) {
-      // Entries kept behind the snapshot: the first of them is the boundary, since its own predecessor's term is unknown.
+      // The entries overlap the snapshot. The first one serves as the boundary, because its predecessor's term is
+      // unknown.
       this.#boundary = { index: first.index, term: first.term };
       this.#entries = entries.slice(1);
     } else {
@@ -57,7 +60,7 @@ export class EntryLog {
     return this.#durable;
   }
 
-  /** undefined: beyond the last entry, or no longer in memory. */
+  /** Returns the entry's term, or undefined if `index` is beyond the last entry or is no longer in memory. */
   term(index: number): number | undefined {
     if (index === this.#boundary.index) return this.#boundary.term;
     return this.#entries[index - this.firstIndex]?.term;
@@ -84,7 +87,7 @@ export class EntryLog {
     return this.#entries.slice(start, Math.max(start, end));
   }
 
-  /** Whether a log that ends so is at least as up-to-date as this one (thesis, section 3.6.1). */
+  /** Whether a log with this last index and term is at least as up to date as this one (thesis, section 3.6.1). */
   isUpToDate(last_index: number, last_term: number): boolean {
     return last_term > this.lastTerm || (last_term === this.lastTerm && last_index >= this.lastIndex);
   }
@@ -121,7 +124,7 @@ export class EntryLog {
     for (const entry of entries) this.#entries.push(entry);
   }
 
-  /** The entries that were never handed out for writing; they count as handed out under `seq`. */
+  /** Returns the entries that have not yet been given out for writing, and records them as the write number `seq`. */
   takeUnwritten(seq: number): Entry[] {
     if (this.#handed === this.lastIndex) return [];
     const entries = this.slice(this.#handed + 1, this.lastIndex);

@@ -14,7 +14,8 @@ type Heartbeat = Extract<Message, { type: 'heartbeat' }>;
 
 export function onAppend(s: CoreState, m: Append): void {
   checkConsecutive(m);
-  // What is committed here agrees with every leader from then on: an append that begins before counts from there.
+  // Committed entries match those of every later leader, so an append that begins below the commit index needs no
+  // check.
   if (m.prev_index >= s.commit && !s.log.matches(m.prev_index, m.prev_term)) {
     const hint_index = s.log.agreement(m.prev_index, m.prev_term);
     s.outbox.send({
@@ -38,10 +39,11 @@ export function onAppend(s: CoreState, m: Append): void {
 }
 
 export function onHeartbeat(s: CoreState, m: Heartbeat): void {
-  // The leader never names more than this member has acknowledged; commitTo asserts it. A log that was begun anew may
-  // lack what was acknowledged before: there only appends, which compare the logs, carry the commit index.
+  // A heartbeat's commit index never exceeds what this member has acknowledged, and commitTo asserts that the log has
+  // it. A member whose log was emptied after damage (`listensOnly`) may lack those entries. It takes the commit index
+  // only from appends, which compare the logs.
   if (!s.listensOnly) s.commitTo(m.commit);
-  // It only tells the commit index.
+  // A heartbeat with round 0 only announces the commit index, and needs no reply.
   if (m.round === 0) return;
   const reports = reportsOf(s);
   s.outbox.send({
@@ -68,7 +70,7 @@ export function fastForward(s: CoreState, meta: SnapshotMeta): boolean {
 /** Log store and state machine have been replaced by a snapshot. */
 export function onInstalled(s: CoreState, meta: SnapshotMeta): void {
   if (meta.index <= s.commit) return;
-  // The chunks come from outside of step(): they may be the first that is heard of their term.
+  // Snapshot chunks do not pass through step(), so this member may not have entered the snapshot's term yet.
   if (meta.term > s.term || s.role !== 'follower') becomeFollower(s, Math.max(meta.term, s.term), 0);
   s.restore(meta);
   if (s.leader !== 0) acknowledge(s, meta.index);

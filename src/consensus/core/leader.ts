@@ -1,6 +1,9 @@
 /**
- * Leading: the first entry of the term, commitment, heartbeat rounds, check-quorum, and giving up the lead
- * (thesis, sections 3.5, 3.6, 4.2.2 and 6.2). What is sent to each member, and when, is replication.ts.
+ * The leader's work: the first entry of its term, commits, heartbeats, check-quorum and stepping down (Ongaro's thesis,
+ * sections 3.5, 3.6, 4.2.2 and 6.2). replication.ts decides which entries each member is sent.
+ *
+ * A round is one numbered heartbeat, whose answers confirm the leadership. An heir is the target of a leadership
+ * transfer. A relay is a learner that forwards entries to other learners.
  */
 
 import { invariant } from '../invariant.ts';
@@ -70,14 +73,14 @@ export function advanceCommit(s: CoreState): void {
   if (isJoint(s.configuration)) {
     if (s.configuration.auto_leave) leaveJointNow(s);
   } else if (!isVoter(s.configuration, s.id)) {
-    // Its own removal is committed: the lead ends here (thesis, section 4.2.2).
+    // The leader's own removal from the voters is committed, so it steps down (thesis, section 4.2.2).
     handOver(s);
   }
 }
 
 /**
- * A round for reads that wait. Late in the heartbeat interval it is the heartbeat too. Earlier, only the voters, whose
- * answers count, are asked.
+ * Begins a round to confirm waiting reads. In the second half of the heartbeat interval, it also serves as the regular
+ * heartbeat. Before that it goes only to the voters, because only their answers are needed.
  */
 export function beginReadRound(s: CoreState): void {
   beginRound(s, 2 * s.lead.heartbeat_elapsed >= heartbeatTicks(s));
@@ -133,7 +136,9 @@ export function tickLeader(s: CoreState): void {
   if (++lead.heartbeat_elapsed >= heartbeatTicks(s)) beginRound(s, true);
 }
 
-/** Ends the lead, and asks the voter that knows most to take it up, so that nobody has to wait for silence. */
+/**
+ * Steps down, and tells the most up-to-date voter to campaign, so that the group need not wait for an election timeout.
+ */
 export function handOver(s: CoreState): void {
   replicate(s);
   const heir = mostAdvanced(s);
@@ -142,8 +147,9 @@ export function handOver(s: CoreState): void {
 }
 
 /**
- * Ends a transfer that came to nothing. An heir that was told may only be slow. An entry that it lacks keeps it from being
- * elected once that is committed; without one, an heir that is gone for good would leave the lead in doubt for as long.
+ * Abandons a leadership transfer. An heir that was told to campaign may only be slow, and could still win. The leader
+ * therefore appends an empty entry: once that is committed, an heir without it cannot be elected. Otherwise an heir
+ * that never answers again would leave the leadership in doubt indefinitely.
  */
 export function giveUpTransfer(s: CoreState): void {
   const { transfer, told, rounds } = s.lead;
@@ -154,9 +160,12 @@ export function giveUpTransfer(s: CoreState): void {
 }
 
 /**
- * Whether an heir whose transfer was given up may still win without waiting for silence. It may not once it has answered a
- * later round: what it was told came before that, and it stayed in this term. Nor once a later entry is committed: whoever
- * has that entry heard of it after the order to campaign, and the others of that majority refuse a log without it.
+ * Whether the heir of an abandoned transfer may still be elected without an election timeout. Two events rule that out:
+ *
+ * - The heir answers a later round. The order to campaign was sent before that round, yet the heir is still in this
+ *   term.
+ * - A later entry is committed. If the heir has it, the heir was still in this term after the order. If not, the
+ *   majority that has the entry refuses to vote for the heir.
  */
 export function heirIsAtLarge(s: CoreState): boolean {
   const { told, rounds } = s.lead;
@@ -165,7 +174,7 @@ export function heirIsAtLarge(s: CoreState): boolean {
   );
 }
 
-/** The other voter with the longest matching log, of those lately heard; 0 if there is none. */
+/** Returns the other recently reachable voter with the longest matching log, or 0 if there is none. */
 export function mostAdvanced(s: CoreState): MemberId {
   let best: Progress | undefined;
   for (const progress of s.lead.progress.values()) {
@@ -181,7 +190,7 @@ export function isActive(s: CoreState, progress: Progress): boolean {
   return s.now - progress.heard_at < s.options.election_ticks + delay_ticks;
 }
 
-/** What a relay is told with its heartbeat. */
+/** If the member is a relay, returns the heartbeat field that lists the learners to which it must forward entries. */
 function dutyOf(s: CoreState, id: MemberId): Pick<Heartbeat, 'relay'> {
   const below = s.lead.relays.below.get(id);
   return below === undefined ? {} : { relay: { leader: s.id, below } };

@@ -44,7 +44,7 @@ export function enterJoint(
   return accepted(draft, auto_leave);
 }
 
-/** Drops the outgoing half; its demoted voters become learners now. */
+/** Ends a joint configuration by dropping the outgoing voters. Those that were demoted become learners now. */
 export function leaveJoint(from: Configuration): ChangeResult {
   if (!isJoint(from)) return refused("can't leave a non-joint config");
   const draft = draftOf({
@@ -74,7 +74,7 @@ function apply(draft: Draft, changes: readonly MemberChange[]): void {
         break;
       case 'add-learner':
         draft.voters.delete(id);
-        // A voter of the outgoing half may not be a learner at the same time: it becomes one on leaving.
+        // An outgoing voter may not also be a learner, so it becomes one only when the joint configuration ends.
         if (draft.voters_outgoing.has(id)) draft.learners_next.add(id);
         else draft.learners.add(id);
         break;

@@ -1,7 +1,8 @@
 /**
- * What waits to be handed out with the next Ready, and which hard state is on disk.
- * It guarantees that no message leaves before what it promises is durable: votes, vote requests and acknowledgements of
- * entries wait for the sync of their Ready, and so does anything said in a term that is not on disk yet.
+ * Collects messages and read results for the next Ready, the batch of work that the core gives its caller. It also
+ * tracks which hard state (term, vote and commit index) is on disk. No message leaves before what it promises is
+ * durable: votes, vote requests and acknowledgements wait until their Ready is synced, as does any message of a term
+ * that is not on disk.
  */
 import { invariant } from '../invariant.ts';
 import type { HardState, Message } from '../types.ts';
@@ -17,7 +18,7 @@ export class Outbox {
   #reads: { readonly context: number; readonly index: number }[] = [];
   #reads_failed: number[] = [];
 
-  /** @param fault why this member's storage cannot be relied on: every message says so */
+  /** @param fault Describes the damage if this member's storage is unreliable. It is attached to every message. */
   constructor(hard_state: HardState, fault?: string) {
     this.#fault = fault;
     this.#durable = hard_state;
@@ -62,7 +63,7 @@ export class Outbox {
     return ++this.#seq;
   }
 
-  /** Takes all that waits. */
+  /** Returns all queued messages and read results, and empties the queues. */
   take(): {
     messages: Message[];
     messages_after_sync: Message[];
@@ -97,7 +98,7 @@ export class Outbox {
   #promises(message: Message): boolean {
     switch (message.type) {
       case 'vote':
-        // A pre-vote asks in a term that nobody has entered yet; it promises nothing.
+        // A pre-vote names the next term without entering it, so only the sender's current term must be durable.
         return message.pre ? message.term - 1 > this.#durable.term : true;
       case 'vote-reply':
       case 'append-reply':

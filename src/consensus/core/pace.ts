@@ -6,7 +6,7 @@ import type { CoreState } from './core-state.ts';
 const quiet_factor = 5;
 /** A group is quiet after this many heartbeats without a commit or a change of the relays. */
 const quiet_after_heartbeats = 6;
-/** A heartbeat is late after this many ticks more than its interval. One of them is lost to rounding. */
+/** A heartbeat is late after this many ticks more than its interval. One of these ticks only covers rounding. */
 const late_ticks = 2;
 
 export function heartbeatTicks(s: CoreState): number {
@@ -33,7 +33,10 @@ export function leaderIsLate(s: CoreState): boolean {
   return watchesLeader(s) && s.silent_ticks >= heartbeatTicks(s) + late_ticks;
 }
 
-/** The number of ticks until one of them may have an effect, if nothing else happens. It is at least 1. */
+/**
+ * Returns how many ticks the member can sleep before a tick may have an effect, if nothing else happens. It is at least
+ * 1.
+ */
 export function idleTicks(s: CoreState): number {
   if (s.leadership !== null)
     return s.leadership.transfer === null

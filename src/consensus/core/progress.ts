@@ -1,12 +1,14 @@
 /**
- * What the leader knows of one other member, and when it may send to it.
+ * What the leader knows of one other member's log, and when it may send to that member. `match` is the last index known
+ * to agree, and `next` is the next index to send. There are three states:
  *
- * - `probe`: where the logs agree is not known; one append at a time, the next after an answer or a heartbeat's answer.
- * - `replicate`: they agree up to `match`; appends are sent without waiting, up to a window of messages and bytes.
- * - `snapshot`: the log no longer reaches back; nothing is sent until the snapshot is taken or has failed.
+ * - `probe`: It is unknown where the logs agree. One append is sent, and the next waits for a reply to it or to a
+ *   heartbeat.
+ * - `replicate`: Appends are sent without waiting, up to a window of messages and bytes.
+ * - `snapshot`: The member needs entries that the log no longer has. None is sent until the snapshot succeeds or fails.
  *
- * `match < next` always; `match` only grows while the leader leads, unless the member's storage is found damaged: then it
- * is forgotten, and counts for nothing from then on.
+ * `match` is always below `next`. It only grows during a leadership, unless the member's storage is found damaged. It
+ * is then reset, and is never used for a commit again.
  */
 import { invariant } from '../invariant.ts';
 import type { MemberId } from '../types.ts';
@@ -17,8 +19,8 @@ export interface Window {
 }
 
 /**
- * Where frames overtake one another, the answers to one window are rejections and acknowledgements in turn, and each such pair
- * would have a whole window sent again. After so many, appends go one at a time until the next heartbeat is answered.
+ * If the network reorders appends, rejections and acknowledgements alternate, and each such pair would cause a whole
+ * window to be sent again. After this many rejections, appends go one at a time until the next heartbeat is answered.
  */
 const most_setbacks = 3;
 
@@ -31,16 +33,16 @@ export class Progress {
   #probe_sent = false;
   #inflight: { readonly last: number; readonly bytes: number }[] = [];
   #inflight_bytes = 0;
-  /** Windows given up for a rejection since the last answer to a heartbeat. */
+  /** How often a rejection has discarded the window of appends since the member last answered a heartbeat. */
   #setbacks = 0;
   #snapshot_index = 0;
-  /** The tick at which the replica said that the snapshot's chunks were taken; null before. */
+  /** The tick at which the member was reported to have accepted all chunks of the snapshot, or null until then. */
   #snapshot_taken_at: number | null = null;
   /** The highest commit index sent. */
   commit_sent = 0;
-  /** How far relays said it was, before the leader fed it itself: for show, it counts for nothing. */
+  /** The member's last index as reported by a learner that used to relay entries to it. It is only displayed. */
   reported = 0;
-  /** The tick of the last message from it in this term; the leader's own beginning before. */
+  /** The tick of the member's last message in this term. Until one arrives, it is the tick given to the constructor. */
   heard_at: number;
 
   constructor(id: MemberId, next: number, now: number, window: Window) {
@@ -70,7 +72,7 @@ export class Progress {
     return this.#inflight.length >= max_inflight || this.#inflight_bytes >= max_inflight_bytes;
   }
 
-  /** An append with entries up to `last` (`next - 1`: an empty one) was sent. */
+  /** Records that an append with entries up to `last` was sent. For an empty append, `last` is `next - 1`. */
   sent(last: number, bytes: number, commit: number): void {
     this.commit_sent = Math.max(this.commit_sent, commit);
     if (this.#state === 'probe') {
@@ -82,7 +84,7 @@ export class Progress {
     }
   }
 
-  /** It has everything up to `index`. True when that is news, or ends a probe. */
+  /** Records that the member has all entries up to `index`. Returns true if that raises `match` or ends a probe. */
   acknowledged(index: number): boolean {
     const news = index > this.#match;
     if (news) {
@@ -99,7 +101,10 @@ export class Progress {
     return news;
   }
 
-  /** It rejected an append after `rejected`; the logs may agree at `agreement`. False when the answer is out of date. */
+  /**
+   * Records that the member rejected the append that follows the index `rejected`. The logs may agree at `agreement`.
+   * Returns false if the rejection is out of date.
+   */
   rejected(rejected: number, agreement: number): boolean {
     if (this.#state === 'snapshot' || rejected <= this.#match) return false;
     if (this.#state === 'replicate') {
@@ -113,13 +118,18 @@ export class Progress {
     return true;
   }
 
-  /** Its log has begun anew: find out where it stands. A snapshot under way stays under way. */
+  /**
+   * Resets `match` and probes again, because the member's log was emptied after damage. A running snapshot continues.
+   */
   forget(): void {
     this.#match = 0;
     if (this.#state !== 'snapshot') this.#enter('probe', this.#next);
   }
 
-  /** Its answer to a heartbeat: what was sent before has arrived or is lost, so a probe may be sent again. */
+  /**
+   * Call it when the member answers a heartbeat. Earlier appends have then arrived or are lost, so another probe may go
+   * out.
+   */
   resume(): void {
     this.#setbacks = 0;
     this.#probe_sent = false;
@@ -143,18 +153,18 @@ export class Progress {
       this.#snapshot_taken_at = now;
     } else {
       this.#enter('probe', this.#match + 1);
-      // Not at once: the next heartbeat's answer lets it try again.
+      // The retry waits until the member answers the next heartbeat.
       this.#probe_sent = true;
     }
     return true;
   }
 
-  /** An acknowledgement shows that the log reaches it again. */
+  /** Call it when an acknowledgement shows that the leader's log again has all the entries that the member needs. */
   snapshotInstalled(): void {
     this.#enter('replicate', this.#match + 1);
   }
 
-  /** A snapshot that was taken but never acknowledged: after `patience_ticks` find out where the member stands. */
+  /** Returns to probing if the member accepted a snapshot but has not acknowledged it within `patience_ticks`. */
   tick(now: number, patience_ticks: number): void {
     if (this.#snapshot_taken_at !== null && now - this.#snapshot_taken_at > patience_ticks) {
       this.#enter('probe', Math.max(this.#match, this.#snapshot_index) + 1);

@@ -1,6 +1,4 @@
-/**
- * What a leader accepts into its log, and what it refuses: refused means that nothing changed.
- */
+/** Decides which proposals a leader accepts into its log. A refused proposal changes nothing. */
 
 import type { MemberChange } from '../types.ts';
 import { encodeConfiguration, isJoint } from './configuration.ts';

@@ -1,7 +1,9 @@
 /**
- * The leader's numbered heartbeat rounds, and the reads that wait for one (thesis, section 6.4).
- * A read is confirmed only by a round that *began after* the read was requested; reads that come while a round is under
- * way share the next. Rounds and reads live as long as one leadership: their answers carry its term.
+ * The leader's numbered heartbeat rounds, and the reads that wait for one (thesis, section 6.4). A read is confirmed
+ * only by a round that *began after* the read was requested; reads that come while a round is under way share the next.
+ * Rounds and reads live as long as one leadership: their answers carry its term.
+ *
+ * A round is "over" when a majority of the voters has answered it.
  */
 
 import type { Configuration, MemberId } from '../types.ts';
@@ -12,7 +14,7 @@ export interface Read {
   readonly index: number;
 }
 
-/** How many reads may wait for confirmation. The replica normally waits with one context for all of a turn. */
+/** How many reads may wait for confirmation. The caller normally combines all reads of an event-loop turn into one. */
 export const max_waiting_reads = 65_536;
 
 export class QuorumRounds {
@@ -20,10 +22,10 @@ export class QuorumRounds {
   readonly #answered = new Map<MemberId, number>();
   #begun = 0;
   #over = 0;
-  /** When the last round that is over began; null before the first. */
+  /** The tick at which the last round that a majority answered began, or null if there is none yet. */
   #over_began_at: number | null = null;
   #open: { readonly round: number; readonly began_at: number }[] = [];
-  /** Reads not in a round yet, and those in one. */
+  /** The reads that wait for a round to begin. The next field holds the reads whose round has begun. */
   #waiting: Read[] = [];
   #riding: (Read & { readonly round: number })[] = [];
 
@@ -40,24 +42,24 @@ export class QuorumRounds {
     return this.#begun;
   }
 
-  /** The last round that `id` answered; 0: none. */
+  /** Returns the last round that `id` answered, or 0 if it has answered none. */
   answeredBy(id: MemberId): number {
     return this.#answered.get(id) ?? 0;
   }
 
-  /** A read waits for a round and none is under way. */
+  /** Whether a round should begin, because a read waits for one and none is under way. */
   get due(): boolean {
     return this.#waiting.length > 0 && this.#open.length === 0;
   }
 
-  /** False when too many wait already. */
+  /** Queues a read for the next round. Returns false if too many reads are waiting already. */
   request(read: Read): boolean {
     if (this.#waiting.length + this.#riding.length >= max_waiting_reads) return false;
     this.#waiting.push(read);
     return true;
   }
 
-  /** Begins a round; all reads that wait ride it. */
+  /** Begins a round, assigns all waiting reads to it, and returns its number. */
   begin(now: number): number {
     this.#begun++;
     this.#open.push({ round: this.#begun, began_at: now });
@@ -88,7 +90,7 @@ export class QuorumRounds {
     return confirmed.map(({ context, index }) => ({ context, index }));
   }
 
-  /** The contexts of all reads that nothing has confirmed. */
+  /** Drops all unconfirmed reads, and returns their contexts so that the caller can fail them. */
   abandon(): readonly number[] {
     const contexts = [...this.#riding, ...this.#waiting].map((read) => read.context);
     this.#riding = [];

@@ -1,7 +1,7 @@
 /**
- * Counting: what a majority, or both majorities of a joint configuration, agree on (thesis, sections 3.6 and 4.3).
- * Pure functions. An empty half agrees with everything: that makes a simple configuration the joint one whose outgoing
- * half is empty.
+ * Pure functions that compute what a majority agrees on (Ongaro's thesis, sections 3.6 and 4.3). A joint configuration
+ * has two "halves", the incoming and the outgoing voters, and needs a majority of each. An empty half agrees with
+ * everything, so an ordinary configuration can be treated as a joint one without outgoing voters.
  */
 import type { Configuration, MemberId } from '../types.ts';
 
@@ -10,8 +10,8 @@ export type VoteResult = 'won' | 'pending' | 'lost';
 type Halves = Pick<Configuration, 'voters' | 'voters_outgoing'>;
 
 /**
- * The highest number that more than half of `voters` have reached; Infinity for nobody.
- * @param reached undefined counts as 0
+ * Returns the highest number that more than half of `voters` have reached, or Infinity if there are no voters.
+ * @param reached Returns a voter's number. Undefined is treated as 0.
  */
 export function majorityReached(
   voters: readonly MemberId[],
@@ -27,7 +27,7 @@ export function quorumReached(halves: Halves, reached: (id: MemberId) => number 
   return Math.min(majorityReached(halves.voters, reached), majorityReached(halves.voters_outgoing, reached));
 }
 
-/** @param vote undefined: not answered yet */
+/** @param vote Returns whether a voter granted its vote, or undefined if it has not answered yet. */
 export function majorityVote(
   voters: readonly MemberId[],
   vote: (id: MemberId) => boolean | undefined,
@@ -45,7 +45,7 @@ export function majorityVote(
   return voters.length - refused < needed ? 'lost' : 'pending';
 }
 
-/** Won only when both halves are, lost as soon as one is. */
+/** An election is won only when it is won in both halves, and is lost as soon as it is lost in one. */
 export function quorumVote(halves: Halves, vote: (id: MemberId) => boolean | undefined): VoteResult {
   const incoming = majorityVote(halves.voters, vote);
   const outgoing = majorityVote(halves.voters_outgoing, vote);

@@ -1,8 +1,10 @@
 /**
- * The leader's side of relays (docs/internals/consensus.md): with many learners it feeds a few itself and has these feed the
- * others. It keeps flow control (`lead.progress`) for whom it feeds itself, and for the others what relays report.
- * It guarantees that votes, commits and rounds know nothing of relays: only learners hang below one, and whoever becomes
- * a voter, falls silent or falls behind a relay's log is fed by the leader from that moment.
+ * The leader's side of relays (docs/internals/consensus.md). To "feed" a member is to send it entries and heartbeats.
+ * With many learners, the leader feeds a few, and these relays feed the others in a tree. The leader keeps flow control
+ * (`lead.progress`) for the members that it feeds, and only the relays' reports for the others.
+ *
+ * Votes, commits and quorum rounds never depend on relays, because only learners are in the tree. The leader feeds a
+ * member directly as soon as it becomes a voter, stops answering, or needs entries that its relay no longer has.
  */
 
 import type { MemberId, MemberProgress, RelayReport } from '../types.ts';
@@ -12,18 +14,21 @@ import { Progress } from './progress.ts';
 import { branchesBelow, levelsOf, max_depth, nextTree, root } from './relay-tree.ts';
 import type { RelayLimits, Relays } from './relay-types.ts';
 
-/** Derivations in docs/internals/consensus.md. */
+/** The default limits. docs/internals/consensus.md describes them under "Relays". */
 export const relay_limits: RelayLimits = { over: 20, fan_out: 16 };
 
 type RelayedProgress = Omit<MemberProgress, 'learner' | 'faulty'>;
 
-/** A member may miss this many heartbeats of the leader before it counts as silent here. */
+/** A learner that the leader feeds directly loses its place in the tree after this many unanswered heartbeats. */
 const direct_heartbeats = 3;
-/** Each level adds one until its answer is known here; beyond that as many may be lost as of the leader's own. */
+/** The same limit for a learner below a relay. It allows as many losses, plus one heartbeat of delay for each level. */
 const relayed_heartbeats = 6;
-/** For so many election timeouts a child is kept from a parent that did not reach it. */
+/** For this many election timeouts, a learner is not placed below a relay that has failed to reach it. */
 const shun_timeouts = 15;
-/** For so many of those it gets no other parent either. A slow learner would otherwise cost one new connection after another. */
+/**
+ * For this many election timeouts, such a learner gets no other relay either. A slow learner would otherwise cost one
+ * new connection after another.
+ */
 const rest_timeouts = 10;
 
 export function noRelays(): Relays {
@@ -44,7 +49,7 @@ export function usesRelays(s: CoreState): boolean {
 
 /** How much longer than a voter a learner waits for a heartbeat. Below a relay, that lets the leader replace the relay first. */
 export function learnerPatienceTicks(s: CoreState): number {
-  // The leader's own wait begins only when the learner's last report has arrived.
+  // One level is added, because the leader's own wait begins only when the learner's last report has arrived.
   return s.adaptive && usesRelays(s) ? patience(s, relayed_heartbeats, max_depth + 1) : learnerDelayTicks(s);
 }
 
@@ -53,7 +58,8 @@ export function planRelays(s: CoreState): void {
   const { relays } = s.lead;
   const { fan_out } = limitsOf(s);
   relays.commits.push(s.commit);
-  // An entry waits for its batch, and the report of a relay on the second level waits for the next one.
+  // A healthy relay may seem to lag by this much: an entry waits for its batch, and the report of a relay on the second
+  // level waits for the next batch.
   const lag_heartbeats = patience(s, relayed_heartbeats, max_depth - 1) / heartbeatTicks(s);
   while (relays.commits.length > lag_heartbeats) relays.commits.shift();
   const wanted = usesRelays(s);
@@ -72,7 +78,9 @@ export function planRelays(s: CoreState): void {
   );
 }
 
-/** What a relay says of those below it. Only news counts: a round that it had not answered before. */
+/**
+ * Records a relay's reports on the learners below it. A report is used only if the learner has answered a newer round.
+ */
 export function takeReports(s: CoreState, reports: readonly RelayReport[]): void {
   for (const { id, match, round } of reports) {
     const known = s.lead.relays.relayed.get(id);
@@ -83,14 +91,17 @@ export function takeReports(s: CoreState, reports: readonly RelayReport[]): void
   }
 }
 
-/** The connection to a member closed, or it is no learner any more: the leader feeds it itself from now on. */
+/**
+ * Removes a member from the tree, so that the leader feeds it directly, for example after its connection has closed.
+ */
 export function takeBack(s: CoreState, id: MemberId): void {
   const { relays, progress } = s.lead;
   if (relays.tree.delete(id)) s.lead.changed_at = s.now;
   const known = relays.relayed.get(id);
   if (known === undefined) return;
   relays.relayed.delete(id);
-  // Flow control begins anew where the reports end; `match` waits for its own word, so that no commit rests on a report.
+  // Sending restarts after the reported index. `match` stays 0 until the member itself acknowledges entries, so that no
+  // commit depends on a relay's report.
   const next = Math.min(known.match, s.log.lastIndex) + 1;
   const own = new Progress(id, next, known.heard_at, s.options);
   own.reported = known.match;
@@ -98,8 +109,9 @@ export function takeBack(s: CoreState, id: MemberId): void {
 }
 
 /**
- * A relay that installs a snapshot loses the entries that the members below it lack. If the leader waited until they fell
- * silent, they could go without entries for so long that they would lose their leases.
+ * Makes the leader feed all members below a relay that needs a snapshot, because that relay loses the entries that they
+ * lack. If the leader waited for their timeouts, they could go without entries for so long that they would lose their
+ * leases.
  */
 export function takeBackBelow(s: CoreState, relay: MemberId): void {
   for (const [id, parent] of [...s.lead.relays.tree]) {
@@ -109,7 +121,7 @@ export function takeBackBelow(s: CoreState, relay: MemberId): void {
   }
 }
 
-/** For the status: those below a relay, as they were reported last. */
+/** Returns the last reported progress of the learners below relays, for status output. */
 export function relayedProgress(s: CoreState): RelayedProgress[] {
   const { relayed, tree } = s.lead.relays;
   return [...relayed].map(([id, { match, heard_at }]) => {
@@ -119,7 +131,10 @@ export function relayedProgress(s: CoreState): RelayedProgress[] {
   });
 }
 
-/** The members of the configuration in effect have changed. Learners stay where they are, others are the leader's own. */
+/**
+ * Call it after a membership change. Learners keep their places, new voters leave the tree, and removed members are
+ * forgotten.
+ */
 export function followMembers(s: CoreState, members: ReadonlySet<MemberId>): void {
   const { relays, progress } = s.lead;
   const learners = new Set(s.configuration.learners);
@@ -137,7 +152,8 @@ function shunSilent(s: CoreState): void {
   const { tree, relayed, shunned, resting } = s.lead.relays;
   for (const [pair, until] of shunned) if (s.now > until) shunned.delete(pair);
   for (const [id, until] of resting) if (s.now > until) resting.delete(id);
-  // A learner that gets no entries for the failover timeout loses its lease, so it waits only for the levels above it.
+  // A learner that gets no entries for the failover timeout loses its lease. The leader therefore allows only for the
+  // learner's actual depth in the tree, and not for the maximum.
   const levels = levelsOf(tree);
   for (const [id, { heard_at }] of [...relayed]) {
     if (s.now - heard_at <= patience(s, relayed_heartbeats, levels.get(id) ?? max_depth)) continue;
@@ -147,7 +163,10 @@ function shunSilent(s: CoreState): void {
   }
 }
 
-/** Those in their place keep it while they are heard; others must be sound, and know that they are learners. */
+/**
+ * Whether a learner may be in the tree. One that has a place keeps it while it is reachable. A new one must also be
+ * nearly up to date, and have the committed configuration, so that it knows that it is a learner.
+ */
 function mayBePlaced(s: CoreState, id: MemberId): boolean {
   if (s.faulty.has(id)) return false;
   const { progress, relays } = s.lead;

@@ -1,31 +1,35 @@
 /**
- * Which learner gets its entries from whom. A pure function of the tree so far and of what the leader knows, so that a
- * change moves as few as possible: who lost its parent, and nobody else.
- * It guarantees: no cycles, at most `fan_out` children each, at most `max_depth` levels, and only such members placed as
- * may be. Whoever finds no place is left out: the leader feeds it itself.
+ * Plans the tree in which learners relay entries to other learners. The plan is a pure function of the previous tree
+ * and the leader's knowledge, and moves only the learners that have lost their parent.
+ *
+ * The tree has no cycles, at most `fan_out` children per parent, at most `max_depth` levels, and only eligible
+ * learners. A learner for which there is no place is left out, and gets its entries directly from the leader.
  */
 import type { MemberId, RelayBranch } from '../types.ts';
 
-/** Each placed learner's parent; `root`: the leader itself. Who is not in it is the leader's own care, too. */
+/** Maps each learner to its parent. The leader itself serves those whose parent is `root`, and those not in the map. */
 export type RelayTree = ReadonlyMap<MemberId, MemberId>;
 
-/** The leader, as a parent: members are numbered from 1. */
+/** Stands for the leader as a parent. It cannot clash with a member, because member numbers start at 1. */
 export const root: MemberId = 0;
 
-/** Three levels of 16 serve 4,368 learners, more than one frame may name. */
+/** Three levels with 16 children each hold 4,368 learners, which is more than one network message may list. */
 export const max_depth = 3;
 
 export interface TreeView {
-  /** Who may be placed. */
+  /** The learners that are eligible for a place in the tree. */
   readonly learners: readonly MemberId[];
   readonly fan_out: number;
-  /** Whether others may hang below it: its log is at hand and it is heard. */
+  /** Whether the learner may have children, because its log is known to be recent enough. */
   readonly mayRelay: (id: MemberId) => boolean;
-  /** Whether `child` is to be kept from `parent`, which did not reach it. */
+  /** Whether `child` must not be placed below `parent`, because that parent recently failed to reach it. */
   readonly avoids: (child: MemberId, parent: MemberId) => boolean;
 }
 
-/** The tree from now on. Members without a place go to the shallowest parent that has room, there to the least loaded. */
+/**
+ * Returns the new tree. A learner without a place gets the shallowest parent with capacity, and of those the least
+ * loaded.
+ */
 export function nextTree(before: RelayTree, view: TreeView): Map<MemberId, MemberId> {
   const after = new Map<MemberId, MemberId>();
   const depth = new Map<MemberId, number>([[root, 0]]);
@@ -38,7 +42,7 @@ export function nextTree(before: RelayTree, view: TreeView): Map<MemberId, Membe
     depth.get(parent)! < max_depth &&
     (parent === root || (view.mayRelay(parent) && !view.avoids(child, parent)));
 
-  /** With all that hung below it, as far as that goes there. */
+  /** Places `child` below `parent`, together with as much of its previous subtree as the limits allow. */
   const attach = (child: MemberId, parent: MemberId): void => {
     after.set(child, parent);
     depth.set(child, depth.get(parent)! + 1);
@@ -47,7 +51,7 @@ export function nextTree(before: RelayTree, view: TreeView): Map<MemberId, Membe
   };
 
   for (const id of kept_by.get(root) ?? []) if (takes(root, id)) attach(id, root);
-  // Those nearest to the root first: they bring those below them along.
+  // The learners that were nearest to the root are placed first, because they bring their subtrees with them.
   const level = levelsOf(before);
   const loose = learners.filter((id) => !after.has(id));
   loose.sort((a, b) => (level.get(a) ?? Infinity) - (level.get(b) ?? Infinity) || a - b);
@@ -67,7 +71,7 @@ export function nextTree(before: RelayTree, view: TreeView): Map<MemberId, Membe
   }
 }
 
-/** What hangs below `parent`, to be told to it. */
+/** Returns the subtrees below `parent`, in the form in which they are sent to a relay. */
 export function branchesBelow(tree: RelayTree, parent: MemberId): readonly RelayBranch[] {
   const children = childrenOf(tree, tree.keys());
   const below = (id: MemberId): readonly RelayBranch[] =>
@@ -87,7 +91,10 @@ function childrenOf(tree: RelayTree, members: Iterable<MemberId>): Map<MemberId,
   return children;
 }
 
-/** How far from the root each was; a parent that is in the tree no more counts as being on the first level. */
+/**
+ * Returns each learner's distance from the root. A parent that has left the tree is treated as being on the first
+ * level.
+ */
 export function levelsOf(tree: RelayTree): Map<MemberId, number> {
   const levels = new Map<MemberId, number>([[root, 0]]);
   const of = (id: MemberId): number => {

@@ -1,8 +1,10 @@
 /**
- * A relay's side: a learner that feeds other learners, as the leader told it with its last heartbeat
- * (docs/internals/consensus.md). It passes heartbeats on, sends entries that are *committed*, and reports upward how far those
- * below it are. It must never send an entry that could still be replaced, speak for a leader that it does not hear, or
- * raise anybody's term: whatever it does not understand it leaves to the leader, by not reporting it.
+ * A relay is a learner that forwards heartbeats and committed entries to other learners, its children, and reports
+ * their progress towards the leader (docs/internals/consensus.md). Each heartbeat renews this assignment, its "duty".
+ *
+ * A relay must never send an entry that could still be replaced, send heartbeats for a leader that it has lost, or
+ * start a new term. If it cannot serve a child, it stops reporting that child, and the leader then takes the child
+ * over.
  */
 
 import type { MemberId, Message, RelayBranch, RelayReport } from '../types.ts';
@@ -16,18 +18,18 @@ import { sendEntries } from './replication.ts';
 type Heartbeat = Extract<Message, { type: 'heartbeat' }>;
 type Reply = Extract<Message, { type: 'append-reply' | 'heartbeat-reply' }>;
 
-/** Renewed with every heartbeat; two may be lost. */
+/** The duty lasts for this many heartbeats. Each heartbeat renews it, so two in a row may be lost. */
 const duty_heartbeats = 3;
 
-/** Whether this is news of the leader that came through a relay. */
+/** Whether the message is an append or a heartbeat that was forwarded on the leader's behalf. */
 export function isRelayed(m: Message): boolean {
   if (m.type === 'append') return m.relayed === true;
   return m.type === 'heartbeat' && m.relay !== undefined && m.relay.leader !== m.from;
 }
 
 /**
- * Whether this member may take what others than the leader say. Committed entries in any case; a heartbeat only if it may
- * not campaign: for whoever may, the leader's own silence must count.
+ * Whether this member may accept a forwarded message. Voters and learners both accept committed entries. A member that
+ * may campaign accepts no forwarded heartbeat, because it must notice when the leader itself is unreachable.
  */
 export function mayBeFed(s: CoreState, m: Message): boolean {
   if (s.listensOnly || m.faulty !== undefined) return false;
@@ -67,7 +69,7 @@ export function reportsOf(s: CoreState): readonly RelayReport[] {
   return reports;
 }
 
-/** Sends every child what it lacks of the committed entries, as far as flow control lets. */
+/** Sends every child the committed entries that it lacks, as far as flow control allows. */
 export function feedChildren(s: CoreState): void {
   const { relaying } = s;
   if (relaying === null) return;
@@ -80,7 +82,10 @@ export function feedChildren(s: CoreState): void {
   }
 }
 
-/** Takes the answer of a child. Its term is this one's: it answers only what was said in its own. */
+/**
+ * Handles a child's reply. Only a reply of this relay's term is used, because a child answers only messages of its own
+ * term.
+ */
 export function onChildReply(s: CoreState, m: Reply): void {
   const child = s.relaying?.children.get(m.from);
   if (child === undefined || s.relaying?.term !== m.term || s.term !== m.term) return;
@@ -94,7 +99,8 @@ export function onChildReply(s: CoreState, m: Reply): void {
   } else {
     child.round = Math.max(child.round, m.round);
     child.reports = m.reports ?? [];
-    // As the leader does: if one was lost, the rejection of a bare append says so.
+    // Like the leader, the relay sends an empty append. If an earlier append was lost, the child's rejection reveals
+    // that.
     if (!child.lost && (progress.match < batchEnd(s) || progress.state === 'probe')) feed(s, child, true);
   }
 }
@@ -121,7 +127,7 @@ function passOn(
   });
 }
 
-/** One that is ahead of this relay needs nothing of it. */
+/** Whether the child needs an append. A child that is ahead of this relay's commit index needs none. */
 function lacks(s: CoreState, { progress }: Child): boolean {
   if (progress.next > s.commit + 1) return false;
   return progress.state === 'probe' || progress.next <= batchEnd(s);

@@ -1,7 +1,8 @@
 /**
- * The sender's side of replication: what goes to which member, and what its answers mean (thesis, sections 3.5 and 10.2.1).
- * Entries go out when the next Ready is made, so those of one turn travel together; they may leave before they are on
- * this member's own disk, which counts as one copy like any other.
+ * The sender's side of replication: which entries go to which member, and what the replies mean (Ongaro's thesis,
+ * sections 3.5 and 10.2.1). Entries are sent when the caller next collects the core's output, so proposals of one
+ * event-loop turn travel together. They may leave before they are on the leader's disk, which is only one of the copies
+ * in a majority.
  */
 
 import { invariant } from '../invariant.ts';
@@ -13,20 +14,26 @@ import { takeBackBelow } from './relay-plan.ts';
 
 type AppendReply = Extract<Message, { type: 'append-reply' }>;
 
-/** How far the log of `id` surely matches and is durable there; undefined for a stranger and for damaged storage. */
+/**
+ * Returns the last index that is known to match and be durable on `id`, or undefined if it is untracked or has damaged
+ * storage.
+ */
 export function matchOf(s: CoreState, id: MemberId): number | undefined {
   if (s.faulty.has(id)) return undefined;
   return id === s.id ? s.log.durable : s.lead.progress.get(id)?.match;
 }
 
-/** Sends to every member what it lacks, as far as flow control lets. */
+/** Sends every member the entries that it lacks, as far as flow control allows. */
 export function replicate(s: CoreState): void {
   for (const progress of s.lead.progress.values()) {
     while (!progress.paused && isBehind(s, progress)) sendAppend(s, progress);
   }
 }
 
-/** Sends one append, with entries if any are left to send and the window has room; `bare`: without. */
+/**
+ * Sends one append, or a snapshot if the entries are gone. The append is empty if `bare` is set or flow control is
+ * paused.
+ */
 export function sendAppend(s: CoreState, progress: Progress, bare = false): void {
   const prev_index = progress.next - 1;
   const prev_term = s.log.term(prev_index);
@@ -47,7 +54,7 @@ export function sendAppend(s: CoreState, progress: Progress, bare = false): void
   sendEntries(s, progress, prev_term, entries);
 }
 
-/** Sends what follows `progress.next - 1` and notes it; a relay's append says that it is one's. */
+/** Sends entries from `progress.next` on, and records that. A learner that forwards entries marks them as `relayed`. */
 export function sendEntries(
   s: CoreState,
   progress: Progress,
@@ -79,7 +86,8 @@ export function onAppendReply(s: CoreState, progress: Progress, m: AppendReply):
   });
   if (!m.ok) {
     const agreement = m.hint_term > 0 ? s.log.agreement(m.hint_index, m.hint_term) : m.hint_index;
-    // A log that was begun anew, perhaps once more, may end before what it acknowledged.
+    // A member with damaged storage empties its log, possibly more than once, so it may lack entries that it
+    // acknowledged.
     if (s.faulty.has(m.from) && m.index <= progress.match) progress.forget();
     progress.rejected(m.index, agreement);
     return false;
@@ -90,9 +98,9 @@ export function onAppendReply(s: CoreState, progress: Progress, m: AppendReply):
 }
 
 /**
- * An answer to a heartbeat: everything sent before it has arrived or is lost. A member that still lacks something is sent
- * an append even if its window is full: if one was lost, its rejection says so. It carries no entries, since what came
- * after the heartbeat may be on its way: the first append of a term is, behind the term's first heartbeat.
+ * Handles a reply to a heartbeat, which shows that all earlier messages have arrived or are lost. A member that still
+ * lacks entries is sent an append even if its window is full, because a rejection then reveals a lost append. This
+ * append is empty, because entries sent after the heartbeat may still be in transit, as the first append of a term is.
  */
 export function onHeartbeatReply(s: CoreState, progress: Progress): void {
   progress.resume();
@@ -110,14 +118,15 @@ function isBehind(s: CoreState, progress: Progress): boolean {
   return progress.commit_sent < Math.min(s.commit, progress.next - 1) && s.options.defer_commit !== true;
 }
 
-/** The commit index, if a member that could take it has not been told; 0: all have. */
+/** Returns the commit index if a member has committed entries without having been told so, and otherwise 0. */
 export function untoldCommit(s: CoreState): number {
   return [...s.lead.progress.values()].some((of) => isUntold(s, of, s.commit)) ? s.commit : 0;
 }
 
 /**
- * Tells the commit index to those that have not heard of `upto`: a heartbeat of no round, which nobody answers. If it is
- * lost the next heartbeat repeats it. A member with a log begun anew takes it from appends only.
+ * Sends the commit index to the members that have not been sent `upto`. It uses a heartbeat with round 0, which gets no
+ * reply. If that is lost, the next heartbeat repeats the index. A member with damaged storage accepts it only from
+ * appends.
  */
 export function tellCommit(s: CoreState, upto: number): void {
   for (const progress of s.lead.progress.values()) {

@@ -1,9 +1,10 @@
 /**
- * For a member that has lost its link to the leader, be it in one direction only, and not those to the others: it asks
- * them, one after the other, for what was committed after its own commit index. So it goes on applying, and what its host
- * may hold for that reason (a lease that others pass on) does not end.
- * It guarantees what relays do (docs/internals/consensus.md): only committed entries come this way, so that none is ever
- * replaced, and nothing said here counts as a sign of life of a leader or raises the term of whoever is asked.
+ * A member may lose its link to the leader, even in only one direction, while it still reaches other members. It then
+ * "seeks": it asks them in turn for the entries after its commit index. It thus keeps applying entries, which its host
+ * needs in order to keep a lease that peers forward to it (docs/internals/consensus.md).
+ *
+ * Only committed entries travel this way, so none is ever replaced. These messages never show that a leader is alive,
+ * and a request never raises the term of its receiver.
  */
 
 import type { MemberId, Message } from '../types.ts';
@@ -11,13 +12,15 @@ import { isVoter, membersOf } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
 import { usesRelays } from './relay-plan.ts';
 
-/** Silence of so many election timeouts: most elections are over before that. */
+/** A member seeks after this many election timeouts without a leader. Most elections end sooner. */
 const patience_timeouts = 2;
 
 /** Besides the voters, a member asks this many of those before and after it by number. */
 const neighbours = 2;
 
-/** The election timer ran out once more: asks the next member, if no leader has been heard for long. */
+/**
+ * Call it when the election timer expires. It asks the next member for entries if there has been no leader for long.
+ */
 export function seek(s: CoreState): void {
   if (s.leader !== 0 || s.role === 'leader' || s.listensOnly) return;
   if (s.silent_ticks < patience_timeouts * s.options.election_ticks) return;
@@ -26,7 +29,10 @@ export function seek(s: CoreState): void {
   if (s.sought !== 0) ask(s, s.sought);
 }
 
-/** Only a few, because asking may cost a new connection, and all members of a large group may be without a leader. */
+/**
+ * Returns only a few members, because asking may cost a new connection, and all members of a large group may be
+ * seeking.
+ */
 function whomToAsk({ configuration, id: self }: CoreState): readonly MemberId[] {
   const members = membersOf(configuration);
   const own = members.indexOf(self);
@@ -36,12 +42,15 @@ function whomToAsk({ configuration, id: self }: CoreState): readonly MemberId[] 
   });
 }
 
-/** Entries came from whoever was asked: there may be more. */
+/** Asks the same member again after it has sent entries, because it may have more. */
 export function seekOn(s: CoreState, m: Extract<Message, { type: 'append' }>): void {
   if (m.relayed === true && m.entries.length > 0 && m.from === s.sought && s.leader === 0) ask(s, m.from);
 }
 
-/** A learner that may be fed in batches asks the leader for an entry that somebody waits for. The next batch covers a loss. */
+/**
+ * A learner that gets entries in delayed batches asks the leader for an entry that a local caller waits for. If the
+ * request is lost, the next batch brings the entry.
+ */
 export function seekAwaited(s: CoreState): void {
   const { awaited } = s;
   if (!s.adaptive || awaited.index <= s.commit || awaited.asked_at_commit === s.commit) return;
@@ -51,8 +60,9 @@ export function seekAwaited(s: CoreState): void {
 }
 
 /**
- * Answers whoever hears no leader, if this member does. The leader answers the learners of its relay tree. One append at a time: the next is asked for. If it is the leader
- * itself that asks, it leads no longer.
+ * Answers a request with one append, after which the sender must ask again. A follower answers only if it has a live
+ * leader, and the leader answers only the learners of its relay tree. A request from this member's own leader means
+ * that the leader has stepped down.
  */
 export function onSeek(s: CoreState, m: Extract<Message, { type: 'seek' }>): void {
   if (m.from === s.leader && m.term === s.term && s.role === 'follower') {
@@ -64,7 +74,7 @@ export function onSeek(s: CoreState, m: Extract<Message, { type: 'seek' }>): voi
   const answers = s.leadership?.relays.tree.has(m.from) ?? (s.role === 'follower' && !s.leaderIsLost);
   if (!answers || s.listensOnly || m.commit >= s.commit) return;
   const prev_term = s.log.term(m.commit);
-  // No longer in memory here: only a leader sends snapshots.
+  // The requested entries are no longer in memory. Only the leader's regular replication sends snapshots.
   if (prev_term === undefined) return;
   s.outbox.send({
     type: 'append',
@@ -80,8 +90,9 @@ export function onSeek(s: CoreState, m: Extract<Message, { type: 'seek' }>): voi
 }
 
 /**
- * Somebody answers the leader that this member was in this term: heartbeats of then came late, when a link was back. Unless
- * told, that member would wait for an election timeout, and refuse its vote meanwhile.
+ * Tells the sender of a heartbeat reply that this member has stepped down, by means of a `seek` (see {@link onSeek}).
+ * Old heartbeats can arrive late when a link returns. Their receiver would otherwise follow this member for an election
+ * timeout, and refuse to vote meanwhile.
  */
 export function disclaim(s: CoreState, m: Extract<Message, { type: 'heartbeat-reply' }>): void {
   const is_child = s.relaying?.children.has(m.from) === true;

@@ -1,15 +1,16 @@
 /**
- * What a new leader may conclude about its predecessors from the voters that elected it.
+ * What a new leader may conclude about its predecessors from the voters that elected it. A voter's "silence" is the
+ * time since its last contact with a leader. A quorum round is a heartbeat that a majority answered.
  *
- * Each quorum round of an earlier leader was answered by one of those voters, before it voted. The shortest silence among
- * them therefore bounds when the last such round began, and with it everything that was granted or held because of it.
+ * Each quorum round of an earlier leader was answered by one of these voters before it voted. Their shortest silence
+ * therefore bounds when the last such round began, and so when anything that depends on it, such as a lease, expires.
  */
 import type { Silence } from '../types.ts';
 
-/** For a voter that does not report its silence. Nothing is concluded, and nothing is waited for. */
+/** The value for a voter that does not report its silence. It proves no elapsed time, and demands no wait. */
 export const unknown_silence: Silence = { ticks: 0, wait_ticks: 0 };
 
-/** What holds for a majority of which each member reported one of these. */
+/** Combines the reports of a majority into the safe bounds: the shortest silence and the longest wait. */
 export function commonSilence(reports: Iterable<Silence>): Silence {
   const all = [...reports];
   return {
@@ -51,7 +52,7 @@ export class LeaderContact {
 
   silence(now: number): Silence {
     return {
-      // The first tick may have come immediately after the contact.
+      // One tick is subtracted, because the first tick may have come immediately after the contact.
       ticks: Math.max(0, now - this.#heard_at - 1),
       wait_ticks: Math.max(0, this.#reliesUntil() - now),
     };

@@ -1,6 +1,6 @@
 /**
- * Handing the lead to another voter (thesis, section 3.10): bring it up to date, then tell it to campaign at once.
- * While that is under way nothing is proposed; it is given up after an election timeout.
+ * Transfers the leadership to another voter (Ongaro's thesis, section 3.10). The leader brings the target up to date,
+ * and then tells it to campaign at once. It accepts no proposals meanwhile, and gives up after an election timeout.
  */
 
 import type { MemberId } from '../types.ts';
@@ -8,7 +8,7 @@ import type { ProposeResult } from './core-api.ts';
 import type { CoreState } from './core-state.ts';
 import { giveUpTransfer, handOver, mostAdvanced } from './leader.ts';
 
-/** @param to 0: the voter with the longest matching log */
+/** @param to The target, or 0 to choose the reachable voter with the longest matching log. */
 export function transfer(s: CoreState, to: MemberId): ProposeResult {
   if (s.role !== 'leader') return { ok: false, reason: 'not-leader', detail: `member ${s.id} is ${s.role}` };
   const target = to === 0 ? mostAdvanced(s) : to;
@@ -36,7 +36,7 @@ export function transfer(s: CoreState, to: MemberId): ProposeResult {
   return { ok: true, first_index: s.log.lastIndex, term: s.term };
 }
 
-/** Tells the heir to campaign once it has everything. */
+/** Tells the target of the transfer to campaign, once it has all of the leader's entries. */
 export function continueTransfer(s: CoreState): void {
   const { transfer: under_way, progress } = s.lead;
   if (under_way === null || under_way.told) return;
@@ -45,7 +45,7 @@ export function continueTransfer(s: CoreState): void {
   s.outbox.send({ type: 'timeout-now', from: s.id, to: under_way.to, term: s.term });
 }
 
-/** Gives up the lead at once. No effect on others than a leader. */
+/** Gives up the leadership at once. It does nothing if this member is not the leader. */
 export function stepDown(s: CoreState): void {
   if (s.role === 'leader') handOver(s);
 }

@@ -1,8 +1,10 @@
 /**
- * A proposal under which somebody is barred, until nothing of it can happen any more (docs/internals/fencing.md, rule 4 for the leader). The bar is
- * lifted when the proposal was applied or refused, or was never made. When its outcome stays unknown although this
- * member goes on leading (a disk that hangs), an empty entry is proposed after it: once that is applied, everything
- * before it is decided. When the lead is lost the bar means nothing any more: its owner grants nothing.
+ * Waits until the outcome of a proposal that depends on a node's failure is certain. Meanwhile the caller "bars" the
+ * node: it grants the node no lease (docs/internals/fencing.md, rule 4 for the leader).
+ *
+ * The bar is released when the proposal was applied, was refused, or never entered the Raft log. The outcome can stay
+ * unknown while this node still leads, for example if a disk hangs. An empty entry is then proposed, because once that
+ * is applied, all earlier entries are decided. A deposed leader grants no leases, so it need not release the bar.
  */
 import type { Command } from '../../../config/commands.ts';
 import { consensusOutcome, isRefusal } from '../../../ops/engine/session.ts';
@@ -26,7 +28,8 @@ export async function settleBar(deps: SettleBarDeps, command: Command, release: 
     deps.after(delay_ms, () => {
       if (deps.stopped()) return;
       deps.propose({ type: 'batch', time: command.time, commands: [] }).then(release, (error: unknown) => {
-        // Refused is applied. Not proposed says nothing of what came before.
+        // A refused entry was still committed, so all earlier entries are decided. Any other error, even
+        // `not-proposed`, proves nothing about earlier entries, so the empty entry is proposed again.
         if (error instanceof CommandRefused || isRefusal(error)) release();
         else settle(Math.min(last_delay_ms, delay_ms * 2));
       });

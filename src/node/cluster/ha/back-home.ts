@@ -1,8 +1,9 @@
 /**
- * Nodes whose hosts were shut down in order and are back: they are undrained, and what left them returns. Pure.
+ * Pure functions that decide when a node is back from a planned shutdown, so that the leader can undrain it and move
+ * its instances back to it, their "home".
  *
- * Never: while the job that empties the node runs, or before it has been heard for as long as any node that returns has to
- * be: a host that is about to go down is heard as well.
+ * A host that is about to shut down also sends heartbeats. A node is therefore not back while the job that evacuates it
+ * runs, or before it has been healthy for `calmMs` (60 s by default).
  */
 import type { Job, Node } from '../../../config/model.ts';
 import { goDownJob } from '../../../ops/planning/going-down.ts';
@@ -10,12 +11,15 @@ import { isHealthy } from './evidence.ts';
 import { calmMs } from './observe.ts';
 import type { HaWorld } from './world.ts';
 
-/** So many times of calm are waited for hosts that have what is to return. */
+/** A node that is back waits at most this many times `calmMs` for the nodes that now have its instances. */
 const most_calms = 10;
-/** What could not be begun is tried again after so long. */
+/** The request id changes at this interval, so a return that could not begin is tried again. */
 const retry_s = 600;
 
-/** Since when, by this leader's own clock, each node that is to return is well without a gap, and nobody empties it. */
+/**
+ * Returns, for each node that is expected back, since when it has been continuously healthy without an evacuation job.
+ * The times are on this leader's clock.
+ */
 export function backSince(
   before: ReadonlyMap<string, number>,
   world: HaWorld,
@@ -29,13 +33,16 @@ export function backSince(
       .filter(
         (node) => node.health === 'member' && isHealthy(world, node) && goDownJob(all, node) === undefined,
       )
-      // It may be waiting for the guests of other hosts.
+      // A host that is shutting down may stay reachable while it waits for the guests of other hosts.
       .filter(({ uuid }) => world.live.get(uuid)?.shutting_down !== true)
       .map(({ uuid }) => [uuid, before.get(uuid) ?? world.now_ms]),
   );
 }
 
-/** What left it is on hosts that are not well yet, or go down themselves: the whole room is switched off, say. */
+/**
+ * Whether an instance that left this node is on a node that is not healthy yet or is shutting down too, as happens when
+ * a whole server room is switched off.
+ */
 function awaitsOthers(world: HaWorld, { uuid }: Node): boolean {
   const ready = world.nodes.filter(
     (node) =>
@@ -46,7 +53,10 @@ function awaitsOthers(world: HaWorld, { uuid }: Node): boolean {
   return world.instances.some(({ home, owner }) => home === uuid && !there.has(owner.node));
 }
 
-/** Who is back, with a request id that makes it one job whoever asks, for a while. */
+/**
+ * Returns the nodes that are back. Each has a request id that is the same on any leader within one `retry_s` period, so
+ * repeated submissions create only one job.
+ */
 export function backHome(
   world: HaWorld,
   since_ms: ReadonlyMap<string, number>,

@@ -1,21 +1,22 @@
 /**
- * Whose clock runs too fast or too slow (docs/internals/fencing.md, "Clocks"). A leader knows of each renewal when it was sent, by that
- * host's clock, and when it came, by its own. The least difference of a minute is the way's alone, however many renewals were
- * late; by how much it changes from one minute to the next is how much the rates of the two clocks differ.
+ * Finds the nodes whose clocks run too fast or too slow (docs/internals/fencing.md, "Clocks"). For each lease renewal,
+ * the leader knows the sending time on the node's clock and the arrival time on its own. The smallest difference within
+ * a minute is unaffected by delayed renewals. Its change from one minute to the next shows how much the rates of the
+ * two clocks differ.
  *
- * Guarantees: a host that stood still, as a process or as a whole, is not taken for one with a slow clock, since what counts
- * is the median of ten such changes; nor are all others when it is the leader's own clock that is wrong.
+ * The rate is the median of ten such changes, so a paused process or host does not look like a slow clock. Each rate is
+ * compared with the median of all nodes, so a wrong clock on the leader is not blamed on the others.
  */
 
 const minute_ms = 60_000;
-/** Changes from minute to minute that a rate is told by. */
+/** A clock's rate is computed from this many minute-to-minute changes. */
 const changes_kept = 10;
-/** With fewer nobody can tell whose clock is wrong. */
+/** With fewer clocks than this, no majority shows which clock is wrong. */
 const least_clocks = 3;
 
 interface Least {
   readonly minute: number;
-  /** Arrival less sending: two clocks, so any number. */
+  /** The arrival time minus the sending time. They come from different clocks, so the value can be any number. */
   readonly late_ms: number;
 }
 
@@ -23,14 +24,17 @@ interface Clock {
   readonly boot: number;
   readonly now: Least;
   readonly before: Least | null;
-  /** Milliseconds gained on the leader's clock in each of its milliseconds, the youngest last. */
+  /** For each recent minute, oldest first, the milliseconds that this clock gained per millisecond of the leader's. */
   readonly gains: readonly number[];
 }
 
 export interface ClockRates {
-  /** A renewal came. `sent_at_ms` on the node's boot-time clock, `now_ms` on the leader's. */
+  /** Records a lease renewal. `sent_at_ms` is on the node's boot-time clock, and `now_ms` is on the leader's. */
   note(node: string, boot: number, sent_at_ms: number, now_ms: number): void;
-  /** By which fraction each clock runs faster (less than 0: slower) than most; nodes heard for ten minutes only. */
+  /**
+   * Returns the fraction by which each node's clock runs faster than the median, which is negative for a slow clock.
+   * Nodes with less than ten minutes of measurements are omitted.
+   */
   off(): ReadonlyMap<string, number>;
 }
 
@@ -40,7 +44,7 @@ function median(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? sorted[half]! : (sorted[half - 1]! + sorted[half]!) / 2;
 }
 
-/** Of one leader, for its term. */
+/** Each leader creates its own measurements, which last for its term. */
 export function createClockRates(): ClockRates {
   const clocks = new Map<string, Clock>();
 
@@ -67,7 +71,7 @@ export function createClockRates(): ClockRates {
         .map(([node, { gains }]) => [node, median(gains)] as const);
       if (rates.length < least_clocks) return new Map();
       const usual = median(rates.map(([, rate]) => rate));
-      // Both by the leader's clock, which may be the one that is wrong.
+      // Both rates were measured with the leader's clock, which may itself be wrong. The division cancels its error.
       return new Map(rates.map(([node, rate]) => [node, (rate - usual) / (1 + usual)]));
     },
   };

@@ -28,7 +28,10 @@ export interface ColdStartWatch {
   look(): Promise<readonly string[]>;
 }
 
-/** A guest's wait begins when it runs, or this long after its turn has come. That leaves time for a failover. */
+/**
+ * The wait for a guest to become ready is counted from when it runs. If it does not run yet, the wait is counted from
+ * this long after its priority became due, which leaves time for a failover.
+ */
 const start_grace_ms = 60_000;
 const ask_interval_ms = 1_000;
 
@@ -55,7 +58,9 @@ export function createColdStartWatch(ports: HaPorts, deps: ColdStartDeps): ColdS
     return left.some((instance) => instancePriority(instance) < next) ? next : null;
   }
 
-  /** It does not wait for the answer, because a dead node must not hold up the loop. */
+  /**
+   * Asks a node which guests are ready. It does not wait for the answer, because a dead node must not block the loop.
+   */
   function askNode(node: string): void {
     if (env.now_ms() < (ask_at_ms.get(node) ?? 0)) return;
     ask_at_ms.set(node, Infinity);
@@ -98,7 +103,7 @@ export function createColdStartWatch(ports: HaPorts, deps: ColdStartDeps): ColdS
     await attemptCommand(ports, 'cold start', { type: 'cold-start', time: env.wall_s(), sites, priority });
   }
 
-  /** A guest that has run needs an ordinary repair if it stops, and the order never delays that. */
+  /** Whether the start must still wait. The priority order never delays the restart of a guest that has already run. */
   const isHeld = (instance: Instance): boolean =>
     waitForSite(state, instance) !== null ||
     (!running_since_ms.has(instance.uuid) && waitForTurn(state, instance) !== null);

@@ -1,8 +1,11 @@
 /**
- * What the leader should do next about lost, rebooted and returning nodes and about instances that should run and do
- * not. Pure and total: same view, same actions. It proposes; evidence is looked at again when the entry is proposed,
- * and the entry carries `if epoch`. It must never act on an instance without evidence against its owner's boot, nor
- * twice at a time on one.
+ * Decides what the leader does about lost, rebooted and returning nodes, and about guests that should run but do not.
+ * The same input always gives the same actions. They are only proposals: the evidence is checked again when the Raft
+ * entry is proposed, and that entry is conditional on the instance's epoch, which rises with each change of owner.
+ *
+ * An instance must never be taken from an unreachable node (its "owner") without evidence, which is proof that the
+ * guest no longer runs there. It must never have two repairs at once. `horizon` is the evidence that the failover
+ * timeout has passed. A "storm" is a mass failure, during which that evidence alone is not acted on.
  */
 
 import { byUuid } from '../../../config/by-uuid.ts';
@@ -26,9 +29,9 @@ export { calmMs, type HaMemory, no_memory, observe, stormThreshold } from './obs
 export { retryDelayMs } from './repair/attempts.ts';
 export type { HaWorld } from './world.ts';
 
-/** Guests started at a time on one node: more would slow each other into their timeouts. */
+/** At most this many guests start on one node at a time. More would slow each other down until they time out. */
 export const max_starts_per_node = 4;
-/** A guest whose disk answers errors may never get to the end of its shutdown. */
+/** This shutdown timeout is short, because a guest whose disk returns errors may never finish shutting down. */
 const failed_shutdown_s = 10;
 
 /** Sorts by priority, then by name. */
@@ -52,7 +55,10 @@ export function decide(world: HaWorld): readonly HaAction[] {
   return [{ type: 'hold', reason }, ...health, ...repairs];
 }
 
-/** member → lost (→ fenced) → returning → member; null: stays what it is. */
+/**
+ * Returns the node's next change of health, or null for no change. The order is `member` (healthy), `lost`, possibly
+ * `fenced`, `returning`, and `member` again.
+ */
 function nodeHealth(
   world: HaWorld,
   node: Node,
@@ -60,7 +66,7 @@ function nodeHealth(
   calm_since_ms: number | undefined,
 ): HaAction | null {
   const heard = world.heard.get(node.uuid);
-  // A new boot is logged first; whatever is decided then is conditional on it.
+  // The node has rebooted. Its new boot number must be in the Raft log first, because each change is conditional on it.
   if (heard !== undefined && heard.boot > node.boot) return null;
   const become = (health: Node['health'], reason: string): HaAction => ({
     type: 'node-health',
@@ -96,12 +102,15 @@ function nodeHealth(
   }
 }
 
-/** `fenced`: it has no power, and it was this cluster that switched it off. */
+/** A node is `fenced`, and not merely `lost`, if it has no power and this cluster switched it off. */
 function lossOf({ boot, power_off }: Node, { kind }: Evidence): 'lost' | 'fenced' {
   return kind === 'power' && power_off?.boot === boot ? 'fenced' : 'lost';
 }
 
-/** Counted by this leader's own clock alone, anew after each election: wall clocks of two leaders may be hours apart. */
+/**
+ * Whether a returning node has been reachable for its whole probation. Each new leader starts counting again on its own
+ * clock, because the wall clocks of two leaders may be hours apart.
+ */
 function isCalm(world: HaWorld, node: Node, calm_since_ms: number | undefined): boolean {
   if (!world.heard.has(node.uuid) || isSuspect(world, node.uuid)) return false;
   return calm_since_ms !== undefined && world.now_ms - calm_since_ms >= probationMs(world.ha);
@@ -115,7 +124,7 @@ function repair(world: HaWorld, storm: boolean, held: string[]): readonly HaActi
   const count = (node: string, by: number) => starts.set(node, (starts.get(node) ?? 0) + by);
   for (const instance of world.instances)
     if (world.starting?.has(instance.uuid)) count(instance.owner.node, 1);
-  // Placement is not known yet for these: they may together use what the healthy nodes have left.
+  // This counts the repairs that have no target node yet. Together they may use the free start slots of healthy nodes.
   let placed = 0;
   const free = () =>
     healthy.reduce((sum, node) => sum + Math.max(0, max_starts_per_node - (starts.get(node.uuid) ?? 0)), 0);
@@ -123,7 +132,7 @@ function repair(world: HaWorld, storm: boolean, held: string[]): readonly HaActi
   const failed = new Map(
     world.disks.filter(({ mirror }) => mirror?.own_failed).map((disk) => [disk.uuid, disk]),
   );
-  // Nearly all instances of a large cluster are well: only the others are put in order.
+  // Nearly all instances of a large cluster need no repair, so only those that do are collected and sorted.
   const queue: { readonly instance: Instance; readonly wanted: Repair | UserDown }[] = [];
   for (const instance of world.instances) {
     if (instance.admin_state !== 'up' || world.busy.has(instance.uuid)) continue;
@@ -163,7 +172,7 @@ function repair(world: HaWorld, storm: boolean, held: string[]): readonly HaActi
   return actions;
 }
 
-/** It shut itself down, where it belongs, and is one of those that may. */
+/** Whether the guest shut itself down on its current owner, and `user_shutdown` allows it to stay down. */
 function isDownByUser(world: HaWorld, instance: Instance, owner: Node): boolean {
   const live = world.live.get(owner.uuid);
   const { uuid } = instance;
@@ -189,24 +198,26 @@ function actionFor(
   held: string[],
 ): Repair | null {
   const heard = world.heard.get(owner.uuid);
-  // A boot that is heard but not logged yet owns nothing and can be given nothing.
+  // The owner has rebooted. It cannot own or receive an instance until the Raft log has its new boot number.
   if (heard !== undefined && heard.boot > owner.boot) return null;
   const evidence = evidenceOn(world, instance);
-  // Given up by a node that is back: it starts it anew, under another epoch.
+  // `released` means that the owner stopped the guest and gave it up. If that node is healthy again, it restarts the
+  // guest itself, under a new epoch.
   if (evidence === null || evidence.kind === 'released') {
     if (waitsForHost(instance, owner)) return null;
     if (isHealthy(world, owner) && needsStart(world, instance, owner)) return start(instance, owner);
     if (evidence === null) return null;
   }
   const reason = evidence.text;
-  // Also of what was given up in an earlier boot: whoever else could take it may be drained.
+  // A rebooted, healthy owner takes the instance again. That includes an instance that it released in an earlier boot,
+  // because all other possible nodes may be drained.
   if (instance.owner.boot < owner.boot && isHealthy(world, owner)) {
     return { type: 'failover', instance: instance.uuid, target: owner.uuid, reason };
   }
-  // Silence proves nothing of a guest that nobody ends on the silent host.
+  // A host without a lease stops only its HA-managed (`guarded`) guests, so the timeout proves nothing about others.
   if (evidence.kind === 'horizon' && !instance.guarded) return null;
   if (!isMovable(world, instance, owner)) {
-    // Nothing is given up in a storm, whatever was said.
+    // Re-creating an instance abandons its data. That never happens in a mass failure, whatever the evidence is.
     if (storm || waitsForHost(instance, owner) || remakeProblem(world, instance, world.wall_s) !== null)
       return null;
     return {
@@ -215,7 +226,7 @@ function actionFor(
       reason: `its disks were lost with its node: ${reason}`,
     };
   }
-  // Disarmed: a host that has rebooted is waited for.
+  // While HA is disarmed, the instances of a rebooted host wait for that host instead of failing over.
   if (evidence.kind === 'boot' && owner.disarmed !== undefined) return null;
   if (storm && evidence.kind === 'horizon') {
     held.push(instance.uuid);
@@ -224,7 +235,10 @@ function actionFor(
   return { type: 'failover', instance: instance.uuid, target: null, reason };
 }
 
-/** Its own copy of a disk has failed: it goes to the other one, running or not, or is left as it is. */
+/**
+ * Handles an instance whose primary replica has failed. Whether or not its guest runs, it fails over to `sound`, the
+ * node with the intact replica. If it may not move, nothing is done.
+ */
 function leaveFailed(world: HaWorld, instance: Instance, owner: Node, sound: Node): Repair | null {
   if (!isMovable(world, instance, owner)) return null;
   const reason = `I/O error on its disk on ${owner.name}; the replica on ${sound.name} is intact`;
@@ -237,12 +251,12 @@ function leaveFailed(world: HaWorld, instance: Instance, owner: Node, sound: Nod
   };
 }
 
-/** Whether repair may start it on another node at all. */
+/** Whether automatic repair may start the instance on another node at all. */
 export function isMovable(world: HaWorld, instance: Instance, owner: Node): boolean {
   if (waitsForHost(instance, owner)) return false;
   const disks = instance.disks.flatMap((uuid) => byUuid(world.disks, uuid) ?? []);
   const group = world.groups.find((candidate) => candidate.uuid === owner.group) ?? null;
-  // A disk that the configuration does not know is no reason to believe that it is reachable.
+  // If a disk is missing from the configuration, it cannot be assumed that another node can reach it.
   if (disks.length !== instance.disks.length) return false;
   const copies = nodesInSync(disks);
   if (copies !== null) {

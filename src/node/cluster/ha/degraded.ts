@@ -1,9 +1,9 @@
 /**
- * Nodes that say that they are not well, or whose clocks are wrong (docs/reference/repair.md, "Degraded nodes"): what of it is recorded, and which
- * guest leaves next. Pure.
+ * Pure functions for degraded (`ailing`) nodes, which report a fault or have a wrong clock rate. They decide what the
+ * Raft log records, and which guest migrates away next (docs/reference/repair.md, "Degraded nodes").
  *
- * Never: more than one guest at a time, in a storm, where many nodes say so at once, or sooner after a failure than its
- * back-off allows, whoever led then.
+ * Only one guest migrates at a time. None does during a mass failure, or if many nodes are degraded at once. The
+ * back-off after a failed migration also holds across a change of leader.
  */
 
 import { byUuid } from '../../../config/by-uuid.ts';
@@ -17,19 +17,24 @@ import { calmMs } from './observe.ts';
 import { runsNot } from './repair/attempts.ts';
 import type { HaWorld } from './world.ts';
 
-/** A node is well again when it has said so for this many times of calm: ten minutes with the default lease. */
+/** A node is healthy again after this many times `calmMs` without a fault: ten minutes with the default lease. */
 const calms_until_healthy = 10;
-/** By then every other host has looked at itself too: what comes over all of them at once is noticed before a guest is moved. */
+/**
+ * Guests leave a node after it has been degraded for this many times `calmMs`. By then all other hosts have checked
+ * themselves too, so a fault that affects all of them is noticed before any guest moves.
+ */
 const calms_until_left = 2;
-/** Of the bound, below which a clock that was off is as good as others again. */
+/** A wrong clock is accepted again when its rate error falls below this fraction of the allowed error. */
 const still_off = 0.8;
 const first_retry_s = 60;
 const last_retry_s = 3_600;
 
-/** What is wrong with a node; `text` '': nothing. */
+/** A node's fault. `text` is empty if it has none. */
 type Found = Omit<Ailing, 'since'>;
 
-/** Since when, by this leader's own clock, nothing is wrong any more with each node that is recorded as ailing. */
+/**
+ * Returns, for each node that is still recorded as degraded, since when it has had no fault, on this leader's clock.
+ */
 export function healthySince(
   before: ReadonlyMap<string, number>,
   world: HaWorld,
@@ -42,7 +47,7 @@ export function healthySince(
   );
 }
 
-/** What is to be recorded; '' for a node that is well again. */
+/** Returns the changed faults that the Raft log should record. `text` is empty for a node that is healthy again. */
 export function degradedChanges(
   world: HaWorld,
   healthy_since_ms: ReadonlyMap<string, number>,
@@ -58,7 +63,7 @@ export function degradedChanges(
   });
 }
 
-/** null: it has not been heard of lately. */
+/** Returns the node's current fault, or null if the node has sent no report within one lease. */
 function wrongWith(world: HaWorld, node: Node): Found | null {
   const report = world.live.get(node.uuid);
   if (report === undefined || report.age_ms > world.ha.lease_ms) return null;
@@ -71,12 +76,12 @@ function wrongWith(world: HaWorld, node: Node): Found | null {
 }
 
 /**
- * 0: not by too much. What is recorded stands until it is measured by this leader, and as long as it is about right: a clock at
- * the very bound does not come and go.
+ * Returns the rate error of the node's clock as a fraction, or 0 if it is tolerable. The recorded value is kept until
+ * this leader has measured a clearly different one, so that a clock near the limit does not make the node flap.
  */
 function clockOff({ clocks_off, ha, nodes }: HaWorld, { uuid, ailing }: Node): number {
   const recorded = ailing?.clock_off ?? 0;
-  // Of two nobody can tell which is wrong.
+  // With only two clocks, it is impossible to tell which one is wrong.
   if (nodes.length < 3) return 0;
   const off = clocks_off?.get(uuid);
   if (off === undefined) return recorded;
@@ -89,18 +94,18 @@ function clockOff({ clocks_off, ha, nodes }: HaWorld, { uuid, ailing }: Node): n
 export interface Leaving {
   readonly instance: string;
   readonly reason: string;
-  /** Of attempts in a row, this one included. */
+  /** The number of consecutive attempts to migrate the instance, including this one. */
   readonly count: number;
 }
 
-/** The guest that is to leave an ailing node now, the most important first; null: none, or not now. */
+/** Returns the guest that should migrate off a degraded node now, highest priority first, or null if none should. */
 export function toLeave(world: HaWorld, jobs: readonly Job[]): Leaving | null {
   if (world.memory?.storm.on !== false) return null;
   const ailing = ailingNodes(world.nodes);
   if (ailing.size === 0) return null;
   const nodes = new Map(
     world.nodes
-      // The job that empties a host before it is shut down sees to its guests.
+      // A node with `returns` set is in a planned shutdown, whose own job moves its guests.
       .filter((node) => ailing.has(node.uuid) && node.returns === undefined && isDegradedForLong(world, node))
       .map((node) => [node.uuid, node]),
   );
@@ -124,11 +129,11 @@ export function toLeave(world: HaWorld, jobs: readonly Job[]): Leaving | null {
 }
 
 function isDegradedForLong({ ha, wall_s }: HaWorld, { ailing }: Node): boolean {
-  // A former leader's clock may have been ahead, by anything.
+  // The absolute value is used because an earlier leader may have recorded a time that is far in the future.
   return ailing !== undefined && Math.abs(wall_s - ailing.since) * 1000 >= calms_until_left * calmMs(ha);
 }
 
-/** Its guest runs, on a host that can still send it, nobody works on it, and repair may. */
+/** Whether the guest runs on a node that can still migrate it, no job uses it, and its repair policy allows that. */
 function mayLeave(world: HaWorld, instance: Instance): boolean {
   const owner = byUuid(world.nodes, instance.owner.node);
   const live = world.live.get(instance.owner.node);
@@ -145,8 +150,8 @@ const isMigration = ({ ops }: Job): boolean =>
   ops[0]?.input.OP_ID === 'OP_INSTANCE_MIGRATE' && ops[0].input['skein_repair'] === true;
 
 /**
- * How often it failed to leave since it last did; null: it is too early to try again. Told by the jobs in the log, so that
- * a new leader waits as long.
+ * Returns how many of the instance's repair migrations have failed since the last successful one, or null if it is too
+ * early to retry. It reads the replicated jobs, so that a new leader keeps the same back-off.
  */
 function failuresInARow(repairs: readonly Job[], name: string, wall_s: number): number | null {
   const own = repairs
@@ -156,6 +161,6 @@ function failuresInARow(repairs: readonly Job[], name: string, wall_s: number): 
   const count = good < 0 ? own.length : good;
   if (count === 0) return 0;
   const wait_s = Math.min(first_retry_s * 2 ** Math.min(count - 1, 20), last_retry_s);
-  // A former leader's clock may have been ahead, by anything.
+  // The absolute value is used because an earlier leader may have recorded a time that is far in the future.
   return Math.abs(wall_s - (own[0]!.end_timestamp ?? 0)) < wait_s ? null : count;
 }

@@ -1,6 +1,10 @@
 /**
- * When a node's loss may be acted upon, and how well a node is (docs/internals/fencing.md, "Evidence"). Pure. An operator's `offline`
- * flag, a closed connection or a failed call are no evidence, whatever they look like.
+ * Pure functions that judge whether a node is healthy, and whether there is evidence: proof that its guests have
+ * stopped, so that they may start elsewhere (docs/internals/fencing.md, "Evidence"). The `offline` flag, a closed
+ * connection and a failed call are never evidence.
+ *
+ * A heartbeat is a renewal of the node's lease. A host stops its HA-managed guests when its lease expires, and the
+ * failover timeout is long enough for that. A node's `boot` number rises with each reboot.
  */
 import { byUuid } from '../../../config/by-uuid.ts';
 import { type HeldLease, horizonMs } from '../../../config/ha/failover-timeout.ts';
@@ -25,12 +29,19 @@ export type EvidenceView = Pick<
 >;
 
 /**
- * Evidence that what ran on `node` under `boot` (default: the boot in the log) runs no more, or null.
- * `boot`: it renewed with a higher boot number. `horizon`: T has passed since the last renewal that may have been
- * granted, which is an earlier leader's if this one heard none (rules 5 and 6). Neither counts for a node not seen since the
- * cluster was recovered (docs/internals/consensus.md): the lost voters may have given it leases, boots and instances that no log here
- * tells of. `word`: an operator says that such a node is off; or, once T has passed, that any node is. `power`: its out-of-band program says that it has none,
- * asked while it was silent; that counts for any node, since all that a host ran is over without power.
+ * Returns evidence that the guests which the node ran in `boot` have stopped, or null. `boot` defaults to the boot
+ * number in the Raft log. The kinds are:
+ *
+ * - `boot`: The node has reported a higher boot number.
+ * - `horizon`: The failover timeout has passed since the last renewal that may have been granted, by an earlier leader
+ *   if this one has received none.
+ * - `word`: An administrator confirmed that the node is off, and the failover timeout has passed.
+ * - `power`: The node's out-of-band program reported no power while the node was unreachable. This is valid for any
+ *   node, because a host without power runs nothing.
+ *
+ * A node that has not been seen since a `cluster recover` gives neither `boot` nor `horizon`, because the lost voters
+ * may have given it leases, boots and instances that this Raft log lacks (docs/internals/consensus.md). If it was
+ * confirmed off for that recovery, `word` is valid at once.
  */
 export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number): Evidence | null {
   const node = byUuid(view.nodes, node_uuid);
@@ -43,7 +54,7 @@ export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number
   if (confirmed !== null) return confirmed;
   const word = view.unseen?.get(node_uuid);
   if (word !== undefined) {
-    // Whoever is heard is not off, whatever was said; that it was seen is about to be recorded.
+    // A heartbeat refutes the confirmation that the node is off. The Raft log will soon record that it was seen.
     if (!word || heard?.heard_at_ms != null) return null;
     return {
       kind: 'word',
@@ -55,7 +66,7 @@ export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number
   if (seen_boot > of_boot) {
     return { kind: 'boot', text: `${node.name} has rebooted (boot ${of_boot}, now ${seen_boot})` };
   }
-  // Its keeper may let guests run on without a lease.
+  // While HA is disarmed, the node may keep its guests running without a lease, so the timeout proves nothing.
   if (node.disarmed !== undefined) return null;
   const silent_ms = silentMs(view, node_uuid) + silentBeforeElectionMs(view, node_uuid);
   const horizon_ms = waitFor(view, node);
@@ -67,7 +78,11 @@ export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number
   };
 }
 
-/** The same of one instance: its keeper may have signed that this epoch is over. After a recovery that log may be of old. */
+/**
+ * Like {@link evidenceFor}, for one instance. It also accepts `released`: the keeper (the host's supervisor process)
+ * has signed that it stopped the guest of the current ownership epoch. That is ignored for a node that has not been
+ * seen since a recovery, because the recovered Raft log may be out of date.
+ */
 export function evidenceOn(view: EvidenceView, instance: Instance): Evidence | null {
   const { owner, released } = instance;
   if (released?.epoch === owner.epoch && view.unseen?.has(owner.node) !== true)
@@ -76,8 +91,9 @@ export function evidenceOn(view: EvidenceView, instance: Instance): Evidence | n
 }
 
 /**
- * An operator's word on this boot, or a later one, once the node has been silent for T: a host that is alive after all
- * has come back by then, or its guests with a guard are ended.
+ * Returns evidence if an administrator confirmed that the node is off in this boot or a later one, and it has been
+ * unreachable for the failover timeout. If the confirmation was a mistake, the host has by then either come back or
+ * stopped its HA-managed guests.
  */
 export function confirmedOff(view: EvidenceView, node: Node, of_boot: number): Evidence | null {
   const { uuid, name, word } = node;
@@ -91,20 +107,20 @@ export function confirmedOff(view: EvidenceView, node: Node, of_boot: number): E
   };
 }
 
-/** Heard recently enough for new work, in its logged boot, and meant to run guests. */
+/** Whether the node can take new work: it may run guests, and has a recent heartbeat from the boot in the Raft log. */
 export function isHealthy(view: EvidenceView, node: Node): boolean {
   if (node.offline || !node.vm_capable) return false;
   if (node.health !== 'member' && node.health !== 'returning') return false;
   return view.heard.get(node.uuid)?.boot === node.boot && !isSuspect(view, node.uuid);
 }
 
-/** Not heard for 0.3 L. A new leader gives everybody that long from its election. */
+/** Whether the node has sent no heartbeat for 30 % of a lease. A new leader counts from its election. */
 export function isSuspect(view: EvidenceView, node_uuid: string): boolean {
   const since_ms = heardSinceMs(view, node_uuid);
   return view.now_ms - since_ms > suspect_at * view.ha.lease_ms;
 }
 
-/** For how long this leader has not heard the node; since its election or the node's joining, if never. */
+/** Returns the time since the node's last heartbeat. Without one, it counts from the election or the node's joining. */
 export function silentMs(view: EvidenceView, node_uuid: string): number {
   return view.now_ms - heardSinceMs(view, node_uuid);
 }
@@ -122,11 +138,14 @@ function silentBeforeElectionMs(view: EvidenceView, node_uuid: string): number {
 function heardSinceMs(view: EvidenceView, node_uuid: string): number {
   const heard = view.heard.get(node_uuid);
   const since_ms = Math.max(heard?.heard_at_ms ?? view.leader_since_ms, view.leader_since_ms);
-  // Nobody is silent before he has joined.
+  // A node that joined after the election cannot have missed heartbeats before it joined.
   return Math.max(since_ms, view.joined_ms?.get(node_uuid) ?? since_ms);
 }
 
-/** T of this node by the leader's clock: longer by as much as that is known to run faster than the node's. */
+/**
+ * Returns the node's failover timeout on the leader's clock. If that clock is known to run faster than the node's, the
+ * timeout grows by the same ratio, so that it cannot end before the node has stopped its guests.
+ */
 function waitFor({ ha, heard, nodes, leader }: EvidenceView, node: Node): number {
   const rateOf = ({ ailing }: Node) => 1 + (ailing?.clock_off ?? 0);
   const own = leader === undefined ? undefined : byUuid(nodes, leader);
@@ -134,7 +153,9 @@ function waitFor({ ha, heard, nodes, leader }: EvidenceView, node: Node): number
   return Math.ceil(Math.max(1, faster) * horizonMs(ha, heldBy(ha, node, heard.get(node.uuid))));
 }
 
-/** The larger of what the node may still hold and what is set now. */
+/**
+ * For each lease duration, returns the larger of the current setting and the value that the node may still be using.
+ */
 function heldBy(ha: HaParams, node: Node, heard: HeardNode | undefined): HeldLease {
   const logged = loggedLease(ha, node);
   return {

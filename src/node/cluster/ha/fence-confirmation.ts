@@ -1,6 +1,7 @@
 /**
- * An operator's word that a silent host is off (docs/internals/fencing.md, "Manual confirmation"): whether it may be given, and what would come of it.
- * What it counts for is evidence.ts's to say.
+ * In a manual fence confirmation, an administrator states that an unreachable host is off (docs/internals/fencing.md,
+ * "Manual confirmation"). This file decides whether one is accepted, and previews its effect. evidence.ts decides when
+ * it allows a failover.
  */
 import type { StateView } from '../../../config/api.ts';
 import { isProtected, nodesInSync } from '../../../config/ha/protected.ts';
@@ -10,7 +11,7 @@ import type { VouchLook } from '../../base/api/api-data.ts';
 import { durationText } from './duration-text.ts';
 import { type EvidenceView, silentMs } from './evidence.ts';
 
-/** Why the word is not taken now, by what this leader has heard; null: it is. Whoever renewed within a lease is not off. */
+/** Returns why the confirmation is refused now, or null. A node with a heartbeat within the last lease is not off. */
 export function confirmationRefusal(view: EvidenceView, node: Node): string | null {
   const { lease_ms } = view.ha;
   const silent_ms = Math.round(silentMs(view, node.uuid));
@@ -20,7 +21,10 @@ export function confirmationRefusal(view: EvidenceView, node: Node): string | nu
     : `node ${node.name} is not off: its last heartbeat was ${durationText(silent_ms)} ago; it must be unreachable for at least ${durationText(lease_ms)}`;
 }
 
-/** @param time Unix seconds, for suspensions that end */
+/**
+ * Previews which of the node's instances would move, stay or lose their data after a confirmation.
+ * @param time The current Unix time in seconds, which shows whether a timed suspension of repairs has ended.
+ */
 export function vouchLook(state: StateView, node: Node, time: number): VouchLook {
   const cluster = state.get('cluster', 'cluster');
   const group = state.get('groups', node.group) ?? null;

@@ -45,15 +45,24 @@ import { createRepairJobs } from './repair/repair-jobs.ts';
 import { createRepairWaves } from './repair/repair-waves.ts';
 
 export interface HaLoop {
-  /** Why an operator's word that the node is off is not taken now; null: it is. */
+  /** Returns why an administrator's confirmation that the node is off is refused now, or null if it is accepted. */
   confirmationRefusal(node: Node): string | null;
-  /** Against the node; with `instance_uuid`, or that it has given that one up. */
+  /**
+   * Returns proof that the node's guests have stopped, or null. With `instance_uuid`, the node's statement that it has
+   * stopped and released that instance is also proof.
+   */
   evidence(node_uuid: string, instance_uuid?: string): Evidence | null;
-  /** This host votes alone, has rebooted, and may start nothing yet (ha/lone-voter.ts). */
+  /**
+   * Whether this host is the only voter, has rebooted, and must reach a peer before it starts guests (lone-voter.ts).
+   */
   awaitsPeer(): boolean;
-  /** What holds repair back in the whole cluster, and the way on; '': nothing. */
+  /** Returns a message that says what blocks all repairs and how to proceed, or '' if nothing does. */
   held(): string;
-  /** Names of the nodes that are logged as lost by it; null: it was not on. @throws CommandRefused when it is too early */
+  /**
+   * Ends mass-failure protection, which suspends failovers when many nodes fail together. Resolves with the names of
+   * the nodes that this declares lost, or with null if the protection was not active.
+   * @throws CommandRefused if too many unreachable nodes may still be running guests.
+   */
   liftBrake(): Promise<readonly string[] | null>;
   /** Records that a host is about to switch off. Resolves with the index of the entry. */
   leave(node_uuid: string, boot: number): Promise<number>;
@@ -64,29 +73,31 @@ export interface HaLoopDeps {
   readonly env: Env;
   readonly machine: Pick<Machine, 'state'>;
   readonly granter: Pick<LeaseGranter, 'bar' | 'heard' | 'live'>;
-  /** {@link ClockRates.off} */
+  /** Returns the fraction by which each node's clock runs too fast. See {@link ClockRates.off}. */
   clocksOff(): ReadonlyMap<string, number>;
-  /** The leader's. */
+  /** The Raft member number of this node, which is the leader. */
   readonly self_member: number;
   readonly self_boot: number;
-  /** Their member numbers; null while they are being changed. */
+  /** Returns the member numbers of the voters, or null during a change of voters. */
   voters(): readonly number[] | null;
   votesAlone(): boolean;
   readonly term: number;
-  /** When this leader's own-term entry was applied. */
+  /** When this leader applied the first Raft entry of its term. */
   readonly since_ms: number;
-  /** {@link HaView.earlier_grants_ms} */
+  /** Earlier leaders granted no lease renewal that was sent after this time. See {@link HaView.earlier_grants_ms}. */
   readonly earlier_grants_ms?: number | undefined;
   propose(command: Command): Promise<{ index: number; value: unknown }>;
-  /** Of another host, by an out-of-band program. Ends in bounded time. */
+  /** Asks an out-of-band program whether another host has power. It ends in bounded time. */
   isPowered(program: string, node: string): Promise<boolean>;
   /** Switches another host off, by an out-of-band program. Ends in bounded time; rejects when the program fails. */
   powerOff(program: string, node: string): Promise<void>;
-  /** At each look while a node is silent: time alone makes evidence then. */
+  /**
+   * Is called in each pass while a node is unreachable, because its failover timeout can pass without any other event.
+   */
   onSilence?(): void;
-  /** Whether many nodes lack CPU time. Absent: never. */
+  /** Whether many nodes lack CPU time. Without this function, the cluster is never considered overloaded. */
   isOverloaded?(): boolean;
-  /** Absent: no guest waits after a cold start. */
+  /** Orders the starts of guests after the whole cluster was down. If it is absent, no guest waits. */
   readonly cold_start?: ColdStartDeps;
 }
 
@@ -191,10 +202,11 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     if (!actions.some((action) => action.type === 'hold')) holdEnded();
     const perform = (action: HaAction): Promise<void> => attempt(ports, action.type, () => act(action));
     if (stopped) return;
-    // All at once, so that each lost node is barred in the turn of its evidence.
+    // These actions start together, so that each lost node is barred from new leases in the same event-loop turn in
+    // which it was judged lost. Otherwise it could renew its lease in between.
     await Promise.all(actions.filter((action) => !('instance' in action)).map(perform));
     if (stopped) return;
-    // That took time, in which another job may have moved an instance.
+    // During the wait above, another job may have moved an instance, which makes its repair obsolete.
     const wanted = actions
       .filter((action) => 'instance' in action)
       .filter(({ instance }) => !hasMoved(seen, instance));
@@ -204,7 +216,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       ha: cluster.ha,
       is_overloaded: deps.isOverloaded?.() === true,
     });
-    // Repairs that keep failing would otherwise fill every wave.
+    // Only a limited number of repairs may begin. Those that keep failing go last, or they would crowd out the others.
     const failures = (uuid: string): number => seen.failures.get(uuid)?.count ?? 0;
     if (admitted < wanted.length) wanted.sort((a, b) => failures(a.instance) - failures(b.instance));
     await Promise.all(wanted.slice(0, admitted).map(perform));
@@ -249,7 +261,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     held() {
       const cluster = state.get('cluster', 'cluster');
       const peers = awaited();
-      // Asked with every read.
+      // Every read request calls this, so the usual case returns without building a view.
       if (!cluster || (!memory.storm.on && peers.length === 0)) return '';
       return heldText(view.nodes(cluster), peers);
     },
@@ -258,7 +270,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       if (!cluster || !memory.storm.on) return null;
       const losses = lossesToLift({ ...view.world(cluster), failures: new Map() });
       if (typeof losses === 'string') throw new CommandRefused('denied', losses);
-      // All at once: each is barred in the turn of its evidence.
+      // These actions start together, so that no node can renew its lease between being judged lost and being barred.
       await Promise.all(losses.map(act));
       memory = { ...memory, storm: no_memory.storm };
       const lost = losses.map(({ node }) => nodeName(state, node)).sort();

@@ -1,4 +1,4 @@
-/** What each part of the HA loop reads the state and proposes through, for one term of a leader. */
+/** The interface through which the parts of the HA loop read the state and propose changes during one leader's term. */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import type { Env } from '../../../runtime/env.ts';

@@ -1,28 +1,34 @@
 /**
- * Leases and the decisions built on them (docs/internals/fencing.md), as pure parts with their inputs and outputs. A thin loop in
- * the agent feeds them.
+ * The inputs and outputs of the pure functions that decide on leases and repairs (docs/internals/fencing.md). A thin
+ * loop in the agent calls those functions.
+ *
+ * A lease is a node's permission to run HA-managed guests. The node asks for a renewal, and the leader answers with a
+ * grant. If the lease expires, the keeper (the host's supervisor process) stops those guests.
  */
 import type { HaParams, Instance, Node } from '../../../config/model.ts';
 import type { LiveNode } from '../../../ops/types.ts';
 import type { PowerProof } from './power/power-watch.ts';
 
-/** Node to leader, every `renew_ms`. */
+/** The heartbeat that a node sends to the leader every `renew_ms`. */
 export interface LeaseRenewal {
   /** How late the timer of the last routine renewal was. Earlier releases do not send it. */
   readonly timer_delay_ms?: number;
-  /** What the node had applied when it began to collect its report. Earlier releases do not send it. */
+  /** The node's applied Raft index when it began to collect `live`, its report. Earlier releases do not send it. */
   readonly report_index?: number;
-  /** Only the health check reads it. Earlier releases do not send it. */
+  /** The node's wall-clock time, which only the health check reads. Earlier releases do not send it. */
   readonly wall_s?: number;
   readonly node: string;
   readonly boot: number;
   readonly sequence: number;
-  /** On the node's own boot-time clock; comes back in the grant. */
+  /** The sending time on the node's own boot-time clock. The leader echoes it in the grant. */
   readonly sent_at_ms: number;
   readonly applied: number;
-  /** Something waits for the grant; otherwise it is routine and may share a round with others. */
+  /** Whether work on the node waits for the grant. Other renewals may be delayed to share one quorum round. */
   readonly urgent: boolean;
-  /** L and K that the node's keeper still has in force: the leader waits for the largest. */
+  /**
+   * The lease length and grace period (`guard_slack_ms`) that the node's keeper still uses. The leader computes the
+   * failover timeout from the largest values that may be in force.
+   */
   readonly lease_ms: number;
   readonly guard_slack_ms: number;
   readonly live: Omit<LiveNode, 'age_ms' | 'boot'>;
@@ -31,7 +37,9 @@ export interface LeaseRenewal {
 /** A renewal as it is sent. From feature level 3 it omits a report that the leader of this term already has. */
 export type SentRenewal = Omit<LeaseRenewal, 'live'> & Partial<Pick<LeaseRenewal, 'live'>>;
 
-/** Counts for starting or resuming only once the node has applied `index`. */
+/**
+ * The leader's answer. It lets the node start or resume guests only after it has applied the Raft log up to `index`.
+ */
 export interface LeaseGrant {
   readonly sequence: number;
   readonly sent_at_ms: number;
@@ -41,9 +49,14 @@ export interface LeaseGrant {
   readonly guard_slack_ms: number;
 }
 
-/** The node's own side: when it must pause, kill, and whether it may start. Pure over (now, last grant). */
+/**
+ * A node's record of its last grant. This and the time decide whether it may start guests, or must pause or kill them.
+ */
 export interface LeaseState {
-  /** sent-at + L of the last granted renewal; 0: none in this boot. */
+  /**
+   * When the lease expires: the sending time of the last granted renewal plus `lease_ms`. It is 0 until this boot's
+   * first grant.
+   */
   readonly deadline_ms: number;
   readonly index: number;
   readonly lease_ms: number;
@@ -54,13 +67,16 @@ export type LeaseStage = 'ok' | 'suspect' | 'pause' | 'kill';
 
 /** Leader's side: what is known of one node's lease. */
 export interface HeardNode {
-  /** {@link LeaseRenewal.report_index} */
+  /** The node's applied Raft index when it began its last report. See {@link LeaseRenewal.report_index}. */
   readonly report_index?: number;
   readonly uuid: string;
-  /** Leader's clock when the last renewal that was *answered or may have been answered* arrived; null: not heard in this term. */
+  /**
+   * When the last renewal that was or may have been granted arrived, on the leader's clock. It is null if there was
+   * none in this term.
+   */
   readonly heard_at_ms: number | null;
   readonly boot: number;
-  /** The largest values that the node may still hold. */
+  /** This and the next two durations are the largest that the node's keeper may still be using. */
   readonly lease_ms: number;
   readonly guard_slack_ms: number;
   readonly kill_ms: number;
@@ -69,22 +85,25 @@ export interface HeardNode {
 /** Everything the repair decider sees. `now_ms` and all `_ms` are the leader's clock. */
 export interface HaView {
   readonly now_ms: number;
-  /** When this leader was elected (its own-term entry applied). */
+  /** When this leader took office, which is when it applied the first Raft entry of its term. */
   readonly leader_since_ms: number;
-  /** Earlier leaders granted no renewal that was sent after this. Absent: `leader_since_ms`. */
+  /** Earlier leaders granted no renewal that was sent after this time. The default is `leader_since_ms`. */
   readonly earlier_grants_ms?: number;
-  /** When this leader first saw each node that has joined since its election; absent: none has. */
+  /** When this leader first saw each node that has joined since its election. It may be absent if none has. */
   readonly joined_ms?: ReadonlyMap<string, number>;
-  /** uuid of the node that leads; absent: its clock is as good as others. */
+  /** The UUID of the leader's node. If it is absent, the leader's clock is assumed to run at the correct rate. */
   readonly leader?: string;
   readonly ha: HaParams;
   readonly nodes: readonly Node[];
-  /** Those at rest may be left out (ha/candidates.ts). */
+  /** Instances that need no repair may be left out (repair/repair-candidates.ts). */
   readonly instances: readonly Instance[];
   readonly heard: ReadonlyMap<string, HeardNode>;
-  /** uuids of nodes not seen since the cluster was recovered, and whether an operator says that they are off; absent: none. */
+  /**
+   * The nodes not seen since a `cluster recover`, by UUID. The value is true if an administrator confirmed the node
+   * off.
+   */
   readonly unseen?: ReadonlyMap<string, boolean>;
-  /** Silent nodes that have no power, by what their out-of-band programs say; absent: none. */
+  /** The unreachable nodes whose out-of-band programs have reported that they have no power, by UUID. */
   readonly no_power?: ReadonlyMap<string, PowerProof>;
   readonly live: ReadonlyMap<string, LiveNode>;
   /** Instances with a repair job, or with a running job that repair must wait for. */
@@ -101,19 +120,22 @@ export type HaAction =
       readonly reason: string;
       readonly if_boot: number;
     }
-  /** Submit a failover job (owner's node lost, or this boot of it gone). `target`: null lets placement choose. */
+  /**
+   * Submits a failover job, for example because the node is lost or has rebooted. If `target` is null, placement
+   * chooses.
+   */
   | {
       readonly type: 'failover';
       readonly instance: string;
       readonly target: string | null;
       readonly reason: string;
-      /** For a guest that may still run. Absent: as long as with any failover. */
+      /** How long a guest that still runs gets to shut down. The default is that of any failover. */
       readonly shutdown_timeout_s?: number;
     }
-  /** Submit a job that makes it anew elsewhere: its data is lost for good. */
+  /** Submits a job that re-creates the instance on another node, because its data is permanently lost. */
   | { readonly type: 'remake'; readonly instance: string; readonly reason: string }
-  /** It shut itself down, and is to stay so. */
+  /** Records that the guest has shut itself down and should stay down. */
   | { readonly type: 'user-down'; readonly instance: string }
-  /** Its owner's node is well and of the right boot, but it does not run. */
+  /** Starts a guest that is not running although its node is healthy and has not rebooted. */
   | { readonly type: 'start'; readonly instance: string; readonly reason: string }
   | { readonly type: 'hold'; readonly reason: string };

@@ -1,7 +1,7 @@
 /**
- * Which jobs repair has to consider for each instance, and when a job last had the guest in its hands, on this leader's
- * clock: what nodes reported before that says nothing about it. Jobs that have not started do not count, because repair
- * overtakes them.
+ * Tracks which jobs automatic repair must consider for each instance, and when a job may last have started or stopped
+ * its guest, on this leader's clock. A node's report from before that time does not show whether the guest runs. Other
+ * jobs that have not started are ignored, because repair jobs overtake them.
  */
 import type { StateView } from '../../../config/api.ts';
 import { jobKey } from '../../../config/keys.ts';
@@ -17,26 +17,29 @@ export interface Holder {
   readonly effect: GuestEffect;
 }
 
-/** Each is by the UUID of the instance. */
+/** Each collection is keyed by the UUID of the instance. */
 export interface InstanceJobs {
-  /** The running job that has its lock. */
+  /** The running job that holds the instance's lock. */
   readonly holders: ReadonlyMap<string, Holder>;
-  /** The job, running or not, by which repair starts its guest or records that its user has shut it down. */
+  /** The queued or running repair job that starts the guest, or that records that the guest has shut itself down. */
   readonly repairs: ReadonlyMap<string, Job>;
-  /** It has a holder, or any unfinished job of repair. */
+  /** The instances that a running job has locked, or that have any unfinished repair job. */
   readonly occupied: ReadonlySet<string>;
 }
 
 export interface JobWatch {
   now(): InstanceJobs;
   /**
-   * Call it before each decision. It also notes a job that began and ended since the last call. A busy node sends reports
-   * that it has collected long before, so a job counts as just ended until the node's report is from after its end.
+   * Returns when the last job on each instance ended, including jobs that began and ended since the last call. Call it
+   * before each decision. A busy node sends reports that it collected long before, so a job is treated as just ended
+   * until the node's report is from after its end.
    */
   look(now_ms: number, heard: ReadonlyMap<string, HeardNode>): ReadonlyMap<string, number>;
 }
 
-/** Bounds what is noted by uuids of instances: those that are gone are looked for only once they must be most of them. */
+/**
+ * Drops removed instances from a map that is keyed by UUID. To save time, it scans only when most keys must be stale.
+ */
 export function forgetRemoved(state: Pick<StateView, 'get' | 'count'>, noted: Map<string, number>): void {
   if (noted.size <= 2 * state.count('instances')) return;
   for (const uuid of noted.keys()) if (!state.get('instances', uuid)) noted.delete(uuid);
@@ -81,7 +84,10 @@ export function createJobWatch(state: StateView): JobWatch {
     return cached.jobs;
   }
 
-  /** For the holders that may have started or stopped a guest: a text that changes when the job or its effect does. */
+  /**
+   * For each instance whose lock holder may have started or stopped its guest, returns a text that changes when the job
+   * or its effect does.
+   */
   function powerHolders(): ReadonlyMap<string, string> {
     const found = [...now().holders].filter(([uuid, { job }]) =>
       mayHaveStarted(opcodes, job, state.get('instances', uuid)?.name ?? ''),

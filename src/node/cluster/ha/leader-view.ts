@@ -20,9 +20,9 @@ export interface LeaderViewDeps {
   readonly state: StateView;
   readonly granter: Pick<LeaseGranter, 'heard' | 'live'>;
   readonly self_member: number;
-  /** When this leader's own-term entry was applied. */
+  /** When this leader applied the first Raft entry of its term. */
   readonly since_ms: number;
-  /** {@link HaView.earlier_grants_ms} */
+  /** Earlier leaders granted no lease renewal that was sent after this time. See {@link HaView.earlier_grants_ms}. */
   readonly earlier_grants_ms?: number | undefined;
   clocksOff(): ReadonlyMap<string, number>;
   powerProofs(): NonNullable<EvidenceView['no_power']>;
@@ -31,9 +31,9 @@ export interface LeaderViewDeps {
 }
 
 export interface LeaderView {
-  /** What evidence is judged by. It reads no instances. */
+  /** Returns the facts about nodes that show whether a node's guests must have stopped. It reads no instances. */
   nodes(cluster: Cluster): EvidenceView;
-  /** The same, with the repair candidates and their jobs. */
+  /** Returns the view of `nodes`, plus the instances that may need repair and their jobs. */
   world(cluster: Cluster): AttemptsView & Omit<HaWorld, 'failures'>;
   /** The nodes that miss heartbeats, each with its out-of-band script. */
   silentNodes(cluster: Cluster): readonly SilentNode[];

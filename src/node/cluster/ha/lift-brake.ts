@@ -1,6 +1,8 @@
 /**
- * A person lifts the storm brake (docs/reference/repair.md, "Mass-failure protection") by having the nodes declared lost that it has kept from being
- * so. Those count for no storm, so that it holds for any later leader, and for no later storm. No evidence is waived. Pure.
+ * Mass-failure protection (the "brake") keeps nodes from being declared lost when many become unreachable together
+ * (docs/reference/repair.md). An administrator ends it by having those nodes declared lost. Lost nodes are not counted
+ * towards a mass failure, so the decision also holds under later leaders, but does not disable the protection for a
+ * later failure. Each node still needs the usual proof that its guests have stopped. This file is pure.
  */
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { named } from '../../../text/names.ts';
@@ -9,7 +11,10 @@ import type { HaAction } from './ha-types.ts';
 
 type Loss = Extract<HaAction, { type: 'node-health' }>;
 
-/** What is to be logged; or why the brake would be on again at once. */
+/**
+ * Returns the node losses to record, or an error message if so many nodes would remain that the protection would
+ * resume.
+ */
 export function lossesToLift(world: HaWorld): readonly Loss[] | string {
   const counted = world.nodes.filter((node) => !node.offline);
   const losses = decide({ ...world, memory: no_memory })

@@ -10,13 +10,13 @@ import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 export const disksOf = (state: StateView, { disks }: Instance): readonly Disk[] =>
   disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
 
-/** Whether its disks and its repair policy call for a failover. */
+/** Whether the instance's disks and repair policy call for an automatic failover. */
 export function shouldFailOver(state: StateView, instance: Instance, node: Node, wall_s: number): boolean {
   const group = state.get('groups', node.group) ?? null;
   return isProtected(clusterOf(state), instance, disksOf(state, instance), group, wall_s, node);
 }
 
-/** For a guest that should fail over; null if nothing holds that back. */
+/** Returns what blocks the failover of an instance that passes {@link shouldFailOver}, or null if nothing does. */
 export function whyHeldBack(state: StateView, instance: Instance, node: Node, wall_s: number): string | null {
   if (!instance.guarded) return 'it was not HA-managed when it was started; reboot or migrate it';
   if (waitsForHost(instance, node))

@@ -1,6 +1,6 @@
 /**
- * The steps of the HA loop that concern nodes and need no evidence. Each factory returns a step, to be run once in each
- * pass of the loop, and owns what that step remembers during the term.
+ * The steps of the HA loop that concern nodes and need no proof that a node has failed. Each factory returns a step, to
+ * be run once in each pass of the loop, and owns what that step remembers during the leader's term.
  */
 
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
@@ -15,7 +15,7 @@ import type { RepairJobs } from './repair/repair-jobs.ts';
 import type { HaWorld } from './world.ts';
 
 export interface HeartbeatSource {
-  /** When this leader's own-term entry was applied. */
+  /** When this leader applied the first Raft entry of its term. */
   readonly since_ms: number;
   heard(): ReadonlyMap<string, HeardNode>;
   /** While a lone voter waits for its peer, no new boot is recorded (lone-voter.ts). */
@@ -28,11 +28,13 @@ export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource)
   /** The manual fence confirmation of each reachable node ('' for none), and since when this leader knows it. */
   const confirmations = new Map<string, { readonly key: string; readonly since_ms: number }>();
 
-  /** A heartbeat in the same boot, after the confirmation was given, refutes it. */
+  /**
+   * Drops an administrator's confirmation that the node is off (`word`) if a later heartbeat comes from the same boot.
+   */
   async function dropConfirmation({ uuid, word }: Node, heard: HeardNode): Promise<void> {
     const key = word === undefined ? '' : `${word.boot} ${word.by} ${word.time}`;
     const known = confirmations.get(uuid);
-    // One that an earlier leader recorded counts from the election, a new one from now.
+    // A confirmation that an earlier leader recorded is dated at this leader's election. A new one is dated now.
     if (known?.key !== key)
       confirmations.set(uuid, { key, since_ms: known === undefined ? source.since_ms : env.now_ms() });
     if (word === undefined || word.boot !== heard.boot) return;
@@ -67,7 +69,10 @@ export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource)
   };
 }
 
-/** Arms HA again when its time is up. This leader's clock counts it, from what the wall clock says is left at first sight. */
+/**
+ * Arms HA again when the disarm period ends. The leader reads the remaining time from the wall clock once, when it
+ * first sees the period, and then counts it down on its own monotonic clock.
+ */
 export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
   const { env, state } = ports;
   let disarming: { readonly id: string; readonly until_ms: number } | null = null;
@@ -96,7 +101,7 @@ export function createDegradedHandler(
   jobs: Pick<RepairJobs, 'submit'>,
 ): (seen: HaWorld) => Promise<void> {
   const { env, state } = ports;
-  /** For nodes that are recorded as degraded but no longer report a fault. */
+  /** Since when each node that is still recorded as degraded has reported no fault. */
   let healthy_since_ms: ReadonlyMap<string, number> = new Map();
   return async (seen) => {
     healthy_since_ms = healthySince(healthy_since_ms, seen);

@@ -1,6 +1,7 @@
 /**
- * Puts `suspect` and `repaired` into the log (docs/reference/repair.md, "Node conditions"). Nobody waits for it; one entry is under way
- * at a time, for all nodes; and a node is logged as suspect at most once in a calm time, however its link flaps.
+ * Records the node conditions `suspect`, `heard` (reachable again) and `repaired` in the Raft log
+ * (docs/reference/repair.md, "Node conditions"). No repair waits for these entries. One entry, which covers all nodes,
+ * is proposed at a time. Even if its link flaps, a node is recorded as suspect at most once per `calmMs`.
  */
 import { type Command, levelHasCommand } from '../../../config/commands.ts';
 import type { Instance, Node, NodeNote } from '../../../config/model.ts';
@@ -11,11 +12,12 @@ import { isSuspect, silentMs } from './evidence.ts';
 import { calmMs } from './observe.ts';
 import type { HaWorld } from './world.ts';
 
-/** Whether it was failed over because of that node's loss, is to run, and is not reported by its new node. */
+/** Whether the instance failed over from `lost_node` and should run, but its new node does not report the guest. */
 export function isDownAfter(lost_node: string, instance: Instance, live: HaWorld['live']): boolean {
   const { uuid, admin_state, owner, owner_log } = instance;
   if (admin_state !== 'up') return false;
-  // Failovers after a failed start have the evidence `stopped`.
+  // This skips the further moves after a failed start, which have the evidence `stopped`, to find the original
+  // failover.
   const last = owner_log.findLast(({ evidence }) => evidence.kind !== 'stopped');
   if (last?.from?.node !== lost_node || last.evidence.kind === 'migrated') return false;
   return live.get(owner.node)?.guests.some((guest) => guest.uuid === uuid) !== true;
@@ -32,7 +34,7 @@ function isRepaired({ instances, disks, live }: HaWorld, { uuid }: Node): boolea
   );
 }
 
-/** What is new of it. */
+/** Returns the node's new condition, or null if the recorded one still applies. */
 function noteOf(world: HaWorld, node: Node): NodeNote | null {
   const { uuid } = node;
   const last = node.noted?.condition ?? 'heard';
@@ -45,7 +47,7 @@ function noteOf(world: HaWorld, node: Node): NodeNote | null {
         }
       : null;
   const silent_ms = Math.round(silentMs(world, uuid));
-  // What is over before its guests are paused, as an agent's restart is, is not worth an entry.
+  // An outage that ends before the node pauses its guests, such as a restart of its agent, is not worth an entry.
   if (last !== 'suspect' && silent_ms > pause_at * world.ha.lease_ms)
     return { uuid, condition: 'suspect', reason: `no heartbeat for ${durationText(silent_ms)}` };
   return last !== 'heard' && world.heard.has(uuid) && !isSuspect(world, uuid)
@@ -53,7 +55,10 @@ function noteOf(world: HaWorld, node: Node): NodeNote | null {
     : null;
 }
 
-/** Returns what is called with each look of a leader. @param propose never rejects */
+/**
+ * Returns the function that the leader calls in each pass of its HA loop.
+ * @param propose It must never reject.
+ */
 export function createNodeNotes(propose: (command: Command) => Promise<void>): (world: HaWorld) => void {
   const rests_until_ms = new Map<string, number>();
   let busy = false;
@@ -65,7 +70,7 @@ export function createNodeNotes(propose: (command: Command) => Promise<void>): (
       .filter((note) => note !== null)
       .filter(({ uuid, condition }) => condition !== 'suspect' || !rests_until_ms.has(uuid));
     if (notes.length === 0) return;
-    // A leader that misses most nodes has more likely stood still, or is cut off, itself.
+    // If most nodes seem unreachable, it is more likely that the leader itself was paused or is cut off.
     const there = world.nodes.filter((node) => !isLost(node));
     if (there.filter(({ uuid }) => isSuspect(world, uuid)).length > there.length / 2) return;
     for (const { uuid, condition } of notes)

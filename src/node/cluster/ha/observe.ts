@@ -1,6 +1,7 @@
 /**
- * What the leader must remember between two decisions: since when each node is silent or calm, and whether the storm
- * brake is on (docs/reference/repair.md). Pure: (memory, view) → memory. A new leader starts from nothing.
+ * Computes what the leader remembers between two repair decisions: since when each node has been suspect (missing
+ * heartbeats) or calm (reachable without a gap), and whether there is a storm. A storm is a mass failure, during which
+ * automatic failover is on hold (docs/reference/repair.md). The functions are pure, and a new leader remembers nothing.
  */
 
 import { isPlannedDown } from '../../../config/ha/planned-shutdown.ts';
@@ -9,11 +10,14 @@ import type { HaView } from './ha-types.ts';
 
 export interface HaMemory {
   readonly suspect_since_ms: ReadonlyMap<string, number>;
-  /** Of returning nodes only, by this leader's own clock: when they were recorded so, another leader's clock may have said. */
+  /**
+   * Since when each returning node has been reachable, on this leader's clock. The time in the Raft log is not used,
+   * because it may come from another leader's clock.
+   */
   readonly calm_since_ms: ReadonlyMap<string, number>;
   readonly storm: {
     readonly on: boolean;
-    /** Since when no more nodes than allowed are suspect; null: there are more. */
+    /** Since when the number of suspect nodes has been within the threshold. It is null while there are more. */
     readonly below_since_ms: number | null;
   };
 }
@@ -37,7 +41,7 @@ export function probationMs(ha: HaView['ha']): number {
   return Math.min(calmMs(ha), Math.max(60_000, 2 * ha.lease_ms));
 }
 
-/** How many suspect nodes are no storm: max(2, 30 %). */
+/** Returns the largest number of suspect nodes that is not yet a mass failure. */
 export function stormThreshold(nodes: number): number {
   return Math.max(2, 0.3 * nodes);
 }
@@ -55,9 +59,9 @@ export function observe(memory: HaMemory, view: HaView): HaMemory {
 }
 
 /**
- * On when more nodes than the threshold fell silent within one calm time; off when no more than the threshold have
- * been silent for as long. A node already declared lost is not counted: while the brake is on none is declared so,
- * hence a new leader sees the storm that its predecessor saw. Nor is a host that was shut down as planned.
+ * A storm begins when more nodes than the threshold become suspect within `calmMs`. It ends when their number has been
+ * within the threshold for the same time. Hosts in a planned shutdown and nodes already declared lost are not counted.
+ * During a storm no node is declared lost by timeout, so a new leader detects the same storm as its predecessor.
  */
 function nextStorm(
   storm: HaMemory['storm'],

@@ -14,7 +14,7 @@ type Leaving = Extract<Command, { type: 'node-leaving' }>;
 const isReachable = (view: EvidenceView, node: Node): boolean =>
   view.heard.get(node.uuid)?.boot === node.boot && !isSuspect(view, node.uuid);
 
-/** @param voters their member numbers */
+/** Returns the reachable voters and the size of a majority. `voters` holds Raft member numbers. */
 export function quorumOf(view: EvidenceView, voters: readonly number[]): Leaving['quorum'] {
   const reachable = view.nodes.filter((node) => voters.includes(node.member) && isReachable(view, node));
   return { reachable: reachable.map(({ uuid }) => uuid), needed: Math.floor(voters.length / 2) + 1 };
@@ -25,8 +25,8 @@ export const knowsAllNodes = (view: EvidenceView): boolean =>
   view.nodes.every(({ uuid }) => view.heard.has(uuid) || isSuspect(view, uuid));
 
 /**
- * An unreachable node is not disarmed, because it may be dead, and its guests could then never fail over. Nor is one
- * that has stopped its guests already.
+ * Returns the nodes to disarm, which lets their guests run without a lease. An unreachable node is left out, because it
+ * may be dead, and its guests could then never fail over. So is a node that has already stopped its guests.
  */
 export function nodesToDisarm(view: EvidenceView, live: HaView['live']): readonly string[] {
   return view.nodes

@@ -1,9 +1,10 @@
 /**
- * Which instances with mirrored disks are to get another second copy, since the host of the one they have is lost, or cannot write it
- * (docs/reference/repair.md, "Lost replicas"). Pure.
+ * Pure functions that choose the mirrored instances that need a new secondary replica, because the node of the present
+ * one is lost or cannot write it (docs/reference/repair.md, "Lost replicas").
  *
- * Never: for a host that reboots (it has to be silent for long, and by evidence), in a storm, where the owner's host is
- * not well (its copies are the source), nor while as many copies as allowed are on their way from there.
+ * A reboot must not cause a replacement, so a lost node must be proven down and have been unreachable for a long time.
+ * Nothing is replaced during a mass failure. The primary node is the source of the data, so it must be healthy and
+ * below its limit of concurrent resyncs.
  */
 import { byUuid } from '../../../config/by-uuid.ts';
 import { isReusable } from '../../../config/disks/kept-replicas.ts';
@@ -17,7 +18,7 @@ import { evidenceFor, isHealthy, silentMs } from './evidence.ts';
 import { retryDelayMs, runsNot } from './repair/attempts.ts';
 import type { HaWorld } from './world.ts';
 
-/** Instances of one node whose second copies are brought up to date at a time: each is read and sent as a whole. */
+/** At most this many instances of one primary node resync at a time, because each disk is read and sent in full. */
 export const most_copies_per_node = 2;
 
 export interface CopyToReplace {
@@ -25,18 +26,18 @@ export interface CopyToReplace {
   readonly reason: string;
 }
 
-/** The last job for a second copy of an instance that has not succeeded yet. */
+/** An instance's last job to replace its secondary replica, as long as that job has not succeeded. */
 export interface CopyAttempt {
   readonly job: number;
-  /** In a row. */
+  /** The number of consecutive attempts, including this one. */
   readonly count: number;
-  /** null: the job has not ended. */
+  /** When the leader saw that the job had failed, or null if the job has not ended. */
   readonly failed_at_ms: number | null;
 }
 
 export type CopyAttempts = ReadonlyMap<string, CopyAttempt>;
 
-/** The attempts after this look; those that succeeded are forgotten. */
+/** Updates the attempts from the state of their jobs, and drops those that have succeeded. */
 export function updateCopyAttempts(
   attempts: CopyAttempts,
   now_ms: number,
@@ -52,7 +53,7 @@ export function updateCopyAttempts(
   return next;
 }
 
-/** Highest priority first. */
+/** Returns the instances whose secondary replica should be replaced now, highest priority first. */
 export function copiesToReplace(world: HaWorld, attempts: CopyAttempts): readonly CopyToReplace[] {
   if (world.memory?.storm.on !== false) return [];
   const mirrors = new Map(
@@ -99,7 +100,7 @@ function secondOf({ owner }: Instance, copies: readonly DiskMirror[]): string | 
   return copies[0]?.nodes.find((uuid) => uuid !== owner.node);
 }
 
-/** null: the second copy is there, or may come back. */
+/** Returns why a new secondary replica is needed, or null if the present one's node is up or may still come back. */
 function reasonFor(
   world: HaWorld,
   second: string | undefined,
@@ -112,7 +113,10 @@ function reasonFor(
   return `the node of its secondary replica is lost: ${evidence.text}`;
 }
 
-/** Its guest runs on a host that is well, nobody works on it, and there is a node that has none of its copies. */
+/**
+ * Whether the guest runs on a healthy node, no job uses it, its policy allows the repair, and a node can take the
+ * replica.
+ */
 function mayBegin(
   world: HaWorld,
   instance: Instance,
@@ -125,10 +129,11 @@ function mayBegin(
   if (owner.boot !== instance.owner.boot || world.busy.has(instance.uuid)) return false;
   if (runsNot(instance, live, world.now_ms, world.job_ended_at_ms)) return false;
   const diskOf = (uuid: string) => byUuid(world.disks, uuid);
-  // The lost copy is the better one.
+  // If the primary replica has failed, the secondary may have the only good data, so it must not be replaced.
   if (soundNode(instance, diskOf, (uuid) => nodes.get(uuid)) !== null) return false;
   if (contestedCopy(instance, diskOf) !== null) return false;
-  // It has gone back to a kept replica. A new secondary would release the others before anybody has checked the data.
+  // The instance has reverted to a former replica that was kept as a fallback. A new secondary would cause the other
+  // kept replicas to be deleted before an administrator has checked the data.
   if (copies.some(({ nodes: all, kept }) => all.length === 1 && kept !== undefined)) return false;
   const group = world.groups.find(({ uuid }) => uuid === owner.group) ?? null;
   if (!permitsFixStorage(autorepairPolicy(world.cluster, group, instance, world.wall_s, owner))) return false;

@@ -79,7 +79,7 @@ export async function whatIfNodeFails(input: WhatIfInput, node: Node): Promise<W
   };
 }
 
-/** null if repair would try to start the instance elsewhere. */
+/** Returns why the instance would stay down, or null if repair would try to start it elsewhere. */
 function whyNoFailover(
   { state, wall_s }: WhatIfInput,
   node: Node,
@@ -94,7 +94,9 @@ function whyNoFailover(
   return whyHeldBack(state, instance, node, wall_s);
 }
 
-/** Null unless the instance would go to a secondary node that takes no other instances. */
+/**
+ * Returns a warning if the instance would go to a secondary node that placement normally avoids, and otherwise null.
+ */
 function lastResortWarning(state: StateView, instance: Instance): string | null {
   const uuid = disksOf(state, instance)[0]?.mirror?.nodes.find((one) => one !== instance.owner.node);
   const secondary = state.get('nodes', uuid ?? '');

@@ -1,24 +1,31 @@
 /**
- * What the repair decider looks at: the shared view, the objects that protection depends on, and what the leader
- * remembers of this term.
+ * The input of the repair decider: the leader's view of the nodes, the configuration that decides whether an instance
+ * may fail over, and what the leader remembers of its term.
  */
 import type { Cluster, Disk, NodeGroup } from '../../../config/model.ts';
 import type { HaView } from './ha-types.ts';
 import type { HaMemory } from './observe.ts';
 
 export interface HaWorld extends HaView {
-  /** Wall clock in seconds, for what is recorded in it. */
+  /** The wall-clock time in seconds, for comparison with recorded timestamps and for new records. */
   readonly wall_s: number;
   readonly cluster: Cluster;
   readonly groups: readonly NodeGroup[];
-  /** Those of `instances`, at least. */
+  /** This includes at least the disks of all `instances`. */
   readonly disks: readonly Disk[];
-  /** The instances whose repair is starting their guest, or is about to. Absent: none. */
+  /** The instances whose repair job is starting their guest, or is about to. It may be absent if there are none. */
   readonly starting?: ReadonlySet<string>;
-  /** From {@link observe}, called before every decision. Without it the storm brake sees only this moment. */
+  /**
+   * The result of {@link observe}, which runs before every decision. Without it, mass-failure protection has no history
+   * and judges only the present moment.
+   */
   readonly memory?: HaMemory;
-  /** By which fraction clocks run faster than most (clock-rates.ts), of nodes heard for long enough; absent: none. */
+  /**
+   * The fraction by which each node's clock runs faster than the median, where that has been measured (clock-rates.ts).
+   */
   readonly clocks_off?: ReadonlyMap<string, number>;
-  /** When the last job on an instance ended: live data from before says nothing about it. */
+  /**
+   * When the last job on each instance ended. A node's report from before then does not show whether the guest runs.
+   */
   readonly job_ended_at_ms?: ReadonlyMap<string, number>;
 }

@@ -1,12 +1,14 @@
 /**
- * Has this host look at itself now and then, and says what is wrong with it (docs/reference/repair.md, "Degraded nodes"). What was found once is
- * looked at again soon, and told only when it is still there.
+ * Checks this host's health periodically and reports its faults (docs/reference/repair.md, "Degraded nodes"). A new
+ * fault is checked again soon, and is reported only if it is still present.
  */
 import type { HealthDriver, HealthProblem } from '../../../drivers/health/types.ts';
 import type { Env } from '../../../runtime/env.ts';
 
 export interface HealthWatch {
-  /** In words; '' for nothing. The same words as long as it is the same. */
+  /**
+   * Describes the confirmed faults, or returns '' if there are none. A fault keeps its text for as long as it lasts.
+   */
   ailing(): string;
   stop(): void;
 }
@@ -15,12 +17,12 @@ export interface HealthWatchDeps {
   readonly env: Env;
   readonly driver: HealthDriver;
   name(): string;
-  /** Whose file systems this host needs. */
+  /** Returns the directories whose file systems this host depends on. */
   directories(): readonly string[];
   leaseMs(): number;
 }
 
-/** In leases: once a minute with the default one. */
+/** The interval between checks, in lease lengths. That is one minute with the default lease. */
 const looks_every = 6;
 const looks_again_after = 1;
 const most_chars = 400;
@@ -28,7 +30,7 @@ const most_chars = 400;
 export function createHealthWatch({ env, driver, ...deps }: HealthWatchDeps): HealthWatch {
   let stopped = false;
   let cancel: () => void = () => undefined;
-  /** Found by the last look, by source. */
+  /** The faults that the last check found, by their source. */
   let found: ReadonlyMap<string, HealthProblem> = new Map();
   let told: ReadonlyMap<string, HealthProblem> = new Map();
 

@@ -1,7 +1,8 @@
 /**
- * Compares the two copies of a mirrored disk, while its guest writes. Both hosts hash the same range; where that differs, its
- * blocks are looked at again. A block that is being written differs for a moment: it counts as different only when the own
- * copy stood still and the other was another, several times with a pause between. Nothing is changed.
+ * Compares the two replicas of a mirrored disk while its guest writes, and changes neither. Both hosts hash the same
+ * range. If the hashes differ, the range is compared block by block. A block that is being written differs for a
+ * moment. A block is therefore reported only if, in several checks with pauses between them, the local data was stable
+ * and the remote data differed from it.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
@@ -21,10 +22,10 @@ export interface Range {
 
 export interface Comparison {
   readonly compared_bytes: number;
-  /** The first {@link most_told}, neighbours joined. */
+  /** The first {@link most_told} ranges that differ. Adjacent blocks are merged into one range. */
   readonly differing: readonly Range[];
   readonly differing_bytes: number;
-  /** In blocks that the guest wrote whenever they were looked at. */
+  /** The size of the blocks that could not be judged, because the guest kept writing them during the checks. */
   readonly restless_bytes: number;
 }
 
@@ -37,7 +38,7 @@ const zero_hashes: readonly unknown[] = [
   'B2onx55azio9R/ndLoPk/26ohys8Ihj2bJK4m1XzZWA=',
 ];
 const looks = 6;
-/** Of so many looks at a block that stood still. */
+/** A block is reported if it was locally stable and differed from the other replica in this many of the checks. */
 const needed = 3;
 const look_again_ms = 250;
 const most_told = 20;
@@ -47,13 +48,13 @@ export type Hasher = (ask: Omit<HashAsk, 'disk'>) => Promise<readonly string[]>;
 
 export interface CompareOptions {
   readonly size_bytes: number;
-  /** 0: no limit. */
+  /** The limit on the read rate, or 0 for no limit. */
   readonly bytes_per_s: number;
   /** The guest may discard data, which then reads as zeros on only one replica. That is no difference. */
   readonly discards?: boolean;
   now_ms(): number;
   pause(delay_ms: number): Promise<void>;
-  /** Throws when it is to end. */
+  /** Is called after each chunk. It may throw to cancel the comparison. */
   progress(done_bytes: number): void;
 }
 
@@ -102,7 +103,7 @@ async function lookAgain(
   { pause, discards }: CompareOptions,
 ): Promise<{ readonly differing: readonly number[]; readonly restless: number }> {
   const ask = { ...range, block_bytes };
-  /** How often each block stood still and differed; one that was the same once is well. */
+  /** Counts how often each block was locally stable and differed. A block that matches even once is removed. */
   const suspects = new Map<number, number>();
   for (let look = 0; look < looks; look += 1) {
     const before = await own(ask);
@@ -145,7 +146,7 @@ export function hasherOf(storage: StorageDriver, spec: DiskSpec): Hasher {
   return ({ offset, length, block_bytes: each }) => storage.hash(spec, offset, length, each);
 }
 
-/** Answers {@link hash_method} for copies that this host has. */
+/** Answers other nodes' {@link hash_method} requests for the replicas on this host. */
 export function serveHashes(deps: {
   readonly state: StateView;
   readonly drivers: Pick<Drivers, 'storage'>;

@@ -1,47 +1,58 @@
 /**
- * What the primary of a mirrored disk should do next (docs/internals/mirror.md). Pure: the applied state says which copies count,
- * the gate says what it lets through and what waits, the hypervisor says what differs.
+ * A pure function that decides the next step of a mirrored disk's primary node (docs/internals/mirror.md). The Raft log
+ * says which replicas are in sync, and gives the disk an epoch that rises whenever one stops being so. The hypervisor's
+ * mirror job knows which blocks differ. The gate is the process that relays the guest's writes to the secondary. To
+ * "release" the gate for an epoch lets writes complete without the secondary. Relaying withdraws that release for good.
  *
- * The rules. A guest writes without its replica only under an epoch of the log in which its own copy alone counts, and in
- * no epoch whose release was withdrawn. A copy is proposed as in sync only after that epoch's release was withdrawn, and
- * only by what the hypervisor said after that.
+ * The gate is released only in an epoch in which the primary replica alone is in sync, and whose release was never
+ * withdrawn. The secondary is proposed as in sync only after the epoch's release was withdrawn, and only on a report
+ * that the hypervisor made after that. Otherwise a replica that is recorded as in sync could lack acknowledged writes.
  */
 import type { MirrorJob, MirrorStatus } from '../../../drivers/mirror/types.ts';
 
-/** How long a write waits for its replica until the log is asked to go on without. */
+/** How long a write waits for the secondary replica before the primary proposes to continue without it. */
 export const mirror_patience_ms = 2_000;
 
 export interface MirrorView {
-  /** Of the disk, in the applied state. */
+  /** The disk's epoch in the state that this node has applied. */
   readonly epoch: number;
-  /** Both copies count. */
+  /** Whether the Raft log says that both replicas are in sync. */
   readonly in_sync: boolean;
-  /** There is a second copy. */
+  /** Whether the disk has a secondary replica, in sync or not. */
   readonly has_second: boolean;
-  /** What the gate does for it; null: it knows nothing of it. */
+  /** The gate's status for the disk, or null if the gate has not been told of the disk. */
   readonly gate: Extract<MirrorStatus, { role: 'primary' }> | null;
   /** The highest epoch whose release was withdrawn here. */
   readonly withdrawn: number;
-  /** The replica's host said that it follows under this epoch, and the gate knows where. */
+  /** Whether the secondary node has agreed to accept writes in this epoch, and the gate has its address. */
   readonly follows: boolean;
-  /** What differs is remembered since these two copies are a pair. */
+  /**
+   * Whether the mirror job's record of differing blocks is about the present secondary replica, and not a former one.
+   */
   readonly same_pair: boolean;
-  /** Not too many others are brought up to date from this host. */
+  /** Whether this host's limit on concurrent resyncs lets this disk resync now. */
   readonly may_copy: boolean;
-  /** The own copy has answered an error, and the log does not know. */
+  /** Whether the primary replica has returned an I/O error that the Raft log does not record yet. */
   readonly newly_failed: boolean;
-  /** The log gives up no second copy of this instance, since an own one has failed. */
+  /** Whether a primary replica of this instance has failed, so that its secondaries may not be marked out of sync. */
   readonly needs_second: boolean;
   /** The secondary's host is about to be switched off, or the quorum is about to end. */
   readonly secondary_leaves?: boolean;
-  /** `unknown`: the hypervisor was not asked, or has not answered. */
+  /** The state of the mirror job. It is `unknown` if the hypervisor was not asked, or has not answered. */
   readonly job: MirrorJob['state'] | 'unknown';
 }
 
 /**
- * `renew`: have the hypervisor begin anew, with all of the disk to be copied. `lead`: tell the gate of this epoch. `ask`: have the replica's host follow. `alone`: propose that the own copy alone
- * counts. `in-sync`: propose that both do. `failed`: tell the log of the own copy's error. `compare`: have the gate
- * compare by checksums while the second copy is behind, and no longer. null: nothing.
+ * The next step, or null if there is nothing to do.
+ *
+ * - `lead` tells the gate the current epoch.
+ * - `release` and `relay` put the gate into that mode.
+ * - `renew` creates a new mirror job, which has the whole disk to copy.
+ * - `ask` asks the secondary node to accept writes.
+ * - `compare` turns the gate's checksum comparison on while the secondary is out of sync, and off afterwards.
+ * - `resume` resumes a stopped mirror job.
+ * - `alone` proposes that only the primary replica is in sync, and `in-sync` proposes that both are.
+ * - `failed` records the primary replica's error in the Raft log.
  */
 export type MirrorAct =
   | 'lead'
@@ -59,7 +70,7 @@ export type MirrorAct =
 export function decideMirror(view: MirrorView): MirrorAct {
   const { epoch, gate, withdrawn } = view;
   if (view.newly_failed) return 'failed';
-  // Of an epoch that is not applied here yet: nothing under an older one.
+  // The gate has an epoch that this node has not applied yet. Nothing may be done under the older one.
   if (gate !== null && gate.epoch > epoch) return null;
   if (gate === null || gate.epoch < epoch) return 'lead';
   const may_release = !view.in_sync && withdrawn < epoch;
@@ -70,18 +81,18 @@ export function decideMirror(view: MirrorView): MirrorAct {
     if (!view.needs_second) return 'alone';
     return view.follows && gate.mode === 'hold' ? 'relay' : 'ask';
   }
-  // What the hypervisor is told from here on it would be told in vain.
+  // The remaining steps need the hypervisor, so they are pointless while it does not answer.
   if (view.job === 'unknown') return null;
-  // None: who began it died halfway.
+  // The job is `none` if the agent that was creating it died halfway.
   if (may_release && (view.job === 'none' || !view.same_pair)) return 'renew';
   if (!view.has_second || stays_alone) return null;
   if (!view.follows) return 'ask';
   if (gate.compares === view.in_sync) return 'compare';
   if (gate.mode === 'release' && !view.may_copy) return null;
   if (gate.mode !== 'relay') return 'relay';
-  // QEMU connects again when it has something to write.
+  // This does not wait for a connection to the gate, because QEMU reconnects when it has something to write.
   if (view.job === 'stopped') return 'resume';
-  // Nobody may be connected then: a copy that lacks nothing lacks nothing.
+  // This does not require a connection: QEMU may have had nothing to send, and the replica is complete all the same.
   const brought_up = view.job === 'in-sync' && view.same_pair && withdrawn >= epoch;
   if (brought_up && !view.in_sync) return 'in-sync';
   return gate.connected ? null : 'ask';

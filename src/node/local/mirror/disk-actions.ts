@@ -38,7 +38,8 @@ export async function carryOut(
     case 'lead':
       return tellGate(deps, target);
     case 'release':
-      // Only a current state proves that no other replica is in sync.
+      // A release lets writes complete without the secondary replica. It needs a valid lease, because only an
+      // up-to-date state proves that the secondary is not recorded as in sync.
       if (deps.mayStart() !== null) return;
       return drivers.mirror.release(uuid, mirror.epoch);
     case 'ask':
@@ -107,7 +108,9 @@ export async function resumeResync(
   memory.rate_bytes_s = rate_bytes_s;
 }
 
-/** Gives the gate the epoch, and the secondary's address if the secondary follows under that epoch. */
+/**
+ * Gives the disk gate the disk's epoch, and the secondary's address if it has agreed to accept writes in that epoch.
+ */
 async function tellGate(
   { state, drivers }: Pick<MirrorLoopDeps, 'state' | 'drivers'>,
   { mirrored, memory }: MirrorTarget,

@@ -9,14 +9,17 @@ import { type Setbacks, stallCause } from './setbacks.ts';
 
 export const ask_again_min_ms = 1_000;
 export const ask_again_max_ms = 4_000;
-/** Each attempt to write a replica that returns errors can hold up the guest for a whole write timeout. */
+/**
+ * The pause before a replica that returned errors is tried again. Each attempt can stall the guest for a whole write
+ * timeout.
+ */
 export const rest_min_ms = 2_000;
 export const rest_max_ms = 300_000;
 
 export interface DiskMemory {
-  /** The secondary that agreed to follow, and under which epoch. */
+  /** The address of the secondary that agreed to accept writes, and the disk epoch for which it agreed. */
   peer: { readonly epoch: number; readonly at: MirrorPeer } | null;
-  /** The peer that the gate was last given. */
+  /** The epoch and the secondary's address that were last given to the disk gate, which forwards the writes. */
   told: { readonly epoch: number; readonly at: MirrorPeer | null } | null;
   busy: boolean;
   ask_at_ms: number;
@@ -24,9 +27,9 @@ export interface DiskMemory {
   last_error: string;
   /** Why the last write to the secondary replica failed; '' if it succeeded. */
   problem: string;
-  /** null if the replica has not failed since it was last in sync. */
+  /** The secondary replica's current series of failures, or null if it has not failed since it was last in sync. */
   failing: Failing | null;
-  /** How long to wait after the next such failure. */
+  /** How long to wait before a retry after the next failure to write the secondary replica. */
   rest_ms: number;
   /** The failed attempts of the present resync. They are only reported, and decide nothing. */
   setbacks: Setbacks | null;
@@ -43,7 +46,10 @@ export interface MirrorLeft {
   readonly left_bytes: number;
   /** Why the secondary could not write the replica, if that is known. */
   readonly problem?: string;
-  /** It has failed for as long as a lost host is waited for. The value is `since` of that pair of replicas. */
+  /**
+   * This is set once the secondary replica has kept failing for as long as repair waits for a lost host. The value is
+   * `mirror.since`, which identifies the pair of replicas.
+   */
   readonly keeps_failing?: number;
   readonly stalled?: true;
   readonly stall_cause?: string;
@@ -83,7 +89,10 @@ export function noteProblem(
   if (mirror.in_sync.length < 2) memory.failing = failedAgain(memory.failing, mirror.since, now_ms);
 }
 
-/** null unless the secondary replica is resyncing, is stalled or cannot be written. */
+/**
+ * Returns the disk's progress if its secondary replica is resyncing, is stalled or cannot be written, and otherwise
+ * null.
+ */
 export function progressOf(
   disk: Disk,
   memory: DiskMemory,

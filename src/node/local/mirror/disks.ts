@@ -1,6 +1,4 @@
-/**
- * Which mirrored disks this host has to do with, and how its driver is told of them. Pure reads of the applied state.
- */
+/** Pure functions that find an instance's mirrored disks in the applied state, and describe them for the drivers. */
 
 import type { StateView } from '../../../config/api.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
@@ -17,16 +15,16 @@ export interface MirroredDisk {
   readonly instance: Instance;
   readonly disk: Disk;
   readonly mirror: DiskMirror;
-  /** As the storage driver knows this host's copy. */
+  /** The description of this host's replica for the storage driver. */
   readonly spec: DiskSpec;
 }
 
-/** Of an instance, in order; none unless its disks go through the disk gate. */
+/** Returns the instance's disks in order if Skein's own disk gate replicates them, and otherwise an empty list. */
 export function mirroredDisks(state: Pick<StateView, 'get'>, instance: Instance): readonly MirroredDisk[] {
   return usesDiskGate(instance.disk_template) ? replicatedDisks(state, instance) : [];
 }
 
-/** The same for every template with replicas. */
+/** Returns the instance's disks that have replicas, whatever replicates them. That includes DRBD. */
 export function replicatedDisks(state: Pick<StateView, 'get'>, instance: Instance): readonly MirroredDisk[] {
   return diskSpecs(state as StateView, instance).flatMap((spec) => {
     const disk = state.get('disks', spec.uuid);
@@ -35,8 +33,9 @@ export function replicatedDisks(state: Pick<StateView, 'get'>, instance: Instanc
 }
 
 /**
- * Whether a guest that stands still may go on as far as its disks are concerned: each is written to its second copy, or need
- * not be. One that was sent here is not before somebody has seen to that (migration-handover.ts, prepare.ts).
+ * Whether the disks allow a paused guest to resume: each has a mirror job, or needs none because only one replica is in
+ * sync. For a guest that has migrated here, this is false until its mirrors are set up (migration-handover.ts,
+ * prepare.ts).
  */
 export function writesAllCopies(
   state: Pick<StateView, 'get'>,
@@ -49,7 +48,10 @@ export function writesAllCopies(
   });
 }
 
-/** The node that has the other copy. @throws when the configuration contradicts itself */
+/**
+ * Returns the node that has the other replica.
+ * @throws unless the disk has replicas on `node_uuid` and on another node.
+ */
 export function otherNode(
   { disk, mirror }: Pick<MirroredDisk, 'disk' | 'mirror'>,
   node_uuid: string,
@@ -62,7 +64,7 @@ export function otherNode(
   return other;
 }
 
-/** @param path of this host's copy */
+/** Describes the disk for the mirror driver. `path` is the path of this host's replica. */
 export function mirrorSpec(
   state: Pick<StateView, 'get'>,
   { instance, disk, mirror }: MirroredDisk,

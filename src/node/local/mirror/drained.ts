@@ -1,7 +1,7 @@
 /**
- * A guest with mirrored disks that goes to another host takes no copy of them along: what it wrote is on both already.
- * That is looked at here, by what the hypervisor says once the guest stands still and all of it is sent; only then may the
- * two copies be taken for the same (docs/internals/mirror.md, "Migration").
+ * The migration of a guest with mirrored disks sends no disk data, because its writes are already on both replicas.
+ * This file verifies that with the hypervisor, once the guest is paused and all of its state is sent. Only then may the
+ * replicas be treated as identical (docs/internals/mirror.md, "Migration").
  */
 
 import type { Instance } from '../../../config/model.ts';
@@ -11,14 +11,14 @@ import { sleep } from '../../../runtime/sleep.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { mirroredDisks } from './disks.ts';
 
-/** What waits longer for its replica may go on waiting. */
+/** A write that has waited this long for the secondary replica may be stalled, so no migration begins. */
 const slow_ms = 500;
 const proof_timeout_ms = 2_000;
 const poll_ms = 20;
 
 /**
- * Before anything is sent: what stops the guest waits for its writes, and all of QEMU with it.
- * @throws when a write waits for its replica, or goes without
+ * Call it before a migration sends anything. Pausing the guest waits for its writes, so a stalled one would block QEMU.
+ * @throws if a write is stalled, or if writes are not being relayed to the secondary replica.
  */
 export async function checkReplicas(world: ActionWorld, instance: Instance): Promise<void> {
   const disks = mirroredDisks(world.state, instance);
@@ -31,8 +31,9 @@ export async function checkReplicas(world: ActionWorld, instance: Instance): Pro
 }
 
 /**
- * Answers whether the copies may differ all the same, since the own one has answered an error.
- * @throws unless all that the guest, which stands still, ever wrote is on both copies
+ * Waits until all writes of the paused guest have reached both replicas. Resolves to true if the replicas may differ
+ * nevertheless, because the local one has returned an I/O error.
+ * @throws if a mirror job has stopped or is missing, or if the writes do not arrive in time.
  */
 export async function proveDrained(
   world: ActionWorld,

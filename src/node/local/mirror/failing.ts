@@ -1,24 +1,26 @@
-/** For how long a second copy has failed at every attempt to bring it up to date. Pure. */
+/** Pure functions that track for how long every attempt to resync a secondary replica has failed. */
 
 export interface Failing {
-  /** `since` of the pair that it belongs to. */
+  /** Identifies the pair of replicas that failed, by the disk epoch in which they became a pair (`mirror.since`). */
   readonly pair: number;
   readonly first_ms: number;
   readonly last_ms: number;
 }
 
-/** Attempts are 5 minutes apart at most: after so long without a failure one is going well. */
+/** Attempts are at most 5 minutes apart, so this long without a failure means that an attempt is succeeding. */
 const forgotten_ms = 420_000;
 
 const holds = (known: Failing | null, pair: number, now_ms: number): known is Failing =>
   known?.pair === pair && now_ms - known.last_ms < forgotten_ms;
 
-/** It has failed now. */
+/** Records a failure at `now_ms`, which continues the known series of failures or begins a new one. */
 export function failedAgain(known: Failing | null, pair: number, now_ms: number): Failing {
   return { pair, first_ms: holds(known, pair, now_ms) ? known.first_ms : now_ms, last_ms: now_ms };
 }
 
-/** It takes a failure after the patience has run out: waiting alone tells nothing. */
+/**
+ * Whether the failures span `patience_ms`. Time that has passed since the last failure proves nothing and is ignored.
+ */
 export function keepsFailing(
   known: Failing | null,
   pair: number,

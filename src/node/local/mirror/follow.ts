@@ -1,7 +1,8 @@
 /**
- * The replica's side: its host follows when the primary's asks, if its own applied state says the same as the primary's
- * does: whose the instance is, and under which epoch the disk is. Whatever that is, no guest of the instance may have run
- * on this host and be there still: one of an earlier owner has the copy open.
+ * The secondary node's side of a mirrored disk. To "follow" is to accept the primary node's writes into the local
+ * replica. This node follows on request, if its own applied state agrees on the instance's owner and the disk's epoch.
+ * It always refuses while a guest of the instance is left here from an earlier ownership, because that guest has the
+ * replica open.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -38,16 +39,19 @@ export async function hasGuest(
   uuid: string,
 ): Promise<boolean> {
   const lists = await Promise.all([...drivers.hypervisors.values()].map((driver) => driver.list()));
-  // One that waits to be sent its state has not written anything, and does not before the instance is its own.
+  // The target process of an incoming migration is ignored, because it writes nothing until this node owns the
+  // instance.
   const awaited = state.get('instances', uuid)?.migration?.epoch;
   return lists.flat().some((guest) => guest.uuid === uuid && guest.epoch !== awaited);
 }
 
-/** Answers {@link follow_method} with where this host's gate is. */
+/** Answers {@link follow_method} with the address and identity of this host's disk gate, which receives the writes. */
 export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps): Follower {
   const guestHere = (uuid: string): Promise<boolean> => hasGuest({ state, drivers }, uuid);
 
-  /** @throws unless the applied state has `from` as its primary and this host as its replica, under that epoch */
+  /**
+   * @throws unless the applied state has `from` as the disk's primary and this node as its secondary, in that epoch.
+   */
   function followed(from: number, { disk: uuid, epoch }: SyncAsk): MirroredDisk {
     const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
     const mirrored = instance && mirroredDisks(state, instance).find(({ disk }) => disk.uuid === uuid);
@@ -67,7 +71,10 @@ export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps
     return mirrored;
   }
 
-  /** After a switch this host may hear of it a moment later, and has to end the guest that it sent away. */
+  /**
+   * Waits briefly until this node can follow. After a migration away from here, this node may apply the change of owner
+   * later than the new primary does, and must first end its old guest process.
+   */
   async function ready(from: number, ask: SyncAsk): Promise<MirroredDisk> {
     for (let waited_ms = 0; ; waited_ms += poll_ms) {
       const last = waited_ms >= ready_timeout_ms;

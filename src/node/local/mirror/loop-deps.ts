@@ -14,12 +14,15 @@ export interface MirrorLoopDeps {
   readonly volumes: VolumeGuard;
   readonly node_uuid: string;
   readonly boot: number;
-  /** null: a live lease whose index is applied here. */
+  /**
+   * Returns null if this node has a valid lease and has applied the Raft index of its grant, and otherwise the
+   * obstacle.
+   */
   mayStart(): string | null;
   readonly ask: AskNode;
-  /** Resolves when it is applied here; rejects when it was refused, or its outcome is not known. */
+  /** Resolves when this node has applied the command. Rejects if it was refused, or if its outcome is unknown. */
   propose(command: Command): Promise<void>;
 }
 
-/** Limits one action on one disk. */
+/** The timeout for one action on one disk. */
 export const act_timeout_ms = 15_000;

@@ -1,6 +1,9 @@
 /**
  * Keeps the mirrored disks of the guests on this host in line with the Raft log. Each pass finds those guests, asks the
  * gate and the hypervisor for their state, and hands every disk to reconcile-disk.ts.
+ *
+ * The gate is the process that relays a guest's writes to the secondary replica. When it is "released", writes complete
+ * without the secondary. In a "drain", the hypervisor waits until no write is in flight.
  */
 
 import { default_ha } from '../../../config/defaults.ts';
@@ -82,7 +85,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
 
   async function reconcileGuest({ driver, disks }: Guest, statuses: readonly MirrorStatus[]): Promise<void> {
     if (driver.mirror === undefined) {
-      // Otherwise jobs would wait for a resync that never happens.
+      // This hypervisor cannot mirror. Without a reported problem, jobs would wait for a resync that never happens.
       for (const { disk } of disks) memoryOf(disk.uuid).problem = copiesNoDisks(driver.name);
       return;
     }
@@ -141,7 +144,10 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     };
   }
 
-  /** null if the hypervisor does not answer. Stopping a guest waits for its writes, and blocks the whole hypervisor meanwhile. */
+  /**
+   * Returns the guest's mirror jobs, or null if the hypervisor does not answer. That can happen while it pauses a
+   * guest, because it blocks until the guest's writes complete.
+   */
   const jobsOf = (
     driver: HypervisorDriver,
     name: string,

@@ -1,7 +1,7 @@
 /**
- * A guest that was sent here goes on with both copies where it can: they are the same, and both count. Its former host
- * follows at once, and not a moment passes in which a write is on one copy only. Where that takes too long it goes on as any
- * guest that is started, with this host's copies alone (prepare.ts).
+ * Sets up the mirrored disks of a guest that has migrated here. Both replicas are identical and in sync, and the source
+ * node becomes the secondary before the guest resumes, so no write is ever acknowledged by only one replica. If that
+ * takes too long, the guest continues like a newly started one, with only this host's replicas (prepare.ts).
  */
 import type { GuestMirror } from '../../../drivers/hypervisor/types.ts';
 import { within } from '../../../runtime/within.ts';
@@ -13,7 +13,7 @@ import { type MirroredDisk, mirroredDisks, mirrorSpec, otherNode } from './disks
 import { follow_method } from './follow.ts';
 import type { MirrorSockets } from './prepare.ts';
 
-/** null: the other host does not follow in time, or its copies do not count. */
+/** Returns the mirror sockets, or null if the other node's replicas are out of sync or cannot be connected in time. */
 export async function leadTogether(world: ActionWorld, uuid: string): Promise<MirrorSockets | null> {
   const instance = world.state.get('instances', uuid);
   const disks = instance ? mirroredDisks(world.state, instance) : [];
@@ -29,7 +29,7 @@ export async function leadTogether(world: ActionWorld, uuid: string): Promise<Mi
     const [at, { path }] = await Promise.all([
       world.ask(otherNode(one, world.node_uuid), follow_method, ask),
       storageOf(world.drivers, disk.dev_type).info(one.spec),
-      // Whoever led it before, wherever it lives on, writes here no more.
+      // This blocks writes from the previous primary to the local replica, even if its process is still running.
       mirror.close(disk.uuid, epoch),
     ]);
     const spec = mirrorSpec(world.state, one, path);
@@ -46,7 +46,7 @@ export async function leadTogether(world: ActionWorld, uuid: string): Promise<Mi
     await within(world.env.after, all(), mirror_patience_ms, 'connecting the secondary replicas');
     return sockets;
   } catch (error) {
-    // What is left of it acts under an epoch that is over as soon as the log lets this host go on alone.
+    // Calls that are still running are harmless. Their disk epoch ends when the Raft log lets this host continue alone.
     world.env.log('warn', 'a guest continues without its secondary replicas', {
       instance: instance.name,
       error: (error as Error).message,

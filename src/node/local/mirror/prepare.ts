@@ -1,7 +1,8 @@
 /**
- * Before a guest with mirrored disks is started or goes on here, or its disks are written by a program of ours: only this host's copies
- * count, under an epoch in which they may be written without the others, and nobody else writes them. What the other
- * copies lack is brought up to date while the guest runs (loop.ts), or when it is stopped (stopped-loop.ts).
+ * Prepares mirrored disks before a guest starts or resumes here, or before one of Skein's programs writes them.
+ * Afterwards the Raft log lists only this host's replicas as in sync, the disk's epoch allows writing them without the
+ * secondary, and no other host can write them. The secondary replicas resync later, while the guest runs (loop.ts) or
+ * while it is stopped (stopped-loop.ts).
  */
 import type { Command } from '../../../config/commands.ts';
 import { openChoice } from '../../../config/ha/good-replica.ts';
@@ -15,14 +16,14 @@ import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
 const attempts = 10;
 const retry_ms = 500;
 
-/** Where QEMU finds the replica of each disk, by uuid; empty if the instance has no mirrored disks. */
+/** The socket through which QEMU writes each secondary replica, by disk UUID. It is empty without mirrored disks. */
 export type MirrorSockets = ReadonlyMap<string, GuestMirror>;
 
 /**
- * @param check throws when the instance is not this host's any more
- * @param arrives it was sent here and has not run here yet: as long as both copies count they are the same
- * @param concerns which of its disks, by uuid: of a guest that runs, those that it does not have yet
- * @throws when the log does not say in time that this host's copies count alone
+ * @param check Throws if this host no longer owns the instance.
+ * @param arrives Whether the guest has migrated here and not run here yet, so that replicas in sync are identical.
+ * @param concerns Selects the disks by UUID. For a running guest, these are the disks that are not attached yet.
+ * @throws if the Raft log does not record in time that only this host's replicas are in sync.
  */
 export async function prepareMirrors(
   world: ActionWorld,
@@ -34,10 +35,13 @@ export async function prepareMirrors(
   const sockets = new Map<string, GuestMirror>();
   const { mirror } = world.drivers;
   const instance = world.state.get('instances', uuid);
-  // A recovery has left its copies alone already: the log would not be asked.
+  // If the primary replica failed before a `cluster recover`, an administrator must choose a replica. The recovery has
+  // already marked the secondary out of sync, so no proposal follows that could be refused. The check must be made
+  // here.
   const choice = instance && openChoice(world.state, instance);
   if (choice) throw new Error(choice);
-  // Whoever led it before, wherever it lives on, writes here no more. Nobody follows another while the instance is his own.
+  // `close` blocks writes from the previous primary, even if its process is still running. It can run alongside the
+  // proposal, because this node never agrees to be a secondary while it owns the instance.
   const to_fence = disksOf(world, instance, concerns);
   const [{ disks, even_in }] = await Promise.all([
     aloneWithAll(world, uuid, check, arrives, concerns),
@@ -72,7 +76,10 @@ async function aloneWithAll(
   concerns: (disk: string) => boolean,
 ): Promise<{
   readonly disks: readonly MirroredDisk[];
-  /** The epochs, by disk, that this call made of ones in which both copies were the same: nobody has written in them. */
+  /**
+   * For each disk whose replicas were identical, the new epoch that this call created. Nothing has been written in that
+   * epoch yet, so no data needs to be copied.
+   */
   readonly even_in: ReadonlyMap<string, number>;
 }> {
   const even_in = new Map<string, number>();

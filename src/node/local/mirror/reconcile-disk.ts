@@ -35,7 +35,7 @@ export function reconcileDisk(
   const { mirrored, memory } = target;
   if (memory.busy) return;
   memory.busy = true;
-  // A new secondary replica does not wait for the failures of the previous one.
+  // A new secondary replica does not inherit the back-off from the failures of the previous one.
   if (memory.failing !== null && memory.failing.pair !== mirrored.mirror.since)
     Object.assign(memory, { failing: null, problem: '', ask_at_ms: 0, rest_ms: rest_min_ms });
   decideAndAct(deps, loop, target, seen)
@@ -55,7 +55,9 @@ export function reconcileDisk(
     });
 }
 
-/** A secondary whose node is down or shutting down is expected to fail. */
+/**
+ * Records a failed resync attempt, unless the secondary's node is down or shutting down, when failures are expected.
+ */
 function noteSetback(
   { env, state, node_uuid }: MirrorLoopDeps,
   { mirrored, memory }: MirrorTarget,

@@ -3,13 +3,13 @@
 export interface Setbacks {
   readonly first_ms: number;
   readonly last_ms: number;
-  /** The least that was left to copy at any of them. */
+  /** The smallest amount that was left to copy at any of the failed attempts. */
   readonly left_bytes: number;
   readonly cause: string;
 }
 
 const stalled_after_ms = 20_000;
-/** This is longer than an attempt that runs into its timeout, with the pause after it. */
+/** Failures are forgotten after this time, which is longer than an attempt that times out plus the pause after it. */
 const forgotten_after_ms = 20_000;
 
 export function addSetback(
@@ -23,7 +23,7 @@ export function addSetback(
   return { ...(continues ? before : { first_ms: now_ms, left_bytes }), last_ms: now_ms, cause };
 }
 
-/** Null unless the resync is stalled. */
+/** Returns the cause of the last failure if the resync is stalled, and otherwise null. */
 export function stallCause(setbacks: Setbacks | null, now_ms: number): string | null {
   if (setbacks === null || now_ms - setbacks.last_ms >= forgotten_after_ms) return null;
   return setbacks.last_ms - setbacks.first_ms >= stalled_after_ms ? setbacks.cause : null;

@@ -1,4 +1,4 @@
-/** Notices second copies that are being brought up to date and get no further, for `cluster verify`. */
+/** Detects resyncs of secondary replicas that make no progress, for `cluster verify`. */
 
 const stalled_after_ms = 60_000;
 

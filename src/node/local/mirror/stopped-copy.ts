@@ -25,8 +25,8 @@ export interface CopyPosition {
 }
 
 /**
- * The caller has made sure that whoever writes the disk raises its epoch first.
- * @returns false if it has stopped early because `mayGoOn` said no
+ * The caller must ensure that any writer raises the disk's epoch first, so that the data cannot change unnoticed.
+ * @returns false if the copy stopped early because `mayGoOn` returned false.
  */
 export async function copyToSecondary(
   { env, state, drivers, volumes, node_uuid, ask }: Omit<MirrorLoopDeps, 'boot'>,
@@ -110,7 +110,8 @@ export function serveStoppedCopies(
       return storageOf(drivers, disk.dev_type).hash(spec, ask.offset, ask.length, block_bytes);
     }),
   );
-  // The next user of the replica activates it under a later epoch, and thereby waits for this turn.
+  // `inTurn` serializes access to the volume. The replica's next user activates it through the same queue, under a
+  // later epoch, so a late write cannot overlap with that use.
   mesh.handle('mirror.sync-write', (from, ask) =>
     volumes.inTurn(ask.disk, async () => {
       const { disk, spec } = admitted(from, ask);

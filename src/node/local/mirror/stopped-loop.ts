@@ -15,7 +15,7 @@ import type { MirrorLoop } from './loop.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 import { type CopyPosition, copyToSecondary } from './stopped-copy.ts';
 
-/** An instance that is only stopped between two jobs is left alone. */
+/** Each pass is delayed by this time, so that no copy begins for an instance that is only stopped between two jobs. */
 const tick_ms = 2_000;
 const retry_max_ms = 60_000;
 
@@ -50,7 +50,9 @@ export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoo
     { instance, disk, mirror }: MirroredDisk,
     mayGoOn: () => boolean,
   ): Promise<boolean> {
-    // Every writer activates the disk and then needs an epoch whose release is not withdrawn (prepare.ts).
+    // A "release" is the permission to write the disk without its secondary in one epoch. Every writer activates the
+    // disk and then needs a release (prepare.ts), so after this withdrawal it must raise the epoch, which ends the
+    // copy.
     const is_withdrawn = await volumes.inTurn(disk.uuid, async () => {
       if (!mayGoOn()) return false;
       await drivers.mirror.withdraw(disk.uuid, mirror.epoch);
@@ -135,7 +137,10 @@ export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoo
   };
 }
 
-/** Such a job may write the disks under the present epoch. One that is waiting for this very copy does not. */
+/**
+ * Whether a job has locked the instance, and so may write its disks without raising their epoch. A job that is only
+ * waiting for the resync is ignored.
+ */
 export function isUsedByJob(state: StateView, { name, uuid }: Instance): boolean {
   const own = [`instance/${name}`, `instance/${uuid}`];
   return state

@@ -1,9 +1,10 @@
 /**
- * Which instances' second copies are brought up to date now: all at once would slow each other, and the guests. Pure.
- * What has begun goes on; then higher priority first; what is quickly done waits for nobody.
+ * A pure function that chooses which instances resync their secondary replicas now. If all did at once, they would slow
+ * down each other and the guests. A resync that has begun continues, and the others follow by priority. One with little
+ * to copy never waits.
  */
 
-/** Instances of one host, at a time. */
+/** At most this many instances of one host begin a long resync at a time. */
 export const most_at_a_time = 2;
 const quick_bytes = 64 << 20;
 
@@ -11,7 +12,7 @@ export interface BehindInstance {
   readonly instance: string;
   readonly priority: number;
   readonly begun: boolean;
-  /** null: not known yet. */
+  /** The amount that is left to copy, or null if it is not known yet. */
   readonly left_bytes: number | null;
 }
 

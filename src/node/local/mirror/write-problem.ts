@@ -1,19 +1,22 @@
-/** What was wrong with a second copy that could not be written, by what the gate says of its last connection. Pure. */
+/** Pure functions that extract from error messages why a secondary replica could not be written. */
 
-/** NBD's numbers, to which the other host's own errors were translated. */
+/** The keys are the error numbers of the NBD protocol, into which the secondary's host translates its own errors. */
 const errors: ReadonlyMap<number, string> = new Map([
   [1, 'its file system is read-only'],
   [5, 'input/output error'],
   [28, 'no space left on device'],
 ]);
 
-/** '' unless the copy's host answered a write with an error. */
+/** Returns the secondary's write error, given why the disk gate's last connection ended, or '' for any other reason. */
 export function writeProblem(reason: string): string {
   const [, code] = /the export answered error (\d+)/.exec(reason) ?? [];
   return code === undefined ? '' : (errors.get(Number(code)) ?? `error ${code}`);
 }
 
-/** '' unless the copy's host does not follow since it cannot write the copy (free-space.ts and settle.ts of the driver). */
+/**
+ * Returns the storage error for which the secondary node refused to accept writes, or '' for any other failure. The
+ * messages come from free-space.ts and settle.ts of the mirror driver.
+ */
 export function followProblem(message: string): string {
   if (/no room for "|cannot be written: .*no space left/is.test(message)) return errors.get(28)!;
   if (/cannot be written: .*read-only/is.test(message)) return errors.get(1)!;

@@ -1,11 +1,13 @@
 /**
- * Has silent hosts switched off, where the cluster's `power_off` says so, whose instances nothing else can free: those
- * without a guard, of which T of silence proves nothing (docs/reference/repair.md, "Power control"). It makes no evidence: that is what the
- * host's own board says of its power afterwards (power-watch.ts).
+ * Switches off an unreachable host if the cluster's `power_off` setting allows it and its instances cannot fail over
+ * otherwise (docs/reference/repair.md, "Power control"). Those are guests that are not HA-managed (`guarded`), which
+ * may still run after the failover timeout. Running the command proves nothing: only the power status that the host's
+ * BMC reports afterwards does (power-watch.ts).
  *
- * Never: in a storm, which is what a cut switch looks like, nor a node that was heard since, nor by a leader of less
- * than T, nor twice in a boot unless it failed, nor more than a tenth of the nodes in ten minutes. Each attempt is in
- * the log before the program is run, so that a new leader does not begin anew.
+ * No host is switched off during a mass failure, which may be only a failed network switch, or before its failover
+ * timeout has passed, or if it is reachable again. A host is switched off once per boot, unless the attempt failed, and
+ * at most a tenth of the nodes are in ten minutes. Each attempt is in the Raft log before the program runs, so that
+ * these limits also bind a new leader.
  */
 import type { Command } from '../../../../config/commands.ts';
 import type { Node } from '../../../../config/model.ts';
@@ -15,22 +17,25 @@ import { stormThreshold } from '../observe.ts';
 import type { HaWorld } from '../world.ts';
 import type { SilentNode } from './power-watch.ts';
 
-/** In so long no more nodes are switched off than {@link mostNodes}. */
+/** At most {@link mostNodes} nodes are switched off within this time. */
 const window_ms = 600_000;
 /** A failed attempt is followed by another after 30 s, then twice that, up to 10 min. */
 const first_retry_ms = 30_000;
 const last_retry_ms = 600_000;
-/** By whatever wall clock: what was done longer ago than this is no attempt of the last ten minutes. */
+/** An attempt whose recorded time is this far from now is not recent, even if the leaders' wall clocks disagree. */
 const surely_old_s = 86_400;
 
-/** Of all nodes, within ten minutes. */
+/** Returns how many nodes of a cluster of this size may be switched off within `window_ms`. */
 const mostNodes = (nodes: number): number => Math.max(1, Math.floor(nodes / 10));
 
 export interface Wanted extends SilentNode {
   readonly reason: string;
 }
 
-/** Who may be switched off by what is known in this moment, but for how often: silent, no storm, and somebody waits. */
+/**
+ * Returns the unreachable nodes whose instances can fail over only after a power-off, or none during a mass failure.
+ * The caller applies the rate limits.
+ */
 export function unfreeable(world: HaWorld, silent: readonly SilentNode[]): readonly Wanted[] {
   if (world.cluster.ha.power_off !== 'yes' || world.memory?.storm.on !== false) return [];
   const counted = world.nodes.filter((node) => !node.offline);
@@ -39,7 +44,7 @@ export function unfreeable(world: HaWorld, silent: readonly SilentNode[]): reado
   return silent.flatMap((one) => {
     const node = counted.find(({ uuid }) => uuid === one.uuid);
     if (node === undefined || one.program === '' || one.boot !== node.boot) return [];
-    // T has passed since its last renewal, and since this leader's election.
+    // `horizon` means that the failover timeout has passed since any leader can last have renewed the node's lease.
     if (evidenceFor(world, node.uuid)?.kind !== 'horizon') return [];
     const silent_ms = silentMs(world, node.uuid);
     if (silent_ms < (world.cluster.ha.power_off_after_ms ?? 0)) return [];
@@ -64,20 +69,22 @@ export interface PowerOffDeps {
   propose(command: Command): Promise<unknown>;
   /** Runs `PROGRAM power-off NODE`. Ends in bounded time; rejects when the program fails. */
   powerOff(program: string, node: string): Promise<void>;
-  /** {@link unfreeable}, by what is known when it is called; nothing once this leader leads no more. */
+  /** Returns the current result of {@link unfreeable}, or an empty list once this node is no longer the leader. */
   wanted(): readonly Wanted[];
-  /** It was switched off, they say: its board is to be asked soon. */
+  /** Is called when the program has reported success, so that the node's power status is checked soon. */
   ran(node_uuid: string): void;
 }
 
 export interface PowerOff {
-  /** To be called now and then. */
+  /** Starts the next power-off if one is due. Call it periodically. */
   look(): void;
 }
 
 /** The hosts are switched off one after the other: each takes seconds, and there are few. */
 export function createPowerOff(deps: PowerOffDeps): PowerOff {
-  /** What the log says of a node's last attempt, and since when by this leader's own clock. */
+  /**
+   * Each node's last attempt according to the Raft log, and when this leader first saw that record, on its own clock.
+   */
   const seen = new Map<string, { readonly what: string; readonly since_ms: number }>();
   let running = false;
 
@@ -97,14 +104,16 @@ export function createPowerOff(deps: PowerOffDeps): PowerOff {
     return Math.abs(deps.wall_s() - last.time) < surely_old_s;
   }
 
-  /** An attempt that an earlier leader began and whose outcome nobody recorded counts as failed. */
+  /**
+   * Whether an attempt is allowed now. An attempt without a recorded outcome, as after a change of leader, has failed.
+   */
   function mayTry({ uuid, boot, power_off: last }: Node): boolean {
     if (last === undefined || last.boot !== boot) return true;
     if (last.state === 'done') return false;
     return sinceMs(uuid) >= Math.min(last_retry_ms, first_retry_ms * 2 ** Math.min(last.tries - 1, 20));
   }
 
-  /** The one whose turn it is: who was tried least. */
+  /** Returns the next node to switch off: of those that the limits allow, the one with the fewest attempts. */
   function next(): Wanted | null {
     const nodes = deps.nodes();
     note(nodes);
@@ -125,7 +134,7 @@ export function createPowerOff(deps: PowerOffDeps): PowerOff {
       note(deps.nodes());
     };
     await record('begun', reason);
-    // It took a while to be recorded.
+    // Recording the attempt took time, so the reason for the power-off may be gone.
     if (!deps.wanted().some((one) => one.uuid === uuid && one.boot === boot)) {
       await record(
         'failed',

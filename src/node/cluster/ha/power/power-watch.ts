@@ -1,21 +1,22 @@
 /**
- * Asks Ganeti's out-of-band programs whether silent nodes have power, and remembers who has none.
+ * Asks out-of-band programs (Ganeti's interface to BMCs) whether unreachable ("silent") nodes have power, and remembers
+ * which have none.
  *
- * A host without power runs nothing: whatever it ran under the boot that the log had when it was asked is over, for good.
- * No answer, or a wrong one, is no evidence and holds up nothing. Nothing is asked of a node that is heard, and what was
- * said of one that is heard again is forgotten: then its program speaks of another machine.
+ * A host without power runs nothing, so all guests of the boot that the Raft log had at the time of the query have
+ * ended for good. A missing or invalid answer proves nothing and delays nothing. Reachable nodes are not queried. The
+ * answer for a node that becomes reachable again is dropped, because its program may be reporting on another machine.
  */
 export interface SilentNode {
   readonly uuid: string;
   readonly name: string;
-  /** As the log has it. */
+  /** The node's boot number in the Raft log. */
   readonly boot: number;
   /** Path of its out-of-band program; '' for none. */
   readonly program: string;
 }
 
 export interface PowerProof {
-  /** This boot of it, and all before, are over. */
+  /** The node's boot with this number has ended, as have all earlier ones. */
   readonly boot: number;
   readonly text: string;
 }
@@ -28,11 +29,11 @@ export interface PowerWatchDeps {
 }
 
 export interface PowerWatch {
-  /** To be called now and then with all that are silent. */
+  /** Starts the queries that are due. Call it periodically with all unreachable nodes. */
   look(silent: readonly SilentNode[]): void;
-  /** Something was done to this one's power: it is asked again as soon as it can be, and often at first. */
+  /** Call it after a power command for the node. It resets the back-off, so that the node is queried again soon. */
   askSoon(node_uuid: string): void;
-  /** By uuid, of the silent ones. */
+  /** Returns the proofs for the unreachable nodes that have no power, by node UUID. */
   proofs(): ReadonlyMap<string, PowerProof>;
 }
 
@@ -46,7 +47,7 @@ interface Asked {
   pause_ms: number;
   next_at_ms: number;
   proof: PowerProof | null;
-  /** What went wrong last, so that it is said once. */
+  /** The last error message, which is kept so that a repeated error is logged only once. */
   problem: string;
 }
 

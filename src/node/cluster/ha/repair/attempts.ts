@@ -1,7 +1,7 @@
 /**
- * What became of the leader's repairs, instance by instance, and when one may be tried again. Pure: (attempts, view) →
- * attempts. A repair has succeeded only when its guest has run for a minute: a job that ended well and a guest that
- * ended again right after it are a crash loop, and a crash loop must be slowed down like any other failure.
+ * Pure functions that track the outcome of each instance's repair, and when it may be retried. A repair has succeeded
+ * only when the guest has run for a minute. A guest that stops right after a successful job is in a crash loop, which
+ * needs the same back-off as any other failure.
  */
 import { byUuid } from '../../../../config/by-uuid.ts';
 import type { Disk, Instance, Job } from '../../../../config/model.ts';
@@ -19,12 +19,12 @@ export function retryDelayMs(count: number): number {
   return count <= 0 ? 0 : Math.min(first_retry_ms * 2 ** Math.min(count - 1, 20), last_retry_ms);
 }
 
-/** The last repair of an instance. `at_ms`: since when it is in this state, on the leader's clock. */
+/** The last repair of an instance. `at_ms` is when it entered its `state`, on the leader's clock. */
 export interface Attempt {
   readonly job: number;
   /** Attempts in a row, this one included, of which none has succeeded yet. */
   readonly count: number;
-  /** `running`: the job has not ended. `started`: it ended well, and the guest has to show that it stays. */
+  /** In `running`, the job has not ended. In `started`, the guest was started but has not yet run for `stable_ms`. */
   readonly state: 'running' | 'started' | 'failed';
   readonly at_ms: number;
 }
@@ -34,11 +34,13 @@ export type Attempts = ReadonlyMap<string, Attempt>;
 export interface AttemptsView extends Omit<HaView, 'failures'> {
   readonly job_ended_at_ms: ReadonlyMap<string, number>;
   readonly disks?: readonly Disk[];
-  /** undefined: not in the configuration any more. */
+  /** Returns undefined if the job is no longer in the replicated state. */
   job(id: number): Job | undefined;
 }
 
-/** The attempts after this look. Those of instances that are gone or shall not run are forgotten. */
+/**
+ * Returns the updated attempts. It drops those that succeeded, and those whose instance is removed or should be down.
+ */
 export function updateAttempts(attempts: Attempts, view: AttemptsView): Attempts {
   if (attempts.size === 0) return attempts;
   const next = new Map<string, Attempt>();
@@ -51,7 +53,7 @@ export function updateAttempts(attempts: Attempts, view: AttemptsView): Attempts
   return next;
 }
 
-/** null: it has succeeded. */
+/** Returns the attempt's next state, or null if the repair has succeeded. */
 function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): Attempt | null {
   const become = (state: Attempt['state']): Attempt => ({ ...attempt, state, at_ms: view.now_ms });
   switch (attempt.state) {
@@ -61,7 +63,7 @@ function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): 
       return become(job?.status === 'success' ? 'started' : 'failed');
     }
     case 'started': {
-      // While another job works on it, nothing that is seen of it is its own doing.
+      // Another job may stop or start the guest, so the guest's state says nothing about the repair meanwhile.
       if (view.busy.has(instance.uuid)) return attempt;
       const seen_ms = seenAtMs(instance, view);
       if (seen_ms === null) return attempt;
@@ -69,14 +71,16 @@ function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): 
       return hasEnded(instance, view) ? become('failed') : attempt;
     }
     case 'failed':
-      // That it runs is no success where it was to leave its disk.
+      // This repair must move the guest off a failed disk replica, so a guest that still runs there is no success.
       if (instance.disks.some((uuid) => byUuid(view.disks ?? [], uuid)?.mirror?.own_failed)) return attempt;
-      // Somebody else started it.
+      // If the guest runs although the repair failed, something else has started it, such as an administrator.
       return !view.busy.has(instance.uuid) && isSeenRunning(instance, view) ? become('started') : attempt;
   }
 }
 
-/** When its owner's node, if that is well and of the right boot, said last what it runs; null: it cannot be asked. */
+/**
+ * Returns when the instance's node last reported its guests, or null if it has no report, is unhealthy or has rebooted.
+ */
 function seenAtMs(instance: Instance, view: AttemptsView): number | null {
   const owner = byUuid(view.nodes, instance.owner.node);
   const live = view.live.get(instance.owner.node);
@@ -105,8 +109,8 @@ function hasEnded(instance: Instance, view: AttemptsView): boolean {
 }
 
 /**
- * Whether its node says that it does not run: by live data newer than the last job on it. A guest of an older epoch
- * is first ended by its own node.
+ * Whether the node's report shows that the guest is not running. A report from before the end of the instance's last
+ * job is ignored. The result is false while a guest of an older epoch exists, because its node must end that first.
  */
 export function runsNot(
   instance: Instance,
@@ -121,11 +125,11 @@ export function runsNot(
   return guest === undefined || (awaitsStart(guest) && guest.epoch === instance.owner.epoch);
 }
 
-/** Changes whenever a node fails, returns or becomes a possible target. */
+/** Returns a text that changes whenever a node fails, returns or becomes a possible failover target. */
 export const standingOf = (nodes: HaView['nodes']): string =>
   nodes.map((node) => [node.boot, node.health, node.offline, node.drained, node.returns].join()).join(' ');
 
-/** Lets every failed repair be tried once more at once. Its delay was for a cause that may be gone, or be another by now. */
+/** Lets every failed repair be retried at once, because the cause of the failure may have gone or changed. */
 export function withoutDelays(attempts: Attempts): Map<string, Attempt> {
   return new Map(
     [...attempts].map(([uuid, attempt]) => [
@@ -135,7 +139,7 @@ export function withoutDelays(attempts: Attempts): Map<string, Attempt> {
   );
 }
 
-/** What the decider sees of them: only failures make it wait. */
+/** Returns the failed attempts, which are the only ones for which the repair decider applies a back-off. */
 export function failuresOf(attempts: Attempts): HaView['failures'] {
   return new Map([...attempts].filter(([, attempt]) => attempt.state === 'failed'));
 }

@@ -21,7 +21,7 @@ export function jobInTheWay({ holders, repairs }: InstanceJobs, uuid: string): s
     : null;
 }
 
-/** For the instances that should run, in the order of their names. */
+/** Returns the result of {@link jobInTheWay} for each delayed instance that should run, sorted by name. */
 export function jobsInTheWay(
   state: StateView,
 ): readonly { readonly instance: string; readonly reason: string }[] {

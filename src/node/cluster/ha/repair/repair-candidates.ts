@@ -1,9 +1,10 @@
 /**
- * The instances that repair is shown: all but those at rest, about which no decider has anything to say (docs/internals/fencing.md,
- * "Repair"). What is found on a node is kept until its instances, their disks, its guests, the node itself or the set of
- * nodes in good standing is another one; so a look at a calm cluster reads no instance.
+ * Selects the instances that the repair deciders see: all except those "at rest", which need nothing
+ * (docs/internals/fencing.md, "The repair decider"). The result for a node is cached until its instances, their disks,
+ * its guests, its boot or the set of nodes in good standing changes. A pass over a healthy cluster thus reads no
+ * instance.
  *
- * Whoever makes a decider act on, or count, an instance that is at rest by {@link isAtRest} has to change that too.
+ * If you make a decider act on or count an instance that {@link isAtRest} excludes, change that function too.
  */
 import type { StateView } from '../../../../config/api.ts';
 import { type Kept, keep } from '../../../../config/memoize.ts';
@@ -16,13 +17,16 @@ import { runsNot } from './attempts.ts';
 
 type NodeView = EvidenceView & Pick<HaView, 'live'>;
 
-/** In key order. @param also uuids of instances that are wanted in any case: those with jobs, or with attempts */
+/**
+ * Returns the candidates, sorted by UUID, and their disks.
+ * @param also The UUIDs of instances to include even if they are at rest: those with jobs or recent repairs.
+ */
 export type RepairCandidates = (
   view: NodeView,
   also: Iterable<string>,
 ) => Pick<HaWorld, 'instances' | 'disks'>;
 
-/** One for a leader's term. */
+/** Each leader creates one selector, whose cache lasts for its term. */
 export function createRepairCandidates(state: Pick<StateView, 'get' | 'find'>): RepairCandidates {
   let standing: Kept<ReadonlySet<string>> | undefined;
   let on_nodes = new Map<string, Kept<readonly Instance[]>>();
@@ -49,7 +53,7 @@ export function createRepairCandidates(state: Pick<StateView, 'get' | 'find'>): 
   };
 }
 
-/** Nothing speaks against it, and it has reported in the boot that is logged. */
+/** Whether the node is healthy, is neither proven down nor degraded, and has reported from the boot in the Raft log. */
 function isInGoodStanding(view: NodeView, node: Node): boolean {
   return (
     isHealthy(view, node) &&
@@ -60,9 +64,9 @@ function isInGoodStanding(view: NodeView, node: Node): boolean {
 }
 
 /**
- * It is not away from its home; and it is not to run, or runs as it should, with every mirrored disk whole on two nodes in good
- * standing.
- * @param live of its owner; undefined: that is not in good standing
+ * Whether the instance needs nothing. It must not be waiting to move back to a `home` node. It must either be meant to
+ * be down, or run with each mirrored disk in sync on two nodes in good standing.
+ * @param live The report of the instance's node, or undefined if that node is not in good standing.
  */
 function isAtRest(
   instance: Instance,
@@ -74,7 +78,8 @@ function isAtRest(
   if (home !== undefined) return false;
   if (admin_state !== 'up') return true;
   if (live?.boot !== owner.boot || released?.epoch === owner.epoch) return false;
-  // Without the ends of jobs, which only ever make it doubt a report.
+  // The end times of jobs are not passed. They could only make a report be ignored, so omitting them hides no
+  // candidate.
   if (runsNot(instance, live, 0, undefined)) return false;
   return disks.every(
     ({ mirror }) =>

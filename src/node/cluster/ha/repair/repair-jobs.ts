@@ -28,7 +28,7 @@ type Repair = Extract<HaAction, { type: 'failover' | 'remake' | 'start' }>;
 export interface RepairJobs {
   /**
    * Submits a job whose outcome is not tracked here. Resolves with its id, or null if the instance is gone.
-   * @param count of attempts in a row, this one included
+   * @param count The number of consecutive attempts, including this one.
    */
   submit(instance_uuid: string, op: OpInput, why: string, count: number): Promise<number | null>;
   /** Submits the job of an action, and counts it as an attempt. */
@@ -62,7 +62,9 @@ function repairOp(state: StateView, action: Repair): OpInput {
 export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
   const { env, state } = ports;
   let attempts = new Map<string, Attempt>();
-  /** Of the nodes, at the last review that had attempts. */
+  /**
+   * A summary of the nodes' states at the last review, or null if it had no attempts. A change cancels all back-offs.
+   */
   let standing: string | null = null;
   let copies: CopyAttempts = new Map();
   /** How many jobs this leader has submitted for each instance. */
@@ -78,7 +80,7 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
     const instance = state.get('instances', instance_uuid);
     if (!instance) return null;
     const serial = (submitted.get(instance_uuid) ?? 0) + 1;
-    // Jobs that are submitted in the same turn share an entry.
+    // Jobs that are submitted in the same turn of the event loop share one Raft entry.
     queueMicrotask(entries.flush);
     const { value } = await entries.add({
       type: 'job-submit',

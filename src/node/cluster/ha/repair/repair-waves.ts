@@ -5,10 +5,13 @@
  */
 import type { HaParams } from '../../../../config/model.ts';
 
-/** The number of repairs in the first wave, times the number of nodes. Small clusters never fill it. */
+/** The size of the first wave is this number divided by the number of nodes. Small clusters never fill that wave. */
 const first_wave_work = 3_200;
 const least_wave = 4;
-/** One interval for the entries to reach the nodes, and one for their renewals to show the effect. */
+/**
+ * A wave lasts two lease renewal intervals: one for its entries to reach the nodes, and one for their renewals to show
+ * the load.
+ */
 const wave_in_renewals = 2;
 
 export interface WaveView {

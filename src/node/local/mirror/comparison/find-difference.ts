@@ -1,7 +1,13 @@
-/** Compares one chunk of a disk. Nobody reviews the result before it raises an alert, so a difference must be found twice. */
+/**
+ * Compares one chunk of a disk's two replicas. The result raises an alert directly, so a difference must be found
+ * twice.
+ */
 import { type CompareOptions, compareCopies, type Hasher, type Range } from '../compare.ts';
 
-/** A write that the secondary has not taken by then has ended the disk's epoch. */
+/**
+ * The pause between the two comparisons. Within it, a pending write either reaches the secondary replica, or that
+ * replica is marked out of sync, which raises the disk's epoch and interrupts the comparison.
+ */
 const confirm_ms = 10_000;
 
 /** Resolves with the offset of a block that differs, or with null. */

@@ -23,7 +23,7 @@ type World = Pick<ActionWorld, 'env' | 'state' | 'drivers' | 'node_uuid' | 'mayS
 
 const tick_ms = 60_000;
 const turn_ms = 30_000;
-/** Reads must fail this often in a row before anybody is told. */
+/** A comparison must fail this many times in a row before its error is recorded. */
 const most_failures = 5;
 
 /** What this agent remembers of one pair of replicas. */
@@ -63,7 +63,8 @@ export class ComparisonLoop {
     if (this.#is_stopped) return;
     const { env, state } = this.#world;
     const cluster = state.get('cluster', 'cluster');
-    // Two nodes that want each other's turn must not keep asking at the same moment.
+    // A node takes part in one comparison at a time. The delay is random, so that two nodes do not keep blocking each
+    // other.
     const delay_ms = tick_ms * (cluster ? timeScale(cluster) : 0.1) * (0.5 + env.random());
     this.#cancel = env.after(delay_ms, () => {
       this.#pass()
@@ -72,7 +73,7 @@ export class ComparisonLoop {
     });
   }
 
-  /** 0 if nothing may be compared now. */
+  /** Returns the time between two comparisons of a disk, or 0 if nothing may be compared now. */
   #interval_s(): number {
     const cluster = this.#world.state.get('cluster', 'cluster');
     if (this.#is_stopped || !cluster || this.#world.mayStart() !== null) return 0;
@@ -117,7 +118,10 @@ export class ComparisonLoop {
     );
   }
 
-  /** A guest that has crashed or is paused may have left a write on only one replica, which it never saw completed. */
+  /**
+   * Whether the replicas must match: the guest runs, or stopped cleanly (`even`). A crashed or paused guest may have
+   * left an unacknowledged write on only one replica.
+   */
   async #shouldBeEqual({ disk, instance }: MirroredDisk): Promise<boolean> {
     const { state, drivers } = this.#world;
     if (state.get('disks', disk.uuid)?.mirror?.even) return true;

@@ -1,4 +1,4 @@
-/** When the replicas of a disk are compared, and whose turn it is. Pure. */
+/** Pure rules for when the replicas of a disk are compared, and for which disk a node compares at the moment. */
 import type { ReplicaComparison } from '../../../../config/disks/tables.ts';
 import type { Disk } from '../../../../config/model.ts';
 
@@ -19,7 +19,7 @@ export function overdueBy(
   { interval_s, wall_s, counted_s }: Times,
 ): number {
   if (last?.error) return (counted_s ?? retry_s) - Math.min(retry_s, interval_s);
-  // A resync may have removed the difference.
+  // The disk's epoch has changed since a difference was found. A resync may have removed it, so the disk is due now.
   if (last !== undefined && last.differs_at !== null && last.epoch !== mirror?.epoch) return interval_s;
   const age_s = counted_s ?? wall_s - (last?.time ?? ctime);
   // A date in the future says nothing about the age.
