@@ -139,8 +139,8 @@ export const election_mutants: readonly Mutant[] = [
     edits: [
       consensus(
         'core/election',
-        'const loyal = !s.leaderIsLost && s.leader !== m.from;',
-        'const loyal = false;',
+        'const has_live_leader = !s.leaderIsLost && s.leader !== m.from;',
+        'const has_live_leader = false;',
       ),
     ],
   },

@@ -178,7 +178,7 @@ export const mirror_mutants: readonly Mutant[] = [
       },
       {
         file: 'src/node/local/mirror/prepare.ts',
-        find: 'even_in.get(disk.uuid) === epoch',
+        find: 'identical_in.get(disk.uuid) === epoch',
         replace: 'mirrored.mirror.even === true',
       },
     ],

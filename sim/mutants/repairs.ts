@@ -90,7 +90,7 @@ export const repair_mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/cluster/ha/degraded.ts',
-        find: '>= calms_until_left * calmMs(ha)',
+        find: '>= calms_until_evacuation * calmMs(ha)',
         replace: '>= 0',
       },
     ],

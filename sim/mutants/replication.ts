@@ -200,7 +200,7 @@ export const replication_mutants: readonly Mutant[] = [
       consensus(
         'core/quorum-rounds',
         'this.#waiting.push(read);',
-        'if (this.#open.length > 0) this.#riding.push({ ...read, round: this.#begun });\n    else this.#waiting.push(read);',
+        'if (this.#open.length > 0) this.#in_round.push({ ...read, round: this.#begun });\n    else this.#waiting.push(read);',
       ),
     ],
   },

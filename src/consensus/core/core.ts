@@ -27,7 +27,7 @@ import { fastForward, onAppend, onHeartbeat, onInstalled } from './follower.ts';
 import {
   advanceCommit,
   beginReadRound,
-  heirIsAtLarge,
+  heirMayStillWin,
   isActive,
   settleRounds,
   tickLeader,
@@ -44,7 +44,7 @@ import {
   tellCommit,
   untoldCommit,
 } from './replication.ts';
-import { disclaim, onSeek, seek, seekAwaited, seekOn } from './seek.ts';
+import { announceStepDown, onSeek, seek, seekAwaited, seekOn } from './seek.ts';
 import { continueTransfer, stepDown, transfer } from './transfer.ts';
 import { becomeFollower } from './transitions.ts';
 
@@ -120,7 +120,7 @@ class RaftCore implements Core {
       return;
     }
     if (isRelayed(m) && !mayBeFed(s, m)) return;
-    if (m.term > s.term && !isPromise(m)) {
+    if (m.term > s.term && !isGrantedPreVote(m)) {
       becomeFollower(s, m.term, leaderNamedBy(m));
     }
     switch (m.type) {
@@ -259,7 +259,7 @@ class RaftCore implements Core {
     // The target of a transfer that was told to campaign can win without an election timeout, so a recent round no
     // longer shows that this member still leads.
     if (rounds.over_began_at === null || under_way?.told === true) return no_quorum_round;
-    if (heirIsAtLarge(s)) return no_quorum_round;
+    if (heirMayStillWin(s)) return no_quorum_round;
     return s.now - rounds.over_began_at;
   }
 
@@ -310,7 +310,7 @@ class RaftCore implements Core {
       return;
     }
     // Entries that another member forwards do not show that the leader is alive, but a forwarded heartbeat does.
-    if (!isSecondHand(m)) becomeFollower(s, m.term, leaderNamedBy(m));
+    if (!isRelayedAppend(m)) becomeFollower(s, m.term, leaderNamedBy(m));
     else if (s.role !== 'follower') becomeFollower(s, m.term, 0);
     if (m.type === 'append') {
       const before = s.commit;
@@ -325,7 +325,7 @@ class RaftCore implements Core {
     const s = this.#s;
     const progress = s.leadership?.progress.get(m.from);
     if (s.relaying !== null) onChildReply(s, m);
-    if (m.type === 'heartbeat-reply') disclaim(s, m);
+    if (m.type === 'heartbeat-reply') announceStepDown(s, m);
     if (m.term !== s.term || progress === undefined) return;
     progress.heard_at = s.now;
     if (m.type === 'heartbeat-reply') {
@@ -345,18 +345,18 @@ class RaftCore implements Core {
 /**
  * A granted pre-vote carries a term that the candidate has not entered yet, so it must not raise the receiver's term.
  */
-function isPromise(m: Message): boolean {
+function isGrantedPreVote(m: Message): boolean {
   return m.type === 'vote-reply' && m.pre && m.granted;
 }
 
-function isSecondHand(m: Message): boolean {
+function isRelayedAppend(m: Message): boolean {
   return m.type === 'append' && m.relayed === true;
 }
 
 /** Returns the leader according to this message: its sender, or the member that a relay names. It is 0 if unknown. */
 function leaderNamedBy(m: Message): MemberId {
   if (m.type === 'heartbeat') return m.relay?.leader ?? m.from;
-  if (isSecondHand(m)) return 0;
+  if (isRelayedAppend(m)) return 0;
   return m.type === 'append' || m.type === 'snapshot' || m.type === 'timeout-now' ? m.from : 0;
 }
 

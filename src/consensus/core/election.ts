@@ -47,8 +47,8 @@ export function onVoteRequest(s: CoreState, m: VoteRequest): void {
   }
   // A member with a live leader refuses to vote, unless that leader itself is asking, which shows that it has stepped
   // down.
-  const loyal = !s.leaderIsLost && s.leader !== m.from;
-  if (!m.transfer && loyal && m.term >= s.term) {
+  const has_live_leader = !s.leaderIsLost && s.leader !== m.from;
+  if (!m.transfer && has_live_leader && m.term >= s.term) {
     // A real vote request of a higher term is ignored, so that its term does not spread. Others can safely be refused.
     if (m.pre || m.term === s.term) reply(s, m, s.term, false);
     return;

@@ -167,7 +167,7 @@ export function giveUpTransfer(s: CoreState): void {
  * - A later entry is committed. If the heir has it, the heir was still in this term after the order. If not, the
  *   majority that has the entry refuses to vote for the heir.
  */
-export function heirIsAtLarge(s: CoreState): boolean {
+export function heirMayStillWin(s: CoreState): boolean {
   const { told, rounds } = s.lead;
   return [...told].some(
     ([id, { round, last_index }]) => rounds.answeredBy(id) <= round && s.commit <= last_index,

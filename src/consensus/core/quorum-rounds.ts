@@ -27,7 +27,7 @@ export class QuorumRounds {
   #open: { readonly round: number; readonly began_at: number }[] = [];
   /** The reads that wait for a round to begin. The next field holds the reads whose round has begun. */
   #waiting: Read[] = [];
-  #riding: (Read & { readonly round: number })[] = [];
+  #in_round: (Read & { readonly round: number })[] = [];
 
   constructor(self: MemberId) {
     this.#self = self;
@@ -54,7 +54,7 @@ export class QuorumRounds {
 
   /** Queues a read for the next round. Returns false if too many reads are waiting already. */
   request(read: Read): boolean {
-    if (this.#waiting.length + this.#riding.length >= max_waiting_reads) return false;
+    if (this.#waiting.length + this.#in_round.length >= max_waiting_reads) return false;
     this.#waiting.push(read);
     return true;
   }
@@ -63,7 +63,7 @@ export class QuorumRounds {
   begin(now: number): number {
     this.#begun++;
     this.#open.push({ round: this.#begun, began_at: now });
-    for (const read of this.#waiting) this.#riding.push({ ...read, round: this.#begun });
+    for (const read of this.#waiting) this.#in_round.push({ ...read, round: this.#begun });
     this.#waiting = [];
     return this.#begun;
   }
@@ -85,15 +85,15 @@ export class QuorumRounds {
     while (this.#open[0] !== undefined && this.#open[0].round <= over) {
       this.#over_began_at = this.#open.shift()!.began_at;
     }
-    const confirmed = this.#riding.filter((read) => read.round <= over);
-    this.#riding = this.#riding.filter((read) => read.round > over);
+    const confirmed = this.#in_round.filter((read) => read.round <= over);
+    this.#in_round = this.#in_round.filter((read) => read.round > over);
     return confirmed.map(({ context, index }) => ({ context, index }));
   }
 
   /** Drops all unconfirmed reads, and returns their contexts so that the caller can fail them. */
   abandon(): readonly number[] {
-    const contexts = [...this.#riding, ...this.#waiting].map((read) => read.context);
-    this.#riding = [];
+    const contexts = [...this.#in_round, ...this.#waiting].map((read) => read.context);
+    this.#in_round = [];
     this.#waiting = [];
     return contexts;
   }

@@ -64,7 +64,7 @@ export function planRelays(s: CoreState): void {
   while (relays.commits.length > lag_heartbeats) relays.commits.shift();
   const wanted = usesRelays(s);
   if (!wanted && relays.tree.size === 0) return;
-  shunSilent(s);
+  takeBackUnreachable(s);
   const learners = wanted ? s.configuration.learners.filter((id) => mayBePlaced(s, id)) : [];
   const late = relays.commits[0] ?? 0;
   follow(
@@ -148,7 +148,7 @@ function patience(s: CoreState, heartbeats: number, levels: number): number {
   return Math.ceil(factor * (heartbeats * heartbeatTicks(s) + levels * learnerDelayTicks(s)));
 }
 
-function shunSilent(s: CoreState): void {
+function takeBackUnreachable(s: CoreState): void {
   const { tree, relayed, shunned, resting } = s.lead.relays;
   for (const [pair, until] of shunned) if (s.now > until) shunned.delete(pair);
   for (const [id, until] of resting) if (s.now > until) resting.delete(id);

@@ -94,7 +94,7 @@ export function onSeek(s: CoreState, m: Extract<Message, { type: 'seek' }>): voi
  * Old heartbeats can arrive late when a link returns. Their receiver would otherwise follow this member for an election
  * timeout, and refuse to vote meanwhile.
  */
-export function disclaim(s: CoreState, m: Extract<Message, { type: 'heartbeat-reply' }>): void {
+export function announceStepDown(s: CoreState, m: Extract<Message, { type: 'heartbeat-reply' }>): void {
   const is_child = s.relaying?.children.has(m.from) === true;
   if (s.role !== 'leader' && s.leader === 0 && m.term === s.term && !is_child) ask(s, m.from);
 }

@@ -3,7 +3,7 @@
 import type { Command } from '../../../config/commands.ts';
 import { failover_history_level } from '../../../config/ha/failovers.ts';
 import type { LeaseGranter } from '../lease/lease-granter.ts';
-import { settleBar } from './await-outcome.ts';
+import { proposeWithBar } from './await-outcome.ts';
 import { type HaPorts, instanceName } from './ha-ports.ts';
 import type { HaAction } from './ha-types.ts';
 import type { RepairJobs } from './repair/repair-jobs.ts';
@@ -48,7 +48,7 @@ export function createActions(
         // while it is declared lost (docs/internals/fencing.md, rule 4 for the leader). If the outcome stays unknown,
         // leases stay barred until a later proposal is decided.
         const release = granter.bar(action.node);
-        await settleBar(
+        await proposeWithBar(
           { after: env.after, propose: ports.propose, stopped: ports.stopped },
           { ...command, ...lastHeartbeat(action.node) },
           release,

@@ -10,7 +10,7 @@ import type { Command } from '../../../config/commands.ts';
 import { consensusOutcome, isRefusal } from '../../../ops/engine/session.ts';
 import { CommandRefused } from '../leader/command-refused.ts';
 
-export interface SettleBarDeps {
+export interface ProposeWithBarDeps {
   after(delay_ms: number, fn: () => void): () => void;
   propose(command: Command): Promise<{ index: number; value: unknown }>;
   stopped(): boolean;
@@ -23,7 +23,11 @@ const isDecided = (error: unknown): boolean =>
   error instanceof CommandRefused || isRefusal(error) || consensusOutcome(error) === 'not-proposed';
 
 /** Resolves or rejects as the proposal does; `release` is called when its outcome is certain, perhaps later. */
-export async function settleBar(deps: SettleBarDeps, command: Command, release: () => void): Promise<void> {
+export async function proposeWithBar(
+  deps: ProposeWithBarDeps,
+  command: Command,
+  release: () => void,
+): Promise<void> {
   function settle(delay_ms: number): void {
     deps.after(delay_ms, () => {
       if (deps.stopped()) return;

@@ -21,7 +21,7 @@ import { durationText } from './duration-text.ts';
 import { evidenceFor, evidenceOn, isHealthy, isSuspect } from './evidence.ts';
 import type { HaAction, HaView } from './ha-types.ts';
 import { no_memory, observe, probationMs } from './observe.ts';
-import { retryDelayMs, runsNot } from './repair/attempts.ts';
+import { isReportedDown, retryDelayMs } from './repair/attempts.ts';
 import type { HaWorld } from './world.ts';
 
 export { evidenceFor, evidenceOn, isHealthy, isSuspect } from './evidence.ts';
@@ -148,7 +148,7 @@ function repair(world: HaWorld, storm: boolean, held: string[]): readonly HaActi
       : isWaiting(world, instance)
         ? null
         : sound !== null && isHealthy(world, owner)
-          ? leaveFailed(world, instance, owner, sound)
+          ? leaveFailedReplica(world, instance, owner, sound)
           : actionFor(world, instance, owner, storm, held);
     if (wanted !== null) queue.push({ instance, wanted });
   }
@@ -239,7 +239,7 @@ function actionFor(
  * Handles an instance whose primary replica has failed. Whether or not its guest runs, it fails over to `sound`, the
  * node with the intact replica. If it may not move, nothing is done.
  */
-function leaveFailed(world: HaWorld, instance: Instance, owner: Node, sound: Node): Repair | null {
+function leaveFailedReplica(world: HaWorld, instance: Instance, owner: Node, sound: Node): Repair | null {
   if (!isMovable(world, instance, owner)) return null;
   const reason = `I/O error on its disk on ${owner.name}; the replica on ${sound.name} is intact`;
   return {
@@ -272,5 +272,5 @@ function start(instance: Instance, owner: Node): Repair {
 
 function needsStart(world: HaWorld, instance: Instance, owner: Node): boolean {
   const live = world.live.get(owner.uuid);
-  return live !== undefined && runsNot(instance, live, world.now_ms, world.job_ended_at_ms);
+  return live !== undefined && isReportedDown(instance, live, world.now_ms, world.job_ended_at_ms);
 }

@@ -8,7 +8,7 @@ import type { Instance, Job, Node } from '../../../config/model.ts';
 import { now } from '../../../config/testing/fixtures.ts';
 import { aCluster, aGroup, aNode, anInstance } from '../../../ops/testing/placement-state.ts';
 import type { LiveNode } from '../../../ops/types.ts';
-import { degradedChanges, healthySince, toLeave } from './degraded.ts';
+import { degradedChanges, healthySince, nextToMigrate } from './degraded.ts';
 import { evidenceFor } from './evidence.ts';
 import { no_memory } from './observe.ts';
 import type { HaWorld } from './world.ts';
@@ -166,14 +166,14 @@ test('one guest at a time leaves, the most important first', () => {
     anInstance('b', 'n1', { tags: ['skein:priority:5'] }),
     anInstance('c', 'n2', { tags: ['skein:priority:9'] }),
   ];
-  const next = toLeave(worldOf({ instances }), []);
+  const next = nextToMigrate(worldOf({ instances }), []);
   assert.deepEqual(next, {
     instance: 'i-b',
     reason: 'node n1 is degraded: a fan stands still',
     count: 1,
   });
-  assert.equal(toLeave(worldOf({ instances }), [repairOf('b', 7, 'running', 0)]), null);
-  assert.equal(toLeave(worldOf({ instances, busy: ['i-b'] }), [])?.instance, 'i-a');
+  assert.equal(nextToMigrate(worldOf({ instances }), [repairOf('b', 7, 'running', 0)]), null);
+  assert.equal(nextToMigrate(worldOf({ instances, busy: ['i-b'] }), [])?.instance, 'i-a');
 });
 
 const stays: Readonly<Record<string, Scene>> = {
@@ -195,18 +195,19 @@ const stays: Readonly<Record<string, Scene>> = {
   'repair is suspended': { tags: ['ganeti:watcher:autorepair:suspend'] },
 };
 for (const [what, scene] of Object.entries(stays))
-  test(`a guest stays where it is while ${what}`, () => assert.equal(toLeave(worldOf(scene), []), null));
+  test(`a guest stays where it is while ${what}`, () =>
+    assert.equal(nextToMigrate(worldOf(scene), []), null));
 
 test('a suspension that carries a time ends with it', () => {
   const until = (time: number) => ({ tags: [`ganeti:watcher:autorepair:suspend:${time}`] });
-  assert.equal(toLeave(worldOf(until(now + 1)), []), null);
-  assert.equal(toLeave(worldOf(until(now)), [])?.instance, 'i-web');
+  assert.equal(nextToMigrate(worldOf(until(now + 1)), []), null);
+  assert.equal(nextToMigrate(worldOf(until(now)), [])?.instance, 'i-web');
 });
 
 test('after a failure it is left alone for a minute, then two, up to an hour; others take their turn', () => {
   const instances = [anInstance('a', 'n1'), anInstance('b', 'n1')];
   const next = (...jobs: readonly Job[]) => {
-    const found = toLeave(worldOf({ instances }), jobs);
+    const found = nextToMigrate(worldOf({ instances }), jobs);
     return found && `${found.instance} ${found.count}`;
   };
   assert.equal(next(repairOf('a', 1, 'error', 59)), 'i-b 1');

@@ -14,7 +14,7 @@ import type { Ailing, Instance, Job, Node } from '../../../config/model.ts';
 import { canMigrate } from '../../../ops/planning/can-migrate.ts';
 import { isHealthy } from './evidence.ts';
 import { calmMs } from './observe.ts';
-import { runsNot } from './repair/attempts.ts';
+import { isReportedDown } from './repair/attempts.ts';
 import type { HaWorld } from './world.ts';
 
 /** A node is healthy again after this many times `calmMs` without a fault: ten minutes with the default lease. */
@@ -23,9 +23,9 @@ const calms_until_healthy = 10;
  * Guests leave a node after it has been degraded for this many times `calmMs`. By then all other hosts have checked
  * themselves too, so a fault that affects all of them is noticed before any guest moves.
  */
-const calms_until_left = 2;
+const calms_until_evacuation = 2;
 /** A wrong clock is accepted again when its rate error falls below this fraction of the allowed error. */
-const still_off = 0.8;
+const clock_recovery_ratio = 0.8;
 const first_retry_s = 60;
 const last_retry_s = 3_600;
 
@@ -41,7 +41,7 @@ export function healthySince(
 ): ReadonlyMap<string, number> {
   return new Map(
     world.nodes.flatMap((node) => {
-      if (node.ailing === undefined || wrongWith(world, node)?.text !== '') return [];
+      if (node.ailing === undefined || faultOf(world, node)?.text !== '') return [];
       return [[node.uuid, before.get(node.uuid) ?? world.now_ms]];
     }),
   );
@@ -54,7 +54,7 @@ export function degradedChanges(
 ): readonly ({ readonly node: string } & Found)[] {
   return world.nodes.flatMap((node) => {
     const { uuid, ailing } = node;
-    const found = wrongWith(world, node);
+    const found = faultOf(world, node);
     if (found !== null && found.text !== '')
       return found.text === ailing?.text ? [] : [{ node: uuid, ...found }];
     const since_ms = healthy_since_ms.get(uuid);
@@ -64,7 +64,7 @@ export function degradedChanges(
 }
 
 /** Returns the node's current fault, or null if the node has sent no report within one lease. */
-function wrongWith(world: HaWorld, node: Node): Found | null {
+function faultOf(world: HaWorld, node: Node): Found | null {
   const report = world.live.get(node.uuid);
   if (report === undefined || report.age_ms > world.ha.lease_ms) return null;
   const own = report.ailing ?? '';
@@ -86,7 +86,7 @@ function clockOff({ clocks_off, ha, nodes }: HaWorld, { uuid, ailing }: Node): n
   const off = clocks_off?.get(uuid);
   if (off === undefined) return recorded;
   const bound = ha.drift / 2;
-  if (Math.abs(off) < still_off * bound) return 0;
+  if (Math.abs(off) < clock_recovery_ratio * bound) return 0;
   if (recorded !== 0 && Math.abs(off - recorded) <= Math.max(bound, Math.abs(recorded) / 4)) return recorded;
   return Math.abs(off) > bound ? off : recorded;
 }
@@ -99,7 +99,7 @@ export interface Leaving {
 }
 
 /** Returns the guest that should migrate off a degraded node now, highest priority first, or null if none should. */
-export function toLeave(world: HaWorld, jobs: readonly Job[]): Leaving | null {
+export function nextToMigrate(world: HaWorld, jobs: readonly Job[]): Leaving | null {
   if (world.memory?.storm.on !== false) return null;
   const ailing = ailingNodes(world.nodes);
   if (ailing.size === 0) return null;
@@ -130,7 +130,9 @@ export function toLeave(world: HaWorld, jobs: readonly Job[]): Leaving | null {
 
 function isDegradedForLong({ ha, wall_s }: HaWorld, { ailing }: Node): boolean {
   // The absolute value is used because an earlier leader may have recorded a time that is far in the future.
-  return ailing !== undefined && Math.abs(wall_s - ailing.since) * 1000 >= calms_until_left * calmMs(ha);
+  return (
+    ailing !== undefined && Math.abs(wall_s - ailing.since) * 1000 >= calms_until_evacuation * calmMs(ha)
+  );
 }
 
 /** Whether the guest runs on a node that can still migrate it, no job uses it, and its repair policy allows that. */
@@ -140,7 +142,10 @@ function mayLeave(world: HaWorld, instance: Instance): boolean {
   if (instance.admin_state !== 'up' || !canMigrate(world.cluster, instance) || world.busy.has(instance.uuid))
     return false;
   if (owner === undefined || live === undefined || !isHealthy(world, owner)) return false;
-  if (owner.boot !== instance.owner.boot || runsNot(instance, live, world.now_ms, world.job_ended_at_ms))
+  if (
+    owner.boot !== instance.owner.boot ||
+    isReportedDown(instance, live, world.now_ms, world.job_ended_at_ms)
+  )
     return false;
   const group = world.groups.find(({ uuid }) => uuid === owner.group) ?? null;
   return permitsMigration(autorepairPolicy(world.cluster, group, instance, world.wall_s, owner));

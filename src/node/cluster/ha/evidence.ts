@@ -150,13 +150,13 @@ function waitFor({ ha, heard, nodes, leader }: EvidenceView, node: Node): number
   const rateOf = ({ ailing }: Node) => 1 + (ailing?.clock_off ?? 0);
   const own = leader === undefined ? undefined : byUuid(nodes, leader);
   const faster = (own === undefined ? 1 : rateOf(own)) / rateOf(node);
-  return Math.ceil(Math.max(1, faster) * horizonMs(ha, heldBy(ha, node, heard.get(node.uuid))));
+  return Math.ceil(Math.max(1, faster) * horizonMs(ha, longestLease(ha, node, heard.get(node.uuid))));
 }
 
 /**
  * For each lease duration, returns the larger of the current setting and the value that the node may still be using.
  */
-function heldBy(ha: HaParams, node: Node, heard: HeardNode | undefined): HeldLease {
+function longestLease(ha: HaParams, node: Node, heard: HeardNode | undefined): HeldLease {
   const logged = loggedLease(ha, node);
   return {
     lease_ms: Math.max(logged.lease_ms, heard?.lease_ms ?? 0),

@@ -7,7 +7,7 @@ import { init, instanceAdd, nodeJoin, tokenAdd } from '../../../config/testing/f
 import type { LiveNode } from '../../../ops/types.ts';
 import { createTestEnv, settled } from '../../../runtime/testing/env.ts';
 import { CommandRefused } from '../leader/command-refused.ts';
-import { settleBar } from './await-outcome.ts';
+import { proposeWithBar } from './await-outcome.ts';
 import { createHaLoop } from './ha-loop.ts';
 import type { HeardNode } from './ha-types.ts';
 import { stable_ms } from './repair/attempts.ts';
@@ -35,7 +35,7 @@ function createBar(answers: (() => Promise<unknown>)[]) {
       return { index: 1, value: null };
     },
   };
-  const result = settleBar(deps, lost, () => {
+  const result = proposeWithBar(deps, lost, () => {
     rig.barred = false;
   }).then(
     () => 'done',

@@ -38,7 +38,7 @@ import {
   createReturnHandler,
 } from './node-duties.ts';
 import { createNodeNotes } from './node-notes.ts';
-import { createPowerOff, unfreeable } from './power/power-off.ts';
+import { createPowerOff, nodesToPowerOff } from './power/power-off.ts';
 import { createPowerWatch } from './power/power-watch.ts';
 import { knowsAllNodes, nodesToDisarm, quorumOf } from './quorum-ending.ts';
 import { createRepairJobs } from './repair/repair-jobs.ts';
@@ -136,7 +136,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       const cluster = state.get('cluster', 'cluster');
       if (stopped || cluster?.ha.power_off !== 'yes') return [];
       const seen: HaWorld = { ...view.world(cluster), failures: new Map() };
-      return unfreeable({ ...seen, memory: observe(memory, seen) }, view.silentNodes(cluster));
+      return nodesToPowerOff({ ...seen, memory: observe(memory, seen) }, view.silentNodes(cluster));
     },
     ran: (node_uuid) => power.askSoon(node_uuid),
   });

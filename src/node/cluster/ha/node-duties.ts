@@ -8,7 +8,7 @@ import { meta_key } from '../../../config/keys.ts';
 import { isOver, lifetimeKey } from '../../../config/lifetimes/lifetime.ts';
 import type { Node } from '../../../config/model.ts';
 import { backHome, backSince } from './back-home.ts';
-import { degradedChanges, healthySince, toLeave } from './degraded.ts';
+import { degradedChanges, healthySince, nextToMigrate } from './degraded.ts';
 import { attempt, attemptCommand, type HaPorts, instanceName, nodeName } from './ha-ports.ts';
 import type { HeardNode } from './ha-types.ts';
 import type { RepairJobs } from './repair/repair-jobs.ts';
@@ -114,7 +114,7 @@ export function createDegradedHandler(
         ...found,
       });
     }
-    const leaves = toLeave(seen, state.list('jobs'));
+    const leaves = nextToMigrate(seen, state.list('jobs'));
     if (leaves === null || ports.stopped()) return;
     const { instance, reason, count } = leaves;
     await attempt(ports, 'migrate', async () => {

@@ -15,7 +15,7 @@ import { instancePriority } from '../../../config/ha/start-order.ts';
 import type { DiskMirror, Instance, Job, Node } from '../../../config/model.ts';
 import { lastingProblem } from '../../../ops/opcodes/disk/disk-problems.ts';
 import { evidenceFor, isHealthy, silentMs } from './evidence.ts';
-import { retryDelayMs, runsNot } from './repair/attempts.ts';
+import { isReportedDown, retryDelayMs } from './repair/attempts.ts';
 import type { HaWorld } from './world.ts';
 
 /** At most this many instances of one primary node resync at a time, because each disk is read and sent in full. */
@@ -127,7 +127,7 @@ function mayBegin(
   const live = world.live.get(instance.owner.node);
   if (owner === undefined || live === undefined || !isHealthy(world, owner)) return false;
   if (owner.boot !== instance.owner.boot || world.busy.has(instance.uuid)) return false;
-  if (runsNot(instance, live, world.now_ms, world.job_ended_at_ms)) return false;
+  if (isReportedDown(instance, live, world.now_ms, world.job_ended_at_ms)) return false;
   const diskOf = (uuid: string) => byUuid(world.disks, uuid);
   // If the primary replica has failed, the secondary may have the only good data, so it must not be replaced.
   if (soundNode(instance, diskOf, (uuid) => nodes.get(uuid)) !== null) return false;

@@ -22,7 +22,7 @@ export interface Range {
 
 export interface Comparison {
   readonly compared_bytes: number;
-  /** The first {@link most_told} ranges that differ. Adjacent blocks are merged into one range. */
+  /** The first {@link max_ranges} ranges that differ. Adjacent blocks are merged into one range. */
   readonly differing: readonly Range[];
   readonly differing_bytes: number;
   /** The size of the blocks that could not be judged, because the guest kept writing them during the checks. */
@@ -41,7 +41,7 @@ const looks = 6;
 /** A block is reported if it was locally stable and differed from the other replica in this many of the checks. */
 const needed = 3;
 const look_again_ms = 250;
-const most_told = 20;
+const max_ranges = 20;
 
 /** Hashes of a range, one for each `block_bytes`. */
 export type Hasher = (ask: Omit<HashAsk, 'disk'>) => Promise<readonly string[]>;
@@ -83,7 +83,7 @@ export async function compareCopies(
   const differing_bytes = differing.reduce((sum, { length }) => sum + length, 0);
   return {
     compared_bytes: size_bytes,
-    differing: differing.slice(0, most_told),
+    differing: differing.slice(0, max_ranges),
     differing_bytes,
     restless_bytes,
   };

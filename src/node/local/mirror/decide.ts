@@ -93,7 +93,7 @@ export function decideMirror(view: MirrorView): MirrorAct {
   // This does not wait for a connection to the gate, because QEMU reconnects when it has something to write.
   if (view.job === 'stopped') return 'resume';
   // This does not require a connection: QEMU may have had nothing to send, and the replica is complete all the same.
-  const brought_up = view.job === 'in-sync' && view.same_pair && withdrawn >= epoch;
-  if (brought_up && !view.in_sync) return 'in-sync';
+  const is_resynced = view.job === 'in-sync' && view.same_pair && withdrawn >= epoch;
+  if (is_resynced && !view.in_sync) return 'in-sync';
   return gate.connected ? null : 'ask';
 }

@@ -23,7 +23,7 @@ import { isSecondaryLeaving, type MirroredDisk, mirroredDisks } from './disks.ts
 import type { MirrorLoopDeps } from './loop-deps.ts';
 import { type LoopControl, reconcileDisk } from './reconcile-disk.ts';
 import { removeStaleReplicas, staleReplicas } from './stale-replicas.ts';
-import { type BehindInstance, whoseTurn } from './turns.ts';
+import { type OutOfSyncInstance, whoseTurn } from './turns.ts';
 
 export interface MirrorLoop {
   /** How much is left to copy of each disk whose secondary replica is resyncing or cannot be written. */
@@ -253,7 +253,7 @@ function outOfSync(
   disks: readonly MirroredDisk[],
   statuses: readonly MirrorStatus[],
   memoryOf: MemoryOf,
-): readonly BehindInstance[] {
+): readonly OutOfSyncInstance[] {
   const lacking = disks.filter(({ mirror }) => mirror.in_sync.length < mirror.nodes.length);
   const [first] = lacking;
   if (first === undefined) return [];

@@ -43,8 +43,8 @@ export async function prepareMirrors(
   // `close` blocks writes from the previous primary, even if its process is still running. It can run alongside the
   // proposal, because this node never agrees to be a secondary while it owns the instance.
   const to_fence = disksOf(world, instance, concerns);
-  const [{ disks, even_in }] = await Promise.all([
-    aloneWithAll(world, uuid, check, arrives, concerns),
+  const [{ disks, identical_in }] = await Promise.all([
+    markSecondariesOutOfSync(world, uuid, check, arrives, concerns),
     ...to_fence.map(({ disk, mirror: { epoch } }) => mirror.close(disk.uuid, epoch)),
   ]);
   const begin = async (mirrored: MirroredDisk): Promise<void> => {
@@ -54,7 +54,7 @@ export async function prepareMirrors(
     const spec = mirrorSpec(world.state, mirrored, path);
     await mirror.lead(spec, null);
     await mirror.release(disk.uuid, epoch);
-    const even = even_in.get(disk.uuid) === epoch;
+    const even = identical_in.get(disk.uuid) === epoch;
     sockets.set(disk.uuid, { socket: mirror.socketOf(disk.uuid), size_bytes: spec.size_bytes, epoch, even });
   };
   await Promise.all(disks.map(begin));
@@ -68,7 +68,7 @@ const disksOf = (
 ): readonly MirroredDisk[] =>
   instance ? mirroredDisks(state, instance).filter(({ disk }) => concerns(disk.uuid)) : [];
 
-async function aloneWithAll(
+async function markSecondariesOutOfSync(
   world: ActionWorld,
   uuid: string,
   check: () => void,
@@ -80,9 +80,9 @@ async function aloneWithAll(
    * For each disk whose replicas were identical, the new epoch that this call created. Nothing has been written in that
    * epoch yet, so no data needs to be copied.
    */
-  readonly even_in: ReadonlyMap<string, number>;
+  readonly identical_in: ReadonlyMap<string, number>;
 }> {
-  const even_in = new Map<string, number>();
+  const identical_in = new Map<string, number>();
   let why = '';
   for (let attempt = 1; ; attempt += 1) {
     check();
@@ -90,7 +90,7 @@ async function aloneWithAll(
     const disks = disksOf(world, instance, concerns);
     const others: MirroredDisk[] = [];
     for (const one of disks) if (!(await mayRelease(world, one))) others.push(one);
-    if (!instance || others.length === 0) return { disks, even_in };
+    if (!instance || others.length === 0) return { disks, identical_in };
     if (attempt > attempts)
       throw new Error(
         `the cluster did not allow ${instance.name} to run on this node's replicas alone${why}`,
@@ -105,7 +105,8 @@ async function aloneWithAll(
     await world.propose(command).then(
       () => {
         for (const { disk, mirror } of others)
-          if (mirror.even || (arrives && mirror.in_sync.length > 1)) even_in.set(disk.uuid, mirror.epoch + 1);
+          if (mirror.even || (arrives && mirror.in_sync.length > 1))
+            identical_in.set(disk.uuid, mirror.epoch + 1);
       },
       (error: Error) => {
         why = `: ${error.message}`;

@@ -46,7 +46,7 @@ export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoo
     state.find('disks', 'behind').flatMap(({ uuid }) => (outOfSync(uuid) === null ? [] : [uuid]));
 
   /** Resolves to true when the primary replica can no longer change under this epoch. */
-  async function holdStill(
+  async function blockWriters(
     { instance, disk, mirror }: MirroredDisk,
     mayGoOn: () => boolean,
   ): Promise<boolean> {
@@ -71,13 +71,13 @@ export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoo
       if (stopped || now?.mirror.epoch !== mirror.epoch) return false;
       return deps.mayStart() === null && !isUsedByJob(state, now.instance);
     };
-    if (!(await holdStill(mirrored, mayGoOn))) return;
+    if (!(await blockWriters(mirrored, mayGoOn))) return;
     copying = disk.uuid;
-    const isWell = (): boolean => {
+    const clearProblemAndCheck = (): boolean => {
       attempt.problem = '';
       return mayGoOn();
     };
-    if (!(await copyToSecondary(deps, mirrored, attempt, isWell)) || !mayGoOn()) return;
+    if (!(await copyToSecondary(deps, mirrored, attempt, clearProblemAndCheck)) || !mayGoOn()) return;
     await deps.propose({
       type: 'mirror-in-sync',
       time: env.wall_s(),

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type BehindInstance, whoseTurn } from './turns.ts';
+import { type OutOfSyncInstance, whoseTurn } from './turns.ts';
 
 const gib = 1 << 30;
-const one = (instance: string, more: Partial<BehindInstance> = {}): BehindInstance => ({
+const one = (instance: string, more: Partial<OutOfSyncInstance> = {}): OutOfSyncInstance => ({
   ...{ instance, priority: 0, begun: false, left_bytes: gib },
   ...more,
 });
-const turns = (...behind: readonly BehindInstance[]) => [...whoseTurn(behind)].sort().join('');
+const turns = (...behind: readonly OutOfSyncInstance[]) => [...whoseTurn(behind)].sort().join('');
 
 test('two at a time, higher priority first', () => {
   assert.equal(turns(), '');

@@ -8,7 +8,7 @@
 export const most_at_a_time = 2;
 const quick_bytes = 64 << 20;
 
-export interface BehindInstance {
+export interface OutOfSyncInstance {
   readonly instance: string;
   readonly priority: number;
   readonly begun: boolean;
@@ -16,7 +16,7 @@ export interface BehindInstance {
   readonly left_bytes: number | null;
 }
 
-export function whoseTurn(behind: readonly BehindInstance[]): ReadonlySet<string> {
+export function whoseTurn(behind: readonly OutOfSyncInstance[]): ReadonlySet<string> {
   const quick = behind.filter(({ left_bytes }) => left_bytes !== null && left_bytes <= quick_bytes);
   const long = behind
     .filter((one) => !quick.includes(one))

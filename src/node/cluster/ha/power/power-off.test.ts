@@ -16,7 +16,7 @@ import {
 import { createTestEnv, settled } from '../../../../runtime/testing/env.ts';
 import { no_memory } from '../observe.ts';
 import type { HaWorld } from '../world.ts';
-import { createPowerOff, unfreeable, type Wanted } from './power-off.ts';
+import { createPowerOff, nodesToPowerOff, type Wanted } from './power-off.ts';
 
 const T = horizonMs(default_ha, default_ha);
 const minute = 60_000;
@@ -72,7 +72,7 @@ function wantedIn(scene: Scene): readonly Wanted[] {
     disks: state.list('disks'),
     memory: { ...no_memory, storm: { on: scene.storm ?? false, below_since_ms: null } },
   };
-  return unfreeable(world, [
+  return nodesToPowerOff(world, [
     { uuid: 'node-1', name: 'node1', boot: world.nodes[0]!.boot, program: scene.program ?? '/oob' },
   ]);
 }

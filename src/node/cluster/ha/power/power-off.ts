@@ -36,7 +36,7 @@ export interface Wanted extends SilentNode {
  * Returns the unreachable nodes whose instances can fail over only after a power-off, or none during a mass failure.
  * The caller applies the rate limits.
  */
-export function unfreeable(world: HaWorld, silent: readonly SilentNode[]): readonly Wanted[] {
+export function nodesToPowerOff(world: HaWorld, silent: readonly SilentNode[]): readonly Wanted[] {
   if (world.cluster.ha.power_off !== 'yes' || world.memory?.storm.on !== false) return [];
   const counted = world.nodes.filter((node) => !node.offline);
   const unproven = counted.filter(({ uuid }) => isSuspect(world, uuid) && !world.no_power?.has(uuid));
@@ -69,7 +69,7 @@ export interface PowerOffDeps {
   propose(command: Command): Promise<unknown>;
   /** Runs `PROGRAM power-off NODE`. Ends in bounded time; rejects when the program fails. */
   powerOff(program: string, node: string): Promise<void>;
-  /** Returns the current result of {@link unfreeable}, or an empty list once this node is no longer the leader. */
+  /** Returns the current result of {@link nodesToPowerOff}, or an empty list once this node is no longer the leader. */
   wanted(): readonly Wanted[];
   /** Is called when the program has reported success, so that the node's power status is checked soon. */
   ran(node_uuid: string): void;

@@ -105,14 +105,14 @@ function awaitsStart({ state }: LiveNode['guests'][number]): boolean {
 
 function hasEnded(instance: Instance, view: AttemptsView): boolean {
   const live = view.live.get(instance.owner.node);
-  return live !== undefined && runsNot(instance, live, view.now_ms, view.job_ended_at_ms);
+  return live !== undefined && isReportedDown(instance, live, view.now_ms, view.job_ended_at_ms);
 }
 
 /**
  * Whether the node's report shows that the guest is not running. A report from before the end of the instance's last
  * job is ignored. The result is false while a guest of an older epoch exists, because its node must end that first.
  */
-export function runsNot(
+export function isReportedDown(
   instance: Instance,
   live: LiveNode,
   now_ms: number,
@@ -126,7 +126,7 @@ export function runsNot(
 }
 
 /** Returns a text that changes whenever a node fails, returns or becomes a possible failover target. */
-export const standingOf = (nodes: HaView['nodes']): string =>
+export const nodeStatesKey = (nodes: HaView['nodes']): string =>
   nodes.map((node) => [node.boot, node.health, node.offline, node.drained, node.returns].join()).join(' ');
 
 /** Lets every failed repair be retried at once, because the cause of the failure may have gone or changed. */

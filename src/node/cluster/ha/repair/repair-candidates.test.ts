@@ -19,10 +19,10 @@ import type { LiveNode } from '../../../../ops/types.ts';
 import { randomFrom } from '../../../../placement/model/random.ts';
 import { backHome } from '../back-home.ts';
 import { decide, no_memory } from '../decide.ts';
-import { toLeave } from '../degraded.ts';
+import { nextToMigrate } from '../degraded.ts';
 import type { HeardNode } from '../ha-types.ts';
 import { createNodeNotes } from '../node-notes.ts';
-import { unfreeable } from '../power/power-off.ts';
+import { nodesToPowerOff } from '../power/power-off.ts';
 import { type CopyAttempt, copiesToReplace } from '../secondary-replicas.ts';
 import type { HaWorld } from '../world.ts';
 import { type Attempt, failuresOf, updateAttempts } from './attempts.ts';
@@ -148,10 +148,10 @@ function decisions({ world, attempts, copies }: ReturnType<ReturnType<typeof dra
   return {
     actions: decide(world),
     attempts: [...updateAttempts(attempts, view)],
-    leaving: [toLeave(world, []) ?? []].flat(),
+    leaving: [nextToMigrate(world, []) ?? []].flat(),
     back: backHome(world, new Map(world.nodes.map(({ uuid }) => [uuid, now_ms - 100_000]))),
     copies: copiesToReplace(world, copies),
-    power: unfreeable(world, silent),
+    power: nodesToPowerOff(world, silent),
     notes,
   };
 }

@@ -13,7 +13,7 @@ import type { LiveNode } from '../../../../ops/types.ts';
 import { type EvidenceView, evidenceFor, isHealthy } from '../evidence.ts';
 import type { HaView } from '../ha-types.ts';
 import type { HaWorld } from '../world.ts';
-import { runsNot } from './attempts.ts';
+import { isReportedDown } from './attempts.ts';
 
 type NodeView = EvidenceView & Pick<HaView, 'live'>;
 
@@ -80,7 +80,7 @@ function isAtRest(
   if (live?.boot !== owner.boot || released?.epoch === owner.epoch) return false;
   // The end times of jobs are not passed. They could only make a report be ignored, so omitting them hides no
   // candidate.
-  if (runsNot(instance, live, 0, undefined)) return false;
+  if (isReportedDown(instance, live, 0, undefined)) return false;
   return disks.every(
     ({ mirror }) =>
       mirror === undefined ||

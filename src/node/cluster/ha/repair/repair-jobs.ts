@@ -16,8 +16,8 @@ import {
   type Attempt,
   type AttemptsView,
   failuresOf,
+  nodeStatesKey,
   retryDelayMs,
-  standingOf,
   updateAttempts,
   withoutDelays,
 } from './attempts.ts';
@@ -122,7 +122,7 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
         wait_ms,
       });
     }
-    const now = attempts.size === 0 ? null : standingOf(seen.nodes);
+    const now = attempts.size === 0 ? null : nodeStatesKey(seen.nodes);
     if (standing !== null && now !== standing) attempts = withoutDelays(attempts);
     standing = now;
     forgetRemoved(state, submitted);
