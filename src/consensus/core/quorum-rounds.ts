@@ -1,7 +1,9 @@
 /**
- * The leader's numbered heartbeat rounds, and the reads that wait for one (thesis, section 6.4).
- * A read is confirmed only by a round that *began after* the read was requested; reads that come while a round is under
- * way share the next. Rounds and reads live as long as one leadership: their answers carry its term.
+ * The leader's numbered heartbeat rounds, and the reads that wait for one (thesis, section 6.4). A read is confirmed
+ * only by a round that *began after* the read was requested; reads that come while a round is under way share the next.
+ * Rounds and reads live as long as one leadership: their answers carry its term.
+ *
+ * A round is "over" when a majority of the voters has answered it.
  */
 
 import type { Configuration, MemberId } from '../types.ts';
@@ -12,7 +14,7 @@ export interface Read {
   readonly index: number;
 }
 
-/** How many reads may wait for confirmation. The replica normally waits with one context for all of a turn. */
+/** How many reads may wait for confirmation. The caller normally combines all reads of an event-loop turn into one. */
 export const max_waiting_reads = 65_536;
 
 export class QuorumRounds {
@@ -20,12 +22,12 @@ export class QuorumRounds {
   readonly #answered = new Map<MemberId, number>();
   #begun = 0;
   #over = 0;
-  /** When the last round that is over began; null before the first. */
+  /** The tick at which the last round that a majority answered began, or null if there is none yet. */
   #over_began_at: number | null = null;
   #open: { readonly round: number; readonly began_at: number }[] = [];
-  /** Reads not in a round yet, and those in one. */
+  /** The reads that wait for a round to begin. The next field holds the reads whose round has begun. */
   #waiting: Read[] = [];
-  #riding: (Read & { readonly round: number })[] = [];
+  #in_round: (Read & { readonly round: number })[] = [];
 
   constructor(self: MemberId) {
     this.#self = self;
@@ -40,28 +42,28 @@ export class QuorumRounds {
     return this.#begun;
   }
 
-  /** The last round that `id` answered; 0: none. */
+  /** Returns the last round that `id` answered, or 0 if it has answered none. */
   answeredBy(id: MemberId): number {
     return this.#answered.get(id) ?? 0;
   }
 
-  /** A read waits for a round and none is under way. */
+  /** Whether a round should begin, because a read waits for one and none is under way. */
   get due(): boolean {
     return this.#waiting.length > 0 && this.#open.length === 0;
   }
 
-  /** False when too many wait already. */
+  /** Queues a read for the next round. Returns false if too many reads are waiting already. */
   request(read: Read): boolean {
-    if (this.#waiting.length + this.#riding.length >= max_waiting_reads) return false;
+    if (this.#waiting.length + this.#in_round.length >= max_waiting_reads) return false;
     this.#waiting.push(read);
     return true;
   }
 
-  /** Begins a round; all reads that wait ride it. */
+  /** Begins a round, assigns all waiting reads to it, and returns its number. */
   begin(now: number): number {
     this.#begun++;
     this.#open.push({ round: this.#begun, began_at: now });
-    for (const read of this.#waiting) this.#riding.push({ ...read, round: this.#begun });
+    for (const read of this.#waiting) this.#in_round.push({ ...read, round: this.#begun });
     this.#waiting = [];
     return this.#begun;
   }
@@ -83,15 +85,15 @@ export class QuorumRounds {
     while (this.#open[0] !== undefined && this.#open[0].round <= over) {
       this.#over_began_at = this.#open.shift()!.began_at;
     }
-    const confirmed = this.#riding.filter((read) => read.round <= over);
-    this.#riding = this.#riding.filter((read) => read.round > over);
+    const confirmed = this.#in_round.filter((read) => read.round <= over);
+    this.#in_round = this.#in_round.filter((read) => read.round > over);
     return confirmed.map(({ context, index }) => ({ context, index }));
   }
 
-  /** The contexts of all reads that nothing has confirmed. */
+  /** Drops all unconfirmed reads, and returns their contexts so that the caller can fail them. */
   abandon(): readonly number[] {
-    const contexts = [...this.#riding, ...this.#waiting].map((read) => read.context);
-    this.#riding = [];
+    const contexts = [...this.#in_round, ...this.#waiting].map((read) => read.context);
+    this.#in_round = [];
     this.#waiting = [];
     return contexts;
   }

@@ -1,7 +1,8 @@
 /**
- * Before a guest with mirrored disks is started or goes on here, or its disks are written by a program of ours: only this host's copies
- * count, under an epoch in which they may be written without the others, and nobody else writes them. What the other
- * copies lack is brought up to date while the guest runs (loop.ts), or when it is stopped (stopped-loop.ts).
+ * Prepares mirrored disks before a guest starts or resumes here, or before one of Skein's programs writes them.
+ * Afterwards the Raft log lists only this host's replicas as in sync, the disk's epoch allows writing them without the
+ * secondary, and no other host can write them. The secondary replicas resync later, while the guest runs (loop.ts) or
+ * while it is stopped (stopped-loop.ts).
  */
 import type { Command } from '../../../config/commands.ts';
 import { openChoice } from '../../../config/ha/good-replica.ts';
@@ -15,14 +16,14 @@ import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
 const attempts = 10;
 const retry_ms = 500;
 
-/** Where QEMU finds the replica of each disk, by uuid; empty if the instance has no mirrored disks. */
+/** The socket through which QEMU writes each secondary replica, by disk UUID. It is empty without mirrored disks. */
 export type MirrorSockets = ReadonlyMap<string, GuestMirror>;
 
 /**
- * @param check throws when the instance is not this host's any more
- * @param arrives it was sent here and has not run here yet: as long as both copies count they are the same
- * @param concerns which of its disks, by uuid: of a guest that runs, those that it does not have yet
- * @throws when the log does not say in time that this host's copies count alone
+ * @param check Throws if this host no longer owns the instance.
+ * @param arrives Whether the guest has migrated here and not run here yet, so that replicas in sync are identical.
+ * @param concerns Selects the disks by UUID. For a running guest, these are the disks that are not attached yet.
+ * @throws if the Raft log does not record in time that only this host's replicas are in sync.
  */
 export async function prepareMirrors(
   world: ActionWorld,
@@ -34,13 +35,16 @@ export async function prepareMirrors(
   const sockets = new Map<string, GuestMirror>();
   const { mirror } = world.drivers;
   const instance = world.state.get('instances', uuid);
-  // A recovery has left its copies alone already: the log would not be asked.
+  // If the primary replica failed before a `cluster recover`, an administrator must choose a replica. The recovery has
+  // already marked the secondary out of sync, so no proposal follows that could be refused. The check must be made
+  // here.
   const choice = instance && openChoice(world.state, instance);
   if (choice) throw new Error(choice);
-  // Whoever led it before, wherever it lives on, writes here no more. Nobody follows another while the instance is his own.
+  // `close` blocks writes from the previous primary, even if its process is still running. It can run alongside the
+  // proposal, because this node never agrees to be a secondary while it owns the instance.
   const to_fence = disksOf(world, instance, concerns);
-  const [{ disks, even_in }] = await Promise.all([
-    aloneWithAll(world, uuid, check, arrives, concerns),
+  const [{ disks, identical_in }] = await Promise.all([
+    markSecondariesOutOfSync(world, uuid, check, arrives, concerns),
     ...to_fence.map(({ disk, mirror: { epoch } }) => mirror.close(disk.uuid, epoch)),
   ]);
   const begin = async (mirrored: MirroredDisk): Promise<void> => {
@@ -50,7 +54,7 @@ export async function prepareMirrors(
     const spec = mirrorSpec(world.state, mirrored, path);
     await mirror.lead(spec, null);
     await mirror.release(disk.uuid, epoch);
-    const even = even_in.get(disk.uuid) === epoch;
+    const even = identical_in.get(disk.uuid) === epoch;
     sockets.set(disk.uuid, { socket: mirror.socketOf(disk.uuid), size_bytes: spec.size_bytes, epoch, even });
   };
   await Promise.all(disks.map(begin));
@@ -64,7 +68,7 @@ const disksOf = (
 ): readonly MirroredDisk[] =>
   instance ? mirroredDisks(state, instance).filter(({ disk }) => concerns(disk.uuid)) : [];
 
-async function aloneWithAll(
+async function markSecondariesOutOfSync(
   world: ActionWorld,
   uuid: string,
   check: () => void,
@@ -72,10 +76,13 @@ async function aloneWithAll(
   concerns: (disk: string) => boolean,
 ): Promise<{
   readonly disks: readonly MirroredDisk[];
-  /** The epochs, by disk, that this call made of ones in which both copies were the same: nobody has written in them. */
-  readonly even_in: ReadonlyMap<string, number>;
+  /**
+   * For each disk whose replicas were identical, the new epoch that this call created. Nothing has been written in that
+   * epoch yet, so no data needs to be copied.
+   */
+  readonly identical_in: ReadonlyMap<string, number>;
 }> {
-  const even_in = new Map<string, number>();
+  const identical_in = new Map<string, number>();
   let why = '';
   for (let attempt = 1; ; attempt += 1) {
     check();
@@ -83,7 +90,7 @@ async function aloneWithAll(
     const disks = disksOf(world, instance, concerns);
     const others: MirroredDisk[] = [];
     for (const one of disks) if (!(await mayRelease(world, one))) others.push(one);
-    if (!instance || others.length === 0) return { disks, even_in };
+    if (!instance || others.length === 0) return { disks, identical_in };
     if (attempt > attempts)
       throw new Error(
         `the cluster did not allow ${instance.name} to run on this node's replicas alone${why}`,
@@ -98,7 +105,8 @@ async function aloneWithAll(
     await world.propose(command).then(
       () => {
         for (const { disk, mirror } of others)
-          if (mirror.even || (arrives && mirror.in_sync.length > 1)) even_in.set(disk.uuid, mirror.epoch + 1);
+          if (mirror.even || (arrives && mirror.in_sync.length > 1))
+            identical_in.set(disk.uuid, mirror.epoch + 1);
       },
       (error: Error) => {
         why = `: ${error.message}`;
