@@ -7,7 +7,7 @@
  * even if the export has ended.
  */
 import { connect, type Socket } from 'node:net';
-import { SumTeller } from '../drivers/mirror/gate/checksums.ts';
+import { ChecksumServer } from '../drivers/mirror/gate/checksums.ts';
 import { ClientHandshake } from '../drivers/mirror/gate/client-handshake.ts';
 import { request_header_bytes, writeReply } from '../drivers/mirror/gate/nbd-wire.ts';
 import { TransmissionGuard } from '../drivers/mirror/gate/transmission-guard.ts';
@@ -63,7 +63,7 @@ export class ExportSession {
   readonly #guard = new TransmissionGuard({ max_in_flight: gate_limits.max_in_flight, errors: 'pass' });
   readonly #onCut: (reason: string, in_flight: number) => void;
   readonly #ended = Promise.withResolvers<boolean>();
-  readonly #sums = new SumTeller();
+  readonly #sums = new ChecksumServer();
   readonly #size_bytes: number;
   /** Data of an incomplete write. The export cannot begin it yet, and TLS delivers only 16 KiB at a time. */
   readonly #collected: Buffer[] = [];

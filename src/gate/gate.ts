@@ -141,7 +141,7 @@ export async function startGate(options: GateOptions): Promise<Gate> {
   }
 
   function removeReplica(uuid: string): null {
-    if (!known(replicas, 'replica', uuid).doorIsClosed)
+    if (!known(replicas, 'replica', uuid).isFenced)
       throw new CommandError(`remove: the replica of ${uuid} is not fenced: send close-door first`);
     replicas.delete(uuid);
     return null;

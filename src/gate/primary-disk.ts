@@ -11,7 +11,7 @@
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { SumAsker } from '../drivers/mirror/gate/checksums.ts';
+import { ChecksumClient } from '../drivers/mirror/gate/checksums.ts';
 import { TransmissionGuard } from '../drivers/mirror/gate/transmission-guard.ts';
 import { Backoff } from '../runtime/backoff.ts';
 import type { Env } from '../runtime/env.ts';
@@ -51,7 +51,7 @@ export class PrimaryDisk {
   /** It aborts the attempts to connect to the secondary. */
   #search: AbortController | null = null;
   /** The last connection to the secondary failed while it was in use, so the next attempt begins after a delay. */
-  #broke = false;
+  #link_failed = false;
   #compares = false;
   #path: string | null = null;
   /** The local replica's file. It is open only while QEMU's connection is relayed. */
@@ -68,8 +68,8 @@ export class PrimaryDisk {
     this.#release = initialRelease(spec.withdrawn_epoch);
     this.#backoff = new Backoff(gate_limits.retry_min_ms, gate_limits.retry_max_ms, parts.env.random);
     this.#watch = new StallWatch(parts.env, spec.patience_ms, {
-      stalled: () => this.#tell('stalled', this.#reason),
-      goesOn: (reason) => this.#tell('goes-on', reason),
+      stalled: () => this.#emit('stalled', this.#reason),
+      goesOn: (reason) => this.#emit('goes-on', reason),
     });
     this.#server = createServer((socket) => this.#onConnection(socket));
     this.listening = listenHeld(this.#server, spec.socket, parts.fd, (error) => {
@@ -228,7 +228,7 @@ export class PrimaryDisk {
       identity: this.#parts.identity,
       env: this.#parts.env,
       backoff: this.#backoff,
-      pause_first: this.#broke,
+      pause_first: this.#link_failed,
       signal: search.signal,
       onFailure: (error) => this.#onLinkFailure(error),
     });
@@ -252,7 +252,7 @@ export class PrimaryDisk {
     this.#reason = error.message;
     if (!(error instanceof LinkRefused) || error.message === this.#last_refusal) return;
     this.#last_refusal = error.message;
-    this.#tell('refused', error.message);
+    this.#emit('refused', error.message);
   }
 
   #greet(client: QemuClient, then: () => void): void {
@@ -270,7 +270,7 @@ export class PrimaryDisk {
     this.#last_refusal = '';
     // The exchange of checksums is hidden from `guard`, so it does not count as progress. Otherwise a secondary that
     // can be read but not written would never appear to be stalled.
-    const asker = new SumAsker(() => sums && this.#compares);
+    const asker = new ChecksumClient(() => sums && this.#compares);
     const send = (requests: readonly Buffer[]): void => {
       const pieces = asker.requests.push(requests);
       for (const { length } of pieces) this.#bytes_sent += length;
@@ -300,7 +300,7 @@ export class PrimaryDisk {
     });
     resumeOnDrain(socket, link);
     link.resume();
-    this.#tell('connected', '');
+    this.#emit('connected', '');
   }
 
   /**
@@ -326,7 +326,7 @@ export class PrimaryDisk {
   #drop(client: QemuClient, reason: string, broke = false): void {
     if (client.dropped) return;
     client.drop();
-    this.#broke = broke;
+    this.#link_failed = broke;
     this.#search?.abort();
     const was_relayed = this.#guard !== null;
     const in_flight = this.#guard?.in_flight ?? 0;
@@ -335,10 +335,10 @@ export class PrimaryDisk {
     this.#link?.destroy();
     this.#link = null;
     this.#reason = reason;
-    if (was_relayed) this.#tell('dropped', reason, in_flight);
+    if (was_relayed) this.#emit('dropped', reason, in_flight);
   }
 
-  #tell(type: Event['type'], reason: string, in_flight: number = this.#guard?.in_flight ?? 0): void {
+  #emit(type: Event['type'], reason: string, in_flight: number = this.#guard?.in_flight ?? 0): void {
     const { disk, epoch } = this.#spec;
     this.#parts.onEvent({ type, role: 'primary', disk, epoch, reason, in_flight });
   }

@@ -49,14 +49,14 @@ export class ReplicaDisk {
    * Each reconfiguration, fence and new connection raises this counter. An admission in progress is refused if it
    * changes.
    */
-  #turn = 0;
+  #generation = 0;
   #bytes_received = 0;
   #reason = '';
 
   constructor(spec: ReplicaSpec, parts: ReplicaParts) {
     this.#parts = parts;
     this.#spec = spec;
-    this.#closed_epoch = checkDoor(spec, spec.closed_epoch);
+    this.#closed_epoch = checkUnfenced(spec, spec.closed_epoch);
   }
 
   get peer_fingerprint(): string {
@@ -75,7 +75,7 @@ export class ReplicaDisk {
       peer_connected: this.#session?.alive ?? false,
       in_flight: this.#session?.in_flight ?? 0,
       unsettled: this.#unsettled,
-      compares: this.#tellsSums,
+      compares: this.#offersChecksums,
       file: this.#path,
       bytes_received: this.#bytes_received + (this.#session?.bytes_received ?? 0),
       reason: this.#reason,
@@ -86,14 +86,14 @@ export class ReplicaDisk {
   update(spec: ReplicaSpec): void {
     if (spec.epoch < this.#spec.epoch)
       throw new CommandError(`epoch is ${spec.epoch}, expected at least ${this.#spec.epoch}`);
-    this.#closed_epoch = checkDoor(spec, Math.max(this.#closed_epoch, spec.closed_epoch));
+    this.#closed_epoch = checkUnfenced(spec, Math.max(this.#closed_epoch, spec.closed_epoch));
     const said = (of: ReplicaSpec) => JSON.stringify([preambleOf(of), of.peer_fingerprint]);
     const same_export =
       spec.export.socket === this.#spec.export.socket && spec.export.name === this.#spec.export.name;
     const same = said(spec) === said(this.#spec) && same_export;
     this.#spec = spec;
     if (same) return;
-    this.#turn += 1;
+    this.#generation += 1;
     if (same_export) void this.#session?.cut('the disk was reconfigured');
     else this.#forgetExport('the export was replaced');
   }
@@ -109,7 +109,7 @@ export class ReplicaDisk {
     if (!this.#failed) this.#session?.useFile(path);
   }
 
-  get #tellsSums(): boolean {
+  get #offersChecksums(): boolean {
     return this.#compares && !this.#failed;
   }
 
@@ -131,15 +131,15 @@ export class ReplicaDisk {
 
   /** Admits a connection whose preamble was accepted, after closing the previous one. It never rejects. */
   async admit(link: TLSSocket): Promise<void> {
-    this.#turn += 1;
-    const turn = this.#turn;
+    this.#generation += 1;
+    const generation = this.#generation;
     const spec = this.#spec;
     try {
       await this.#settle('the primary reconnected');
-      if (this.#turn !== turn)
+      if (this.#generation !== generation)
         return this.refuse(link, { code: 'busy', reason: 'the replica changed during the handshake' });
       const opened = await openExport(spec.export);
-      if (this.#turn !== turn || link.destroyed) {
+      if (this.#generation !== generation || link.destroyed) {
         opened.socket.destroy();
         return this.refuse(link, { code: 'busy', reason: 'the replica changed during the handshake' });
       }
@@ -156,7 +156,7 @@ export class ReplicaDisk {
 
   refuse(link: TLSSocket, refusal: Refusal): void {
     this.#reason = `${refusal.code}: ${refusal.reason}`;
-    this.#tell('refused', this.#reason, 0);
+    this.#emit('refused', this.#reason, 0);
     sendObject(link, refusalAnswer(refusal));
     link.destroySoon();
   }
@@ -168,7 +168,7 @@ export class ReplicaDisk {
    */
   async fence(epoch: number, export_gone: boolean): Promise<void> {
     this.#closed_epoch = Math.max(this.#closed_epoch, epoch);
-    if (this.#spec.epoch <= epoch) this.#turn += 1;
+    if (this.#spec.epoch <= epoch) this.#generation += 1;
     if (export_gone) this.#forgetExport('the export is gone');
     const session = this.#session;
     if (session === null || session.epoch <= epoch) await this.#settle('the replica was fenced');
@@ -176,19 +176,19 @@ export class ReplicaDisk {
 
   /** Closes the connection without waiting for the export, because the gate's process is ending. */
   abandon(): void {
-    this.#turn += 1;
+    this.#generation += 1;
     this.#forgetExport('the gate is stopping');
   }
 
-  get doorIsClosed(): boolean {
+  get isFenced(): boolean {
     return this.#spec.epoch <= this.#closed_epoch && this.#session === null && !this.#unsettled;
   }
 
   #begin(spec: ReplicaSpec, link: TLSSocket, opened: OpenExport): void {
-    sendObject(link, acceptance(opened.size_bytes, this.#tellsSums));
+    sendObject(link, acceptance(opened.size_bytes, this.#offersChecksums));
     const session = new ExportSession(spec.epoch, link, opened, (reason, in_flight) => {
       this.#reason = reason;
-      this.#tell('dropped', reason, in_flight);
+      this.#emit('dropped', reason, in_flight);
       void session.cut(reason).then((settled) => {
         this.#bytes_received += session.bytes_received;
         if (this.#session !== session) return;
@@ -200,7 +200,7 @@ export class ReplicaDisk {
     });
     this.#session = session;
     if (this.#path !== null) this.useFile(this.#path);
-    this.#tell('connected', '', 0);
+    this.#emit('connected', '', 0);
   }
 
   /** Rejects unless everything that reached the export was answered in time. */
@@ -225,13 +225,13 @@ export class ReplicaDisk {
     this.#write_failed = false;
   }
 
-  #tell(type: Event['type'], reason: string, in_flight: number): void {
+  #emit(type: Event['type'], reason: string, in_flight: number): void {
     const { disk, epoch } = this.#spec;
     this.#parts.onEvent({ type, role: 'replica', disk, epoch, reason, in_flight });
   }
 }
 
-function checkDoor(spec: ReplicaSpec, closed_epoch: number): number {
+function checkUnfenced(spec: ReplicaSpec, closed_epoch: number): number {
   if (spec.epoch <= closed_epoch)
     throw new CommandError(`epoch is ${spec.epoch}, expected more than ${closed_epoch}, which is fenced`);
   return closed_epoch;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import fc from 'fast-check';
-import { block_bytes, SumAsker, SumTeller } from './checksums.ts';
+import { block_bytes, ChecksumClient, ChecksumServer } from './checksums.ts';
 import { MessageTap } from './message-tap.ts';
 import { command, request_header_bytes, requestPayload } from './nbd-wire.ts';
 import { chunks, reply, request } from './testing/nbd-bytes.ts';
@@ -28,7 +28,7 @@ test('each write is answered once, and is there by then, whatever else is on its
   const sizes = fc.tuple(fc.integer({ min: 5_000, max: 200_000 }), fc.integer({ min: 1, max: 600 }));
   const holds = fc.property(fc.array(write, { maxLength: 4 }), sizes, (writes, [there, back]) => {
     const disk = Buffer.alloc(4 << 20);
-    const [asker, teller, storage] = [new SumAsker(() => true), new SumTeller(), exportOf(disk)];
+    const [asker, teller, storage] = [new ChecksumClient(() => true), new ChecksumServer(), exportOf(disk)];
     const asked = writes.map(({ length, changed }, at) => {
       const data = Buffer.alloc(length);
       for (const block of changed) data[(block * block_bytes + 511) % length] = 1;

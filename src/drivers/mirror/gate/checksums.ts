@@ -56,7 +56,7 @@ abstract class Taps {
 /**
  * The primary's end of one connection. A reply can insert new requests, so call `requests.push` after `replies.push`.
  */
-export class SumAsker extends Taps {
+export class ChecksumClient extends Taps {
   readonly #compares: () => boolean;
 
   /** @param compares is called for each large write, and says whether checksums are compared for it */
@@ -103,7 +103,7 @@ export class SumAsker extends Taps {
  * The secondary's end of one connection. It turns a request for checksums into an ordinary read, and hashes the data of
  * the reply.
  */
-export class SumTeller extends Taps {
+export class ChecksumServer extends Taps {
   protected take(type: number, flags: number, length: number): Message | null {
     if (type !== command.read || flags !== sums_flag) return null;
     const summed = (reply: Buffer) => [

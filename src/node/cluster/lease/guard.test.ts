@@ -7,7 +7,7 @@ import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/ty
 import { createTestEnv, type TestEnv } from '../../../runtime/testing/env.ts';
 import type { LeaseStage } from '../ha/ha-types.ts';
 import { createGuard, type Guard } from './guard.ts';
-import { createNodeLease, nextHarmAtMs } from './node-lease.ts';
+import { createNodeLease, nextFenceAtMs } from './node-lease.ts';
 
 interface FakeGuest {
   uuid: string;
@@ -152,7 +152,7 @@ function createRig(): Rig {
         boot: 1,
         stage: () => rig.stage,
         left_ms: () => rig.left_ms,
-        nextHarm_ms: () => (rig.next_at_ms === null ? null : rig.next_at_ms - rig.env.now_ms()),
+        nextFence_ms: () => (rig.next_at_ms === null ? null : rig.next_at_ms - rig.env.now_ms()),
         mayStart: () => rig.refusal,
         isProtected: (instance) => !rig.unprotected.has(instance.uuid),
         async setPaused(name, proven) {
@@ -507,7 +507,7 @@ function lease(rig: Rig) {
   const lead = (name: keyof Rig, get: () => unknown) => Object.defineProperty(rig, name, { get });
   lead('stage', () => held.stage(env.now_ms()));
   lead('left_ms', () => Math.max(0, held.state().deadline_ms - env.now_ms()));
-  lead('next_at_ms', () => nextHarmAtMs(env.now_ms(), held.state()));
+  lead('next_at_ms', () => nextFenceAtMs(env.now_ms(), held.state()));
   lead('refusal', () => held.mayStart(env.now_ms(), 0));
   return {
     grant,

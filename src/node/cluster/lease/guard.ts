@@ -16,7 +16,7 @@ export interface GuardDeps extends FencerDeps {
   /**
    * The time until guests must next be paused or killed if the lease is not renewed, or null if no such stage is ahead.
    */
-  nextHarm_ms(): number | null;
+  nextFence_ms(): number | null;
   /** It returns false while HA is disarmed, when guests keep running without a lease. */
   isArmed(): boolean;
 }
@@ -28,7 +28,7 @@ export interface Guard {
    */
   wake(): void;
   /** Starts a pass now if the next one is due within this time anyway, which saves the host a wake-up. */
-  lookEarly(within_ms: number): void;
+  runEarly(within_ms: number): void;
   /**
    * Call it when a step of a job has ended on this node. The step may have started a guest that the last pass did not
    * see.
@@ -46,12 +46,12 @@ const retry_ms = 250;
  * How often the clock and the Raft log are polled while a pass may soon be due. Timers stop while the host is suspended
  * but the lease keeps expiring, and an entry that changes nothing does not wake the guard.
  */
-const glance_ms = 50;
+const poll_ms = 50;
 /** A timer can fire this much too early, so a pass counts as due within this time. */
 const least_wait_ms = 1;
 
 /** The inputs of a pass, apart from the list of guests. */
-interface Grounds {
+interface PassInputs {
   readonly stage: LeaseStage;
   readonly may_start: boolean;
   /** The state returns the same array until an instance changes, so arrays are compared by identity. */
@@ -66,11 +66,11 @@ export function createGuard(deps: GuardDeps): Guard {
   let acting = false;
   let again = false;
   /** The inputs of the latest pass, or null before the first. */
-  let seen: Grounds | null = null;
+  let seen: PassInputs | null = null;
   /** The time of the next routine pass. */
   let due_ms = 0;
 
-  const grounds = (): Grounds => ({
+  const passInputs = (): PassInputs => ({
     stage: deps.stage(),
     may_start: deps.mayStart() === null,
     instances: state.list('instances'),
@@ -82,7 +82,7 @@ export function createGuard(deps: GuardDeps): Guard {
    */
   function nothingNew(): boolean {
     if (seen === null) return false;
-    const now = grounds();
+    const now = passInputs();
     if (fencer.unresumed && now.may_start && !sweep.failed) return false;
     return now.stage === seen.stage && now.may_start === seen.may_start && now.instances === seen.instances;
   }
@@ -90,7 +90,7 @@ export function createGuard(deps: GuardDeps): Guard {
   async function once(): Promise<void> {
     sweep.failed = false;
     fencer.beginPass();
-    seen = grounds();
+    seen = passInputs();
     const found = await sweep.list();
     fencer.adoptPaused(found);
     await fencer.keepNeeded(found);
@@ -115,11 +115,11 @@ export function createGuard(deps: GuardDeps): Guard {
   /** Sleeps until the next routine pass, the next stage that pauses or kills guests, or the next poll for changes. */
   function wait(): void {
     cancel();
-    const harm_ms = deps.nextHarm_ms();
+    const fence_ms = deps.nextFence_ms();
     let wait_ms = due_ms - env.now_ms();
-    if (harm_ms !== null) {
-      wait_ms = Math.min(wait_ms, harm_ms);
-      if (fencer.paused.size > 0 || deps.stage() !== 'ok') wait_ms = Math.min(wait_ms, glance_ms);
+    if (fence_ms !== null) {
+      wait_ms = Math.min(wait_ms, fence_ms);
+      if (fencer.paused.size > 0 || deps.stage() !== 'ok') wait_ms = Math.min(wait_ms, poll_ms);
     }
     cancel = env.after(Math.max(least_wait_ms, wait_ms), () => {
       if (due_ms - env.now_ms() < least_wait_ms || !nothingNew()) run();
@@ -156,7 +156,7 @@ export function createGuard(deps: GuardDeps): Guard {
       // The timer is set again, because a new lease may be shorter and expire before the previous one would have.
       else if (!acting) wait();
     },
-    lookEarly(within_ms) {
+    runEarly(within_ms) {
       if (!acting && due_ms - env.now_ms() <= within_ms) run();
     },
     acted() {

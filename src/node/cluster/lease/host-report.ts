@@ -38,11 +38,11 @@ export function createHostReport(deps: HostReportDeps): HostReport {
   let report_index = 0;
   let collecting: Promise<void> | null = null;
   let queued: Promise<void> | null = null;
-  let quick_looks_left = 0;
+  let quick_collections_left = 0;
 
   function collect(): Promise<void> {
-    const thorough = quick_looks_left === 0;
-    quick_looks_left = thorough ? thorough_every - 1 : quick_looks_left - 1;
+    const thorough = quick_collections_left === 0;
+    quick_collections_left = thorough ? thorough_every - 1 : quick_collections_left - 1;
     const index = deps.applied();
     return deps
       .facts(thorough)
@@ -58,7 +58,7 @@ export function createHostReport(deps: HostReportDeps): HostReport {
   /**
    * Resolves after a collection that begins after this call, because one in progress may have missed the latest change.
    */
-  function lookAgain(): Promise<void> {
+  function collectAgain(): Promise<void> {
     if (collecting === null) {
       collecting = collect().finally(() => {
         collecting = null;
@@ -67,7 +67,7 @@ export function createHostReport(deps: HostReportDeps): HostReport {
     }
     queued ??= collecting.then(() => {
       queued = null;
-      return lookAgain();
+      return collectAgain();
     });
     return queued;
   }
@@ -77,7 +77,7 @@ export function createHostReport(deps: HostReportDeps): HostReport {
     const patience = new Promise<void>((resolve) => {
       stopWaiting = env.after(patience_ms, resolve);
     });
-    await Promise.race([lookAgain(), patience]);
+    await Promise.race([collectAgain(), patience]);
     stopWaiting();
   }
 
@@ -86,7 +86,7 @@ export function createHostReport(deps: HostReportDeps): HostReport {
     index: () => report_index,
     refresh,
     makeNextThorough() {
-      quick_looks_left = 0;
+      quick_collections_left = 0;
     },
   };
 }

@@ -8,7 +8,7 @@ import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 import type { LeaseGrant, LeaseRenewal, LeaseStage, SentRenewal } from '../ha/ha-types.ts';
 import { createHostReport, type HostReportDeps } from './host-report.ts';
-import { createNodeLease, nextHarmAtMs } from './node-lease.ts';
+import { createNodeLease, nextFenceAtMs } from './node-lease.ts';
 
 export interface LeaseLoopDeps extends HostReportDeps {
   readonly replica: Pick<ReplicaApi, 'status' | 'on'>;
@@ -39,7 +39,7 @@ export interface LeaseLoop {
   /**
    * The time until guests must next be paused or killed if the lease is not renewed, or null if no such stage is ahead.
    */
-  nextHarm_ms(): number | null;
+  nextFence_ms(): number | null;
   /** What this host has last reported about itself; null before the first report. */
   lastReport(): LeaseRenewal['live'] | null;
   /** Renews at once, so that the leader learns of a change in the host's report. */
@@ -128,7 +128,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
    * still be answered. An older call, for example to a frozen leader, is aborted, so that it does not delay the next
    * renewal.
    */
-  function room(member: number): AbortController | null {
+  function reserveCall(member: number): AbortController | null {
     const calls = in_flight.get(member) ?? [];
     const oldest = calls[0];
     if (oldest && calls.length >= max_calls_per_member) {
@@ -155,7 +155,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     if (reported?.live !== live) reported = { live, term: null };
     const report = reported;
     for (const { member, method } of targets()) {
-      const abort = room(member);
+      const abort = reserveCall(member);
       if (abort === null) continue;
       const is_urgent = urgent || stage() !== 'ok';
       const is_known = method === 'lead.renew' && report.term === replica.status().term;
@@ -209,9 +209,9 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     stage,
     mayStart: () => lease.mayStart(env.now_ms(), deps.applied()),
     left_ms: () => Math.max(0, lease.state().deadline_ms - env.now_ms()),
-    nextHarm_ms() {
+    nextFence_ms() {
       const now_ms = env.now_ms();
-      const at_ms = nextHarmAtMs(now_ms, lease.state());
+      const at_ms = nextFenceAtMs(now_ms, lease.state());
       return at_ms === null ? null : at_ms - now_ms;
     },
     lastReport: host_report.last,

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { LeaseGrant } from '../ha/ha-types.ts';
 import {
   createNodeLease,
-  nextHarmAtMs,
+  nextFenceAtMs,
   no_node_lease,
   stageOf,
   startRefusal,
@@ -58,7 +58,7 @@ test('stages at 0.3, 0.65 and 1 L since the sending', () => {
   ]);
   assert.equal(stageOf(0, no_node_lease.lease), 'kill');
   assert.deepEqual(
-    [1000, 4000, 7499, 7500, 11_000].map((now) => nextHarmAtMs(now, taken.lease)),
+    [1000, 4000, 7499, 7500, 11_000].map((now) => nextFenceAtMs(now, taken.lease)),
     [7500, 7500, 7500, 11_000, null],
   );
 });

@@ -63,7 +63,7 @@ export function stageOf(now_ms: number, lease: LeaseState): LeaseStage {
  * The time at which guests must next be paused or killed if the lease is not renewed. It is null if the lease has
  * expired.
  */
-export function nextHarmAtMs(now_ms: number, lease: LeaseState): number | null {
+export function nextFenceAtMs(now_ms: number, lease: LeaseState): number | null {
   switch (stageOf(now_ms, lease)) {
     case 'ok':
     case 'suspect':

@@ -42,19 +42,19 @@ export function createReleaseRecord(deps: ReleaseRecordDeps): ReleaseRecord {
   };
 
   /** The instances that this host's keeper has released, and that the Raft log does not mark as released yet. */
-  function untold(): Release['epochs'] {
+  function unrecorded(): Release['epochs'] {
     const { released } = keeper;
     if (Object.keys(released).length === 0) return [];
     return state.find('instances', `owner ${deps.node_uuid}`).flatMap(({ uuid, owner, released: told }) => {
-      const over = owner.boot === keeper.boot;
-      if (!over || owner.epoch > (released[uuid] ?? 0) || told !== undefined) return [];
+      const is_this_boot = owner.boot === keeper.boot;
+      if (!is_this_boot || owner.epoch > (released[uuid] ?? 0) || told !== undefined) return [];
       return [{ uuid, epoch: owner.epoch }];
     });
   }
 
   function wake(): void {
     if (busy) return;
-    const epochs = untold();
+    const epochs = unrecorded();
     if (epochs.length === 0 || !deps.isCurrent()) return;
     busy = true;
     take({ node: deps.node_uuid, boot: keeper.boot, epochs }).then(

@@ -46,7 +46,7 @@ export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
   const level = (): number => state.get('cluster', 'cluster')?.feature_level ?? 1;
   const lease = createLeaseLoop({
     ...deps,
-    onRoutine: (interval_ms) => guard?.lookEarly(interval_ms),
+    onRoutine: (interval_ms) => guard?.runEarly(interval_ms),
     boot: keeper.boot,
     applied: () => replica.status().applied,
     ha: () => haParams(state),
@@ -77,7 +77,7 @@ export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
       boot: keeper.boot,
       stage: () => lease.stage(),
       left_ms: () => lease.left_ms(),
-      nextHarm_ms: () => lease.nextHarm_ms(),
+      nextFence_ms: () => lease.nextFence_ms(),
       mayStart: () => lease.mayStart(),
       isProtected: (instance) => instance.guarded,
       isArmed: () => disarm.isArmed(),

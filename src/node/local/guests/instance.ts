@@ -25,7 +25,7 @@ import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '
 import { clientRecorder, evictClients, hasClients, placedDisks } from '../disks/disk-clients.ts';
 import { ownerFence } from '../disks/provider-disks.ts';
 import { hasMedia, withMedia } from '../images/media.ts';
-import { recordEven } from '../mirror/clean-stop.ts';
+import { recordCleanStop } from '../mirror/clean-stop.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { fenceProgram } from '../steps/fence-program.ts';
 import { activateDisk, deactivateDisks, deactivateInstance, heldDisks } from './disk-activation.ts';
@@ -154,7 +154,7 @@ export const stopInstance = async (
   // Even a forced stop keeps the replicas in sync, because an instance cannot fail over during a resync.
   const pause_first = timeout_ms > 0 || (guest?.state === 'running' && args.cleanup !== true);
   const replicas = await driver.stop(args.name, timeout_ms, pause_first, args.stop_token);
-  if (guest) await recordEven(world, guest, replicas);
+  if (guest) await recordCleanStop(world, guest, replicas);
   await deactivateInstance(world, args.instance);
   const was_running = guest !== undefined;
   if (args.cleanup !== true) return { was_running };

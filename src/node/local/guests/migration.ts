@@ -22,7 +22,7 @@ import { clientRecorder, hasClients } from '../disks/disk-clients.ts';
 import { withOwnMedia, withoutOwnMedia } from '../images/media.ts';
 import { withSeedContents } from '../images/seed-volume.ts';
 import { checkReplicas, proveDrained } from '../mirror/drained.ts';
-import { leadTogether } from '../mirror/migration-handover.ts';
+import { mirrorAfterMigration } from '../mirror/migration-handover.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { sendConnections } from '../networks/migrate-connections.ts';
 import { activateDisk, deactivateInstance, heldDisks } from './disk-activation.ts';
@@ -298,7 +298,7 @@ async function mirrorsForArrival(
   // An agent that died had begun.
   if (jobs.length > 0 && jobs.every(({ state }) => state !== 'none')) return new Map();
   // Only of one that has never written here are both copies known to be the same.
-  const both = jobs.length === 0 ? await leadTogether(world, uuid) : null;
+  const both = jobs.length === 0 ? await mirrorAfterMigration(world, uuid) : null;
   return both ?? (await prepareMirrors(world, uuid, check, jobs.length === 0));
 }
 

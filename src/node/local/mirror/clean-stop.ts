@@ -12,7 +12,7 @@ import { mirroredDisks } from './disks.ts';
 
 const propose_timeout_ms = 5_000;
 
-export async function recordEven(
+export async function recordCleanStop(
   world: ActionWorld,
   guest: Pick<GuestInfo, 'uuid' | 'epoch'>,
   replicas: readonly MirrorJob[],

@@ -14,7 +14,7 @@ import { follow_method } from './follow.ts';
 import type { MirrorSockets } from './prepare.ts';
 
 /** Returns the mirror sockets, or null if the other node's replicas are out of sync or cannot be connected in time. */
-export async function leadTogether(world: ActionWorld, uuid: string): Promise<MirrorSockets | null> {
+export async function mirrorAfterMigration(world: ActionWorld, uuid: string): Promise<MirrorSockets | null> {
   const instance = world.state.get('instances', uuid);
   const disks = instance ? mirroredDisks(world.state, instance) : [];
   if (!instance || disks.some(({ mirror }) => mirror.in_sync.length < 2)) return null;
