@@ -321,7 +321,7 @@ async function main(): Promise<void> {
   const heal = root ? `npx skein lab heal ${host.name}` : `npx skein lab power ${host.name} on`;
   const burnin = `npx skein cluster burnin${root ? '' : ' --no-nics'}`;
   process.stdout.write(`
-The lab is up. Try next:
+The lab is up. Try next${dir === '.lab' ? '' : `, after export SKEIN_LAB=${dir}`}:
   npx skein node list                     (the same on every node: npx skein -N n2 node list)
   npx skein instance console ${guest}         (leave with ^])
   npx skein instance why ${guest}             why it runs where it runs

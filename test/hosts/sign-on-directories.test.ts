@@ -75,6 +75,7 @@ describe('directories', () => {
 
     await skein('realm modify staff --group-base-dn', dn('ou=missing'));
     await assert.rejects(skein('realm test staff'), /cannot read ou=missing/);
+    await assert.rejects(skein('realm test staff --user paul'), /cannot read ou=missing.*has no such entry/);
     await skein('realm modify staff --name-attribute mail --group-base-dn', '');
     await assert.rejects(skein('realm test staff --user paul'), /cannot read the mail of uid=paul/);
     await assert.rejects(skein('realm modify staff --preset google'), /does not apply/);

@@ -1,6 +1,6 @@
 /** Finds a user and their groups in a directory, and checks the password by a bind. Nothing is sent without TLS. */
 import { connect, type Socket } from 'node:net';
-import { Client, type Entry, Filter, ResultCodeError } from 'ldapts';
+import { Client, type Entry, Filter, NoSuchObjectError, ResultCodeError } from 'ldapts';
 import type { LdapSettings } from '../../config/access/realm-schemas.ts';
 import { hostOf } from '../outbound/proxy-choice.ts';
 import { tlsNames } from '../outbound/proxy-connection.ts';
@@ -75,6 +75,15 @@ const refusals: Readonly<Record<number, string>> = {
 /** The attribute 1.1 stands for none. */
 const no_attributes = ['1.1'];
 
+/** The library's message for a missing entry is only its result code. */
+const cannotRead =
+  (dn: string) =>
+  (cause: Error): never => {
+    if (cause instanceof NoSuchObjectError)
+      throw new Error(`cannot read ${dn}: the directory has no such entry`);
+    throw new Error(`cannot read ${dn}`, { cause });
+  };
+
 async function checkBases(
   client: Client,
   { base_dn, group_base_dn = base_dn }: LdapSettings,
@@ -83,9 +92,7 @@ async function checkBases(
   for (const dn of new Set([base_dn, group_base_dn])) {
     const { searchEntries } = await client
       .search(dn, { scope: 'base', attributes: no_attributes })
-      .catch((cause: Error) => {
-        throw new Error(`cannot read ${dn}`, { cause });
-      });
+      .catch(cannotRead(dn));
     if (searchEntries.length === 0) throw new Error(`cannot read ${dn}`);
     note('Base DN', dn);
   }
@@ -113,19 +120,23 @@ export async function askDirectory(
   const group_attributes = groups_attribute ? [groups_attribute] : [];
   const user_filter = fill(settings.user_filter, { name: question.login });
   note('User search', `${user_filter} below ${base_dn}`);
-  const { searchEntries: users } = await client.search(base_dn, {
-    filter: user_filter,
-    attributes: [...id_attributes, ...nameAttributes(settings), ...group_attributes],
-    explicitBufferAttributes: ['objectGUID'],
-    sizeLimit: 2,
-  });
+  const { searchEntries: users } = await client
+    .search(base_dn, {
+      filter: user_filter,
+      attributes: [...id_attributes, ...nameAttributes(settings), ...group_attributes],
+      explicitBufferAttributes: ['objectGUID'],
+      sizeLimit: 2,
+    })
+    .catch(cannotRead(base_dn));
   for (const { dn } of users) note('Entry', dn);
   const [entry, another] = users;
   if (!entry || another)
     return { type: 'refused', reason: `${another ? 'more than one' : 'no'} entry matches the name` };
   const filter = groupFilter(settings, entry);
   note('Group search', `${filter} below ${group_base_dn}`);
-  const found = await client.search(group_base_dn, { filter, attributes: no_attributes });
+  const found = await client
+    .search(group_base_dn, { filter, attributes: no_attributes })
+    .catch(cannotRead(group_base_dn));
   try {
     if (question.type === 'password') await client.bind(entry.dn, question.password);
   } catch (error) {

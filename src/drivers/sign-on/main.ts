@@ -13,6 +13,10 @@ import {
   type Step,
 } from './types.ts';
 
+/** For an unknown CA, Node suggests one of its own options, which an administrator cannot use here. */
+const withOwnAdvice = (reason: string): string =>
+  reason.replace(/;[^;]*--use-system-ca/, '; give the realm its CA with --ca-file');
+
 async function answer({ settings, ...rest }: Provider, question: Question): Promise<Answer> {
   const steps: Step[] = [];
   const note: NoteStep = (name, detail) => void steps.push({ name, detail });
@@ -21,7 +25,7 @@ async function answer({ settings, ...rest }: Provider, question: Question): Prom
       ? askDirectory({ settings, ...rest }, question, note)
       : askOpenId({ settings, ...rest }, question, note);
   const result = await Promise.race([
-    asked.catch((error): Answer => ({ type: 'failed', reason: reasonOf(error) })),
+    asked.catch((error): Answer => ({ type: 'failed', reason: withOwnAdvice(reasonOf(error)) })),
     delay<Answer>(provider_timeout_ms, {
       type: 'failed',
       reason: `there was no answer within ${provider_timeout_ms / 1000} s`,
