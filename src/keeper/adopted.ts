@@ -1,17 +1,18 @@
 /**
- * A step's program is the agent's child, which reads what it says. This gives the keeper what a parent would have: it learns
- * of its end, and takes it along when it dies itself, whatever the agent does then.
+ * A program that a job step runs is the agent's child, because the agent reads its output. The keeper adopts it in
+ * order to fence it. This file lets the keeper notice the program's exit, and makes the program die with the keeper,
+ * whatever the agent does.
  */
 import { spawn } from 'node:child_process';
 import { isRunning } from './proc-stat.ts';
 
 const poll_ms = 50;
-/** Its input ends when the keeper does. $1: the process group. */
+/** This shell script kills the process group $1 when its input closes, which happens when the keeper dies. */
 const script = 'read -r _; kill -KILL "-$1"';
 
 /**
- * Watches the leader of a process group. Resolves when it has ended, or is tied to the keeper no more and is to be ended.
- * Rejects when it could not be tied.
+ * Watches the leader of a process group. Resolves when the leader has exited, or when the shell has, in which case the
+ * caller must kill the group. Rejects if the shell cannot be started.
  */
 export function watchAdopted(pid: number, start_ticks: number): Promise<void> {
   return new Promise((resolve, reject) => {

@@ -1,7 +1,7 @@
 /**
- * The agent as the keeper's child: started with a duplex pipe on descriptor 3, started again when it has ended, ended
- * when it is silent. Guarantees: at most one agent at a time, restarts bounded by restart-policy.ts. It must never
- * touch a guest: the agent's death is no reason to.
+ * Runs the agent as the keeper's child, with a duplex pipe on descriptor 3. The agent is restarted when it exits, and
+ * killed when it stops sending messages. At most one agent runs at a time, and restart-policy.ts limits the rate of
+ * restarts. This code must never touch a guest, because guests keep running when the agent dies.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Duplex } from 'node:stream';
@@ -24,27 +24,27 @@ export interface AgentProcessOptions {
   readonly now_ms: () => number;
   /** Longest delay before a restart after an ordinary end; default {@link max_delay_ms}. */
   readonly most_restart_delay_ms?: number;
-  /** Protected processes run, which end when nobody renews their lease. */
+  /** Whether HA-managed guests are running. They are killed unless an agent renews the host's lease in time. */
   readonly guards: () => boolean;
-  /** For how long it may say nothing, if it was heard last then. */
+  /** Returns how long the agent may go without sending a message, given the time of its last one. */
   readonly patienceMs: (heard_ms: number) => number;
-  /** Tests only. Default: {@link runQueueWaitMs}. */
+  /** Returns how long a process has waited for a CPU. Only tests replace the default, {@link runQueueWaitMs}. */
   readonly waitedMs?: (pid: number) => number;
   /** Called when bytes have arrived, before any of them is looked at. */
   readonly beforeInput: () => void;
   readonly onLine: (line: Record<string, unknown>) => void;
-  /** It is not started again for so long; null: not before a person acts. */
+  /** Called after the agent has exited, with the delay until its restart, or with null if it will not be restarted. */
   readonly onDown: (wait_ms: number | null) => void;
-  /** Pipe closed or process ended; once an agent. */
+  /** Called once for each agent process, when its pipe closes or it exits. */
   readonly onGone: () => void;
   readonly log: (message: string, fields?: Record<string, unknown>) => void;
 }
 
-/** A beat is overdue. */
+/** After this time without a message, the agent's heartbeat is overdue. */
 export const quiet_ms = 2_000;
-/** Until its first line: reading a large log back takes longer than a beat. */
+/** A new agent gets this long for its first message, because it may have to read a large Raft log first. */
 export const agent_start_timeout_ms = 60_000;
-/** What may wait for an agent that does not read; then it is as good as dead. */
+/** An agent that leaves more than this unread is killed, so that the queue cannot fill the keeper's memory. */
 const max_queued_bytes = 8_388_608;
 
 interface Running {
@@ -62,7 +62,10 @@ export class AgentProcess {
   #restart: RestartState = initial_restart;
   #timer: NodeJS.Timeout | null = null;
   #stopping = false;
-  /** What only a person can mend ended it last time too: said once, since logs need space as well. */
+  /**
+   * The message for the last exit, if an administrator must fix its cause. It is not logged again for the same cause,
+   * because that cause may be a full disk.
+   */
   #waits_for_person: string | null = null;
 
   constructor(options: AgentProcessOptions) {
@@ -125,7 +128,7 @@ export class AgentProcess {
     running.pipe.write(encodeLine(line));
   }
 
-  /** When it counts as silent; null when none runs. */
+  /** Returns the time at which the agent is considered hung unless it sends a message, or null if none runs. */
   silentAtMs(): number | null {
     const running = this.#running;
     if (running === null || running.gone) return null;
@@ -135,14 +138,16 @@ export class AgentProcess {
     return due_ms + wait.excused_ms;
   }
 
-  /** It is gone, or misses its beats: what is to be said it cannot be trusted to say. */
+  /**
+   * Whether the agent is gone, starting or missing its heartbeats, so that it cannot be relied on to report anything.
+   */
   isQuiet(): boolean {
     const running = this.#running;
     if (running === null || running.gone || running.heard_ms === null) return true;
     return this.#options.now_ms() - running.heard_ms >= quiet_ms;
   }
 
-  /** The keeper itself stood still: silence during that time is not the agent's fault. */
+  /** Restarts the heartbeat timeout after the keeper itself was stalled and could not read the agent's messages. */
   forgive(): void {
     if (this.#running !== null && this.#running.heard_ms !== null)
       this.#running.heard_ms = this.#options.now_ms();
@@ -156,13 +161,13 @@ export class AgentProcess {
     this.#cut(this.#running);
   }
 
-  /** SIGTERM; it is started again when it has ended, from the files that are there then. */
+  /** Asks the agent to exit. It is then restarted from the installed files, which may be a new version. */
   renew(): void {
     this.#options.log('restarting the agent', { pid: this.#running?.child.pid });
     this.#running?.child.kill('SIGTERM');
   }
 
-  /** SIGTERM, and SIGKILL when it has not ended in time. It is not started again. */
+  /** Stops the agent for good, with SIGTERM and, after the timeout, with SIGKILL. */
   async stop(timeout_ms: number): Promise<void> {
     this.#stopping = true;
     if (this.#timer !== null) clearTimeout(this.#timer);
@@ -184,10 +189,10 @@ export class AgentProcess {
     return child.pid === undefined ? 0 : (this.#options.waitedMs ?? runQueueWaitMs)(child.pid);
   }
 
-  /** Its pipe is what ties it to us: without one it is ended, whatever it still does. */
+  /** Closes the pipe and kills the agent. The keeper cannot supervise an agent without a pipe. */
   #cut(running: Running): void {
     this.#gone(running);
-    // While stopping it may close its pipe first and still have something to finish.
+    // During a shutdown, the agent may close its pipe before it has finished its work.
     if (!this.#stopping) running.child.kill('SIGKILL');
     running.pipe.destroy();
   }

@@ -5,7 +5,7 @@
 import { openSync, readFileSync, readSync } from 'node:fs';
 
 const buffer = Buffer.alloc(64);
-/** Opened once and kept: the keeper asks for the time several times a second, and must be able to without descriptors. */
+/** The file stays open, because the keeper reads it often and needs the time even if it runs out of descriptors. */
 let uptime_fd: number | null = null;
 
 /** Milliseconds since the host booted, suspended time included. */
@@ -17,7 +17,7 @@ export function bootTimeMs(): number {
   return ms;
 }
 
-/** This boot's id: the kernel's, or the content of the file that stands for a lab host's power. */
+/** Returns the kernel's boot id. A test host reads it from another file, which changes with each simulated reboot. */
 export function readBootId(env: Readonly<Record<string, string | undefined>>): string {
   const file = env.SKEIN_BOOT_ID_FILE || '/proc/sys/kernel/random/boot_id';
   const id = readFileSync(file, 'utf8').trim();

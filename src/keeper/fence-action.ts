@@ -1,24 +1,32 @@
 /**
- * What the keeper must do to protected processes, from the clock and the lease alone (docs/internals/fencing.md, "Rules for the node").
- * Pure and total. Guarantees: from deadline + K/2 on nothing protected is left both running and unproven; nothing is
- * thawed without a live deadline, and what is held not even then. It must never trust what the agent meant to do, only what it
- * proved.
+ * Pure functions that decide how the keeper fences processes (docs/internals/fencing.md, "Rules for the node").
+ *
+ * A protected process, such as an HA-managed guest, may run only under the host's lease, because another host may take
+ * over afterwards. The fence time is the lease's deadline plus half of the grace period. From then on, every protected
+ * process is frozen if it is proven to be paused, and killed otherwise. Thawing needs a valid lease. The decisions must
+ * rely only on what the agent has proved, never on what it intended.
  */
 
 export interface FenceLease {
-  /** Sent-at + L of the last granted renewal, on the host's boot-time clock; 0: no lease in this keeper's life. */
+  /**
+   * When the lease expires on the host's boot-time clock: the time at which the last granted renewal was sent, plus the
+   * lease's length. It is 0 if this keeper has never had a lease.
+   */
   readonly deadline_ms: number;
-  /** K */
+  /** The grace period after the deadline, within which the keeper must have fenced all protected processes. */
   readonly guard_slack_ms: number;
 }
 
 export interface FenceProcess {
   readonly name: string;
   readonly protected: boolean;
-  /** The agent proved that its CPUs are stopped and its I/O drained. */
+  /** The process is proven to be paused: the guest's CPUs are stopped and its I/O is drained. */
   readonly paused_proven: boolean;
   readonly frozen: boolean;
-  /** Frozen on the agent's word, which alone lets it go on: it was not stopped, and runs as soon as it is thawed. */
+  /**
+   * The process was frozen while running, so it would run as soon as it is thawed. A valid lease is therefore not
+   * enough to thaw it: the agent must ask for that.
+   */
   readonly held: boolean;
 }
 
@@ -26,14 +34,14 @@ export interface FenceActions {
   readonly freeze: readonly string[];
   readonly kill: readonly string[];
   readonly thaw: readonly string[];
-  /** When to look again at the latest; null: only when something changes. */
+  /** The latest time for the next check, or null if none is needed until the lease or a process changes. */
   readonly next_ms: number | null;
 }
 
 /** No lease was ever given. */
 export const no_lease: FenceLease = { deadline_ms: 0, guard_slack_ms: 0 };
 
-/** When the fence falls, on the boot-time clock: half of the slack after the deadline. */
+/** Returns the fence time on the boot-time clock: half of the grace period after the lease's deadline. */
 export function fenceAtMs(lease: FenceLease): number {
   return lease.deadline_ms === 0 ? 0 : lease.deadline_ms + lease.guard_slack_ms / 2;
 }
@@ -43,29 +51,32 @@ export function leaseIsLive(now_ms: number, lease: FenceLease): boolean {
   return now_ms < lease.deadline_ms;
 }
 
-/** An agent that has just been started needs so long at least until its first grant. */
+/** A newly started agent needs at least this long to get its first lease. */
 const first_grant_ms = 1_000;
 
 /**
- * Whether an agent that is started in `wait_ms` (null: not before a person acts) is back only when the fence has fallen: it
- * can save no guest, and what is to end anyway had better begin elsewhere now.
+ * Whether an agent that starts in `wait_ms` (never, if that is null) cannot renew the lease before the fence time. The
+ * guests will then be killed anyway, and killing them now lets them fail over sooner.
  */
 export function comesTooLate(now_ms: number, lease: FenceLease, wait_ms: number | null): boolean {
   const fence_at_ms = fenceAtMs(lease);
   return now_ms < fence_at_ms && (wait_ms === null || now_ms + wait_ms + first_grant_ms >= fence_at_ms);
 }
 
-/** An agent that said nothing for this long is ended. It beats every second. */
+/** An agent that sends no message for this long is killed. A healthy one sends a message about every second. */
 export const agent_timeout_ms = 10_000;
-/** One that guests depend on: what is started in its place renews their lease, and they run on. */
+/** The shorter timeout while protected guests run. It leaves the next agent time to renew their lease. */
 export const hung_ms = 4_000;
 
-/** For how long an agent that was heard last at `heard_ms` may say nothing. `guards`: protected processes run. */
+/**
+ * Returns how long the agent may go without a message after its last one at `heard_ms`.
+ * @param guards whether protected guests are running
+ */
 export function agentPatienceMs(heard_ms: number, lease: FenceLease, guards: boolean): number {
   return guards && heard_ms + hung_ms < fenceAtMs(lease) ? hung_ms : agent_timeout_ms;
 }
 
-/** Freeze what is proven paused, kill the other protected ones, thaw under a live deadline; see the file's head. */
+/** Decides which protected processes to freeze, kill or thaw now, by the rules at the top of this file. */
 export function fenceAction(
   now_ms: number,
   lease: FenceLease,
@@ -84,7 +95,8 @@ export function fenceAction(
       if (!p.paused_proven) kill.push(p.name);
       else if (!p.frozen) freeze.push(p.name);
     } else if (p.frozen && !p.paused_proven && !p.held) {
-      // Its proof was withdrawn behind the fence: a resume may already wait in its monitor socket.
+      // The agent withdrew its proof of the pause after the freeze. A resume command may be waiting in the guest's
+      // monitor socket, so thawing is not safe.
       kill.push(p.name);
     } else {
       if (p.frozen && live && !p.held) thaw.push(p.name);
@@ -95,8 +107,8 @@ export function fenceAction(
 }
 
 /**
- * The lease after the agent has sent a line. A smaller deadline counts only with `reset`; one that lies further ahead
- * than `max_ahead_ms` is a fault of the agent and changes nothing.
+ * Applies a lease message from the agent. An earlier deadline is accepted only with `reset`. A deadline that is more
+ * than `max_ahead_ms` away must be a mistake, and is ignored.
  */
 export function nextLease(
   now_ms: number,
@@ -108,5 +120,8 @@ export function nextLease(
   return { deadline_ms: line.deadline_ms, guard_slack_ms: line.guard_slack_ms };
 }
 
-/** No lease or master role is believed further ahead than this: a leader that errs by a unit must not unguard a host. */
+/**
+ * Deadlines of the lease or the master IP that are further away than this are ignored. Otherwise a mistake by the
+ * leader, such as a wrong unit of time, would turn off fencing on this host.
+ */
 export const max_ahead_ms = 600_000;

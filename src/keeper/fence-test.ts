@@ -1,7 +1,7 @@
 /**
- * The proof that the watchdog resets this host, and within what time (`skein node fence-test`): it is petted once and
- * never again, and how long the host has lived since is written down, durably, until it lives no more. The next boot
- * reads it. A host that is switched off or rebooted by somebody else meanwhile has not lived for W, and proves nothing.
+ * Proves that the watchdog resets this host in time (`skein node fence-test`). The keeper pets the watchdog once, and
+ * then keeps writing the elapsed time to disk until the host is reset. The next boot reads the last value. If that
+ * value is not close to the watchdog's timeout, as after a manual reboot, the test proves nothing.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,18 +12,21 @@ import type { Watchdog } from './watchdog.ts';
 import type { WatchdogFacts } from './watchdog-device.ts';
 
 export interface FenceTest extends Pick<WatchdogFacts, 'identity' | 'timeout_ms'> {
-  /** The boot that it ended. */
+  /** The number of the boot in which the test ran. */
   readonly boot: number;
-  /** The host lived for so long after the last pet, and no more than {@link stamp_ms} and one write longer. */
+  /** The last recorded time since the pet. The reset came at most {@link stamp_ms} and one disk write later. */
   readonly lived_ms: number;
 }
 
 const stamp_ms = 100;
-/** A driver that counts in whole seconds may be early by one. */
+/** The reset may come this much too early, because some drivers count in whole seconds. */
 const early_ms = 1_000;
-/** One that takes longer than it says makes T too short; this much, twice, the default G has room for. */
+/**
+ * The reset may come this much too late. The failover timeout includes two watchdog timeouts, and its default margin
+ * covers twice this delay. With a slower watchdog, a guest could fail over while it still runs here.
+ */
 const late_ms = 1_000;
-/** The host should be down after W; this long after two of them it is not going to be. */
+/** The test fails if the host is still up after twice the watchdog's timeout plus this time. */
 const grace_ms = 3_000;
 
 const fileOf = (data_dir: string) => join(data_dir, 'fence-test.json');
@@ -44,7 +47,10 @@ export function runFenceTest(options: Tested & { readonly data_dir: string }): P
   );
 }
 
-/** {@link runFenceTest} with any timer and disk. @param keep durably, for the next boot; null: nothing */
+/**
+ * Implements {@link runFenceTest} with a replaceable timer and storage.
+ * @param keep stores the record durably for the next boot, or deletes it if given null
+ */
 export async function timeReset(
   { watchdog, boot, now_ms }: Tested,
   sleep: (ms: number) => Promise<void>,
@@ -54,13 +60,13 @@ export async function timeReset(
   if (facts === null) throw new Error('this host has no usable watchdog');
   const { identity, timeout_ms } = facts;
   const note = (lived_ms: number) => keep({ identity, timeout_ms, boot, lived_ms });
-  // First: a test that is refused leaves the former proof.
+  // This may refuse the test, so it comes before the result of the previous test is overwritten.
   watchdog.runOut();
   const since_ms = now_ms();
   try {
     note(0);
   } catch (error) {
-    // No reset that could prove nothing.
+    // Without a record the reset would prove nothing, so it is canceled.
     watchdog.giveUpTest();
     throw error;
   }
@@ -78,20 +84,20 @@ export async function timeReset(
   }
 }
 
-/** null: there was none, or it was not the watchdog that ended that boot, or not in time. */
+/** Returns the result of the last test, or null unless it proves that the watchdog reset the host in time. */
 export function readFenceTest(data_dir: string, boot: number): FenceTest | null {
   let found: FenceTest;
   try {
     found = JSON.parse(readFileSync(fileOf(data_dir), 'utf8')) as FenceTest;
   } catch (error) {
-    // What cannot be read proves nothing.
+    // A missing or damaged file is treated as if no test had run.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT' || error instanceof SyntaxError) return null;
     throw error;
   }
   return asProof(found, boot);
 }
 
-/** What a test has kept, if it proves the watchdog to this boot; else null. */
+/** Returns the record if it is from an earlier boot and the reset came close to the timeout, and otherwise null. */
 export function asProof(found: FenceTest, boot: number): FenceTest | null {
   const late_by_ms = found.lived_ms - found.timeout_ms;
   return found.boot < boot && late_by_ms >= -early_ms && late_by_ms <= late_ms ? found : null;

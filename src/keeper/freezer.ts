@@ -1,8 +1,10 @@
 /**
- * Holds and ends all processes of a guest together: a cgroup where the host has a writable hierarchy (version 2's
- * freezer, else version 1's), otherwise the process group by signals. Everything is synchronous: the fence must fall
- * before the keeper serves another line. Directories are `skein-<hash of the data directory>/<name>`, below the
- * cgroup of the keeper's systemd unit if that is delegated, and otherwise at the root of the hierarchy.
+ * Freezes and kills all processes of a guest together. It uses a cgroup if the host has a writable hierarchy (version
+ * 2, or else version 1), and otherwise sends signals to the process group. Everything is synchronous, because the
+ * keeper must fence the guests before it handles the agent's next message.
+ *
+ * The directories are `skein-<hash of the data directory>/<name>`. They are below the cgroup of the keeper's systemd
+ * unit if that is delegated, and otherwise at the root of the hierarchy.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
@@ -13,16 +15,19 @@ export type FreezerKind = 'cgroup-v2' | 'cgroup-v1' | 'signals';
 
 export interface Freezer {
   readonly kind: FreezerKind;
-  /** Directory of this keeper's groups; '' with `signals`. */
+  /** The directory that contains this keeper's cgroups. It is an empty string if `kind` is `signals`. */
   readonly base: string;
-  /** With `base` inside a unit: the directory at the root, where an earlier keeper may have left groups. */
+  /**
+   * If `base` is inside a systemd unit, this is the directory at the root where an earlier keeper may have left
+   * cgroups.
+   */
   readonly former_base?: string;
 }
 
 /** One guest's group. `leader` is set once its first process exists. */
 export interface FreezerGroup {
   readonly kind: FreezerKind;
-  /** '' with `signals`. */
+  /** The cgroup's directory, or an empty string if `kind` is `signals`. */
   readonly dir: string;
   leader: { readonly pid: number; readonly start_ticks: number } | null;
 }
@@ -57,7 +62,7 @@ function makeBase(dir: string, must_have: string): boolean {
   try {
     mkdirSync(dir, { recursive: true });
   } catch (error) {
-    // Read-only or not ours: the caller tries the next kind, and says in the end which one it is.
+    // The hierarchy is missing or not writable, so the caller tries the next kind of freezer.
     if (['EROFS', 'EACCES', 'EPERM', 'ENOENT'].includes((error as NodeJS.ErrnoException).code ?? ''))
       return false;
     throw error;
@@ -80,7 +85,7 @@ export function createGroup(freezer: Freezer, name: string): FreezerGroup {
   return { kind: freezer.kind, dir, leader: null };
 }
 
-/** For a process that has no children yet: those would stay where they are. */
+/** Moves a process into the group. It must have no children yet, because they would not move with it. */
 export function joinGroup(group: FreezerGroup, pid: number): void {
   if (group.kind !== 'signals') writeFileSync(join(group.dir, 'cgroup.procs'), String(pid));
 }
@@ -144,7 +149,7 @@ export function thawGroup(group: FreezerGroup): void {
   }
 }
 
-/** Proof: the kernel reports that nothing in it executes. */
+/** Whether the kernel confirms that no process of the group is executing. */
 export function isGroupFrozen(group: FreezerGroup): boolean {
   switch (group.kind) {
     case 'cgroup-v2':
@@ -170,14 +175,14 @@ export function isGroupInKernel(group: FreezerGroup): boolean {
   return threads.every((id) => procStat(Number(id))?.state !== 'R');
 }
 
-/** SIGKILL to everything in it; works on a frozen group too. */
+/** Sends SIGKILL to every process of the group, even if the group is frozen. */
 export function killGroup(group: FreezerGroup): void {
   switch (group.kind) {
     case 'cgroup-v2':
       if (!existsSync(group.dir)) break;
       if (existsSync(join(group.dir, 'cgroup.kill'))) writeFileSync(join(group.dir, 'cgroup.kill'), '1');
       else {
-        freezeGroup(group); // so that nothing forks between the reading and the signals
+        freezeGroup(group); // No process may fork between the listing and the signals.
         for (const pid of groupMembers(group)) signal(pid, 'SIGKILL');
         thawGroup(group);
       }
@@ -186,7 +191,7 @@ export function killGroup(group: FreezerGroup): void {
       if (!existsSync(group.dir)) break;
       freezeGroup(group);
       for (const pid of groupMembers(group)) signal(pid, 'SIGKILL');
-      thawGroup(group); // a version 1 group dies only when thawed; the signal is first in line
+      thawGroup(group); // In version 1, processes die only when thawed, but before they run any code.
       break;
     case 'signals':
       if (group.leader === null) break;
@@ -196,7 +201,7 @@ export function killGroup(group: FreezerGroup): void {
   signalLeader(group, 'SIGKILL');
 }
 
-/** Whether anything in it still executes. Zombies do not. */
+/** Whether every process of the group has exited. A zombie is treated as exited. */
 export function isGroupGone(group: FreezerGroup): boolean {
   const { leader } = group;
   if (leader !== null && isRunning(leader.pid, leader.start_ticks)) return false;
@@ -208,7 +213,7 @@ export function isGroupGone(group: FreezerGroup): boolean {
   });
 }
 
-/** True when the directory is gone. It stays busy for a moment while the kernel buries the dead. */
+/** Returns true once the cgroup is removed. It stays busy briefly while the kernel cleans up killed processes. */
 export function removeGroup(group: FreezerGroup): boolean {
   return group.kind === 'signals' || removeDir(group.dir);
 }
@@ -260,7 +265,7 @@ function removeDir(dir: string): boolean {
   return true;
 }
 
-/** To the leader's whole process group, as long as the leader itself is the process that we started. */
+/** Signals the leader's whole process group, unless the leader is gone or another process has reused its pid. */
 function signalLeader(group: FreezerGroup, name: NodeJS.Signals): void {
   const { leader } = group;
   if (leader === null || procStat(leader.pid)?.start_ticks !== leader.start_ticks) return;
@@ -283,8 +288,8 @@ function everyMember(session: number, holds: (state: string) => boolean): boolea
 }
 
 /**
- * Processes of the session and group that a guest's first process made; an id is not given out again while a group of
- * that number lives. Reads all of /proc: only asked where there are no cgroups.
+ * Lists the processes in the session and process group of a guest's first process. The kernel does not reuse that pid
+ * while the group exists. This reads all of /proc, so it is used only on hosts without cgroups.
  */
 function sessionMembers(leader_pid: number): readonly number[] {
   return readdirSync('/proc')

@@ -1,7 +1,7 @@
 /**
- * Listening unix sockets that outlive the process that made them: who connects while it is dead waits there, and is not
- * refused. It sends each over Node's channel to its parent; the next process of its name gets them as `--fd N=PATH`. The keeper
- * has bare handles, and so never accepts a connection.
+ * Keeps the listening Unix sockets of a child process open while it restarts, so that clients wait and are not refused.
+ * The child sends each socket to the keeper over Node's IPC channel. The next process with the same name inherits them,
+ * with the arguments `--fd N=PATH`. The keeper has only raw handles, so it never accepts a connection.
  */
 import { statSync } from 'node:fs';
 
@@ -10,16 +10,19 @@ interface Handle {
   close(): void;
 }
 
-/** As many as a gate has disks. */
+/** The disk gate, which serves mirrored disks, needs one socket for each disk and has at most this many. */
 const max_sockets = 1024;
-/** After input, output, errors and the channel. */
+/** Descriptors 0 to 3 are standard input, output, error and the IPC channel. */
 const first_fd = 4;
 
-/** Those of one name. */
+/** The sockets that are kept open for one process name. */
 export class HeldSockets {
   readonly #held = new Map<string, { readonly inode: number; readonly handle: Handle }>();
 
-  /** Takes what came over the channel. @throws Error when that is no socket, or one too many */
+  /**
+   * Keeps a socket that the child has sent.
+   * @throws Error if the message has no socket, or the limit is reached
+   */
   take(message: unknown, sent: unknown): void {
     const { path, inode } = (message ?? {}) as Record<string, unknown>;
     const handle = sent as Handle | undefined;
@@ -35,7 +38,7 @@ export class HeldSockets {
     this.#held.set(path, { inode, handle });
   }
 
-  /** What a new process gets after its three usual descriptors, and after its arguments. */
+  /** Returns what to append to a new process's three standard descriptors and to its arguments. */
   inheritance(): { readonly stdio: readonly ('ipc' | number)[]; readonly argv: readonly string[] } {
     this.#prune();
     return {
@@ -44,7 +47,7 @@ export class HeldSockets {
     };
   }
 
-  /** Nobody can reach a socket whose path is gone, or another one's: whoever listened on it would wait for ever. */
+  /** Closes sockets whose file was removed or replaced. No client can reach them, so a listener would wait forever. */
   #prune(): void {
     for (const [path, { inode, handle }] of this.#held) {
       if (statSync(path, { throwIfNoEntry: false })?.ino === inode) continue;

@@ -1,8 +1,9 @@
 /**
- * What the host does for its keeper: it runs before everything else, and the host does not go to sleep under it. Both by
- * Debian's own programs, both worth a line in the log when they fail, and neither needed for a start. Its memory is not
- * locked: Node cannot, and no program can for another; a keeper that waits for swap for longer than W is what the
- * watchdog is for.
+ * Gives the keeper real-time priority and prevents the host from suspending, so that fencing happens on time. Both use
+ * standard programs. A failure is logged, but does not stop the keeper.
+ *
+ * The keeper's memory is not locked, because Node cannot do that and no other program can do it on Node's behalf. If
+ * the keeper waits for swap for too long, the watchdog resets the host.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 
@@ -10,7 +11,7 @@ type Log = (message: string, fields?: Record<string, unknown>) => void;
 
 const chrt_timeout_ms = 5_000;
 
-/** Real-time, the lowest of it; what the keeper starts is ordinary again (`--reset-on-fork`). */
+/** Takes the lowest real-time priority. The keeper's children get normal priority (`--reset-on-fork`). */
 export function takePriority(log: Log): void {
   const argv = ['--all-tasks', '--reset-on-fork', '--rr', '--pid', '1', String(process.pid)];
   execFile('chrt', argv, { timeout: chrt_timeout_ms }, (error) => {
@@ -18,7 +19,7 @@ export function takePriority(log: Log): void {
   });
 }
 
-/** As long as this process lives. */
+/** Prevents the host from suspending for as long as the keeper runs. */
 export function inhibitSleep(log: Log): ChildProcess {
   const inhibit = [
     'systemd-inhibit',

@@ -55,7 +55,7 @@ export class KeeperChannel {
     return this.#closed_reason === null;
   }
 
-  /** Sends a beat whenever nothing else was sent for this long. */
+  /** Sends a heartbeat whenever no other message was sent for `beat_ms`. */
   beatWhenSilent(beat_ms: number): void {
     this.#beat = setTimeout(() => this.send({ type: 'beat' }), beat_ms);
   }

@@ -1,4 +1,7 @@
-/** The agent's client of its keeper. An agent whose keeper is gone must exit (`onClosed`), because it may hold no lease. */
+/**
+ * The agent's client of its keeper, the supervisor process that fences the guests when the host's lease expires. An
+ * agent whose keeper is gone must exit (`onClosed`), because nothing would enforce its lease.
+ */
 
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -21,34 +24,49 @@ export interface KeeperClient extends ProcessKeeper {
   readonly is_outdated?: boolean;
   readonly watchdog: Welcome['watchdog'];
   readonly fence_test: Welcome['fence_test'];
-  /** What this host never starts again in this boot, as of now. */
+  /** The ownership epochs of guests that the keeper has given up for failover, and refuses to start in this boot. */
   readonly released: Welcome['released'];
   readonly armed: boolean;
   /** What ran when the keeper greeted us: the guests that an earlier agent of this boot left. */
   readonly processes_at_start: readonly KeptProcess[];
-  /** Sent-at + L of the last granted renewal on the boot-time clock, and K. Lower only with `reset`. */
+  /**
+   * Tells the keeper when the lease expires on the boot-time clock, and the grace period for fencing after that. The
+   * keeper accepts an earlier deadline than its current one only with `reset`.
+   */
   setLease(deadline_ms: number, guard_slack_ms: number, reset: boolean): void;
-  /** Resolves once it is durable and no release of the address is under way: only then may the address be started. 0: not master, address let go. */
+  /**
+   * Tells the keeper that this host may hold the master IP until the deadline. The agent may add the address only after
+   * this resolves, when the keeper has saved it and no removal is under way. A deadline of 0 means that the agent no
+   * longer leads and has removed the address.
+   */
   setMaster(deadline_ms: number, params: MasterIpParams | null): Promise<void>;
-  /** For an address that `setMaster` has made ours. Nothing is waited for: a keeper that has let go of it meanwhile says so. */
+  /**
+   * Extends the deadline of `setMaster` without waiting. If the address is already removed, `onMasterDropped` says so.
+   */
   extendMaster(deadline_ms: number, params: MasterIpParams): void;
-  /** `false` must have resolved before the guest is resumed: otherwise a frozen guest may wake without proof. */
+  /**
+   * Tells the keeper whether the guest is proven to be paused. A call with `false` must resolve before the guest is
+   * resumed. Otherwise the keeper could freeze a running guest as if it were paused, and thawing would let it run.
+   */
   setPaused(name: string, proven: boolean): Promise<void>;
-  /** This child of ours, and all that it starts from now on, ends with the lease, the agent or the keeper. Rejects without a live lease. */
+  /**
+   * Makes the keeper kill this child of the agent, and its future children, when the lease expires or the agent or
+   * keeper dies. Rejects without a valid lease.
+   */
   adopt(pid: number): Promise<void>;
-  /** Freezes a guest as it is, for one that cannot be stopped. Resolves when nothing of it executes. */
+  /** Freezes a guest that the hypervisor cannot pause. Resolves when none of its processes is executing. */
   hold(name: string, fenced_io?: boolean): Promise<void>;
-  /** What is held goes on as it was; rejects without a live lease. false: it was not held. */
+  /** Thaws a guest that `hold` froze. Returns false if it was not held, and rejects without a valid lease. */
   letGo(name: string): Promise<boolean>;
-  /** Resolves when it has taken effect. Arm only under a live lease. */
+  /** Turns fencing on or off. Turn it on only under a valid lease, or the keeper kills HA-managed guests at once. */
   setArmed(armed: boolean): Promise<void>;
-  /** Who this node is, and where other agents take a release when this one is gone. */
+  /** Tells the keeper this node's UUID, and the URLs at which to report killed guests if this agent is gone. */
   setPeers(node: string, urls: readonly string[]): void;
-  /** Has the watchdog reset this host. Rejects when it did not, or must not now; else nobody is left to hear of it. */
+  /** Lets the watchdog reset this host, so it never resolves. Rejects if the test is refused or no reset happens. */
   fenceTest(): Promise<void>;
   onFenced(handler: (fenced: Fenced) => void): void;
   onThawed(handler: (names: readonly string[]) => void): void;
-  /** The keeper let go of the master address by itself; if we still lead, it must be started again. */
+  /** The keeper has removed the master IP on its own. An agent that still leads must add it again. */
   onMasterDropped(handler: (params: MasterIpParams, error: string) => void): void;
   /** The keeper is gone. The agent drops the master address and exits. */
   onClosed(handler: (reason: string) => void): void;
@@ -66,12 +84,15 @@ export interface KeeperConnection {
   readonly welcome_timeout_ms?: number;
 }
 
-/** Any line counts as a beat. This is longer than the usual time between two leases, and shorter than `quiet_ms`. */
+/**
+ * The idle time before a heartbeat is sent. Any message serves as one, so this is longer than the usual interval of
+ * lease messages. It is shorter than `quiet_ms`, after which the keeper considers a heartbeat overdue.
+ */
 const default_beat_ms = 1_400;
 const request_timeout_ms = 30_000;
-/** A master release under way may run a hanging script for 30 s before it is cut short. */
+/** A `sync` waits for any removal of the master IP, whose script may hang for 30 s before it times out. */
 const sync_timeout_ms = 70_000;
-/** Twice the longest W, and more. */
+/** This is more than twice the longest watchdog timeout, which is how long a failing test takes. */
 const fence_test_timeout_ms = 150_000;
 
 /** Hands the keeper's events to their listeners. */
@@ -221,7 +242,8 @@ function createClient(
     setPaused(name, proven) {
       if (proven) beforeFreeze(name);
       send({ type: 'paused', name, proven });
-      // Any answer shows that the line before it has taken effect; `sync` would also wait for the master address.
+      // The keeper handles messages in order, so any reply shows that `paused` has taken effect. A `sync` would also
+      // wait for the master IP.
       return request((id) => ({ type: 'list', id })).then(() => undefined);
     },
     adopt: (pid) => add((id) => ({ type: 'adopt', id, pid })).then(() => undefined),

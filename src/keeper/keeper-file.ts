@@ -1,7 +1,9 @@
 /**
- * What the keeper must remember across its own death: `keeper.json` {boot, boot_id, master}. Guarantees: written to a
- * new file, synced, renamed, directory synced, before anybody is told. It must never be guessed: an unreadable file
- * stops the keeper, since a boot number that falls would let an old owner run twice.
+ * Reads and writes `keeper.json`, the state that must survive the keeper's death. Each change is written to a new file,
+ * synced and renamed, and the directory is synced, before the change is announced.
+ *
+ * An unreadable file stops the keeper. Guests are owned by one numbered boot of a host, so a guessed boot number that
+ * is too low could revive an old ownership and let a guest run twice.
  */
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs';
 import { open, rename } from 'node:fs/promises';
@@ -15,7 +17,7 @@ export interface KeeperFile {
   readonly boot_id: string;
   /** The master address that this host may hold; null when it certainly does not. */
   readonly master: MasterIpParams | null;
-  /** Of this boot. Absent: none. */
+  /** The ownership epochs of guests that were given up for failover in this boot. It is absent if there are none. */
   readonly released?: Released;
 }
 
@@ -58,8 +60,8 @@ export function writeKeeperFile(path: string, file: KeeperFile): void {
 }
 
 /**
- * The same for a keeper that guards something: a sync on a busy disk takes seconds, and the watchdog does not wait for it.
- * One at a time.
+ * Writes the file without blocking. A sync on a busy disk takes seconds, and the watchdog would reset the host if the
+ * keeper were blocked for that long. Calls must not overlap.
  */
 export function saveKeeperFile(path: string, file: KeeperFile): Promise<void> {
   return withReserve(path, () => replaceFile(path, file));
@@ -83,7 +85,7 @@ async function replaceFile(path: string, file: KeeperFile): Promise<void> {
   }
 }
 
-/** A small JSON file, whole and durable when this returns. Waits for the disk: never while something is guarded. */
+/** Writes a small JSON file atomically and durably. It blocks, so do not use it while guests may need fencing. */
 export function writeWhole(path: string, value: object): void {
   const temporary = `${path}.new`;
   const fd = openSync(temporary, 'w', 0o600);

@@ -1,15 +1,20 @@
 /**
- * One keeper a data directory: two would each believe that the other's guests do not exist. A file with the process id,
- * its start time and the kernel's boot, so that the file of a dead keeper stops nobody: not when its id was given out
- * again, nor when a host that boots the same way each time gave it to the next one at the same time.
+ * Allows only one keeper for each data directory, because two would not know of each other's guests.
+ *
+ * The lock file holds the pid, the process's start time and the kernel's boot id, so that a stale file never blocks a
+ * new keeper. The start time detects a reused pid. The boot id is needed because a host may give out the same pid at
+ * the same moment of every boot.
  */
 import { linkSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { readBootId } from './boot-clock.ts';
 import { isRunning, procStat } from './proc-stat.ts';
 
-/** @returns gives the lock back. @throws Error naming the keeper that holds it. */
+/**
+ * @returns a function that releases the lock
+ * @throws Error that names the keeper that holds the lock
+ */
 export function takeKeeperLock(path: string): () => void {
-  // The kernel's own, also where a file stands for a lab host's power: it is processes that are looked for.
+  // Pids belong to the real kernel, so the simulated boot id of a test host is ignored here.
   const boot_id = readBootId({});
   const mine = `${process.pid} ${procStat(process.pid)?.start_ticks ?? 0} ${boot_id}\n`;
   const temporary = `${path}.${process.pid}`;
@@ -17,7 +22,7 @@ export function takeKeeperLock(path: string): () => void {
   try {
     for (let attempt = 0; ; attempt += 1) {
       try {
-        linkSync(temporary, path); // fails when the file exists: exactly one of two wins
+        linkSync(temporary, path); // This fails if the file exists, so only one keeper creates it.
         break;
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== 'EEXIST' || attempt === 3) throw error;

@@ -1,7 +1,12 @@
 /**
- * What agent and keeper say to each other over the pipe between them: one JSON object a line. The keeper is the parent
- * of the agent and of the guests. Deadlines are milliseconds on the host's boot-time clock (it counts suspended time),
- * never durations from receipt, so that a delayed line extends nothing.
+ * The messages on the pipe between the agent and the keeper, one JSON object per line. The keeper is the parent of the
+ * agent and of the guests. When the host's lease expires, it fences (freezes or kills) the protected guests.
+ *
+ * To hold a guest is to freeze it until the agent asks to thaw it. A release is the keeper's promise that a guest is
+ * gone and will not start here again under the same ownership epoch, so that it can fail over at once.
+ *
+ * Deadlines are milliseconds on the host's boot-time clock, which includes suspended time. They are never durations
+ * from receipt, so a delayed message extends nothing.
  */
 
 import type { MasterIpParams } from '../drivers/master-ip/types.ts';
@@ -20,23 +25,29 @@ export const keeper_revision = 3;
 
 /** Agent to keeper. Requests carry `id` and are answered by `reply`. */
 export type ToKeeper =
-  /** `thaws`: this agent also thaws guests that are held after it has first listed them. */
+  /** With `thaws`, the agent declares that it also thaws guests that the keeper holds after this greeting. */
   | { readonly type: 'hello'; readonly v: number; readonly pid: number; readonly thaws?: true }
-  /** The host's lease: sent-at + L of the last granted renewal; with the slack K in force. Replaces the former one; never lowered by a smaller value unless `reset`. */
+  /**
+   * Sets the lease's deadline and the grace period for fencing after it. The deadline is the time at which the last
+   * granted renewal was sent, plus the lease's length. An earlier deadline than before is accepted only with `reset`.
+   */
   | {
       readonly type: 'lease';
       readonly deadline_ms: number;
       readonly guard_slack_ms: number;
       readonly reset: boolean;
     }
-  /** Master role: deadline 0 = not master. When it passes, or the agent dies, the keeper takes the address down. */
+  /**
+   * The keeper removes the master IP when this deadline passes or the agent dies. A deadline of 0 means that this node
+   * does not lead.
+   */
   | { readonly type: 'master'; readonly deadline_ms: number; readonly params: MasterIpParams | null }
   | { readonly type: 'spawn'; readonly id: number; readonly spec: ProcessSpec }
   | { readonly type: 'kill'; readonly id: number; readonly name: string; readonly timeout_ms: number }
   | { readonly type: 'list'; readonly id: number }
   /** The agent proved (QMP) that this guest's CPUs are stopped and its I/O drained, or takes that back. */
   | { readonly type: 'paused'; readonly name: string; readonly proven: boolean }
-  /** Alive; the keeper ends and restarts an agent that is silent for `agent_timeout_ms`. */
+  /** A heartbeat. The keeper kills and restarts an agent that sends no message for too long. */
   | { readonly type: 'beat' };
 
 /** Keeper to agent. */
@@ -44,21 +55,21 @@ export type FromKeeper =
   | {
       readonly type: 'welcome';
       readonly v: number;
-      /** Absent: 1. */
+      /** The keeper's {@link keeper_revision}. Keepers of revision 1 omit it. */
       readonly revision?: number;
       /** It can fence Xen domains. An older keeper would ignore `ProcessSpec.domain`. */
       readonly domains?: true;
-      /** Rises exactly when the kernel's boot id changed; synced before it is told. */
+      /** The boot number. It rises exactly when the kernel's boot id changes, and is on disk before it is sent. */
       readonly boot: number;
       readonly boot_id: string;
       readonly processes: readonly KeptProcess[];
-      /** false: guests run on without a lease. */
+      /** Whether fencing is on. If it is off, guests keep running without a lease. */
       readonly armed: boolean;
-      /** What this host never starts again in this boot. */
+      /** The epochs that this host has released in this boot. */
       readonly released: Released;
-      /** null: none that can be used. */
+      /** The host's watchdog, or null if it has no usable one. */
       readonly watchdog: WatchdogFacts | null;
-      /** What became of its last test, if that ended an earlier boot. */
+      /** The result of the last watchdog test, if that test reset the host in time. */
       readonly fence_test: FenceTest | null;
     }
   | {
@@ -86,7 +97,7 @@ export type FromKeeper =
  */
 export type SyncRequest = { readonly type: 'sync'; readonly id: number };
 
-/** The keeper let go of the master address by itself: an agent that still leads must start it again. */
+/** The keeper has removed the master IP on its own. An agent that still leads must add it again. */
 export type MasterDropped = {
   readonly type: 'master-dropped';
   readonly params: MasterIpParams;
@@ -94,16 +105,19 @@ export type MasterDropped = {
   readonly error: string;
 };
 
-/** The watchdog is to reset this host. Answered only when it did not, or must not now. */
+/** Tests the watchdog by letting it reset this host. A reply comes only if the test fails or is refused. */
 export type FenceTestRequest = { readonly type: 'fence-test'; readonly id: number };
 
-/** Who this node is, and where other agents take a release. */
+/** Gives this node's UUID, and the URLs of other agents to which the keeper can send a release. */
 export type PeersLine = { readonly type: 'peers'; readonly node: string; readonly urls: readonly string[] };
 
-/** Disarmed, the keeper lets guests run on without a lease. Answered once it has taken effect. */
+/** Turns fencing on or off. The reply comes once the change has taken effect. */
 export type ArmRequest = { readonly type: 'arm'; readonly id: number; readonly armed: boolean };
 
-/** Freezes a guest that cannot be stopped, since a write of it may wait for its replica. Answered when nothing of it executes. */
+/**
+ * Freezes a guest that QEMU cannot pause, because pausing would wait for a write to an unreachable replica. The reply
+ * comes when none of the guest's processes is executing.
+ */
 export type HoldRequest = {
   readonly type: 'hold';
   readonly id: number;
@@ -112,10 +126,13 @@ export type HoldRequest = {
   readonly fenced_io?: boolean;
 };
 
-/** Only under a live lease. Answers whether it was held; it runs then as it did. */
+/** Thaws a held guest, which needs a valid lease. The reply says whether the guest was held. */
 export type LetGoRequest = { readonly type: 'let-go'; readonly id: number; readonly name: string };
 
-/** A step's program is to be fenced as a guest is. Only under a live lease; it waits for the answer before it does anything. */
+/**
+ * Asks the keeper to fence a job step's program like a guest, which needs a valid lease. The program does nothing until
+ * the reply has come.
+ */
 export type AdoptRequest = { readonly type: 'adopt'; readonly id: number; readonly pid: number };
 
 export type KeeperInput =
@@ -127,7 +144,7 @@ export type KeeperInput =
   | PeersLine
   | HoldRequest
   | LetGoRequest;
-/** More than `welcome` said: the keeper has released guests while this agent did not answer. */
+/** Updates `released` of `welcome`, after the keeper has released guests while the agent was unresponsive. */
 export type ReleasedLine = { readonly type: 'released'; readonly released: Released };
 
 export type KeeperOutput = FromKeeper | MasterDropped | ReleasedLine;

@@ -1,7 +1,11 @@
 /**
- * The keeper: holds the lease's deadline, the guests and the master role's end, and the agent that decides about them.
- * Guarantees: whatever the agent does or stops doing, nothing protected runs past the fence, and the fence is looked
- * at before any line of the agent is served. It must never wait for the agent.
+ * The keeper supervises the agent and the guests, and enforces the deadlines of the host's lease and of the master IP.
+ * Shortly after the lease expires, it fences (freezes or kills) every protected process, whatever the agent does. It
+ * checks the lease before it handles any message, and must never wait for the agent.
+ *
+ * A guest's tag is `uuid:epoch`, which names one ownership of an instance. A release is the keeper's signed promise
+ * that the guest is gone and that its tag will not start here again. It lets other nodes start the instance without
+ * waiting for the failover timeout.
  */
 import { dirname } from 'node:path';
 import type { MasterIpDriver } from '../drivers/master-ip/types.ts';
@@ -49,18 +53,21 @@ export interface KeeperOptions {
   readonly log: (message: string, fields?: Record<string, unknown>) => void;
 }
 
-/** Exits that wait for an agent to come back; the list in `welcome` says the rest. */
+/** The limit on exits that are queued while no agent is connected. The list in `welcome` reveals any others. */
 const max_kept_exits = 1000;
-/** Timers stand still while the host is suspended, the boot-time clock does not: look at least this often. */
+/** The longest time between checks of a deadline. Timers stop while the host is suspended, but deadlines still pass. */
 const guarded_look_ms = 1000;
 const idle_look_ms = 5000;
-/** Looked later than planned by this much: the keeper was stalled. */
+/** A check that runs this much later than planned means that the keeper itself was stalled. */
 const stalled_ms = 2000;
 const agent_stop_timeout_ms = 10_000;
 const end_timeout_ms = 5000;
-/** Of a guest when the keeper ends: the memory of a large one is not freed sooner, and what is left has this host reset. */
+/**
+ * How long a shutdown waits for a killed guest to exit. Freeing a large guest's memory is slow, and the watchdog resets
+ * the host if a protected guest remains.
+ */
 const last_kill_timeout_ms = 20_000;
-/** To tell others what they may start at once: if this host led, they elect a leader first. */
+/** How long a shutdown tries to deliver its release. If this host was the leader, an election must finish first. */
 const farewell_timeout_ms = 10_000;
 
 export class Keeper {
@@ -72,24 +79,24 @@ export class Keeper {
   readonly #reload = new Reload();
   /** When the lease was last extended. */
   #leased_ms = 0;
-  /** As it is on disk. */
+  /** The content of the keeper's state file, as last saved. */
   #file: KeeperFile;
   #saving: Promise<void> = Promise.resolve();
-  /** Tags that are about to be released: from the promise's first byte on nothing is started under them. */
+  /** The tags whose release is being written to disk. Starting a guest with such a tag is already refused. */
   readonly #promising = new Set<string>();
   #lease: FenceLease = no_lease;
   #connected = false;
   #exits: ProcessExit[] = [];
-  /** Frozen by the fence but not yet confirmed by the kernel, and until when that may take. */
+  /** Maps each process whose freeze the kernel has not confirmed yet to the time at which it is killed instead. */
   readonly #unproven = new Map<string, number>();
   #timer: NodeJS.Timeout | null = null;
   #planned_ms: number | null = null;
-  /** Protected guests that this keeper has given up, and that are not proven gone yet. */
+  /** The names of protected processes that were killed to fence them, and are not proven to be gone yet. */
   readonly #given_up = new Set<string>();
-  /** Tags of those that are gone, and of which nobody was told. */
+  /** The tags of fenced guests that are gone, and whose release has not been sent yet. */
   readonly #gone: string[] = [];
   #telling = false;
-  /** false: high availability is off for a while, and no guest is frozen or ended for want of a lease. */
+  /** While this is false, high availability is suspended and an expired lease fences no guest. */
   #armed = true;
   #peers: { readonly node: string; readonly urls: readonly string[] } = { node: '', urls: [] };
   #ending = false;
@@ -157,7 +164,7 @@ export class Keeper {
     this.#poll();
   }
 
-  /** Another version of the agent may have been installed. Guests are paused if it is slow to start. */
+  /** Restarts the agent, for example after an upgrade. Guests are paused if the new agent is slow to start. */
   renewAgent(): void {
     if (this.#ending) return;
     this.#reload.begin(this.#connected);
@@ -166,8 +173,8 @@ export class Keeper {
   }
 
   /**
-   * Agent, then master address, then guests: with the keeper they die anyway. Whoever has lost its guests to this, since they
-   * had not left before, may start them elsewhere at once.
+   * Stops the agent, removes the master IP, and kills the guests, which would die with the keeper anyway. It then
+   * releases the protected guests, so that other nodes can start them at once.
    */
   async end(): Promise<void> {
     if (this.#ending) return;
@@ -185,7 +192,7 @@ export class Keeper {
           .catch((error: Error) => this.#options.log('cannot stop a process', { error: error.message })),
       ),
     );
-    // What could not be ended leaves it running: then it resets this host.
+    // This stops the watchdog, unless a protected process has survived. In that case the watchdog resets the host.
     this.#watchdog.tend();
     const guarded = left.filter(isGuardedGuest).map(({ tag }) => tag);
     if (guarded.length > 0 && this.#peers.urls.length > 0)
@@ -213,7 +220,7 @@ export class Keeper {
     return `this host's lease ran out ${((now_ms - this.#lease.deadline_ms) / 1000).toFixed(1)} s ago, so it cannot start HA-managed instances`;
   }
 
-  /** Everything that is due by the clock; then sleeps until the next thing is. Synchronous up to the signals sent. */
+  /** Does everything that is due, and schedules the next check. All signals are sent before it returns. */
   #poll(): void {
     const now_ms = this.#options.now_ms();
     const actions = fenceAction(now_ms, this.#lease, this.#armed ? this.#table.fenceView() : []);
@@ -245,7 +252,10 @@ export class Keeper {
     this.#arm(now_ms, hold_ms ?? actions.next_ms);
   }
 
-  /** Returns when to call it again, which is before the fence falls. */
+  /**
+   * Freezes the guests if a restart of the agent is about to outlast the lease, so that they are not killed. Returns
+   * the time of the next check, which is before fencing is due, or null if none is needed.
+   */
   #holdForReload(now_ms: number): number | null {
     if (!this.#armed || !this.#reload.is_under_way) return null;
     const { hold, next_ms } = this.#reload.actions(now_ms, this.#lease, this.#table.holdable());
@@ -270,11 +280,13 @@ export class Keeper {
     this.#table.killNow(name);
   }
 
-  /** Guests that the fence will end for certain end now, if that lets others start them sooner. */
+  /**
+   * If the agent cannot return in time to renew the lease, this kills the guests now, so that they fail over sooner.
+   */
   async #agentDown(wait_ms: number | null): Promise<void> {
     if (this.#reload.is_under_way) return;
     const down_ms = this.#options.now_ms();
-    // What is proven paused is only frozen by the fence, and goes on when the lease is back.
+    // Guests that are proven to be paused are spared: fencing only freezes them, and they can resume under a new lease.
     const doomedNow = () => {
       const now_ms = this.#options.now_ms();
       const left_ms = wait_ms === null ? null : Math.max(0, down_ms + wait_ms - now_ms);
@@ -303,7 +315,7 @@ export class Keeper {
     this.#poll();
   }
 
-  /** Of what is gone: whatever was started again meanwhile is left out. Durable when it returns. */
+  /** Saves the release of these tags to disk and returns it. Tags that were started again meanwhile are left out. */
   async #release(tags: readonly string[]): Promise<Release> {
     const present = new Set(this.#table.list().map(({ tag }) => tag));
     const over = tags.filter((tag) => !present.has(tag));
@@ -318,12 +330,12 @@ export class Keeper {
     } finally {
       for (const tag of over) this.#promising.delete(tag);
     }
-    // One that hung and is back would ask for these epochs for ever.
+    // Without this message, an agent that recovers from a hang would keep trying to start the released epochs.
     this.#agent.send({ type: 'released', released: this.#file.released ?? {} });
     return { node: this.#peers.node, boot: this.#file.boot, epochs: gone };
   }
 
-  /** For guests that were given up and are gone, while there is no agent that would say so. */
+  /** Releases the fenced guests that exited while no responsive agent could report it. */
   async #tellGone(): Promise<void> {
     if (this.#telling || this.#peers.node === '') return;
     this.#telling = true;
@@ -338,7 +350,10 @@ export class Keeper {
     }
   }
 
-  /** @throws Error when it is not certain that these are over, or not on disk */
+  /**
+   * Sends a release to the other nodes.
+   * @throws Error if the guests' writes cannot be flushed, or the release cannot be saved or signed
+   */
   async #tell(tags: readonly string[], timeout_ms?: number): Promise<void> {
     await flushDisks();
     const signed = signRelease(dirname(this.#options.file_path), await this.#release(tags));
@@ -347,7 +362,7 @@ export class Keeper {
     this.#options.log(told ? 'released' : 'no other node accepted the release', { tags });
   }
 
-  /** Nobody is told: they wait for T. */
+  /** The other nodes get no release, so they wait for the failover timeout. */
   #notReleased(error: Error): void {
     this.#options.log('cannot release the guests; their failover waits for the timeout', {
       error: error.message,
@@ -392,7 +407,7 @@ export class Keeper {
       return;
     }
     this.#serve(parsed.input);
-    // Only these change what is due; the fence was looked at before the line already.
+    // Only these messages change what is due. The lease was already checked before the message was read.
     if (['lease', 'master', 'spawn', 'adopt', 'paused'].includes(parsed.input.type)) this.#poll();
   }
 
@@ -545,19 +560,22 @@ export class Keeper {
     if (this.#exits.length > max_kept_exits) this.#exits.shift();
   }
 
-  /** Resolves when it is on disk; one after the other. */
+  /** Changes the state file, and resolves when the change is on disk. Changes are written one at a time. */
   #save(change: (file: KeeperFile) => KeeperFile): Promise<void> {
     const saved = this.#saving.then(async () => {
       const file = change(this.#file);
       await saveKeeperFile(this.#options.file_path, file);
       this.#file = file;
     });
-    this.#saving = saved.catch(() => undefined); // whoever asked for it is told
+    this.#saving = saved.catch(() => undefined); // The caller gets the error through `saved`.
     return saved;
   }
 }
 
-/** A step's program has no epoch to release, and no other agent can save it. */
+/**
+ * Excludes the programs of job steps, which have no tag. They have no epoch to release, and die with their agent, so a
+ * quick restart of the agent does not help them.
+ */
 function isGuardedGuest(process: KeptProcess): boolean {
   return process.protected && process.tag !== '';
 }

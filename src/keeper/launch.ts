@@ -1,8 +1,10 @@
 /**
- * How a guest is started so that nothing can run that nobody fences: `setpriv` ties its life to the keeper's, then a
- * shell makes sure that the keeper was still there when that took effect, joins the guest's cgroup, gives up the keeper's
- * protection from the OOM killer, and only then becomes the guest.
- * The parent-death signal survives these execs, since none of them changes privileges. A sandbox sets it again.
+ * Starts a guest so that it can never run without a keeper to fence it. `setpriv` sets a parent-death signal. A shell
+ * then checks that the keeper was still alive at that point, joins the guest's cgroup, drops the keeper's protection
+ * from the OOM killer, and executes the guest's program.
+ *
+ * The parent-death signal survives these execs, because none of them changes privileges. A sandbox, which does change
+ * them, sets the signal again.
  */
 import { accessSync, constants, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -11,7 +13,10 @@ import { commandLine } from './proc-stat.ts';
 
 const script_name = 'skein-launch';
 
-/** Constant text: everything that varies comes as an argument. $1 keeper's pid, $2 `cgroup.procs` or '', then the guest. */
+/**
+ * Nothing variable is inserted into this script. $1 is the keeper's pid, $2 is the path of `cgroup.procs` or empty, and
+ * the other arguments are the guest's command.
+ */
 const script = `${launch_marker}[ "$PPID" = "$1" ] || exit 125
 if [ -n "$2" ]; then echo 0 > "$2" || exit 125; fi
 read -r score < /proc/self/oom_score_adj
@@ -53,13 +58,13 @@ export function launchArguments(
   ];
 }
 
-/** Whether the process has become the guest; false also when it is already gone. */
+/** Whether the launch script has executed the guest's program. It returns false if the process is gone. */
 export function isLaunched(pid: number): boolean {
   const line = commandLine(pid);
   return line !== '' && !line.includes(launch_marker);
 }
 
-/** Of the auxiliary vector: see getauxval(3). */
+/** The key AT_SECURE in a process's auxiliary vector; see getauxval(3). */
 const at_secure = 23n;
 
 /**
@@ -72,7 +77,7 @@ export function isUntied(pid: number): boolean {
     return words.some((key, at) => at % 2 === 0 && key === at_secure && words[at + 1] !== 0n);
   } catch (error) {
     if (!['ENOENT', 'ESRCH', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
-    // One that lives and hides it has other privileges than ours.
+    // If the process is alive but its auxiliary vector is unreadable, its privileges differ from the keeper's.
     return isLaunched(pid);
   }
 }

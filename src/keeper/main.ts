@@ -1,8 +1,9 @@
 /**
- * `skeind`: keeper --data DIR --run DIR -- AGENT_ARGV...
- * The parent of the agent and of the guests. On SIGTERM it asks the agent to stop (10 s), drops the master IP and ends
- * the guests, which cannot outlive it. On SIGHUP it starts the agent anew, from the files that are there by now, and
- * guests run on.
+ * The entry point of `skeind`: keeper --data DIR --run DIR -- AGENT_ARGV...
+ *
+ * The keeper is the parent of the agent and of the guests. On SIGTERM it gives the agent 10 s to stop, removes the
+ * master IP and kills the guests, which cannot outlive it. On SIGHUP it restarts the agent from the installed files,
+ * and the guests keep running.
  */
 import { mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -26,7 +27,7 @@ interface Arguments {
   readonly agent_argv: readonly string[];
 }
 
-/** For one run of the master IP script; the driver removes the address itself afterwards. */
+/** The timeout for one run of the master IP script. After it, the driver removes the address itself. */
 const master_script_timeout_ms = 10_000;
 
 const usage = 'usage: keeper --data DIR --run DIR -- AGENT_ARGV...';
@@ -58,7 +59,7 @@ function testRestartDelay(env: NodeJS.ProcessEnv): { readonly most_restart_delay
   return { most_restart_delay_ms: delay_ms };
 }
 
-/** W that is asked of the watchdog. */
+/** Returns the timeout to request from the watchdog. */
 function watchdogSeconds(env: NodeJS.ProcessEnv): number {
   const text = env['SKEIN_WATCHDOG_S'] || '5';
   const wanted_s = Number(text);
@@ -68,8 +69,8 @@ function watchdogSeconds(env: NodeJS.ProcessEnv): number {
 }
 
 /**
- * Ends what an earlier keeper left behind. While its watchdog runs on, that is taken over only once nothing is left:
- * otherwise it is to reset this host.
+ * Kills the processes that an earlier keeper left behind. If some survive and that keeper's watchdog is still running,
+ * this throws, so that the watchdog is not taken over and resets the host.
  */
 function sweepLeftovers(freezer: Freezer, watchdog_runs: boolean): number {
   const swept = sweepGroups(freezer);
@@ -98,7 +99,7 @@ async function run({ data_dir, run_dir, agent_argv }: Arguments): Promise<void> 
   const path = process.env['SKEIN_WATCHDOG'] || '/dev/watchdog';
   const swept = sweepLeftovers(freezer, isLeftRunning(path));
   const cpusets = enableCpusets(freezer);
-  // Before the watchdog is taken over, which stops it.
+  // Leftover Xen domains must be destroyed first, because `findWatchdog` stops the watchdog that would fence them.
   await new DomainRecords(data_dir, boot.file.boot).sweep(log);
   const watchdog = findWatchdog(path, watchdogSeconds(process.env));
   log('keeper started', {
@@ -148,7 +149,7 @@ async function run({ data_dir, run_dir, agent_argv }: Arguments): Promise<void> 
   keeper.start();
 }
 
-// A reader of our log that went away must not take the guests with it.
+// A broken log pipe must not crash the keeper, because the guests would die with it.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);
 Promise.try(() => run(parseArguments(process.argv.slice(2)))).catch((error: Error) => {
   log('keeper cannot start', { error: error.message });

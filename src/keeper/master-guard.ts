@@ -1,7 +1,7 @@
 /**
- * The master address, from the keeper's side. Guarantees: the address that this host may hold is on disk before the
- * agent may start it; it is let go when the deadline passes or the agent is gone, and after the keeper's own death by
- * the next keeper. It never starts the address, and it does not stop trying until the address is gone.
+ * Ensures that a host that no longer leads the cluster gives up the master IP. The address is recorded on disk before
+ * the agent may add it. The keeper removes it when its deadline passes or the agent is gone, and retries until that
+ * succeeds. If the keeper dies, the next keeper finds the record and removes the address. The keeper never adds it.
  */
 import type { MasterIpDriver, MasterIpParams } from '../drivers/master-ip/types.ts';
 import { sleep } from '../runtime/sleep.ts';
@@ -12,9 +12,9 @@ export interface MasterGuardOptions {
   readonly now_ms: () => number;
   /** Calls `fn` once, in `delay_ms`; returns what cancels it. */
   readonly after: (delay_ms: number, fn: () => void) => () => void;
-  /** Loaded only when needed. */
+  /** Loads the driver, which is needed only to remove the address. */
   readonly driver: () => Promise<Pick<MasterIpDriver, 'stop' | 'holds'>>;
-  /** Durable when it resolves; one after the other. */
+  /** Saves the record, and resolves when it is durable. Calls must take effect in order. */
   readonly persist: (params: MasterIpParams | null) => Promise<void>;
   readonly onDropped: (params: MasterIpParams, error: string) => void;
   readonly log: (message: string, fields?: Record<string, unknown>) => void;
@@ -27,29 +27,29 @@ const last_retry_ms = 10_000;
 export class MasterGuard {
   readonly #options: MasterGuardOptions;
   #params: MasterIpParams | null;
-  /** What is on disk, or about to be: what may have to be let go of by the next keeper. undefined: nobody knows. */
+  /** The address that is recorded, or being recorded, for the next keeper. It is undefined after a failed write. */
   #noted: MasterIpParams | null | undefined;
-  /** Resolves when all that was to be noted is on disk, or was refused. */
+  /** Resolves when all writes of the record so far have succeeded or failed. */
   #noting: Promise<unknown> = Promise.resolve();
-  /** Why the last announcement could not be noted down; '' if it was. */
+  /** Why the address from the last call of `set` could not be recorded. It is empty if there was no error. */
   #refusal = '';
   #deadline_ms = 0;
   #releasing: Promise<void> | null = null;
   #closed = false;
 
-  /** @param held what the last keeper noted down. */
+  /** @param held the address that the previous keeper recorded */
   constructor(options: MasterGuardOptions, held: MasterIpParams | null) {
     this.#options = options;
     this.#params = held;
     this.#noted = held;
   }
 
-  /** The agent leads until `deadline_ms`, or (0 or no parameters) has let go of the address itself. */
+  /** Allows the address until `deadline_ms`. A deadline of 0 or null parameters mean that the agent has removed it. */
   set(deadline_ms: number, params: MasterIpParams | null): void {
     this.#refusal = '';
     if (params === null || deadline_ms === 0) {
       this.#deadline_ms = 0;
-      // A release under way finishes and notes it itself: until then nobody knows that the address is gone.
+      // A removal that is under way clears the record itself. Until it ends, the address may still be present.
       if (this.#releasing === null) this.#forget();
       return;
     }
@@ -63,31 +63,33 @@ export class MasterGuard {
     this.check();
   }
 
-  /** Lets go when the deadline has passed. */
+  /** Starts to remove the address if its deadline has passed. */
   check(): void {
     if (this.#params !== null && this.#releasing === null && this.#options.now_ms() >= this.#deadline_ms)
       this.#release();
   }
 
-  /** When to check again; null: nothing is held. */
+  /** Returns when to call `check` again, or null if there is no address or it is already being removed. */
   nextMs(): number | null {
     return this.#params === null || this.#releasing !== null ? null : this.#deadline_ms;
   }
 
-  /** The agent died, or the keeper ends. */
+  /** Removes the address now, because there is no agent or the keeper is shutting down. */
   drop(): void {
     this.#deadline_ms = 0;
     this.check();
   }
 
-  /** Resolves when no release is under way. */
+  /** Resolves when no removal is under way. */
   async idle(): Promise<void> {
     while (this.#releasing !== null) await this.#releasing;
   }
 
-  /** Like {@link idle}, and all is noted down; rejects when the last announcement was not: then the address must not be started. */
+  /**
+   * Waits for all removals and writes. Rejects if the address could not be recorded: the agent must then not add it.
+   */
   async settled(): Promise<void> {
-    // Either may begin while the other is waited for.
+    // A write may begin during the wait for a removal, and the other way round.
     for (let noting: unknown = null; noting !== this.#noting; ) {
       noting = this.#noting;
       await noting;
@@ -96,12 +98,15 @@ export class MasterGuard {
     if (this.#refusal !== '') throw new Error(this.#refusal);
   }
 
-  /** Ends the retries: the next keeper goes on with them. */
+  /** Stops retrying the removal. The next keeper continues it. */
   close(): void {
     this.#closed = true;
   }
 
-  /** A disk that takes nothing must not end the keeper, and the guests with it; one that is slow must not hold it up. */
+  /**
+   * Writes the record in the background. A slow disk must not block the keeper, and a failed write must not crash it,
+   * because the guests would die with it.
+   */
   #note(params: MasterIpParams | null): void {
     if (this.#noted !== undefined && isSame(params, this.#noted)) return;
     this.#noted = params;
@@ -119,7 +124,7 @@ export class MasterGuard {
     this.#noting = Promise.all([this.#noting, noting]);
   }
 
-  /** An old note does no harm: the next keeper lets go of the address once more. */
+  /** Clears the record. A failure is harmless, because the next keeper then only removes the address once more. */
   #forget(): void {
     this.#params = null;
     this.#note(null);
@@ -140,7 +145,8 @@ export class MasterGuard {
       if (error !== '')
         this.#options.log('error while removing the master IP', { ip: params.ip, gone, error });
       if (gone) {
-        // An announcement that came meanwhile keeps its note: its start comes after this.
+        // If the agent has called `set` again meanwhile, the record stays, because the agent is about to add the
+        // address.
         if (this.#params === params && this.#deadline_ms <= this.#options.now_ms()) this.#forget();
         this.#options.onDropped(params, error);
         return;

@@ -1,6 +1,6 @@
 /**
- * Checks what the agent sent before anything trusts it. By hand, since the keeper must stay small. A bad line changes
- * nothing and is named in the answer.
+ * Validates the agent's messages. It uses no schema library, because the keeper must stay small. An invalid message
+ * changes nothing, and the error says what is wrong with it.
  */
 import type { MasterIpParams } from '../drivers/master-ip/types.ts';
 import type { Cpuset, KeptDomain, ProcessSpec } from '../drivers/process/types.ts';
@@ -8,7 +8,7 @@ import type { KeeperInput } from './keeper-protocol.ts';
 
 export type ParsedInput =
   | { readonly ok: true; readonly input: KeeperInput }
-  /** `id`: whom to answer; null when the line asks for no answer. */
+  /** `id` identifies the request to reply to. It is null if the message expects no reply. */
   | { readonly ok: false; readonly id: number | null; readonly error: string };
 
 type Fields = Record<string, unknown>;

@@ -10,14 +10,14 @@ export interface ProcStat {
   readonly process_group: number;
   readonly session: number;
   readonly is_kernel_thread: boolean;
-  /** Clock ticks after boot: with the id it names one process for ever. */
+  /** The start time in clock ticks after boot. It tells apart processes that have had the same pid. */
   readonly start_ticks: number;
 }
 
 /** PF_KTHREAD among a process's flags. */
 const kernel_thread_flag = 0x200000;
 
-/** null: no such process. */
+/** Returns null if the process does not exist. */
 export function procStat(pid: number): ProcStat | null {
   let text: string;
   try {

@@ -1,8 +1,12 @@
 /**
- * The processes that the keeper is the parent of, or has adopted.
- * Guarantees: one process a name; nothing protected is started without
- * a live lease; `kill` answers only when the kernel shows that nothing of it executes any more; every start is in the
- * table before anything else can happen, so that the fence sees it.
+ * The processes that the keeper has started or adopted. A protected process may run only under the host's lease, and is
+ * fenced (frozen or killed) when the lease expires. For a Xen guest, the process monitors a domain, which must be
+ * paused or destroyed with it.
+ *
+ * - Each name has at most one process.
+ * - No protected process starts without a valid lease.
+ * - `kill` resolves only when the kernel shows that the process and its children are gone.
+ * - A new process enters the table synchronously, so fencing cannot miss it.
  */
 import { type ChildProcess, spawn as spawnChild } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
@@ -36,15 +40,18 @@ interface Entry {
   readonly group: group.FreezerGroup;
   readonly ready: Promise<{ readonly pid: number }>;
   readonly domain?: XenDomain;
-  /** Resolves when its domain is gone. Set once it is dying. */
+  /** Resolves when the Xen domain is gone. It is set when the process is killed. */
   destroyed?: Promise<void>;
-  /** Its storage keeps its pending writes from the next owner. */
+  /** The guest's storage prevents its pending writes from reaching the host that takes the instance over. */
   fenced_io?: boolean;
   paused_proven: boolean;
   frozen: boolean;
-  /** Thawed by `letGo` alone. */
+  /** The process was frozen by `hold`. Only `letGo` thaws it; a renewed lease does not. */
   held: boolean;
-  /** It is held, and was seen to run no code, although some of its threads still wait for storage that fences itself. */
+  /**
+   * The held guest was seen to run no code, although some threads still wait for I/O in the kernel. This is accepted as
+   * frozen only with `fenced_io`.
+   */
   in_kernel: boolean;
   dying: boolean;
   ended: { readonly code: number | null; readonly signal: string | null } | null;
@@ -54,18 +61,18 @@ export interface ProcessTableOptions {
   readonly freezer: group.Freezer;
   readonly domains: DomainRecords;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Asked at the very moment of a start: why nothing protected may be started now; '' when it may. */
+  /** Returns why no protected process may start now, or an empty string. It is called at the moment of each start. */
   readonly refusal: () => string;
   readonly onExit: (exit: ProcessExit) => void;
   readonly log: (message: string, fields?: Record<string, unknown>) => void;
 }
 
-/** Far above any host's guests; a loop of starts must not take the host down. */
+/** No host runs this many guests. The limit keeps a runaway loop of starts from overloading the host. */
 export const max_processes = 1024;
 const launch_timeout_ms = 10_000;
-/** Between two looks whether all of a process is gone: whoever is to start it again waits for that. */
+/** The longest interval between checks that a process is gone. It is short, because a restart waits for the result. */
 const longest_look_ms = 50;
-/** The fence ends what is not proven to stand still by then, whatever happens here. */
+/** How long `hold` waits. Regardless of this, a guest that is not proven to be paused is killed when fencing is due. */
 const hold_timeout_ms = 5_000;
 const hold_look_ms = 5;
 const log_tail_bytes = 2048;
@@ -89,7 +96,7 @@ export class ProcessTable {
     this.#options = options;
   }
 
-  /** @throws Error in words for a person: taken name, no lease, no setpriv, or what exec said. */
+  /** Rejects with a readable message if the name is taken, the lease or setpriv is missing, or the exec fails. */
   spawn(spec: ProcessSpec): Promise<{ readonly pid: number }> {
     const present = this.#entries.get(spec.name);
     if (present !== undefined) {
@@ -109,8 +116,8 @@ export class ProcessTable {
   }
 
   /**
-   * A step's program, which has started nothing yet, is protected from here on, with all that it starts.
-   * @throws Error without a lease, or when there is no such process
+   * Makes a job step's program a protected process, with all its future children. It must have no children yet.
+   * @throws Error without a lease, or if the process does not exist
    */
   adopt(pid: number): void {
     const spec = { name: `${step_prefix}${pid}`, tag: '', protected: true, log_file: '/dev/null' };
@@ -134,7 +141,7 @@ export class ProcessTable {
     group.joinGroup(entry.group, pid);
   }
 
-  /** Their agent is gone: the next one begins these steps anew. */
+  /** Kills the programs of job steps after their agent has gone. The next agent restarts those steps. */
   killAdopted(): void {
     for (const [name, entry] of this.#entries) if (name.startsWith(step_prefix)) this.#kill(entry);
   }
@@ -216,7 +223,7 @@ export class ProcessTable {
     return sockets;
   }
 
-  /** Resolves when exec has succeeded. Polls: a start takes a few milliseconds, and there is nothing to be told by. */
+  /** Resolves when the exec has succeeded. It polls, because no event reports that, and it takes only milliseconds. */
   async #launched(spec: ProcessSpec, pid: number, exited: Promise<void>): Promise<{ readonly pid: number }> {
     let over = false;
     void exited.then(() => {
@@ -248,7 +255,7 @@ export class ProcessTable {
     return { pid };
   }
 
-  /** SIGKILL; resolves when nothing of it executes any more. */
+  /** Sends SIGKILL, and resolves when the process and its children are gone. */
   async kill(name: string, timeout_ms: number): Promise<void> {
     const entry = this.#entries.get(name);
     if (entry === undefined) return;
@@ -256,7 +263,7 @@ export class ProcessTable {
     let waited_ms = 0;
     for (let step_ms = 2; this.#entries.get(name) === entry; step_ms = Math.min(step_ms * 2, 100)) {
       if (waited_ms >= timeout_ms) {
-        // Callers rely on the other message to mean that the guest runs no code.
+        // Callers take the "after SIGKILL" error below to mean that the guest runs no code, which is not certain here.
         if (entry.domain?.halted === false)
           throw new Error(
             `the Xen domain of ${name} was not destroyed within ${timeout_ms / 1000} s, and may be running`,
@@ -283,7 +290,7 @@ export class ProcessTable {
     }));
   }
 
-  /** What the fence decides over: those already sent SIGKILL are past deciding. */
+  /** Lists the processes for the fencing decision. Those that were already sent SIGKILL need no decision. */
   fenceView(): readonly FenceProcess[] {
     return [...this.#entries.values()]
       .filter((entry) => !entry.dying)
@@ -296,7 +303,7 @@ export class ProcessTable {
       }));
   }
 
-  /** The guests that are safe once they are frozen, whatever they were doing. */
+  /** Lists the guests that can be frozen safely without draining their I/O first. */
   holdable(): readonly FenceProcess[] {
     return this.fenceView().filter(({ name }) => {
       const spec = this.#entries.get(name)?.spec;
@@ -304,7 +311,7 @@ export class ProcessTable {
     });
   }
 
-  /** For the watchdog: one that was sent SIGKILL counts until the kernel shows that it is gone. */
+  /** Counts protected processes for the watchdog. A killed one is unproven until the kernel shows that it is gone. */
   guarded(): Guarded {
     const present = [...this.#entries.values()].filter(({ spec }) => spec.protected);
     const unproven = present.filter(
@@ -318,7 +325,7 @@ export class ProcessTable {
     if (entry !== undefined) entry.paused_proven = proven;
   }
 
-  /** Freezes it until `letGo`. Resolves when the kernel shows that nothing of it executes: that is its proof. */
+  /** Freezes a guest until `letGo`. Resolves, and marks it as paused, when the kernel shows that it runs no code. */
   async hold(name: string, fenced_io = false): Promise<void> {
     const entry = this.#entries.get(name);
     if (entry === undefined) throw new Error(`${name} is not running`);
@@ -340,7 +347,7 @@ export class ProcessTable {
     entry.paused_proven = true;
   }
 
-  /** It goes on as it was. false: it was not held. */
+  /** Thaws a guest that `hold` froze. Returns false if it was not held. */
   letGo(name: string): boolean {
     const entry = this.#entries.get(name);
     if (entry === undefined || !entry.held) return false;
@@ -350,13 +357,13 @@ export class ProcessTable {
     return true;
   }
 
-  /** Synchronous, for the fence: the signal is sent when it returns. */
+  /** Sends SIGKILL before it returns, as fencing requires, and does not wait for the exit. */
   killNow(name: string): void {
     const entry = this.#entries.get(name);
     if (entry !== undefined) this.#kill(entry);
   }
 
-  /** What cannot even be asked to freeze is killed; false then. */
+  /** Asks the kernel to freeze the process. If the request fails, it kills the process and returns false. */
   freezeNow(name: string): boolean {
     const entry = this.#entries.get(name);
     if (entry === undefined) return false;
@@ -376,7 +383,9 @@ export class ProcessTable {
     }
   }
 
-  /** Whether the kernel confirms it; of one that is gone or dying there is nothing left to prove. */
+  /**
+   * Whether the kernel confirms the freeze. It is also true for a gone, killed or thawed process, which needs no proof.
+   */
   isProvenFrozen(name: string): boolean {
     const entry = this.#entries.get(name);
     return entry === undefined || entry.dying || !entry.frozen || standsStill(entry);
@@ -397,7 +406,7 @@ export class ProcessTable {
     }
   }
 
-  /** After a failure, it is unknown whether the domain is paused. */
+  /** Kills the guest if pausing or resuming its Xen domain fails, because the domain's state is then unknown. */
   #orKill(entry: Entry, change: Promise<void> | undefined): void {
     change?.catch((error: Error) => {
       if (entry.dying) return;
@@ -425,7 +434,7 @@ export class ProcessTable {
 
   #ended(entry: Entry, code: number | null, signal: string | null): void {
     entry.ended = { code, signal };
-    this.#kill(entry); // what its leader left behind in the group
+    this.#kill(entry); // Children of the process may remain in its group.
     void this.#bury(entry);
   }
 
@@ -457,7 +466,7 @@ function standsStill(entry: Entry): boolean {
   return isGroupStill(entry) && isDomainStill(entry);
 }
 
-/** The last lines of a log; the reason it cannot be read when that is so. */
+/** Returns the end of a log file, or the reason why it cannot be read. */
 function readTail(path: string): string {
   try {
     const fd = openSync(path, 'r');

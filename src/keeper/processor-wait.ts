@@ -1,14 +1,17 @@
-/** An agent that waits for a processor is not hung. A new one would wait as well, and add to the load. */
+/**
+ * Extends the agent's heartbeat timeout by the time that it has waited for a processor. Such an agent is not hung, and
+ * a replacement would wait as well and add to the load.
+ */
 
-/** Waiting does not count as silence, up to this limit. */
+/** The heartbeat timeout is extended by at most this much. */
 export const most_excused_ms = 60_000;
-/** Less than this is not worth another check. */
+/** A smaller extension is not worth another check. */
 const least_excused_ms = 100;
 
 export class ProcessorWait {
   readonly #totalMs: () => number;
   #when_heard_ms = 0;
-  /** How much of its present silence the agent is known to have waited. */
+  /** How long the agent is known to have waited for a processor since its last message. */
   excused_ms = 0;
 
   /** @param totalMs how long the agent has waited for a processor since it started */

@@ -1,8 +1,11 @@
 /**
- * What a keeper promises when it has given guests up: never to start their epochs again (docs/internals/fencing.md, "Evidence",
- * `released`). Guarantees: the processes are gone, what they wrote is flushed, and the promise is on disk before anybody is told; it is signed with the
- * host's own key, since nobody but the keeper may be left here to say it. It goes to any agent that answers, over the
- * port where agents say who they are.
+ * A release is the keeper's promise that it has killed some guests and will never start them again under the same
+ * ownership epochs. It lets them fail over without waiting for the failover timeout (docs/internals/fencing.md,
+ * "Evidence").
+ *
+ * Before a release is sent, the processes are gone, their writes are flushed, and the promise is on disk. The local
+ * agent may be dead, so the keeper signs the release with the host's key and posts it to other agents, on the HTTP port
+ * where they publish their identity.
  */
 import { execFile } from 'node:child_process';
 import { createPrivateKey, sign } from 'node:crypto';
@@ -19,16 +22,16 @@ export interface Release {
 }
 
 export interface SignedRelease {
-  /** The release as JSON: what is signed is these very characters. */
+  /** The release as JSON. The signature covers exactly this text. */
   readonly text: string;
   /** Ed25519, in base64. */
   readonly signature: string;
 }
 
-/** The epochs that a host never starts again, by instance: this one and all before. */
+/** Maps an instance's UUID to its highest released epoch. The host never starts that epoch or an earlier one again. */
 export type Released = Readonly<Record<string, number>>;
 
-/** A guest's `uuid:epoch`; null for what is no guest. */
+/** Parses a guest's process tag, `uuid:epoch`. Returns null for the tag of any other process. */
 export function epochOf(tag: string): { readonly uuid: string; readonly epoch: number } | null {
   const [, uuid = '', epoch = ''] = /^([^:]+):(\d+)$/.exec(tag) ?? [];
   return uuid === '' ? null : { uuid, epoch: Number(epoch) };
@@ -40,8 +43,9 @@ export function isReleased(released: Released, tag: string): boolean {
 }
 
 /**
- * What a guest had written is where its successor reads it: one that was killed may have left pages of a network file system
- * behind. @throws Error when that cannot be said in time
+ * Flushes the shared file systems. A killed guest may have left writes in the page cache, and they must reach the
+ * server before the instance starts on another host.
+ * @throws Error if the flush fails or times out
  */
 export async function flushDisks(
   mounts = sharedMounts(readFileSync('/proc/self/mounts', 'utf8')),
@@ -54,7 +58,7 @@ export async function flushDisks(
       if (error === null) resolve();
       else reject(new Error(`the disks could not be flushed: ${error.message}`));
     });
-    // Not its own timeout: while it waits for a server that is gone it dies by no signal.
+    // The timeout of `execFile` waits for the exit, but no signal ends a `sync` that waits for an unreachable server.
     const timer = setTimeout(() => {
       sync.kill('SIGKILL');
       reject(new Error(`the disks could not be flushed within ${timeout_ms / 1000} s`));
@@ -62,7 +66,7 @@ export async function flushDisks(
   });
 }
 
-/** What other hosts mount too, by type. Of a local file system nobody else reads. */
+/** The types of file system that other hosts may mount too. Local ones need no flush, as no other host reads them. */
 const shared_types =
   /^(nfs|cifs|smb|ceph|fuse|gluster|ocfs2|gfs2|lustre|beegfs|gpfs|panfs|orangefs|afs|9p|virtiofs)/;
 
@@ -79,7 +83,7 @@ const flush_timeout_ms = 10_000;
 
 /** DER of an Ed25519 private key in PKCS #8, up to its 32 bytes. */
 const pkcs8_head = Buffer.from('302e020100300506032b657004220420', 'hex');
-/** Private and public half, at the end of identity.key (a protobuf of libp2p's). */
+/** The length of the private and the public key together. They end identity.key, which is a libp2p protobuf. */
 const key_bytes = 64;
 
 export function signRelease(data_dir: string, release: Release): SignedRelease {
@@ -91,15 +95,15 @@ export function signRelease(data_dir: string, release: Release): SignedRelease {
 }
 
 const first_pause_ms = 200;
-/** Guests wait for it. */
+/** Retries stay frequent, because the failover of the guests waits for the release. */
 const longest_pause_ms = 1_000;
 const request_timeout_ms = 3_000;
-/** What an agent needs at most to have it in the log, where nothing is wrong. */
+/** The delay before more agents are tried. A healthy agent commits a release to the Raft log within this time. */
 const next_ones_ms = 250;
-/** By then silence has said the same. */
+/** By this time the failover timeout has passed, so the release is no longer needed. */
 const give_up_ms = 120_000;
 
-/** Resolves with whether an agent has taken it, that is, whether it is in the log. */
+/** Sends the release to other agents. Resolves to whether one of them has committed it to the Raft log. */
 export async function tellRelease(
   signed: SignedRelease,
   urls: readonly string[],
@@ -119,9 +123,10 @@ export async function tellRelease(
     });
   const until_ms = performance.now() + timeout_ms;
   let is_over = false;
-  // Each by itself: one that is silent holds up no other that had no leader to turn to a moment ago.
+  // Each agent has its own retry loop, so an unreachable one does not delay the retry of one that briefly had no
+  // leader.
   const tell = async (url: string, at: number): Promise<void> => {
-    // One, then two more, then four: each that takes it writes it into the log.
+    // Agents are tried in waves of one, two, four and so on, because each that accepts adds an entry to the Raft log.
     await sleep(timers, Math.floor(Math.log2(at + 1)) * next_ones_ms);
     for (let pause_ms = first_pause_ms; ; pause_ms = Math.min(2 * pause_ms, longest_pause_ms)) {
       if (!is_over && (await post(url))) return;
@@ -130,7 +135,7 @@ export async function tellRelease(
       await sleep(timers, pause_ms);
     }
   };
-  // One is enough: others may be gone, and what is released next waits for this.
+  // One acceptance is enough. Other agents may be down, and waiting for them would delay the next release.
   const is_taken = await Promise.any(urls.map(tell)).then(
     () => true,
     () => false,

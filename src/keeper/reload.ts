@@ -1,24 +1,28 @@
 /**
- * What the keeper does while the agent is replaced on request (docs/internals/fencing.md, "Reloads"). No agent pauses the
- * guests in that time, so the keeper holds them itself before the fence would kill them. The fence itself does not change.
+ * What the keeper does while the agent is replaced on request (docs/internals/fencing.md, "Reloads"). Guests that still
+ * run when the lease has expired are killed, and during a reload no agent pauses them. The keeper therefore holds
+ * (freezes) them itself shortly before. The rules for fencing do not change.
  */
 import type { FenceLease, FenceProcess } from './fence-action.ts';
 
 export interface ReloadActions {
   readonly hold: readonly string[];
-  /** When to ask again at the latest; null: only when something changes. */
+  /** The latest time for the next call of `actions`, or null if none is needed until something changes. */
   readonly next_ms: number | null;
 }
 
 const nothing: ReloadActions = { hold: [], next_ms: null };
 
-/** K before the deadline, which leaves one and a half K for the kernel to freeze the guests. */
+/**
+ * Guests are held one grace period before the lease expires. They would be killed half a period after it, so the kernel
+ * has one and a half periods to freeze them.
+ */
 function holdAtMs(lease: FenceLease): number {
   return lease.deadline_ms - lease.guard_slack_ms;
 }
 
 export class Reload {
-  /** `leaving`: the old agent is still there, and a lease from it ends nothing. */
+  /** In the phase `leaving`, the old agent still runs, so a lease that it reports does not end the reload. */
   #phase: 'none' | 'leaving' | 'starting' = 'none';
 
   get is_under_way(): boolean {

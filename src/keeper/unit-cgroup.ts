@@ -22,7 +22,7 @@ export function delegatedCgroup(): string | null {
         stdio: ['ignore', 'pipe', 'ignore'],
       },
     ).split('\n');
-    // A lab that some other service started is in that service's cgroup too, but is not its main process.
+    // A test cluster that another service started is in that service's cgroup too, but is not its main process.
     return properties.includes('Delegate=yes') && properties.includes(`MainPID=${process.pid}`) ? path : null;
   } catch {
     // Groups at the root of the hierarchy fence just as well. The keeper logs which place it uses.

@@ -1,7 +1,7 @@
 /**
- * The host's watchdog as the kernel shows it: found, its timeout set and read back, and what it can prove. Opening it
- * starts it; from then on the host is reset when it is not written to for W. Guarantees: one that could not be stopped
- * again (nowayout) is left alone, since it would reset the host whenever skeind is stopped.
+ * Finds the host's watchdog device, sets its timeout, and judges whether fencing can rely on it. Opening the device
+ * starts the watchdog, which then resets the host unless it is petted (written to) within each timeout. A watchdog that
+ * cannot be stopped again (nowayout) is not used, because it would reset the host whenever skeind is stopped.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -17,21 +17,24 @@ import {
 import { basename, join } from 'node:path';
 
 export interface WatchdogFacts {
-  /** The driver's name for it. */
+  /** The name that the driver reports for the watchdog. */
   readonly identity: string;
-  /** W, as read back. */
+  /** The timeout that the driver reports, which may differ from the requested one. */
   readonly timeout_ms: number;
-  /** Why it proves nothing of a host that stands still as a whole, whatever a test says; '' when it may. */
+  /**
+   * Why this watchdog may fail to reset a host that hangs or is paused as a whole, even if it has passed a test. It is
+   * empty if there is no such reason.
+   */
   readonly time_only: string;
 }
 
 export interface WatchdogDevice {
   readonly facts: WatchdogFacts;
-  /** Starts it. @throws Error when somebody else has it. */
+  /** Starts the watchdog. @throws Error if another process has opened it */
   open(): void;
-  /** W begins anew. */
+  /** Restarts the countdown to the reset. */
   pet(): void;
-  /** Stops it. */
+  /** Stops the watchdog, so that it does not reset the host. */
   stop(): void;
 }
 
@@ -40,20 +43,20 @@ export type FoundWatchdog =
   | { readonly device: null; readonly reason: string };
 
 const wdctl_timeout_ms = 3_000;
-/** Longer than this it would hold up every failover of its node for minutes. */
+/** Failover waits for the watchdog, so a longer timeout would delay every failover from this node by minutes. */
 const longest_timeout_ms = 60_000;
 
 const ipmi_parameters = '/sys/module/ipmi_watchdog/parameters';
 /** The values of the module's `action` that end everything on the host. */
 const ipmi_actions = ['reset', 'power_cycle', 'power_off'];
-/** The keeper pets whenever it hears from the agent, and each pet of an IPMI watchdog waits for the controller's answer. */
+/** Limits the rate of pets. The keeper pets on every message of the agent, and an IPMI pet waits for the controller. */
 const least_pet_interval_ms = 100;
 
 const none = (reason: string): FoundWatchdog => ({ device: null, reason });
 
 /**
- * @param path `none` for none
- * @param wanted_s the timeout to set; what the driver makes of it counts
+ * @param path the device, or `none` to use no watchdog
+ * @param wanted_s the timeout to request; the driver may choose another, which is then used
  */
 export function findWatchdog(path: string, wanted_s: number): FoundWatchdog {
   if (path === 'none') return none('disabled by SKEIN_WATCHDOG=none');
@@ -70,7 +73,7 @@ export function findWatchdog(path: string, wanted_s: number): FoundWatchdog {
     );
   if (about('nowayout') !== '0') return cannotBeStopped(path);
   const trouble = setTimeout_s(path, wanted_s);
-  // One that a dead keeper left running was stopped by that.
+  // Setting the timeout stops a watchdog that a dead keeper left running. If it still runs, another process has it.
   if (isLeftRunning(path))
     return none(`${path} is in use, perhaps by systemd's RuntimeWatchdogSec${trouble}`);
   return usable(path, about('identity') ?? basename(sysfsDirectory(path)), about('timeout'), trouble);
@@ -124,14 +127,17 @@ function isIpmi(path: string): boolean {
 }
 
 /**
- * Whether it may be running before this keeper has opened it: an earlier one died while it guarded something, or somebody else
- * has it. The IPMI driver does not tell, so its watchdog is assumed to run.
+ * Whether the watchdog may be running before this keeper has opened it, because an earlier keeper died without stopping
+ * it or another process uses it. The IPMI driver does not report this, so its watchdog is assumed to run.
  */
 export function isLeftRunning(path: string): boolean {
   return isIpmi(path) || read(join(sysfsDirectory(path), 'state')) === 'active';
 }
 
-/** By util-linux: Node has no ioctl. Not every driver takes every value, so what counts is read back. */
+/**
+ * Uses `wdctl`, because Node has no ioctl. Returns the text of an error, or an empty string. Not every driver accepts
+ * every value, so the caller must read the timeout back.
+ */
 function setTimeout_s(path: string, wanted_s: number): string {
   try {
     execFileSync('wdctl', ['--settimeout', String(wanted_s), path], {
@@ -162,19 +168,19 @@ function isVirtual(): boolean {
   );
 }
 
-/** The kernel can, and systemd would: a masked target is a link to /dev/null. */
+/** Whether the kernel supports suspending and a systemd sleep target is not masked (linked to /dev/null). */
 function canSleep(): boolean {
   if ((read('/sys/power/state') ?? '') === '') return false;
   return ['sleep', 'suspend', 'hibernate', 'hybrid-sleep'].some((target) => {
     try {
       return readlinkSync(`/etc/systemd/system/${target}.target`) !== '/dev/null';
     } catch {
-      return true; // no link: not masked
+      return true; // A target without a link is not masked.
     }
   });
 }
 
-/** null: there is none, or it cannot be read. */
+/** Returns null if the file is missing or unreadable. */
 function read(path: string): string | null {
   try {
     return readFileSync(path, 'latin1').trim();
@@ -209,10 +215,10 @@ class KernelWatchdog implements WatchdogDevice {
     if (this.#fd === null) return;
     const fd = this.#fd;
     this.#fd = null;
-    // An IPMI watchdog starts with the first pet after it is opened, so that one is never left out.
+    // An IPMI watchdog starts with the first pet after it is opened, so the rate limit must not skip that pet.
     this.#petted_ms = Number.NEGATIVE_INFINITY;
     try {
-      // The magic character: without it a close lets it run on.
+      // Without this "magic close" character, the watchdog keeps running after the device is closed.
       writeSync(fd, 'V');
     } finally {
       closeSync(fd);

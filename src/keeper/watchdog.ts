@@ -1,8 +1,12 @@
 /**
- * When the keeper keeps the host's watchdog from resetting it (docs/internals/fencing.md, "Rules for the node"). Guarantees: it runs from
- * before the first protected process until the last one is proven gone, and never else; from L + K on it is petted only
- * while every protected process is proven to stand still. Each pet follows a look at the clock with nothing in between,
- * so that a keeper that stood still pets at most once, late: hence the second W in T.
+ * Decides when the keeper pets the watchdog, which otherwise resets the host (docs/internals/fencing.md, "Rules for the
+ * node"). Protected processes are those that may run only under the host's lease.
+ *
+ * The watchdog runs from before the first protected process starts until the last one is proven to be gone. Once the
+ * lease and its grace period have expired, it is petted only while every protected process is proven to be frozen.
+ *
+ * Each pet directly follows a reading of the clock, so a keeper that stalls between the two pets too late at most once.
+ * The failover timeout includes a second watchdog timeout for that case.
  */
 import type { FenceLease } from './fence-action.ts';
 import type { WatchdogDevice, WatchdogFacts } from './watchdog-device.ts';
@@ -10,11 +14,11 @@ import type { WatchdogDevice, WatchdogFacts } from './watchdog-device.ts';
 export interface Guarded {
   /** Protected processes that are not proven gone. */
   readonly present: number;
-  /** Of those, the ones that are not proven to stand still. */
+  /** How many of the present processes are not proven to be frozen. */
   readonly unproven: number;
 }
 
-/** `idle`: it is stopped. `starve`: it runs, and is left to reset the host. */
+/** `idle` means to stop the watchdog. `starve` means to leave it running without pets, so that it resets the host. */
 export function watchdogAction(
   now_ms: number,
   lease: FenceLease,
@@ -27,14 +31,14 @@ export function watchdogAction(
 export interface WatchdogOptions {
   readonly device: WatchdogDevice | null;
   readonly now_ms: () => number;
-  /** Sets a timer; answers what cancels it. */
+  /** Sets a timer, and returns a function that cancels it. */
   readonly after: (delay_ms: number, fn: () => void) => () => void;
   readonly lease: () => FenceLease;
   readonly guarded: () => Guarded;
   readonly log: (message: string, fields?: Record<string, unknown>) => void;
 }
 
-/** Pets within one W. */
+/** How often the watchdog is petted within one timeout. */
 const pets = 4;
 
 export class Watchdog {
@@ -42,7 +46,7 @@ export class Watchdog {
   #runs = false;
   #starves = false;
   #cancel: () => void = () => undefined;
-  /** A test wants it to run out. */
+  /** A test is waiting for the watchdog to reset the host, so it must not be petted. */
   #testing = false;
 
   constructor(options: WatchdogOptions) {
@@ -53,7 +57,10 @@ export class Watchdog {
     return this.#options.device?.facts ?? null;
   }
 
-  /** Before a protected process is started. @throws Error when it cannot be watched over. */
+  /**
+   * Starts the watchdog. Call it before a protected process starts.
+   * @throws Error if the watchdog cannot be started or is being tested
+   */
   begin(): void {
     const { device } = this.#options;
     if (device === null || this.#runs) return;
@@ -71,7 +78,7 @@ export class Watchdog {
     this.#wait();
   }
 
-  /** Something was started, frozen, ended; or time has passed. */
+  /** Pets, starves or stops the watchdog. It runs on a timer, and whenever a process starts, freezes or exits. */
   tend(): void {
     if (!this.#runs || this.#testing) return;
     const { now_ms, lease, guarded, device, log } = this.#options;
@@ -97,7 +104,10 @@ export class Watchdog {
     this.#starves = action === 'starve';
   }
 
-  /** Pets once and never again: a host that is reset now was reset by it. @throws Error while something is guarded */
+  /**
+   * Starts a test: it pets the watchdog once and never again, so that the watchdog resets the host.
+   * @throws Error if protected processes exist, or there is no watchdog
+   */
   runOut(): void {
     const { device, guarded } = this.#options;
     if (device === null) throw new Error('this host has no usable watchdog');
@@ -107,7 +117,7 @@ export class Watchdog {
     device.pet();
   }
 
-  /** The host lives on although it should have been reset. */
+  /** Stops the watchdog after a test that failed to reset the host or could not go on. */
   giveUpTest(): void {
     this.#options.device?.stop();
     this.#testing = false;

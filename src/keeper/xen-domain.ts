@@ -1,6 +1,7 @@
 /**
- * The keeper's hold on a Xen domain, which is no process and dies with nobody (docs/internals/fencing.md, "Xen domains").
- * Only Xen's own list counts as proof. While `xl` hangs or fails nothing is proven, and the watchdog ends the host.
+ * Pauses and destroys Xen domains for the keeper (docs/internals/fencing.md, "Xen domains"). A domain is not a process,
+ * so it does not die with the keeper or with its monitor, the process that creates it. Only Xen's own list is proof
+ * that it is gone. While `xl` hangs or fails nothing is proven, and the watchdog resets the host if the lease expires.
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -37,7 +38,10 @@ export class XenDomain {
   readonly #tools: XenTools;
   /** What is proven since the last {@link pause}. */
   #proof = { paused: false, drained: false };
-  /** The domains that have one pause of the keeper's. Xen counts pauses, so it undoes no other. */
+  /**
+   * The domains that the keeper has paused. Xen counts pauses, so the keeper pauses and unpauses each exactly once, and
+   * leaves other programs' pauses in place.
+   */
   readonly #paused_ids = new Set<number>();
   /** A pause must not overtake an earlier `xl unpause`. */
   #queue: Promise<void> = Promise.resolve();
@@ -65,8 +69,9 @@ export class XenDomain {
   }
 
   /**
-   * Resolves when it is drained, or when something else was asked for. If it rejects, the domain must be destroyed.
-   * @param isMonitorFrozen until then, the monitor could replace the domain with a running one
+   * Pauses the domain. Resolves when its disk requests are drained, or a later call has superseded this one. If it
+   * rejects, the domain must be destroyed.
+   * @param isMonitorFrozen is awaited first, because a running monitor could replace the domain with a running one
    */
   pause(isMonitorFrozen: () => boolean): Promise<void> {
     const proof = { paused: false, drained: false };
@@ -90,7 +95,7 @@ export class XenDomain {
     });
   }
 
-  /** The proof is withdrawn at once. If it rejects, the domain must be destroyed. */
+  /** Resumes the domain. `paused` and `drained` become false at once. If it rejects, the domain must be destroyed. */
   unpause(): Promise<void> {
     this.#proof = { paused: false, drained: false };
     return this.#inTurn(async () => {
@@ -152,7 +157,7 @@ export class DomainRecords {
     try {
       rmSync(join(this.#dir, `${this.#prefix}${uuid}`));
     } catch {
-      // The next keeper finds no such domain.
+      // A leftover record is harmless, because the next keeper finds that the domain no longer exists.
     }
   }
 

@@ -1,13 +1,13 @@
 /**
- * An abort signal with a time limit on the clock handed in. Always cleared by whoever made it. Reasons are texts here and in all
- * of the mesh: an error of its own for each would be most of what a call that nobody waits for any more costs.
+ * An abort signal that fires after a timeout on the given clock. Its creator must always clear it. Abort reasons are
+ * strings, here and in the network code, because creating an Error would be most of the cost of an abandoned call.
  */
 import type { Env } from './env.ts';
 
 export interface Deadline {
   readonly signal: AbortSignal;
   abort(): void;
-  /** Stops the clock; the signal can still be aborted. */
+  /** Cancels the timeout. The signal can still be aborted. */
   clear(): void;
 }
 

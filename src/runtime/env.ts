@@ -4,7 +4,7 @@ import type { KnownLevels } from '../config/levels.ts';
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
 export interface Env {
-  /** Feature levels that this agent can be part of. Absent: those of this version. */
+  /** The cluster feature levels that this agent supports. The default is those of this version. */
   readonly levels?: KnownLevels | undefined;
   /** Boot-time clock in milliseconds; never goes back. */
   now_ms(): number;
@@ -13,12 +13,12 @@ export interface Env {
   after(delay_ms: number, fn: () => void): () => void;
   random(): number;
   uuid(): string;
-  /** So many bytes that nobody can guess. */
+  /** Returns `length` cryptographically random bytes. */
   secret(length: number): Uint8Array;
   log(level: LogLevel, message: string, fields?: Record<string, unknown>): void;
   /**
-   * Writes the reason and ends the process. Status 70: the keeper will not start it into the same failure again and
-   * again. Status 71, when `cause` is a full disk: the keeper tries until there is space.
+   * Logs the reason and exits. The status is normally 70, after which the keeper restarts the agent only a few times.
+   * If `cause` is a full disk (71) or an unsupported feature level (72), the keeper keeps restarting it.
    */
   fatal(reason: string, cause?: unknown): void;
 }

@@ -1,6 +1,6 @@
 /**
- * With which status an agent ends after a failure that it cannot live with: the keeper treats a full disk, which ends
- * some day, other than a broken one, which does not. Pure. The keeper's side is keeper/restart-policy.ts.
+ * Chooses the agent's exit status after a fatal error. The keeper keeps restarting an agent whose disk is full, because
+ * space may be freed, but gives up on one whose disk is broken (see restart-policy.ts).
  */
 import { UnknownLevel } from '../config/levels.ts';
 import { isDiskFull } from '../drivers/process/data-reserve.ts';
@@ -13,7 +13,7 @@ export function fatalStatus(cause: unknown): number {
   return endStatus(cause) ?? fatal_status;
 }
 
-/** The status for what a person mends some day; null: it is nothing of that kind. */
+/** Returns the exit status for a cause that an administrator can fix, or null for any other cause. */
 export function endStatus(cause: unknown): number | null {
   if (cause instanceof UnknownLevel) return unknown_level_status;
   return isDiskFull(cause) ? disk_full_status : null;

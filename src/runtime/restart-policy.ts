@@ -1,7 +1,7 @@
 /**
- * When the keeper starts an agent that has ended. Pure. Guarantees a bounded rate: 0.1 s doubling to 10 s, and no
- * endless loop into a failure that the agent itself called fatal; but what a person mends some day (a full disk, a version
- * that is too old) never keeps an agent down for good.
+ * Decides when the keeper restarts an agent that has exited. The delay doubles from 0.1 s to 10 s. After repeated fatal
+ * errors the agent stays down. If an administrator can fix the cause (a full disk, or a version that is too old), the
+ * keeper never stops trying.
  */
 
 /** The agent's exit status for a broken invariant or a failed disk (EX_SOFTWARE of sysexits.h). */
@@ -10,7 +10,7 @@ export const fatal_status = 70;
 export const disk_full_status = 71;
 /** The agent's exit status when its version does not know the cluster's feature level. */
 export const unknown_level_status = 72;
-/** What the keeper says once, when it begins to wait for a person. */
+/** The exit statuses whose cause an administrator can fix, each with the message that the keeper logs once. */
 export const mended_some_day: ReadonlyMap<number | null, string> = new Map([
   [
     disk_full_status,
@@ -24,14 +24,17 @@ export const mended_some_day: ReadonlyMap<number | null, string> = new Map([
 
 export const first_delay_ms = 100;
 export const max_delay_ms = 10_000;
-/** While guests depend on it: one that lives long enough to renew their lease, and ends again, keeps them running. */
+/**
+ * The longest delay while HA-managed guests run. Even an agent that keeps crashing may then renew the lease often
+ * enough to keep them running.
+ */
 export const max_guarded_delay_ms = 2_000;
 /** An agent that lived this long starts afresh with the shortest delay. */
 export const stable_ms = 60_000;
 export const max_fatal_in_a_row = 5;
 
 export interface RestartState {
-  /** What the next ordinary restart waits. */
+  /** The delay before the next restart after an ordinary exit. */
   readonly delay_ms: number;
   readonly fatal_in_a_row: number;
 }
@@ -40,14 +43,14 @@ export const initial_restart: RestartState = { delay_ms: first_delay_ms, fatal_i
 
 export interface RestartDecision {
   readonly state: RestartState;
-  /** null: stays down until a person acts. */
+  /** The delay before the restart, or null if the agent stays down until an administrator restarts the keeper. */
   readonly wait_ms: number | null;
 }
 
 /**
- * @param status exit status; null when it was ended by a signal.
- * @param most_ms longest delay after an ordinary end or a full disk.
- * @param guards protected processes run
+ * @param status the exit status, or null if a signal ended the agent
+ * @param most_ms the longest delay after an ordinary exit or a full disk
+ * @param guards whether HA-managed guests are running
  */
 export function nextRestart(
   state: RestartState,

@@ -1,17 +1,18 @@
 /**
- * When an agent that is still starting must pause the guests, on the host's boot-time clock. The keeper says so in the
- * environment. Keepers before revision 3 do not, and never tell their deadline, so the time is noted in a file for them.
+ * The time at which an agent that is still starting must pause the guests, so that they are not killed when the lease
+ * expires. It is on the host's boot-time clock. The keeper passes it in the environment. Keepers before revision 3 pass
+ * neither this time nor their deadline, so under them each agent writes it to a file for the next agent.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Milliseconds, or `never` if the agent is not started by a reload. */
+/** The variable holds the time in milliseconds, or `never` if the agent was not started by a reload. */
 export const pause_variable = 'SKEIN_PAUSE_AT_MS';
 
 /** The package's postinst writes this file too, because the agents of earlier releases do not. */
 const notePath = (run_dir: string): string => join(run_dir, 'pause-at');
 
-/** As for a running agent, this leaves 0.35 L to pause the guests. */
+/** Guests are paused after this share of the lease, as a running agent does. The rest is the time for pausing them. */
 const share_of_lease = 0.65;
 
 export function pauseTimeMs(now_ms: number, deadline_ms: number): number {

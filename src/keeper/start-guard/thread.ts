@@ -18,7 +18,7 @@ import type { KeeperInput } from '../keeper-protocol.ts';
 
 export interface GuardOrder {
   readonly keeper_fd: number;
-  /** Of the keeper. */
+  /** The keeper's revision, which tells what it can do itself. */
   readonly revision: number;
   readonly data_dir: string;
   readonly run_dir: string;
@@ -27,7 +27,7 @@ export interface GuardOrder {
 }
 
 const beat_ms = 1_000;
-/** The agent's own requests count from 1. */
+/** The agent numbers its own requests from 1, so it ignores replies with this id. */
 const unused_id = 0;
 
 const order = workerData as GuardOrder;

@@ -1,4 +1,11 @@
-/** Chooses the next step for this host's replica of a DRBD disk (docs/internals/drbd.md). Pure. */
+/**
+ * Pure functions that choose the next step for this host's replica of a DRBD disk (docs/internals/drbd.md).
+ *
+ * The owner is the node on which the instance runs, and the peer is the other replica. DRBD freezes writes when a
+ * primary loses its peer. They may resume only after a `mirror-alone` entry in the Raft log has marked the secondary
+ * replica as out of sync, so that the instance cannot fail over to it. The `record-` steps propose such entries:
+ * `record-alone` that one, `record-in-sync` its opposite, and `record-failed` the failure of the owner's volume.
+ */
 
 import type { ReplicaLink, ReplicationStatus } from '../../../drivers/storage/replication.ts';
 import type { DiskUse } from '../../../drivers/storage/types.ts';
@@ -7,20 +14,24 @@ export type LinkOptions = Pick<ReplicaLink, 'two_primaries' | 'discard_local' | 
 
 /** What the applied Raft log says about this replica. */
 export interface ReplicaRecord {
-  /** `target`: the node that the recorded migration goes to. */
+  /** This node's role for the instance. `target` is the destination of its recorded migration. */
   readonly part: 'owner' | 'target' | 'secondary';
   readonly migrating: boolean;
   readonly in_sync: boolean;
-  /** `none`: the disk has no other replica. */
+  /** The state of the other replica, or `none` if the disk has no other replica. */
   readonly peer: 'in-sync' | 'out-of-sync' | 'none';
   /** The owner's replica is recorded as failed. */
   readonly owner_failed: boolean;
-  /** The cluster was recovered while that was so, and an operator has to choose one of the replicas. */
+  /**
+   * `cluster recover` ran while the owner's replica was failed, so an administrator must choose one of the replicas.
+   */
   readonly contested?: boolean;
 }
 
 export interface ReplicaView {
-  /** It must have been read before `status`. */
+  /**
+   * It must be read before `status`, so that an entry based on an outdated status has an outdated epoch and is refused.
+   */
   readonly record: ReplicaRecord;
   readonly status: ReplicationStatus | null;
   /** The last attempt to bring the device up found no volume, and no job has removed it. */
@@ -31,7 +42,10 @@ export interface ReplicaView {
   readonly configured: boolean;
   /** A connection can only be to the replica that the log names, and not to one that it replaced. */
   readonly knows_peer: boolean;
-  /** The log has the disk, and no permission to write alone is on its way to DRBD. */
+  /**
+   * Whether `record-in-sync` is allowed: the Raft log has the disk, and no permission to write without the peer is
+   * still on its way to DRBD.
+   */
   readonly may_record_sync: boolean;
   /** The options that DRBD was last given; null if they are unknown. */
   readonly link: LinkOptions | null;
@@ -74,7 +88,7 @@ export function isConnected({ connection }: ReplicationStatus): boolean {
 export function decide(view: ReplicaView): Step {
   const { record, status } = view;
   const owns = record.part === 'owner';
-  // These entries are conditional on the epochs, so an outdated record does no harm.
+  // Failures are reported even without a lease. If the record is outdated, so are its epochs, and the entry is refused.
   const urgent = status && (owns ? reportLoss(record, status) : reportFailedVolume(record, status));
   if (urgent !== null) return urgent;
   if (!view.is_current) return wait('this node has no lease');
@@ -98,7 +112,7 @@ function reportLoss(record: ReplicaRecord, status: ReplicationStatus): Step | nu
   const peer_counts = record.peer === 'in-sync';
   if (status.data === 'detached')
     return peer_counts && !record.owner_failed ? { kind: 'record-failed' } : null;
-  // Only the peer has all writes. It is not given up, and the instance fails over.
+  // The owner's volume has failed, so only the peer has all writes. It must stay marked as in sync for the failover.
   if (record.owner_failed && peer_counts && !status.frozen) return null;
   if (status.frozen && !isConnected(status)) return { kind: 'resume-alone' };
   const is_lost = isConnected(status)
@@ -107,7 +121,10 @@ function reportLoss(record: ReplicaRecord, status: ReplicationStatus): Step | nu
   return peer_counts && is_lost ? { kind: 'record-alone' } : null;
 }
 
-/** The owner reports these too, but may be lost before it does. The next guest would then start without the writes since. */
+/**
+ * Reports a failed volume from the secondary's side. The owner reports it too, but may go down first. The guest could
+ * then restart from the failed volume, which lacks the writes made since the failure.
+ */
 function reportFailedVolume(record: ReplicaRecord, status: ReplicationStatus): Step | null {
   if (!record.in_sync || record.owner_failed) return null;
   if (status.data === 'detached') return { kind: 'record-alone' };
@@ -117,7 +134,7 @@ function reportFailedVolume(record: ReplicaRecord, status: ReplicationStatus): S
 function stepDown(record: ReplicaRecord, status: ReplicationStatus): Step | null {
   if (status.role !== 'primary' || (record.part === 'target' && record.in_sync)) return null;
   if (record.in_sync || isConnected(status)) return { kind: 'demote' };
-  // A connection would send its frozen writes to the owner.
+  // This node is a former owner. If it connected, DRBD would send its frozen writes to the new owner.
   if (status.connection !== 'standalone') return { kind: 'disconnect' };
   return { kind: status.frozen ? 'abandon-writes' : 'demote' };
 }
@@ -125,7 +142,7 @@ function stepDown(record: ReplicaRecord, status: ReplicationStatus): Step | null
 function repairDevice({ record, configured }: ReplicaView, status: ReplicationStatus): Step | null {
   if (status.data !== 'detached') return configured ? null : { kind: 'up' };
   if (status.role === 'primary') return null;
-  // It has missed writes, and would look complete again once it is attached.
+  // The volume has missed writes, but would look complete once attached. The Raft log must mark it out of sync first.
   if (record.in_sync && record.peer === 'in-sync') return wait('the local volume has failed');
   return { kind: 'reattach' };
 }
@@ -141,13 +158,15 @@ function ownerStep(
     const is_rival = status.peer_role === 'primary' && !record.migrating;
     if (is_equal && record.peer === 'out-of-sync' && may_record_sync && !is_rival)
       return { kind: 'record-in-sync' };
-    // A former owner that is cut off from the cluster cannot know that it has to step down.
+    // A former owner that is cut off from the cluster does not know that it must step down, so the new owner
+    // disconnects.
     const is_blocked = wanted === 'exclusive' && is_rival;
     return is_blocked && (status.role === 'secondary' || record.peer !== 'in-sync')
       ? { kind: 'disconnect' }
       : null;
   }
-  // If this host crashed as the primary, DRBD resyncs the peer on connecting, and the peer is of no use until that ends.
+  // If this host crashed as the primary, DRBD resyncs the peer on connecting. The peer is unusable until that ends, so
+  // it is marked as out of sync first.
   if (status.data === 'consistent' && record.peer === 'in-sync' && !record.owner_failed)
     return { kind: 'record-alone' };
   // Promoting first keeps a former owner, which may still be primary, from connecting in between.

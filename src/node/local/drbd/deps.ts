@@ -12,7 +12,10 @@ export interface DrbdLoopDeps {
   readonly state: StateView;
   readonly drivers: Pick<Drivers, 'hypervisors' | 'storage'>;
   readonly node_uuid: string;
-  /** null if the node has a valid lease whose index is applied here. */
+  /**
+   * Returns null if the node has a valid lease and has applied the Raft log up to the index that the lease names.
+   * Otherwise it returns the reason why not.
+   */
   mayStart(): string | null;
   /** Resolves when the entry is applied here. Rejects if it was refused or its outcome is unknown. */
   propose(command: Command): Promise<void>;

@@ -1,4 +1,10 @@
-/** Keeps one DRBD device in line with the Raft log. Everything that changes the device takes turns. */
+/**
+ * Keeps one DRBD device in line with the Raft log. Changes to the device run one at a time, each in its own turn. A
+ * pass takes steps until the device is as the Raft log requires.
+ *
+ * DRBD calls its fence-peer handler to ask whether it may write without the other replica, the peer. A kept replica is
+ * one that was replaced, but whose data has not been deleted yet.
+ */
 
 import { default_ha } from '../../../config/defaults.ts';
 import { failed_volume } from '../../../config/disks/drbd.ts';
@@ -16,7 +22,7 @@ import type { ReplicaDeps } from './deps.ts';
 import { type LocalReplica, localSpec, recordedReplica, unrecordedReplica } from './records.ts';
 import { carryOut, type DeviceMemory, pairOf, recordAlone, settingsOf } from './steps.ts';
 
-/** More steps than any sequence needs, in case DRBD keeps undoing one. */
+/** No valid sequence needs this many steps. The limit ends a pass if DRBD keeps undoing a step. */
 const steps_per_pass = 8;
 const retry_min_ms = 500;
 const retry_max_ms = 4_000;
@@ -43,9 +49,9 @@ export class DrbdDevice {
   #questions = 0;
   #status: ReplicationStatus | null = null;
   #problem = '';
-  /** The replica is kept, and its device has been taken down. */
+  /** This node has only a kept replica, and its device has already been taken down. */
   #is_down = false;
-  /** null if the peer's volume has not failed since it was last in sync. */
+  /** Tracks the failures of the peer's volume. It is null if there was none since the peer was last in sync. */
   #failing: Failing | null = null;
   /** Steps that were taken since the device was last settled, and when each may be repeated. */
   readonly #retries = new Map<string, { readonly at_ms: number; readonly wait_ms: number }>();
@@ -102,7 +108,9 @@ export class DrbdDevice {
     }
   }
 
-  /** Answers the fence-peer handler. It does not wait for a turn, because `promote` asks during its own. */
+  /**
+   * Answers the fence-peer handler. Waiting for a turn would deadlock, because DRBD also asks during a `promote` step.
+   */
   async mayWriteAlone(): Promise<boolean> {
     this.#questions += 1;
     try {
@@ -128,7 +136,7 @@ export class DrbdDevice {
     return this.#status?.role === 'primary' && isConnected(this.#status);
   }
 
-  /** null unless this is the owner, and the other replica is out of sync. */
+  /** Returns the progress of the resync, or null unless this node owns the instance and the peer is out of sync. */
   progress(): MirrorLeft | null {
     const [replica, status] = [this.#replica(), this.#status];
     if (replica?.record.part !== 'owner' || replica.record.peer !== 'out-of-sync' || status === null)
@@ -174,7 +182,7 @@ export class DrbdDevice {
     return this.#problem || `DRBD has not completed the step "${step.kind}"`;
   }
 
-  /** A kept replica must not connect: the owner would overwrite it, and take it for its successor. */
+  /** A kept replica must not connect, because the owner would mistake it for its replacement and overwrite it. */
   async #takeDownIfKept(): Promise<void> {
     const { state, node_uuid, replication } = this.#deps;
     const disk = state.get('disks', this.#uuid);
@@ -192,7 +200,7 @@ export class DrbdDevice {
     const status = await deps.replication.status(replica.spec);
     this.#note(replica, status);
     const pair = pairOf(deps, replica);
-    // Replicas that are both in sync were connected to each other by an earlier agent.
+    // If both replicas are in sync, a connection that an earlier agent made must be to the right peer, and can stay.
     if (is_current && replica.mirror.in_sync.length > 1) memory.pair ??= pair;
     const view: ReplicaView = {
       ...{ record: replica.record, status, is_current, wanted, link: memory.link },
@@ -203,7 +211,8 @@ export class DrbdDevice {
         replica.instance !== null &&
         replica.peer_node !== null &&
         secondaryLeaves(deps.state, replica.peer_node),
-      // A permission to write alone that is still on its way could take effect after the next loss of the peer.
+      // The peer is not recorded as in sync while a permission to write alone is on its way to DRBD. That permission
+      // could take effect after the next loss of the peer, which would then miss writes while it is marked as in sync.
       may_record_sync:
         replica.instance !== null &&
         !was_asked &&

@@ -52,7 +52,7 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
     ].filter(({ dev_type }) => usesDrbd(dev_type));
 
   function deviceOf(uuid: string): DrbdDevice {
-    // A host without DRBD disks does not listen for the handler.
+    // The listener for DRBD's fence-peer handler starts with the first device, so a host without DRBD disks has none.
     if (!stopped) unregister ??= deps.replication.onPeerLost((disk) => deviceOf(disk).mayWriteAlone());
     const device = devices.get(uuid) ?? new DrbdDevice(deps, uuid);
     devices.set(uuid, device);
@@ -73,7 +73,8 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
     wake() {
       if (stopped) return;
       if (cancel === null) tick();
-      // The target of a migration waits until the source allows two primaries.
+      // Migrating disks are checked without waiting for the next tick, because the target waits until the source allows
+      // two primaries.
       else
         for (const { uuid, instance } of localDisks())
           if (state.get('instances', instance)?.migration) deviceOf(uuid).check();
@@ -86,7 +87,7 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
   };
 }
 
-/** Job steps use this driver, so that they take turns with the loop. */
+/** Wraps the storage driver for job steps, so that they never change a device at the same time as the loop. */
 function guardedDriver(
   deps: ReplicaDeps,
   storage: StorageDriver,

@@ -16,7 +16,10 @@ export interface LocalReplica {
   readonly peer_node: string | null;
 }
 
-/** A node that is about to get a replica, or has lost one, is not in the disk's `logical_id`, but needs its minor. */
+/**
+ * Adds this node to the disk's `logical_id`. A node that is about to get a replica, or has lost one, is not listed
+ * there, but the driver needs a DRBD minor number for it.
+ */
 export function localSpec(spec: DiskSpec, node_uuid: string): DiskSpec {
   return { ...spec, logical_id: withReplicaOn(spec.logical_id, node_uuid) };
 }

@@ -8,12 +8,12 @@ import { type LocalReplica, replicationIp } from './records.ts';
 
 /** What this agent has told DRBD about a disk. A new agent knows nothing, and tells it again. */
 export interface DeviceMemory {
-  /** See {@link settingsOf}. */
+  /** The value of {@link settingsOf} when the device was last configured. */
   settings: string | null;
-  /** See {@link pairOf}. */
+  /** The value of {@link pairOf} when the device was last connected. */
   pair: string | null;
   link: LinkOptions | null;
-  /** `missing` is a failure, and `removed` is the work of a job. */
+  /** `missing` means that the volume has vanished unexpectedly, and `removed` that a job deleted it. */
   volume: 'present' | 'missing' | 'removed';
   /** A `resume` that failed may still take effect until then. */
   resume_until_ms: number;
@@ -35,7 +35,10 @@ export function pairOf({ state, node_uuid }: ReplicaDeps, { mirror, peer_node }:
   return [mirror.since, replicationIp(state, node_uuid), replicationIp(state, peer_node)].join(' ');
 }
 
-/** Raises the epoch even if the peer is out of sync already, which defeats a `mirror-in-sync` that is still in flight. */
+/**
+ * Marks the secondary replica as out of sync in the Raft log. This raises the disk's epoch even if it was marked
+ * already, so that a `mirror-in-sync` entry that is still in flight is refused.
+ */
 export async function recordAlone(
   { env, propose }: ReplicaDeps,
   { instance, spec, mirror }: LocalReplica,
@@ -55,11 +58,12 @@ async function bringUp(deps: ReplicaDeps, replica: LocalReplica, memory: DeviceM
   const { exists, path, size } = await deps.storage.info(spec);
   if (memory.volume !== 'removed') memory.volume = exists ? 'present' : 'missing';
   if (!exists) throw new Error(`volume ${path} is missing`);
-  // A disk grows while its secondary node is away. The owner's device grows in a job step, or when it is promoted.
+  // The disk may have grown while this secondary node was down. The owner's device grows in a job step, or when it is
+  // promoted.
   if (size < spec.size && replica.record.part !== 'owner') await deps.storage.grow(spec);
   await deps.replication.up(spec);
   memory.settings = settings;
-  // The parameters include network options.
+  // `up` also sets network options, so the options of the link must be set again.
   memory.link = null;
 }
 
@@ -80,14 +84,15 @@ async function connect(
   memory.link = link;
 }
 
-/** Resolves when no guest of the instance can learn of a write any more. */
+/** Kills the local guest, so that it never sees the completion of writes that are about to be discarded. */
 async function silenceGuest({ env, drivers }: ReplicaDeps, instance: Instance): Promise<void> {
   const driver = drivers.hypervisors.get(instance.hypervisor);
   const guests = (await driver?.list()) ?? [];
   const guest = guests.find(({ uuid }) => uuid === instance.uuid);
-  // A held guest is thawed only on its owner.
+  // A held (frozen) guest need not be killed, because it is thawed only on the node that owns the instance.
   if (driver === undefined || guest === undefined || guest.held) return;
-  // The signal is sent at once, but the process cannot exit before its writes end, which the keeper reports.
+  // The process cannot exit before its frozen writes end. The keeper's "after SIGKILL" error is therefore expected, and
+  // means that the guest runs no more code.
   const killed = driver.stop(guest.name, 0).catch((error: Error) => {
     if (!error.message.includes('after SIGKILL')) throw error;
   });
