@@ -40,11 +40,11 @@ const greet = `const s = new (require('node:net').Socket)({ fd: Number(process.e
 test('silent past its time: ended and started again; forgiven when the keeper itself stood still', async () => {
   const { agent, clock, seen } = setUp(`${greet} s.on('data', () => {});`);
   try {
-    assert.equal(agent.silentAtMs(), 1000 + agent_start_timeout_ms);
+    assert.equal(agent.hungAtMs(), 1000 + agent_start_timeout_ms);
     await until('hello', () => seen.lines.length === 1);
     assert.ok(seen.before >= 1, 'asked before the line was read');
     clock.now_ms += agent_timeout_ms + 1;
-    agent.forgive();
+    agent.restartTimeout();
     agent.check();
     assert.equal(seen.gone, 0);
     clock.now_ms += agent_timeout_ms;

@@ -6,12 +6,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Duplex } from 'node:stream';
 import { encodeLine, LineReader } from '../runtime/json-lines.ts';
-import {
-  initial_restart,
-  mended_some_day,
-  nextRestart,
-  type RestartState,
-} from '../runtime/restart-policy.ts';
+import { fixable_exits, initial_restart, nextRestart, type RestartState } from '../runtime/restart-policy.ts';
 import type { KeeperOutput } from './keeper-protocol.ts';
 import { runQueueWaitMs } from './proc-stat.ts';
 import { ProcessorWait } from './processor-wait.ts';
@@ -66,7 +61,7 @@ export class AgentProcess {
    * The message for the last exit, if an administrator must fix its cause. It is not logged again for the same cause,
    * because that cause may be a full disk.
    */
-  #waits_for_person: string | null = null;
+  #fixable_cause: string | null = null;
 
   constructor(options: AgentProcessOptions) {
     this.#options = options;
@@ -104,14 +99,14 @@ export class AgentProcess {
         reader.push(chunk);
       } catch (error) {
         this.#options.log('agent sent an invalid message; killing it', { error: (error as Error).message });
-        this.#cut(running);
+        this.#disconnect(running);
       }
     });
     running.pipe.on('error', (error) =>
       this.#options.log('error on the pipe to the agent', { error: error.message }),
     );
-    running.pipe.once('close', () => this.#cut(running));
-    running.pipe.once('end', () => this.#cut(running));
+    running.pipe.once('close', () => this.#disconnect(running));
+    running.pipe.once('end', () => this.#disconnect(running));
   }
 
   /** Drops the line when there is no agent to read it. */
@@ -122,14 +117,14 @@ export class AgentProcess {
       this.#options.log('agent is not reading its messages; killing it', {
         queued_bytes: running.pipe.writableLength,
       });
-      this.#cut(running);
+      this.#disconnect(running);
       return;
     }
     running.pipe.write(encodeLine(line));
   }
 
   /** Returns the time at which the agent is considered hung unless it sends a message, or null if none runs. */
-  silentAtMs(): number | null {
+  hungAtMs(): number | null {
     const running = this.#running;
     if (running === null || running.gone) return null;
     const { started_ms, heard_ms, wait } = running;
@@ -148,17 +143,17 @@ export class AgentProcess {
   }
 
   /** Restarts the heartbeat timeout after the keeper itself was stalled and could not read the agent's messages. */
-  forgive(): void {
+  restartTimeout(): void {
     if (this.#running !== null && this.#running.heard_ms !== null)
       this.#running.heard_ms = this.#options.now_ms();
   }
 
   check(): void {
-    const silent_at_ms = this.silentAtMs();
-    if (silent_at_ms === null || this.#running === null || this.#options.now_ms() < silent_at_ms) return;
+    const hung_at_ms = this.hungAtMs();
+    if (hung_at_ms === null || this.#running === null || this.#options.now_ms() < hung_at_ms) return;
     if (this.#running.wait.extend()) return;
     this.#options.log('agent sent no heartbeat; killing it', { pid: this.#running.child.pid });
-    this.#cut(this.#running);
+    this.#disconnect(this.#running);
   }
 
   /** Asks the agent to exit. It is then restarted from the installed files, which may be a new version. */
@@ -190,7 +185,7 @@ export class AgentProcess {
   }
 
   /** Closes the pipe and kills the agent. The keeper cannot supervise an agent without a pipe. */
-  #cut(running: Running): void {
+  #disconnect(running: Running): void {
     this.#gone(running);
     // During a shutdown, the agent may close its pipe before it has finished its work.
     if (!this.#stopping) running.child.kill('SIGKILL');
@@ -213,12 +208,12 @@ export class AgentProcess {
     const { guards, most_restart_delay_ms } = this.#options;
     const decision = nextRestart(this.#restart, code, lived_ms, most_restart_delay_ms, guards());
     this.#restart = decision.state;
-    const waits_for_person = mended_some_day.get(code) ?? null;
-    if (waits_for_person === null || this.#waits_for_person !== waits_for_person) {
+    const fixable_cause = fixable_exits.get(code) ?? null;
+    if (fixable_cause === null || this.#fixable_cause !== fixable_cause) {
       this.#options.log('agent ended', { code, signal, lived_ms, restart_in_ms: decision.wait_ms });
-      if (waits_for_person !== null) this.#options.log(waits_for_person);
+      if (fixable_cause !== null) this.#options.log(fixable_cause);
     }
-    this.#waits_for_person = waits_for_person;
+    this.#fixable_cause = fixable_cause;
     this.#options.onDown(decision.wait_ms);
     if (decision.wait_ms === null) {
       this.#options.log(

@@ -56,8 +56,8 @@ export interface KeeperOptions {
 /** The limit on exits that are queued while no agent is connected. The list in `welcome` reveals any others. */
 const max_kept_exits = 1000;
 /** The longest time between checks of a deadline. Timers stop while the host is suspended, but deadlines still pass. */
-const guarded_look_ms = 1000;
-const idle_look_ms = 5000;
+const guarded_poll_ms = 1000;
+const idle_poll_ms = 5000;
 /** A check that runs this much later than planned means that the keeper itself was stalled. */
 const stalled_ms = 2000;
 const agent_stop_timeout_ms = 10_000;
@@ -68,7 +68,7 @@ const end_timeout_ms = 5000;
  */
 const last_kill_timeout_ms = 20_000;
 /** How long a shutdown tries to deliver its release. If this host was the leader, an election must finish first. */
-const farewell_timeout_ms = 10_000;
+const last_release_timeout_ms = 10_000;
 
 export class Keeper {
   readonly #options: KeeperOptions;
@@ -83,7 +83,7 @@ export class Keeper {
   #file: KeeperFile;
   #saving: Promise<void> = Promise.resolve();
   /** The tags whose release is being written to disk. Starting a guest with such a tag is already refused. */
-  readonly #promising = new Set<string>();
+  readonly #releasing_tags = new Set<string>();
   #lease: FenceLease = no_lease;
   #connected = false;
   #exits: ProcessExit[] = [];
@@ -95,7 +95,7 @@ export class Keeper {
   readonly #given_up = new Set<string>();
   /** The tags of fenced guests that are gone, and whose release has not been sent yet. */
   readonly #gone: string[] = [];
-  #telling = false;
+  #is_sending_release = false;
   /** While this is false, high availability is suspended and an expired lease fences no guest. */
   #armed = true;
   #peers: { readonly node: string; readonly urls: readonly string[] } = { node: '', urls: [] };
@@ -196,7 +196,9 @@ export class Keeper {
     this.#watchdog.tend();
     const guarded = left.filter(isGuardedGuest).map(({ tag }) => tag);
     if (guarded.length > 0 && this.#peers.urls.length > 0)
-      await this.#tell(guarded, farewell_timeout_ms).catch((error: Error) => this.#notReleased(error));
+      await this.#sendRelease(guarded, last_release_timeout_ms).catch((error: Error) =>
+        this.#notReleased(error),
+      );
     if (this.#timer !== null) clearTimeout(this.#timer);
     for (let left = 20; !removeFreezer(this.#options.freezer); left -= 1) {
       if (left === 0) {
@@ -246,10 +248,10 @@ export class Keeper {
     this.#master.check();
     if (this.#planned_ms !== null && now_ms > this.#planned_ms + stalled_ms) {
       this.#options.log('the keeper was stalled', { late_ms: now_ms - this.#planned_ms });
-      this.#agent.forgive();
+      this.#agent.restartTimeout();
     }
     this.#agent.check();
-    this.#arm(now_ms, hold_ms ?? actions.next_ms);
+    this.#schedulePoll(now_ms, hold_ms ?? actions.next_ms);
   }
 
   /**
@@ -320,7 +322,7 @@ export class Keeper {
     const present = new Set(this.#table.list().map(({ tag }) => tag));
     const over = tags.filter((tag) => !present.has(tag));
     const gone = over.map(epochOf).filter((found) => found !== null);
-    for (const tag of over) this.#promising.add(tag);
+    for (const tag of over) this.#releasing_tags.add(tag);
     try {
       await this.#save((file) => {
         const released = { ...file.released };
@@ -328,7 +330,7 @@ export class Keeper {
         return { ...file, released };
       });
     } finally {
-      for (const tag of over) this.#promising.delete(tag);
+      for (const tag of over) this.#releasing_tags.delete(tag);
     }
     // Without this message, an agent that recovers from a hang would keep trying to start the released epochs.
     this.#agent.send({ type: 'released', released: this.#file.released ?? {} });
@@ -336,17 +338,17 @@ export class Keeper {
   }
 
   /** Releases the fenced guests that exited while no responsive agent could report it. */
-  async #tellGone(): Promise<void> {
-    if (this.#telling || this.#peers.node === '') return;
-    this.#telling = true;
+  async #releaseGone(): Promise<void> {
+    if (this.#is_sending_release || this.#peers.node === '') return;
+    this.#is_sending_release = true;
     try {
       while (this.#gone.length > 0) {
-        await this.#tell(this.#gone.splice(0));
+        await this.#sendRelease(this.#gone.splice(0));
       }
     } catch (error) {
       this.#notReleased(error as Error);
     } finally {
-      this.#telling = false;
+      this.#is_sending_release = false;
     }
   }
 
@@ -354,7 +356,7 @@ export class Keeper {
    * Sends a release to the other nodes.
    * @throws Error if the guests' writes cannot be flushed, or the release cannot be saved or signed
    */
-  async #tell(tags: readonly string[], timeout_ms?: number): Promise<void> {
+  async #sendRelease(tags: readonly string[], timeout_ms?: number): Promise<void> {
     await flushDisks();
     const signed = signRelease(dirname(this.#options.file_path), await this.#release(tags));
     this.#options.log('guests stopped and their release signed', { tags });
@@ -382,10 +384,10 @@ export class Keeper {
     return killed;
   }
 
-  #arm(now_ms: number, fence_ms: number | null): void {
+  #schedulePoll(now_ms: number, fence_ms: number | null): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     const master_ms = this.#master.nextMs();
-    const due = [fence_ms, master_ms, this.#agent.silentAtMs(), ...this.#unproven.values()].filter(
+    const due = [fence_ms, master_ms, this.#agent.hungAtMs(), ...this.#unproven.values()].filter(
       (ms) => ms !== null,
     );
     if (due.length === 0) {
@@ -393,7 +395,7 @@ export class Keeper {
       this.#planned_ms = null;
       return;
     }
-    const longest_ms = fence_ms !== null || master_ms !== null ? guarded_look_ms : idle_look_ms;
+    const longest_ms = fence_ms !== null || master_ms !== null ? guarded_poll_ms : idle_poll_ms;
     const wait_ms = Math.max(1, Math.min(longest_ms, Math.min(...due) - now_ms));
     this.#planned_ms = now_ms + wait_ms;
     this.#timer = setTimeout(() => this.#poll(), wait_ms);
@@ -518,7 +520,7 @@ export class Keeper {
 
   async #spawn(spec: ProcessSpec): Promise<{ readonly pid: number }> {
     if (this.#ending) throw new Error('the keeper is shutting down');
-    if (this.#promising.has(spec.tag) || isReleased(this.#file.released ?? {}, spec.tag))
+    if (this.#releasing_tags.has(spec.tag) || isReleased(this.#file.released ?? {}, spec.tag))
       throw new Error(`cannot start ${spec.name}: this host has already released ${spec.tag} for failover`);
     const refusal = spec.protected && spec.domain ? domainRefusal(this.#watchdog.facts) : '';
     if (refusal !== '') throw new Error(`cannot start ${spec.name}: ${refusal}`);
@@ -550,7 +552,7 @@ export class Keeper {
     this.#watchdog.tend();
     if (this.#given_up.delete(exit.name) && exit.tag !== '' && this.#agent.isQuiet()) {
       this.#gone.push(exit.tag);
-      void this.#tellGone();
+      void this.#releaseGone();
     }
     if (this.#connected) {
       this.#agent.send({ type: 'exit', ...exit });

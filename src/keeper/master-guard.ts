@@ -28,20 +28,20 @@ export class MasterGuard {
   readonly #options: MasterGuardOptions;
   #params: MasterIpParams | null;
   /** The address that is recorded, or being recorded, for the next keeper. It is undefined after a failed write. */
-  #noted: MasterIpParams | null | undefined;
+  #recorded: MasterIpParams | null | undefined;
   /** Resolves when all writes of the record so far have succeeded or failed. */
-  #noting: Promise<unknown> = Promise.resolve();
+  #recording: Promise<unknown> = Promise.resolve();
   /** Why the address from the last call of `set` could not be recorded. It is empty if there was no error. */
   #refusal = '';
   #deadline_ms = 0;
-  #releasing: Promise<void> | null = null;
+  #removing: Promise<void> | null = null;
   #closed = false;
 
   /** @param held the address that the previous keeper recorded */
   constructor(options: MasterGuardOptions, held: MasterIpParams | null) {
     this.#options = options;
     this.#params = held;
-    this.#noted = held;
+    this.#recorded = held;
   }
 
   /** Allows the address until `deadline_ms`. A deadline of 0 or null parameters mean that the agent has removed it. */
@@ -50,7 +50,7 @@ export class MasterGuard {
     if (params === null || deadline_ms === 0) {
       this.#deadline_ms = 0;
       // A removal that is under way clears the record itself. Until it ends, the address may still be present.
-      if (this.#releasing === null) this.#forget();
+      if (this.#removing === null) this.#forget();
       return;
     }
     if (deadline_ms > this.#options.now_ms() + max_ahead_ms) {
@@ -59,19 +59,19 @@ export class MasterGuard {
     }
     this.#params = params;
     this.#deadline_ms = deadline_ms;
-    this.#note(params);
+    this.#record(params);
     this.check();
   }
 
   /** Starts to remove the address if its deadline has passed. */
   check(): void {
-    if (this.#params !== null && this.#releasing === null && this.#options.now_ms() >= this.#deadline_ms)
-      this.#release();
+    if (this.#params !== null && this.#removing === null && this.#options.now_ms() >= this.#deadline_ms)
+      this.#remove();
   }
 
   /** Returns when to call `check` again, or null if there is no address or it is already being removed. */
   nextMs(): number | null {
-    return this.#params === null || this.#releasing !== null ? null : this.#deadline_ms;
+    return this.#params === null || this.#removing !== null ? null : this.#deadline_ms;
   }
 
   /** Removes the address now, because there is no agent or the keeper is shutting down. */
@@ -82,7 +82,7 @@ export class MasterGuard {
 
   /** Resolves when no removal is under way. */
   async idle(): Promise<void> {
-    while (this.#releasing !== null) await this.#releasing;
+    while (this.#removing !== null) await this.#removing;
   }
 
   /**
@@ -90,9 +90,9 @@ export class MasterGuard {
    */
   async settled(): Promise<void> {
     // A write may begin during the wait for a removal, and the other way round.
-    for (let noting: unknown = null; noting !== this.#noting; ) {
-      noting = this.#noting;
-      await noting;
+    for (let recording: unknown = null; recording !== this.#recording; ) {
+      recording = this.#recording;
+      await recording;
       await this.idle();
     }
     if (this.#refusal !== '') throw new Error(this.#refusal);
@@ -107,11 +107,11 @@ export class MasterGuard {
    * Writes the record in the background. A slow disk must not block the keeper, and a failed write must not crash it,
    * because the guests would die with it.
    */
-  #note(params: MasterIpParams | null): void {
-    if (this.#noted !== undefined && isSame(params, this.#noted)) return;
-    this.#noted = params;
-    const noting = this.#options.persist(params).catch((error: Error) => {
-      if (this.#noted === params) this.#noted = undefined;
+  #record(params: MasterIpParams | null): void {
+    if (this.#recorded !== undefined && isSame(params, this.#recorded)) return;
+    this.#recorded = params;
+    const recording = this.#options.persist(params).catch((error: Error) => {
+      if (this.#recorded === params) this.#recorded = undefined;
       if (params === null) {
         this.#options.log('cannot clear the saved record of the master IP', { error: error.message });
         return;
@@ -121,20 +121,20 @@ export class MasterGuard {
       this.#options.log(this.#refusal, { ip: params.ip });
       this.#params = null;
     });
-    this.#noting = Promise.all([this.#noting, noting]);
+    this.#recording = Promise.all([this.#recording, recording]);
   }
 
   /** Clears the record. A failure is harmless, because the next keeper then only removes the address once more. */
   #forget(): void {
     this.#params = null;
-    this.#note(null);
+    this.#record(null);
   }
 
-  #release(): void {
+  #remove(): void {
     const params = this.#params;
     if (params === null) return;
-    this.#releasing = this.#stopUntilGone(params).finally(() => {
-      this.#releasing = null;
+    this.#removing = this.#stopUntilGone(params).finally(() => {
+      this.#removing = null;
       if (!this.#closed) this.check();
     });
   }

@@ -71,10 +71,10 @@ export interface ProcessTableOptions {
 export const max_processes = 1024;
 const launch_timeout_ms = 10_000;
 /** The longest interval between checks that a process is gone. It is short, because a restart waits for the result. */
-const longest_look_ms = 50;
+const longest_poll_ms = 50;
 /** How long `hold` waits. Regardless of this, a guest that is not proven to be paused is killed when fencing is due. */
 const hold_timeout_ms = 5_000;
-const hold_look_ms = 5;
+const hold_poll_ms = 5;
 const log_tail_bytes = 2048;
 const step_prefix = 'step/';
 const untouched = {
@@ -315,7 +315,7 @@ export class ProcessTable {
   guarded(): Guarded {
     const present = [...this.#entries.values()].filter(({ spec }) => spec.protected);
     const unproven = present.filter(
-      (entry) => entry.dying || !entry.paused_proven || !entry.frozen || !standsStill(entry),
+      (entry) => entry.dying || !entry.paused_proven || !entry.frozen || !isFullyPaused(entry),
     );
     return { present: present.length, unproven: unproven.length };
   }
@@ -334,14 +334,14 @@ export class ProcessTable {
     if (!this.freezeNow(name)) throw new Error(`${name} could not be frozen`);
     for (
       let waited_ms = 0;
-      !group.isGroupFrozen(entry.group) || !isDomainStill(entry);
-      waited_ms += hold_look_ms
+      !group.isGroupFrozen(entry.group) || !isDomainPaused(entry);
+      waited_ms += hold_poll_ms
     ) {
       entry.in_kernel = fenced_io && group.isGroupInKernel(entry.group);
-      if (entry.in_kernel && isDomainStill(entry)) break;
+      if (entry.in_kernel && isDomainPaused(entry)) break;
       if (waited_ms >= hold_timeout_ms)
         throw new Error(`${name} is not frozen after ${hold_timeout_ms / 1000} s`);
-      await sleep(timers, hold_look_ms);
+      await sleep(timers, hold_poll_ms);
       if (!entry.held || entry.dying) throw new Error(`${name} was unfrozen or killed in the meantime`);
     }
     entry.paused_proven = true;
@@ -372,7 +372,7 @@ export class ProcessTable {
       if (!entry.frozen)
         this.#orKill(
           entry,
-          entry.domain?.pause(() => isGroupStill(entry)),
+          entry.domain?.pause(() => isGroupPaused(entry)),
         );
       entry.frozen = true;
       return true;
@@ -388,7 +388,7 @@ export class ProcessTable {
    */
   isProvenFrozen(name: string): boolean {
     const entry = this.#entries.get(name);
-    return entry === undefined || entry.dying || !entry.frozen || standsStill(entry);
+    return entry === undefined || entry.dying || !entry.frozen || isFullyPaused(entry);
   }
 
   thawNow(name: string): boolean {
@@ -435,13 +435,13 @@ export class ProcessTable {
   #ended(entry: Entry, code: number | null, signal: string | null): void {
     entry.ended = { code, signal };
     this.#kill(entry); // Children of the process may remain in its group.
-    void this.#bury(entry);
+    void this.#removeWhenGone(entry);
   }
 
-  async #bury(entry: Entry): Promise<void> {
+  async #removeWhenGone(entry: Entry): Promise<void> {
     for (let step_ms = 1; !group.isGroupGone(entry.group) || !group.removeGroup(entry.group); ) {
       await sleep(timers, step_ms);
-      step_ms = Math.min(step_ms * 2, longest_look_ms);
+      step_ms = Math.min(step_ms * 2, longest_poll_ms);
     }
     if (entry.spec.domain) {
       await entry.destroyed;
@@ -454,16 +454,16 @@ export class ProcessTable {
   }
 }
 
-function isGroupStill(entry: Entry): boolean {
+function isGroupPaused(entry: Entry): boolean {
   return entry.in_kernel || group.isGroupFrozen(entry.group);
 }
 
-function isDomainStill({ domain, fenced_io }: Entry): boolean {
+function isDomainPaused({ domain, fenced_io }: Entry): boolean {
   return domain === undefined || (fenced_io ? domain.paused : domain.drained);
 }
 
-function standsStill(entry: Entry): boolean {
-  return isGroupStill(entry) && isDomainStill(entry);
+function isFullyPaused(entry: Entry): boolean {
+  return isGroupPaused(entry) && isDomainPaused(entry);
 }
 
 /** Returns the end of a log file, or the reason why it cannot be read. */

@@ -99,7 +99,7 @@ const first_pause_ms = 200;
 const longest_pause_ms = 1_000;
 const request_timeout_ms = 3_000;
 /** The delay before more agents are tried. A healthy agent commits a release to the Raft log within this time. */
-const next_ones_ms = 250;
+const wave_interval_ms = 250;
 /** By this time the failover timeout has passed, so the release is no longer needed. */
 const give_up_ms = 120_000;
 
@@ -127,7 +127,7 @@ export async function tellRelease(
   // leader.
   const tell = async (url: string, at: number): Promise<void> => {
     // Agents are tried in waves of one, two, four and so on, because each that accepts adds an entry to the Raft log.
-    await sleep(timers, Math.floor(Math.log2(at + 1)) * next_ones_ms);
+    await sleep(timers, Math.floor(Math.log2(at + 1)) * wave_interval_ms);
     for (let pause_ms = first_pause_ms; ; pause_ms = Math.min(2 * pause_ms, longest_pause_ms)) {
       if (!is_over && (await post(url))) return;
       if (is_over || performance.now() + pause_ms > until_ms)

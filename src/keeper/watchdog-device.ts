@@ -72,7 +72,7 @@ export function findWatchdog(path: string, wanted_s: number): FoundWatchdog {
       `${path} is not used: ${sysfsDirectory(path)}/nowayout is missing, so it is unknown whether it can be stopped again`,
     );
   if (about('nowayout') !== '0') return cannotBeStopped(path);
-  const trouble = setTimeout_s(path, wanted_s);
+  const trouble = requestTimeout(path, wanted_s);
   // Setting the timeout stops a watchdog that a dead keeper left running. If it still runs, another process has it.
   if (isLeftRunning(path))
     return none(`${path} is in use, perhaps by systemd's RuntimeWatchdogSec${trouble}`);
@@ -88,7 +88,7 @@ function findIpmiWatchdog(path: string, wanted_s: number): FoundWatchdog {
     return none(
       `${path} has the IPMI action "${action}", expected one of ${ipmi_actions.join(', ')}: load ipmi_watchdog with action=reset`,
     );
-  const trouble = setTimeout_s(path, wanted_s);
+  const trouble = requestTimeout(path, wanted_s);
   if (trouble !== '')
     return none(
       `${path} is in use, perhaps by systemd's RuntimeWatchdogSec, or its IPMI controller does not answer${trouble}`,
@@ -138,7 +138,7 @@ export function isLeftRunning(path: string): boolean {
  * Uses `wdctl`, because Node has no ioctl. Returns the text of an error, or an empty string. Not every driver accepts
  * every value, so the caller must read the timeout back.
  */
-function setTimeout_s(path: string, wanted_s: number): string {
+function requestTimeout(path: string, wanted_s: number): string {
   try {
     execFileSync('wdctl', ['--settimeout', String(wanted_s), path], {
       timeout: wdctl_timeout_ms,

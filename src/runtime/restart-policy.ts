@@ -11,7 +11,7 @@ export const disk_full_status = 71;
 /** The agent's exit status when its version does not know the cluster's feature level. */
 export const unknown_level_status = 72;
 /** The exit statuses whose cause an administrator can fix, each with the message that the keeper logs once. */
-export const mended_some_day: ReadonlyMap<number | null, string> = new Map([
+export const fixable_exits: ReadonlyMap<number | null, string> = new Map([
   [
     disk_full_status,
     'the disk with the data directory is full: the agent is restarted every 10 s until there is space',
@@ -59,8 +59,7 @@ export function nextRestart(
   most_ms: number = max_delay_ms,
   guards = false,
 ): RestartDecision {
-  if (mended_some_day.has(status))
-    return { state: { delay_ms: most_ms, fatal_in_a_row: 0 }, wait_ms: most_ms };
+  if (fixable_exits.has(status)) return { state: { delay_ms: most_ms, fatal_in_a_row: 0 }, wait_ms: most_ms };
   if (status === fatal_status) {
     const fatal_in_a_row = (lived_ms >= stable_ms ? 0 : state.fatal_in_a_row) + 1;
     return {

@@ -93,8 +93,9 @@ export function decide(view: ReplicaView): Step {
   if (urgent !== null) return urgent;
   if (!view.is_current) return wait('this node has no lease');
   if (status === null) {
-    const is_news = owns && view.is_missing && record.peer === 'in-sync' && !record.owner_failed;
-    return { kind: is_news ? 'record-failed' : 'up' };
+    const is_unreported_failure =
+      owns && view.is_missing && record.peer === 'in-sync' && !record.owner_failed;
+    return { kind: is_unreported_failure ? 'record-failed' : 'up' };
   }
   if (view.peer_leaves && owns && status.role === 'primary' && !record.owner_failed && !record.migrating)
     return status.connection === 'standalone' ? useStep(view, status) : { kind: 'leave-peer' };
@@ -109,16 +110,16 @@ export function decide(view: ReplicaView): Step {
 
 /** DRBD freezes writes only if it loses a peer that was up to date, so the other ways to lose one are checked here. */
 function reportLoss(record: ReplicaRecord, status: ReplicationStatus): Step | null {
-  const peer_counts = record.peer === 'in-sync';
+  const peer_in_sync = record.peer === 'in-sync';
   if (status.data === 'detached')
-    return peer_counts && !record.owner_failed ? { kind: 'record-failed' } : null;
+    return peer_in_sync && !record.owner_failed ? { kind: 'record-failed' } : null;
   // The owner's volume has failed, so only the peer has all writes. It must stay marked as in sync for the failover.
-  if (record.owner_failed && peer_counts && !status.frozen) return null;
+  if (record.owner_failed && peer_in_sync && !status.frozen) return null;
   if (status.frozen && !isConnected(status)) return { kind: 'resume-alone' };
   const is_lost = isConnected(status)
     ? status.peer_data === 'detached' || status.peer_data === 'inconsistent'
     : status.role === 'primary';
-  return peer_counts && is_lost ? { kind: 'record-alone' } : null;
+  return peer_in_sync && is_lost ? { kind: 'record-alone' } : null;
 }
 
 /**
@@ -172,8 +173,8 @@ function ownerStep(
   // Promoting first keeps a former owner, which may still be primary, from connecting in between.
   const may_promote = status.connection === 'standalone' || link?.two_primaries === false;
   const is_whole = status.data === 'up-to-date' || status.data === 'consistent';
-  const is_first = record.peer !== 'in-sync' && is_whole && may_promote;
-  return wanted !== null && status.role === 'secondary' && is_first ? { kind: 'promote' } : null;
+  const promotes_first = record.peer !== 'in-sync' && is_whole && may_promote;
+  return wanted !== null && status.role === 'secondary' && promotes_first ? { kind: 'promote' } : null;
 }
 
 function linkStep({ record, link, knows_peer }: ReplicaView, status: ReplicationStatus): Step | null {

@@ -85,7 +85,7 @@ async function connect(
 }
 
 /** Kills the local guest, so that it never sees the completion of writes that are about to be discarded. */
-async function silenceGuest({ env, drivers }: ReplicaDeps, instance: Instance): Promise<void> {
+async function killGuest({ env, drivers }: ReplicaDeps, instance: Instance): Promise<void> {
   const driver = drivers.hypervisors.get(instance.hypervisor);
   const guests = (await driver?.list()) ?? [];
   const guest = guests.find(({ uuid }) => uuid === instance.uuid);
@@ -134,7 +134,7 @@ export async function carryOut(
     case 'demote':
       return replication[step.kind](spec);
     case 'abandon-writes':
-      if (instance !== null) await silenceGuest(deps, instance);
+      if (instance !== null) await killGuest(deps, instance);
       return resume(deps, replica, memory);
     case 'record-alone':
       return recordAlone(deps, replica);
