@@ -14,7 +14,7 @@ import { networkTasks } from './networks.ts';
 import { host_fields, makePlan, needHost, type Plan, type Site } from './plan.ts';
 import { type Report, reportLines } from './report.ts';
 import { Run } from './run.ts';
-import { type BurninOptions, readSettings } from './settings.ts';
+import { type BurninOptions, readSettings, skippedByOptions } from './settings.ts';
 import { awaitSupervisor, endSupervisor, needAllHosts, submitSupervisor } from './supervisor.ts';
 
 /** A cluster runs 20 jobs at once by default, and some of those must remain for its users. */
@@ -121,11 +121,11 @@ export async function burnin(session: Session, options: BurninOptions): Promise<
     nodes: plan.hosts.map(({ name, version, accelerator }) => ({ name, version, accelerator })),
     guest: { disk_mib, memory_mib },
     results: run.results,
-    skipped: [...plan.skipped, ...run.skipped],
+    skipped: [...skippedByOptions(settings), ...plan.skipped, ...run.skipped],
   };
   if (session.globals.json) session.printJson(report);
   else session.printLines(['', ...reportLines(report)]);
-  if (settings.keepInstances)
+  if (settings.keepInstances && run.guest_count > 0)
     session.terminal.err('The guests were kept. To remove them: skein cluster burnin --clean-up\n');
   return report.passed ? exit_status.ok : exit_status.failure;
 }

@@ -100,7 +100,7 @@ export function reportLines({
   const emulated = nodes.filter(({ accelerator }) => accelerator === 'tcg').map(({ name }) => name);
   const failed = results.filter(({ error }) => error !== null);
   return [
-    `Cluster ${cluster}: ${counted(nodes.length, 'node')} with Skein ${versions}`,
+    `Tested ${counted(nodes.length, 'node')} of cluster ${cluster}, with Skein ${versions}`,
     `Test guests: ${guest.memory_mib} MiB of memory and a disk of ${guest.disk_mib} MiB`,
     '',
     ...tableLines(results),

@@ -87,3 +87,19 @@ export function readSettings(options: BurninOptions): Settings {
     nic_params: nicParameters ? parseKeyValues(nicParameters, '--nic-parameters') : {},
   };
 }
+
+/** What the options leave out. The report names it, so that a partial run does not pass for a whole one. */
+export function skippedByOptions(settings: Settings): readonly string[] {
+  const parts = [
+    settings.diskTemplate !== undefined && `disk templates other than ${settings.diskTemplate}`,
+    settings.nodes !== undefined && `nodes other than ${settings.nodes}`,
+    !settings.migrate && 'live migration',
+    !settings.failover && 'planned failovers',
+    !settings.move && 'moves',
+    !settings.snapshot && 'snapshots',
+    !settings.backup && 'backups',
+    settings.growth_mib === 0 && 'the growth of disks',
+    settings.nics ? !settings.privateNetwork && 'a private network' : 'networks',
+  ];
+  return parts.flatMap((part) => (part ? `${part}, as requested` : []));
+}
