@@ -166,6 +166,7 @@ export const refused_methods: readonly string[] = `
   backup-target.list backup-target.check maintenance.plan balance.plan evacuation.plan ha.what-if ha.history
   filter.set filter.delete job.watch job.hold token.create token.revoke token.list user.add user.set user.remove user.list
   realm.add realm.set realm.remove realm.grant realm.revoke realm.list firewall.status storage.pools node.log
-  alert.target-add alert.target-set alert.target-list alert.target-remove alert.test site.list site.status`
+  alert.target-add alert.target-set alert.target-list alert.target-remove alert.test site.list site.status
+  site.compare`
   .trim()
   .split(/\s+/);
