@@ -48,6 +48,7 @@ export const suites: Readonly<Record<string, Suite>> = {
       'test/cluster/{drain,failover,guests,jobs-leader-death,migration,mirror}.test.ts',
       'test/cluster/**/*.test.ts',
       'test/long/**/*.test.ts',
+      'test/volatile-disk/*.test.ts',
     ],
     concurrency: 2,
     timeout_ms: 600_000,
