@@ -3,15 +3,23 @@
  *
  * Once `cut` has resolved with true, no request from this connection can reach the disk any more. Requests that the
  * export has begun cannot be canceled, so `cut` waits for their replies. An incomplete request is discarded with the
- * connection. A small write that is the only request in flight is written directly to the file, and `cut` waits for it
- * even if the export has ended.
+ * connection. Cacheable writes, and a small write that is the only request in flight, are written directly to the
+ * file. `cut` waits for them and syncs them, even if the export has ended.
  */
 import { connect, type Socket } from 'node:net';
 import { ChecksumServer } from '../drivers/mirror/gate/checksums.ts';
 import { ClientHandshake } from '../drivers/mirror/gate/client-handshake.ts';
-import { request_header_bytes, writeReply } from '../drivers/mirror/gate/nbd-wire.ts';
+import { type Message, MessageTap } from '../drivers/mirror/gate/message-tap.ts';
+import {
+  cached_flag,
+  command,
+  ping_flag,
+  request_header_bytes,
+  writeReply,
+} from '../drivers/mirror/gate/nbd-wire.ts';
 import { TransmissionGuard } from '../drivers/mirror/gate/transmission-guard.ts';
 import { gate_limits } from './limits.ts';
+import { ReplicaCache } from './replica-cache.ts';
 import { ReplicaFile } from './replica-file.ts';
 import { forward, resumeOnDrain } from './sockets.ts';
 
@@ -64,6 +72,8 @@ export class ExportSession {
   readonly #onCut: (reason: string, in_flight: number) => void;
   readonly #ended = Promise.withResolvers<boolean>();
   readonly #sums = new ChecksumServer();
+  readonly #cache = new ReplicaCache();
+  readonly #cacheable = new MessageTap(request_header_bytes, (bytes, at) => this.#takeCacheable(bytes, at));
   readonly #size_bytes: number;
   /** Data of an incomplete write. The export cannot begin it yet, and TLS delivers only 16 KiB at a time. */
   readonly #collected: Buffer[] = [];
@@ -119,12 +129,12 @@ export class ExportSession {
 
   /** A request has failed. */
   get failed(): boolean {
-    return this.#guard.passed_error || this.#write_failed;
+    return this.#guard.passed_error || this.write_failed;
   }
 
   /** A write that bypassed the export has failed. */
   get write_failed(): boolean {
-    return this.#write_failed;
+    return this.#write_failed || this.#cache.failed;
   }
 
   get alive(): boolean {
@@ -133,7 +143,9 @@ export class ExportSession {
 
   /** @param path the file that the export writes */
   useFile(path: string): void {
-    if (this.alive) this.#file ??= ReplicaFile.forWriting(path);
+    if (!this.alive) return;
+    this.#file ??= ReplicaFile.forWriting(path);
+    this.#cache.open(path);
   }
 
   /**
@@ -163,7 +175,7 @@ export class ExportSession {
 
   #onRequests(chunk: Buffer): void {
     const complete = this.#guard.complete_in_flight;
-    const pieces = this.#guard.requests(chunk);
+    const pieces = this.#cacheable.push(this.#guard.requests(chunk));
     this.#collected.push(...pieces);
     for (const { length } of pieces) this.#collected_bytes += length;
     const incomplete = this.#guard.complete_in_flight === complete && this.#guard.in_flight > complete;
@@ -185,15 +197,48 @@ export class ExportSession {
     const request = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
     return this.#file.write(request.subarray(request_header_bytes), offset, (error) => {
       this.#write_failed ||= error !== null;
-      this.#guard.answered(write);
-      if (this.#cut_reason !== null) return this.#endIfSettled();
-      this.#sums.replies.insert(writeReply(handle, error));
-      forward(this.#sums.replies.push([]), this.#socket, this.#link);
+      this.#answer(handle, error);
     });
   }
 
+  /** Takes the requests for the cache out of the stream. All others go to the export, which syncs every write. */
+  #takeCacheable(bytes: Buffer, at: number): Message {
+    const flags = bytes.readUInt16BE(at + 4);
+    const type = bytes.readUInt16BE(at + 6);
+    const data_bytes = type === command.write ? bytes.readUInt32BE(at + 24) : 0;
+    if (flags !== cached_flag && flags !== ping_flag) return { data_bytes };
+    const handle = bytes.readBigUInt64BE(at + 8);
+    const done = (error: NodeJS.ErrnoException | null): void => this.#answer(handle, error);
+    if (type === command.flush) {
+      // No request may be answered before the rest of its chunk has been handled.
+      const ping = (): void => queueMicrotask(() => done(null));
+      return { data_bytes, consume: flags === ping_flag ? ping : () => this.#cache.sync(done) };
+    }
+    const offset = Number(bytes.readBigUInt64BE(at + 16));
+    const is_valid = flags === cached_flag && data_bytes > 0 && offset + data_bytes <= this.#size_bytes;
+    if (!is_valid || !this.#cache.accept(data_bytes)) {
+      bytes.writeUInt16BE(0, at + 4);
+      return { data_bytes };
+    }
+    const consume = (pieces: Buffer[]): void => {
+      pieces[0] = pieces[0]!.subarray(request_header_bytes);
+      this.#cache.write({ pieces, offset, length: data_bytes, done });
+    };
+    return { data_bytes, consume };
+  }
+
+  /** Answers a request in place of the export. */
+  #answer(handle: bigint, error: NodeJS.ErrnoException | null): void {
+    this.#guard.answered({ handle });
+    if (this.#cut_reason === null) {
+      this.#sums.replies.insert(writeReply(handle, error));
+      forward(this.#sums.replies.push([]), this.#socket, this.#link);
+    }
+    this.#endIfSettled();
+  }
+
   async #end(): Promise<void> {
-    await this.#file?.close();
+    await Promise.all([this.#file?.close(), this.#cache.close()]);
     this.#ended.resolve(this.#export_gone || this.#guard.settled);
   }
 

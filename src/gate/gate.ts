@@ -1,7 +1,7 @@
 /**
  * The disk gate of one node. It holds the node's primary and secondary disks, and executes the agent's commands for
- * them (docs/internals/mirror.md). The gate stores nothing. After its restart, the agent configures every disk again,
- * including the epochs that are fenced.
+ * them (docs/internals/mirror.md). The gate stores no configuration. After its restart, the agent configures every
+ * disk again, including the epochs that are fenced.
  */
 import type { Env } from '../runtime/env.ts';
 import {
@@ -97,13 +97,9 @@ export async function startGate(options: GateOptions): Promise<Gate> {
         throw new CommandError(
           `socket is ${spec.socket}, expected a path that nothing else of this gate uses`,
         );
-      const fd = inherited.get(spec.socket);
-      disk = new PrimaryDisk(spec, { env, identity, fd, onEvent });
+      disk = new PrimaryDisk(spec, { env, identity, inherit, onEvent });
       primaries.set(spec.disk, disk);
       sockets.add(spec.socket);
-      // The inherited descriptor is closed when the disk is removed, so it must not be used again if the disk is added
-      // later.
-      inherited.delete(spec.socket);
     }
     try {
       await disk.listening;
@@ -112,6 +108,13 @@ export async function startGate(options: GateOptions): Promise<Gate> {
       throw error;
     }
     return disk.status();
+  }
+
+  /** A descriptor is closed when its disk is removed, so it must not be used again if the disk is added later. */
+  function inherit(path: string): number | undefined {
+    const fd = inherited.get(path);
+    inherited.delete(path);
+    return fd;
   }
 
   function forget(uuid: string, disk: PrimaryDisk): void {

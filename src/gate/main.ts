@@ -1,7 +1,7 @@
 /**
  * The entry point of the disk gate, of which each node runs one. It knows only its arguments and the agent's commands,
- * and stores nothing. It ends on SIGTERM. Writes to its mirrored disks then stall until the agent has configured a new
- * gate.
+ * and stores no configuration. It ends on SIGTERM. Writes to its mirrored disks then stall until the agent has
+ * configured a new gate.
  */
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';

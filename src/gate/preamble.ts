@@ -19,15 +19,21 @@ type Answer =
       readonly ok: true;
       readonly size_bytes: number;
       readonly sums?: true;
+      readonly caches?: true;
     }
   | ({ readonly v: typeof preamble_version; readonly ok: false } & Refusal);
 
-/** @param sums the primary may request block checksums. An older gate ignores this field. */
-export const acceptance = (size_bytes: number, sums = false): Answer => ({
+/**
+ * An older gate ignores the last two fields.
+ * @param sums the primary may request block checksums
+ * @param caches the primary may mark writes as cacheable
+ */
+export const acceptance = (size_bytes: number, sums = false, caches = false): Answer => ({
   v: preamble_version,
   ok: true,
   size_bytes,
   ...(sums && { sums }),
+  ...(caches && { caches }),
 });
 export const refusalAnswer = (refusal: Refusal): Answer => ({ v: preamble_version, ok: false, ...refusal });
 

@@ -8,58 +8,69 @@
  *
  * QEMU must never see an error in another mode than `release`, because it would then acknowledge writes that the
  * secondary lacks. On any failure, the gate therefore closes both connections instead, and the guest waits.
+ *
+ * The guest's flushes arrive on a second socket (flush-server.ts). Writes that the secondary has not synced when a
+ * connection ends are sent again before any other request, whether or not QEMU has reconnected (resend.ts).
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { ChecksumClient } from '../drivers/mirror/gate/checksums.ts';
-import { TransmissionGuard } from '../drivers/mirror/gate/transmission-guard.ts';
+import { flushSocketOf, unsyncedFileOf } from '../drivers/mirror/socket-path.ts';
 import { Backoff } from '../runtime/backoff.ts';
 import type { Env } from '../runtime/env.ts';
 import { within } from '../runtime/within.ts';
 import { CommandError, type Event, type Mode, type PrimarySpec } from './control-protocol.ts';
+import { FlushServer } from './flush-server.ts';
 import { gate_limits } from './limits.ts';
 import { preambleOf } from './preamble.ts';
+import { PrimaryRelay } from './primary-relay.ts';
 import { QemuClient } from './qemu-client.ts';
 import { changeMode, initialRelease, type ReleaseState, raiseWithdrawn } from './release-rule.ts';
-import { ReplicaFile } from './replica-file.ts';
 import { findReplica, type Link, LinkRefused } from './replica-link.ts';
-import { closed, forward, listenHeld, resumeOnDrain } from './sockets.ts';
+import { resend } from './resend.ts';
+import { closed, listenHeld } from './sockets.ts';
 import { StallWatch } from './stall-watch.ts';
 import type { TlsIdentity } from './tls-identity.ts';
+import { UnsyncedRanges } from './unsynced-ranges.ts';
 
 export interface PrimaryParts {
   readonly env: Env;
   readonly identity: TlsIdentity;
-  /** A listening descriptor to use instead of making the socket. */
-  readonly fd: number | undefined;
+  /** Returns the listening descriptor for this path that an earlier gate has left, if there is one. */
+  inherit(path: string): number | undefined;
   onEvent(event: Event): void;
 }
 
 export class PrimaryDisk {
   readonly #parts: PrimaryParts;
   readonly #server: Server;
+  readonly #flushes: FlushServer;
+  readonly #unsynced: UnsyncedRanges;
+  /** It watches the requests of QEMU's mirror job. */
   readonly #watch: StallWatch;
+  /** It watches the unsynced ranges. A secondary whose disk hangs still accepts writes into its cache. */
+  readonly #sync_watch: StallWatch;
   readonly #backoff: Backoff;
   #spec: PrimarySpec;
   #release: ReleaseState;
   #client: QemuClient | null = null;
   #waiting: Socket[] = [];
   #link: TLSSocket | null = null;
-  #guard: TransmissionGuard | null = null;
+  #relay: PrimaryRelay | null = null;
   /** Why the last connection was dropped, or why there is none. */
   #reason = '';
-  /** It aborts the attempts to connect to the secondary. */
+  /** It aborts the attempts to connect to the secondary. It is null while no connection exists or is attempted. */
   #search: AbortController | null = null;
   /** The last connection to the secondary failed while it was in use, so the next attempt begins after a delay. */
   #link_failed = false;
+  #removed = false;
   #compares = false;
   #path: string | null = null;
-  /** The local replica's file. It is open only while QEMU's connection is relayed. */
-  #file: ReplicaFile | null = null;
+  /** While this is set, the unsynced ranges are not sent, because nothing waits for them. */
+  #guest_ended = false;
   #bytes_sent = 0;
   #answered_with_error = 0;
   #last_refusal = '';
-  /** Resolves when the socket listens. */
+  /** Resolves when the sockets listen. */
   readonly listening: Promise<void>;
 
   constructor(spec: PrimarySpec, parts: PrimaryParts) {
@@ -67,14 +78,41 @@ export class PrimaryDisk {
     this.#parts = parts;
     this.#release = initialRelease(spec.withdrawn_epoch);
     this.#backoff = new Backoff(gate_limits.retry_min_ms, gate_limits.retry_max_ms, parts.env.random);
-    this.#watch = new StallWatch(parts.env, spec.patience_ms, {
+    this.#unsynced = new UnsyncedRanges(unsyncedFileOf(spec.socket));
+    const handlers = {
       stalled: () => this.#emit('stalled', this.#reason),
-      goesOn: (reason) => this.#emit('goes-on', reason),
-    });
+      goesOn: (reason: string) => this.#emit('goes-on', reason),
+    };
+    this.#watch = new StallWatch(parts.env, spec.patience_ms, handlers);
+    this.#sync_watch = new StallWatch(parts.env, spec.patience_ms, handlers);
     this.#server = createServer((socket) => this.#onConnection(socket));
-    this.listening = listenHeld(this.#server, spec.socket, parts.fd, (error) => {
-      this.#reason = error.message;
+    this.#flushes = new FlushServer({
+      disk: spec.disk,
+      unsynced: this.#unsynced,
+      isReleased: () => this.#release.mode === 'release',
+      onFlush: () => this.#relay?.flushed(),
+      onGuest: (runs) => {
+        this.#guest_ended = !runs;
+        this.#advance();
+      },
     });
+    this.listening = this.#listen();
+  }
+
+  async #listen(): Promise<void> {
+    const listen = (server: Server, path: string): Promise<void> =>
+      listenHeld(server, path, this.#parts.inherit(path), (error) => {
+        this.#reason = error.message;
+      });
+    try {
+      await listen(this.#server, this.socket);
+      const flush_socket = flushSocketOf(this.socket);
+      if (flush_socket !== null) await listen(this.#flushes.server, flush_socket);
+    } catch (error) {
+      await this.close();
+      throw error;
+    }
+    this.#advance();
   }
 
   get socket(): string {
@@ -83,6 +121,7 @@ export class PrimaryDisk {
 
   status() {
     const { instance, disk, epoch, replica } = this.#spec;
+    const waits = [this.#watch, this.#sync_watch].flatMap(({ waiting_ms }) => waiting_ms ?? []);
     return {
       role: 'primary',
       instance,
@@ -92,10 +131,13 @@ export class PrimaryDisk {
       ...this.#release,
       qemu_connected: this.#client !== null,
       peer_connected: this.#link !== null,
-      negotiated: this.#guard !== null,
-      in_flight: this.#guard?.in_flight ?? 0,
-      waiting_ms: this.#watch.waiting_ms,
-      stalled: this.#watch.stalled,
+      negotiated: this.#relay !== null,
+      in_flight: this.#relay?.in_flight ?? 0,
+      waiting_ms: waits.length === 0 ? null : Math.max(...waits),
+      stalled: this.#watch.stalled || this.#sync_watch.stalled,
+      flush_socket: flushSocketOf(this.socket),
+      caches: this.#relay?.caches ?? false,
+      unsynced: this.#unsynced.ranges.length,
       compares: this.#compares,
       file: this.#path,
       bytes_sent: this.#bytes_sent,
@@ -115,7 +157,9 @@ export class PrimaryDisk {
     const same = said(spec) === said(this.#spec);
     this.#spec = spec;
     this.#watch.patience_ms = spec.patience_ms;
+    this.#sync_watch.patience_ms = spec.patience_ms;
     if (same) return;
+    this.#sync_watch.idle('the disk was reconfigured');
     this.#watch.idle('the disk was reconfigured');
     this.#backoff.reset();
     this.#last_refusal = '';
@@ -133,6 +177,7 @@ export class PrimaryDisk {
     if (mode !== before) {
       if (mode === 'release') this.#watch.idle('mode release');
       this.#restart(`mode ${mode}`);
+      this.#flushes.answer();
     }
     if (client?.dropped !== true) return;
     await within(
@@ -148,11 +193,11 @@ export class PrimaryDisk {
     this.#compares = on;
   }
 
-  /** Names the local replica, which is then synced while the secondary writes. */
+  /** Names the local replica, from which unsynced ranges are sent again. */
   useFile(path: string): void {
     if (path === this.#path) return;
     this.#path = path;
-    this.#closeFile();
+    this.#relay?.closeFile();
   }
 
   /**
@@ -161,9 +206,11 @@ export class PrimaryDisk {
   async close(): Promise<void> {
     const down = new Promise((resolve) => this.#server.close(resolve));
     for (const socket of this.#waiting.splice(0)) socket.destroy();
-    this.#search?.abort();
-    if (this.#client !== null) this.#drop(this.#client, 'the disk was removed');
-    await down;
+    this.#removed = true;
+    this.#client?.drop();
+    this.#restart('the disk was removed');
+    await Promise.all([down, this.#flushes.close()]);
+    this.#unsynced.close();
     this.#watch.idle('the disk was removed');
   }
 
@@ -192,60 +239,101 @@ export class PrimaryDisk {
   }
 
   /**
-   * Applies the current mode and peer. If QEMU's handshake has not begun, its connection is kept. Otherwise it is
-   * closed, and QEMU reconnects.
+   * Closes the connection to the secondary, and applies the current mode and peer. If QEMU's handshake has not begun,
+   * its connection is kept. Otherwise it is closed without an error, and QEMU reconnects and repeats its unanswered
+   * requests.
+   * @param broke whether the connection to the secondary has failed
    */
-  #restart(reason: string): void {
+  #restart(reason: string, broke = false): void {
+    const relay = this.#relay;
+    const drops_client = this.#client?.greeted === true && !this.#client.dropped;
+    if (drops_client) this.#client?.drop();
+    if (drops_client || broke) this.#reason = reason;
+    this.#link_failed = broke;
     this.#search?.abort();
-    if (this.#client?.greeted === true) this.#drop(this.#client, reason);
-    else this.#advance();
+    this.#search = null;
+    this.#link?.destroy();
+    this.#link = null;
+    this.#relay = null;
+    relay?.stop();
+    if (relay !== null) this.#emit('dropped', reason, relay.in_flight);
+    this.#advance();
   }
 
+  #drop(client: QemuClient, reason: string): void {
+    if (client.dropped) return;
+    client.drop();
+    this.#reason = reason;
+    this.#restart(reason);
+  }
+
+  /** Begins whatever QEMU's waiting connection and the unsynced ranges need in the current mode. */
   #advance(): void {
-    const client = this.#client;
-    if (client === null || client.dropped) return;
-    switch (this.#release.mode) {
-      case 'hold':
-        this.#watch.connected();
-        break;
-      case 'release':
-        this.#greet(client, () =>
-          client.answerErrors((count) => {
-            this.#answered_with_error += count;
-          }),
-        );
-        break;
-      case 'relay':
-        this.#watch.connected();
-        this.#search = new AbortController();
-        void this.#relayTo(client, this.#search);
+    if (this.#relay !== null) return;
+    const { mode } = this.#release;
+    const client = this.#ungreeted;
+    const must_resend =
+      this.#unsynced.ranges.length > 0 && mode !== 'release' && !this.#guest_ended && !this.#removed;
+    if (must_resend) this.#sync_watch.asked();
+    else this.#sync_watch.idle('no write needs to be synced');
+    if (client !== null && mode === 'release')
+      this.#greet(client, () =>
+        client.answerErrors((count) => {
+          this.#answered_with_error += count;
+        }),
+      );
+    else if (client !== null) this.#watch.connected();
+    if (mode === 'relay' && (client !== null || must_resend)) {
+      if (this.#search === null) void this.#connect();
+    } else if (this.#link === null) {
+      this.#search?.abort();
+      this.#search = null;
     }
   }
 
-  async #relayTo(client: QemuClient, search: AbortController): Promise<void> {
+  /** QEMU's connection, if it waits for the handshake to begin. */
+  get #ungreeted(): QemuClient | null {
+    return this.#client === null || this.#client.dropped || this.#client.greeted ? null : this.#client;
+  }
+
+  async #connect(): Promise<void> {
+    this.#search = new AbortController();
+    const { signal } = this.#search;
     const found = await findReplica({
       spec: this.#spec,
       identity: this.#parts.identity,
       env: this.#parts.env,
       backoff: this.#backoff,
       pause_first: this.#link_failed,
-      signal: search.signal,
+      signal,
       onFailure: (error) => this.#onLinkFailure(error),
     });
     if (found === null) return;
     const link = found.socket;
-    if (search.signal.aborted) {
-      link.destroy();
-      return;
-    }
+    if (signal.aborted) return void link.destroy();
     this.#link = link;
-    let reason = 'the peer closed the connection';
-    link.on('error', (error) => {
-      reason = `link: ${error.message}`;
+    const fail = (reason: string): void => {
+      if (!signal.aborted) this.#restart(reason, true);
+    };
+    link.on('error', (error) => fail(`link: ${error.message}`));
+    link.on('close', () => fail('the peer closed the connection'));
+    if (link.destroyed) return fail('the peer closed the connection');
+    if (this.#unsynced.ranges.length > 0)
+      await this.#resend(link).catch((error: Error) => fail(error.message));
+    if (signal.aborted) return;
+    const client = this.#ungreeted;
+    if (client === null) this.#restart('the unsynced writes were sent again');
+    else this.#greet(client, () => this.#startRelay(client, found));
+  }
+
+  async #resend(link: TLSSocket): Promise<void> {
+    if (this.#path === null) throw new Error('the primary replica has not been named yet');
+    await resend(this.#unsynced, this.#path, link, () => {
+      this.#backoff.reset();
+      this.#watch.progressed();
+      this.#sync_watch.answered(this.#unsynced.ranges.length > 0);
+      this.#flushes.answer();
     });
-    link.on('close', () => this.#drop(client, reason, true));
-    if (link.destroyed) this.#drop(client, reason, true);
-    else this.#greet(client, () => this.#relay(client, found));
   }
 
   #onLinkFailure(error: Error): void {
@@ -263,82 +351,41 @@ export class PrimaryDisk {
     });
   }
 
-  #relay(client: QemuClient, { socket: link, sums }: Link): void {
-    const guard = new TransmissionGuard({ max_in_flight: gate_limits.max_in_flight, errors: 'refuse' });
-    const { socket } = client;
-    this.#guard = guard;
-    this.#last_refusal = '';
-    // The exchange of checksums is hidden from `guard`, so it does not count as progress. Otherwise a secondary that
-    // can be read but not written would never appear to be stalled.
-    const asker = new ChecksumClient(() => sums && this.#compares);
-    const send = (requests: readonly Buffer[]): void => {
-      const pieces = asker.requests.push(requests);
-      for (const { length } of pieces) this.#bytes_sent += length;
-      forward(pieces, socket, link);
-    };
-    client.relay((chunk) => {
-      send(guard.requests(chunk));
-      if (guard.in_flight > 0) this.#watch.asked();
-      this.#syncEarly(guard);
-      return guard.fault;
-    });
+  #startRelay(client: QemuClient, link: Link): void {
     let answers = 0;
-    link.on('data', (chunk: Buffer) => {
-      if (client.dropped) return;
-      const before = guard.in_flight;
-      const replies = asker.replies.push([chunk]).flatMap((piece) => guard.replies(piece));
-      forward(replies, link, socket);
-      if (guard.in_flight < before) {
-        this.#watch.answered(guard.in_flight > 0);
+    this.#last_refusal = '';
+    this.#relay = new PrimaryRelay(client, link, {
+      env: this.#parts.env,
+      unsynced: this.#unsynced,
+      compares: () => this.#compares,
+      path: () => this.#path,
+      isFlushWaiting: () => this.#flushes.waiting,
+      onSent: (bytes) => {
+        this.#bytes_sent += bytes;
+      },
+      onAsked: () => this.#watch.asked(),
+      onAnswered: (more) => {
+        this.#watch.answered(more);
         this.#backoff.reset();
         // The requests that the previous connection left have been answered. Its failure must not be reported as the
         // reason for a later stall.
-        if (guard.in_flight === 0 || ++answers > gate_limits.max_in_flight) this.#reason = '';
-      }
-      if (guard.fault !== null) this.#drop(client, `replica: ${guard.fault.message}`, true);
-      else send([]);
+        if (!more || ++answers > gate_limits.max_in_flight) this.#reason = '';
+      },
+      onSyncSent: () => this.#sync_watch.asked(),
+      onSyncBusy: () => {
+        this.#sync_watch.progressed();
+        this.#watch.progressed();
+      },
+      onSynced: () => {
+        this.#sync_watch.answered(false);
+        this.#flushes.answer();
+      },
+      onFault: (reason) => this.#restart(reason, true),
     });
-    resumeOnDrain(socket, link);
-    link.resume();
     this.#emit('connected', '');
   }
 
-  /**
-   * QEMU has already written its own replica, but syncs it only after the secondary has answered. A sync that starts now
-   * leaves little for that one to do. No acknowledgement depends on it.
-   */
-  #syncEarly({ only_write }: TransmissionGuard): void {
-    if (this.#path === null || only_write === null || only_write.length > gate_limits.max_small_write_bytes)
-      return;
-    this.#file ??= ReplicaFile.forSyncing(this.#path);
-    this.#file.startSync();
-  }
-
-  #closeFile(): void {
-    void this.#file?.close();
-    this.#file = null;
-  }
-
-  /**
-   * Closes the connections to QEMU and to the secondary without sending an error. QEMU reconnects, and repeats its
-   * unanswered requests.
-   */
-  #drop(client: QemuClient, reason: string, broke = false): void {
-    if (client.dropped) return;
-    client.drop();
-    this.#link_failed = broke;
-    this.#search?.abort();
-    const was_relayed = this.#guard !== null;
-    const in_flight = this.#guard?.in_flight ?? 0;
-    this.#guard = null;
-    this.#closeFile();
-    this.#link?.destroy();
-    this.#link = null;
-    this.#reason = reason;
-    if (was_relayed) this.#emit('dropped', reason, in_flight);
-  }
-
-  #emit(type: Event['type'], reason: string, in_flight: number = this.#guard?.in_flight ?? 0): void {
+  #emit(type: Event['type'], reason: string, in_flight: number = this.#relay?.in_flight ?? 0): void {
     const { disk, epoch } = this.#spec;
     this.#parts.onEvent({ type, role: 'primary', disk, epoch, reason, in_flight });
   }

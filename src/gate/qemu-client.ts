@@ -14,6 +14,7 @@ export class QemuClient {
   #onData: (chunk: Buffer) => void;
   #greeted = false;
   #dropped = false;
+  #forwards_flushes = false;
 
   /** @param onFault is called on a protocol violation, and must drop the connection */
   constructor(socket: Socket, onFault: (reason: string) => void) {
@@ -34,6 +35,11 @@ export class QemuClient {
     return this.#dropped;
   }
 
+  /** Whether QEMU has declared in the handshake that it sends the guest's flushes to the gate. */
+  get forwards_flushes(): boolean {
+    return this.#forwards_flushes;
+  }
+
   drop(): void {
     this.#dropped = true;
     this.socket.destroy();
@@ -46,6 +52,7 @@ export class QemuClient {
     this.#onData = (chunk) => {
       try {
         const { send, end } = handshake.push(chunk);
+        this.#forwards_flushes = handshake.forwards_flushes;
         this.socket.write(send);
         if (end === 'abort') this.socket.end();
         if (end === 'go') then();

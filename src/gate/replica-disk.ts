@@ -103,7 +103,7 @@ export class ReplicaDisk {
     this.#compares = on;
   }
 
-  /** Lets the gate write small requests to the export's file itself, until another export is named. */
+  /** Lets the gate write small and cacheable requests to the export's file itself, until another export is named. */
   useFile(path: string): void {
     this.#path = path;
     if (!this.#failed) this.#session?.useFile(path);
@@ -185,7 +185,7 @@ export class ReplicaDisk {
   }
 
   #begin(spec: ReplicaSpec, link: TLSSocket, opened: OpenExport): void {
-    sendObject(link, acceptance(opened.size_bytes, this.#offersChecksums));
+    sendObject(link, acceptance(opened.size_bytes, this.#offersChecksums, true));
     const session = new ExportSession(spec.epoch, link, opened, (reason, in_flight) => {
       this.#reason = reason;
       this.#emit('dropped', reason, in_flight);

@@ -64,6 +64,13 @@ export class StallWatch {
     this.#check('');
   }
 
+  /** The secondary is doing other work that the waiting requests depend on. */
+  progressed(): void {
+    if (this.#data_since_ms !== null) this.#data_since_ms = this.#env.now_ms();
+    if (this.#greeting_since_ms !== null) this.#greeting_since_ms = this.#env.now_ms();
+    this.#check('');
+  }
+
   /** QEMU no longer waits for the secondary, because it has disconnected or because this gate answers it directly. */
   idle(reason: string): void {
     this.#data_since_ms = null;

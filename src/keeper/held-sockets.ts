@@ -10,8 +10,8 @@ interface Handle {
   close(): void;
 }
 
-/** The disk gate, which serves mirrored disks, needs one socket for each disk and has at most this many. */
-const max_sockets = 1024;
+/** The disk gate, which serves mirrored disks, needs two sockets for each of at most 1024 disks. */
+const max_sockets = 2048;
 /** Descriptors 0 to 3 are standard input, output, error and the IPC channel. */
 const first_fd = 4;
 

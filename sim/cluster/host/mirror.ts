@@ -425,7 +425,7 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
     socketOf: (disk) => `/run/p-${disk}`,
     lead: (spec, peer) =>
       turns.take(spec.disk, () =>
-        tell(() => {
+        tell((): undefined => {
           const { withdrawn } = promised(spec.disk);
           const at = peer?.fingerprint ?? null;
           const known = kernel.gate.primaries.get(spec.disk);

@@ -35,6 +35,8 @@ export interface GuestDisk {
 
 export interface GuestMirror {
   readonly socket: string;
+  /** Where the guest's flushes are sent. Without it, the secondary syncs every write. */
+  readonly flush_socket?: string;
   readonly size_bytes: number;
   /** The disk's epoch when the guest was started. */
   readonly epoch: number;

@@ -17,7 +17,7 @@ import { createGateProcess, type GateOptions, gateDisks, gateEntry } from './gat
 import { openPromises } from './promises.ts';
 import { type ExportOptions, endExport, exportFor } from './replica-exports.ts';
 import { replicaBytes } from './replica-volume.ts';
-import { checkSocketPath } from './socket-path.ts';
+import { checkSocketPath, flushSocketOf, unsyncedFileOf } from './socket-path.ts';
 import type { MirrorDriver, MirrorPeer, MirrorStatus } from './types.ts';
 
 export interface MirrorDriverOptions extends GateOptions, ExportOptions {
@@ -29,10 +29,11 @@ export interface MirrorDriverOptions extends GateOptions, ExportOptions {
 const no_peer: MirrorPeer = { host: '127.0.0.1', port: 9, fingerprint: '0'.repeat(64) };
 
 /**
- * The gate starts to sync a small write before the guest asks for that. This helps only with an image file, because
- * QEMU bypasses the page cache of a block device.
+ * A gate of the release without cached writes uses the path only to sync early. That is useless with a block device,
+ * whose page cache QEMU bypasses.
  */
-const isImageFile = (path: string): boolean => isAbsolute(path) && !path.startsWith('/dev/');
+const needsPath = (told: Fields, path: string): boolean =>
+  isAbsolute(path) && ('unsynced' in told || ('file' in told && !path.startsWith('/dev/')));
 
 export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
   const { isRunning, withGate } = createGateProcess(options);
@@ -82,7 +83,8 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
           });
           if (known === undefined || (peer === null && known['mode'] === 'relay'))
             await gate.ask('mode', { disk, mode: 'hold', epoch });
-          if ('file' in told && isImageFile(path)) await gate.ask('file', { role: 'primary', disk, path });
+          if (needsPath(told, path)) await gate.ask('file', { role: 'primary', disk, path });
+          return (told['flush_socket'] as string | null | undefined) ?? undefined;
         }),
       ),
 
@@ -157,7 +159,9 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
           });
         // The gate removes only sockets that it has created itself, and the keeper holds a socket open for as long as
         // its file exists.
-        await rm(socketPath(disk), { force: true });
+        const socket = socketPath(disk);
+        for (const path of [socket, flushSocketOf(socket), unsyncedFileOf(socket)])
+          if (path !== null) await rm(path, { force: true });
         await promises.forget(disk);
       }),
 
@@ -203,5 +207,13 @@ function statusOf(one: Fields): MirrorStatus {
   if (one['role'] === 'replica') return { role: 'replica', ...common };
   const mode = one['mode'] as 'relay' | 'hold' | 'release';
   const compares = 'compares' in one && { compares: one['compares'] === true };
-  return { role: 'primary', ...common, ...compares, mode, waiting_ms: Number(one['waiting_ms']) };
+  const unsynced = Number(one['unsynced']) > 0 && { unsynced: true };
+  return {
+    role: 'primary',
+    ...common,
+    ...compares,
+    ...unsynced,
+    mode,
+    waiting_ms: Number(one['waiting_ms']),
+  };
 }

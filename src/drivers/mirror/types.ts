@@ -46,6 +46,8 @@ export type MirrorStatus =
       readonly waiting_ms: number;
       /** The setting of {@link MirrorDriver.compare}. It is undefined if the gate is too old to compare. */
       readonly compares?: boolean;
+      /** The secondary has acknowledged writes that are not known to be on its stable storage. */
+      readonly unsynced?: boolean;
       /** Whether the secondary's gate has accepted the connection. */
       readonly connected: boolean;
       /** Why the connection was refused or last ended. It is empty if there was no such event. */
@@ -73,8 +75,9 @@ export interface MirrorDriver {
    * Configures the disk on the primary's gate. If the epoch or the peer has changed, the gate drops its connections,
    * and waiting writes keep waiting. A disk that is new to the gate begins in the mode `hold`.
    * @param peer null if the address of the secondary is not known
+   * @returns the socket for the guest's flushes, if the gate has one
    */
-  lead(spec: MirrorSpec, peer: MirrorPeer | null): Promise<void>;
+  lead(spec: MirrorSpec, peer: MirrorPeer | null): Promise<string | undefined>;
   /**
    * Lets the guest write without its secondary replica, and resolves when that is in effect. It rejects if the release
    * of this epoch was withdrawn.

@@ -6,6 +6,7 @@
  */
 import {
   fixed_newstyle_flag,
+  flushes_suffix,
   greeting_bytes,
   greeting_magic,
   hex,
@@ -47,9 +48,15 @@ export class ServerHandshake {
   #buffered: Buffer = Buffer.alloc(0);
   #client_flags: number | null = null;
   #options = 0;
+  #forwards_flushes = false;
 
   constructor(served: ServedExport) {
     this.#served = served;
+  }
+
+  /** Whether the client has declared that it sends the guest's flushes to the gate. */
+  get forwards_flushes(): boolean {
+    return this.#forwards_flushes;
   }
 
   /** What the server says first. */
@@ -120,7 +127,8 @@ export class ServerHandshake {
   }
 
   #checkName(name: Buffer): void {
-    if (!name.equals(Buffer.from(this.#served.name)))
+    this.#forwards_flushes = name.equals(Buffer.from(this.#served.name + flushes_suffix));
+    if (!this.#forwards_flushes && !name.equals(Buffer.from(this.#served.name)))
       throw new NbdFault(
         `export is ${JSON.stringify(name.toString('utf8', 0, 80))}, expected "${this.#served.name}"`,
       );

@@ -91,8 +91,8 @@ export class TransmissionGuard {
     return alone && !this.#requests.inData ? this.#last_write : null;
   }
 
-  /** Records that the caller has answered a write in place of the server. */
-  answered({ handle }: Write): void {
+  /** Records that the caller has answered a request in place of the server. */
+  answered({ handle }: Pick<Write, 'handle'>): void {
     this.#in_flight.delete(handle);
   }
 

@@ -94,6 +94,8 @@ export function decideMirror(view: MirrorView): MirrorAct {
   if (view.job === 'stopped') return 'resume';
   // This does not require a connection: QEMU may have had nothing to send, and the replica is complete all the same.
   const is_resynced = view.job === 'in-sync' && view.same_pair && withdrawn >= epoch;
+  // The job does not know of the writes that the secondary may have lost from its cache. The gate sends those again.
+  if (is_resynced && gate.unsynced === true) return gate.connected ? null : 'ask';
   if (is_resynced && !view.in_sync) return 'in-sync';
   return gate.connected ? null : 'ask';
 }

@@ -90,3 +90,12 @@ export function resyncRate(state: Pick<StateView, 'get'>, { disk }: MirroredDisk
 export function isSecondaryLeaving(state: StateView, { instance, mirror }: MirroredDisk): boolean {
   return mirror.nodes.some((node) => node !== instance.owner.node && secondaryLeaves(state, node));
 }
+
+/** Below feature level 5, a host may go back to a release whose gate would never answer a guest's flushes. */
+export function flushOption(
+  state: StateView,
+  flush_socket: string | undefined,
+): { readonly flush_socket?: string } {
+  const level = state.get('cluster', 'cluster')?.feature_level ?? 1;
+  return flush_socket !== undefined && level >= 5 ? { flush_socket } : {};
+}

@@ -11,7 +11,7 @@ import type { GuestMirror } from '../../../drivers/hypervisor/types.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
-import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
+import { flushOption, type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
 
 const attempts = 10;
 const retry_ms = 500;
@@ -52,10 +52,16 @@ export async function prepareMirrors(
     const { epoch } = mirrored.mirror;
     const { path } = await storageOf(world.drivers, disk.dev_type).info(mirrored.spec);
     const spec = mirrorSpec(world.state, mirrored, path);
-    await mirror.lead(spec, null);
+    const flushes = flushOption(world.state, await mirror.lead(spec, null));
     await mirror.release(disk.uuid, epoch);
     const even = identical_in.get(disk.uuid) === epoch;
-    sockets.set(disk.uuid, { socket: mirror.socketOf(disk.uuid), size_bytes: spec.size_bytes, epoch, even });
+    sockets.set(disk.uuid, {
+      socket: mirror.socketOf(disk.uuid),
+      size_bytes: spec.size_bytes,
+      epoch,
+      even,
+      ...flushes,
+    });
   };
   await Promise.all(disks.map(begin));
   return sockets;

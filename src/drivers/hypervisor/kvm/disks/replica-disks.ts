@@ -7,6 +7,7 @@
  * Must never: say `in-sync` of a job that was answered an error, is behind, or has requests in flight.
  */
 
+import { flushes_suffix } from '../../../mirror/gate/nbd-wire.ts';
 import type { MirrorJob } from '../../../mirror/types.ts';
 import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
@@ -15,6 +16,7 @@ import { sizeLimit } from '../firmware/ovmf.ts';
 import { command_timeout_ms, pause, queryStatus } from '../guest-monitor.ts';
 import { diskName, diskNode } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
+import { addFlushFilter, flushFilterName, moveDevice, removeFlushFilter } from './flush-filter.ts';
 import { io_error } from './full-disks.ts';
 
 const end_timeout_ms = 5_000;
@@ -57,6 +59,13 @@ interface DeviceStats {
 const jobName = (disks: readonly GuestDisk[], index: number): string =>
   diskName(disks, index).replace('disk', 'replica');
 const isMirrored = (disk: GuestDisk): boolean => disk.mirror !== undefined && disk.mode === 'rw';
+
+const gateNode = (path: string, name: string): object => ({
+  driver: 'nbd',
+  server: { type: 'unix', path },
+  export: name,
+  'reconnect-delay': reconnect_delay_s,
+});
 
 async function jobsOf(client: QmpClient): Promise<readonly BlockJob[]> {
   return (await client.execute('query-block-jobs', undefined, command_timeout_ms)) as BlockJob[];
@@ -104,9 +113,18 @@ export async function beginReplicas(client: QmpClient, disks: readonly GuestDisk
       const active = { 'node-name': diskName(disks, index), active: true };
       await client.execute('blockdev-set-active', active, command_timeout_ms);
     }
+    const disk_node = diskName(disks, index);
+    // State disks are rarely written, and have no device that could be moved to a filter.
+    const flush_socket = disk.role === undefined ? mirror.flush_socket : undefined;
+    const forwards_flushes =
+      nodes.has(flushFilterName(disk_node)) ||
+      (flush_socket !== undefined &&
+        (await addFlushFilter(client, disk_node, gateNode(flush_socket, disk.uuid))));
+    // The job sees only writes that pass the filter, so it declares forwarded flushes only for those.
+    const source = forwards_flushes ? flushFilterName(disk_node) : disk_node;
+    if (forwards_flushes) await moveDevice(client, disk_node, source);
     if (!nodes.has(name)) {
-      const server = { type: 'unix', path: mirror.socket };
-      const nbd = { driver: 'nbd', server, export: disk.uuid, 'reconnect-delay': reconnect_delay_s };
+      const nbd = gateNode(mirror.socket, disk.uuid + (forwards_flushes ? flushes_suffix : ''));
       // Both sides of a mirror must have the same size.
       const { size } = sizeLimit(disk);
       const node = size === undefined ? nbd : { driver: 'raw', size, file: nbd };
@@ -116,7 +134,7 @@ export async function beginReplicas(client: QmpClient, disks: readonly GuestDisk
       'blockdev-mirror',
       {
         'job-id': name,
-        device: diskName(disks, index),
+        device: source,
         target: name,
         ...(disk.role === 'tpm' && { 'filter-node-name': 'filter-tpm' }),
         sync: mirror.even === true ? 'none' : 'full',
@@ -187,10 +205,11 @@ const isCopying = ({ status }: BlockJob): boolean =>
 
 /**
  * How much of a disk its mirror has yet to copy; undefined if QEMU does not say. The mirror's bitmap has no name. Before
- * QEMU 8.2 it is on the disk's node, since then on the mirror's filter node, which reports the file of the disk below it.
+ * QEMU 8.2 it is on the job's source node, since then on the job's filter node, which reports the file of the node below it.
  */
 function dirtyBytes(nodes: readonly BlockNode[], disk_node: string): number | undefined {
-  const disk = nodes.find((node) => node['node-name'] === disk_node);
+  const named = (name: string): BlockNode | undefined => nodes.find((node) => node['node-name'] === name);
+  const disk = named(flushFilterName(disk_node)) ?? named(disk_node);
   if (disk === undefined) return undefined;
   const filters = nodes.filter(({ drv, file }) => drv === 'mirror_top' && file === disk.file);
   const counts = [disk, ...filters]
@@ -256,7 +275,7 @@ export async function pauseAndReport(
 /**
  * Whether the own copies of a guest that stands still are on stable storage. `stop` flushes them and does not say how that
  * went; a node that is opened anew, as it is, is flushed before, and does. (`qemu-io` with `flush` tells only QEMU's log.)
- * Replicas need no such question: they write through, and the gate hands no error on.
+ * Replicas need no such question: `stop` waits until they are synced, and the gate hands no error on.
  */
 async function flush(
   client: QmpClient,
@@ -316,6 +335,9 @@ export async function dropReplica(
       );
     await pause(poll_ms);
   }
-  if ((await nodesOf(client)).some((node) => node['node-name'] === name))
-    await client.execute('blockdev-del', { 'node-name': name }, command_timeout_ms);
+  const nodes = new Set((await nodesOf(client)).map((node) => node['node-name']));
+  // This node may have declared forwarded flushes, so it must not outlive the filter.
+  if (nodes.has(name)) await client.execute('blockdev-del', { 'node-name': name }, command_timeout_ms);
+  if (nodes.has(flushFilterName(diskName(disks, index))))
+    await removeFlushFilter(client, diskName(disks, index));
 }

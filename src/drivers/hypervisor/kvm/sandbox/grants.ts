@@ -42,7 +42,7 @@ export const helper_scratch = '/var/tmp';
 
 const diskGrants = ({ path, mirror }: GuestDisk): readonly Grant[] => [
   { path, access: isDiskUri(path) ? 'uri' : 'write' },
-  ...all('write', [mirror?.socket]),
+  ...all('write', [mirror?.socket, mirror?.flush_socket]),
 ];
 
 /** What the record of a guest entitles it to. A running guest gains and loses these whenever its record is written. */

@@ -193,7 +193,7 @@ export async function followRecord(files: SandboxFiles, record: GrantedGuest): P
 /** A disk gate that starts again may create its sockets again, and QEMU must be able to reconnect. */
 export async function followSockets(files: SandboxFiles, { guest }: GrantedGuest): Promise<void> {
   const sockets = guest.disks.flatMap(({ mirror }): Grant[] =>
-    mirror ? [{ path: mirror.socket, access: 'write' }] : [],
+    [mirror?.socket, mirror?.flush_socket].flatMap((path) => (path ? [{ path, access: 'write' }] : [])),
   );
   if (sockets.length > 0 && dropsPrivileges(guest) && !turns.busy(files.directory))
     await change(files, guest, (has) => [...has, ...sockets]);

@@ -1,0 +1,74 @@
+/**
+ * Sends a guest's flushes to the disk gate, which QEMU's mirror job does not do (docs/internals/mirror.md, "Cached
+ * writes"). The filter `blklogwrites` passes every request on to the disk, and also flushes a second node, its log. That
+ * node is a connection to the gate. The gate needs no log entries, so a `blkdebug` node drops them on the way.
+ *
+ *     device ── mirror job ── blklogwrites ── disk
+ *                                  └── blkdebug ── gate
+ */
+import { DriverError } from '../../../types.ts';
+import { command_timeout_ms } from '../guest-monitor.ts';
+import type { QmpClient } from '../qmp.ts';
+
+interface BlockDevice {
+  readonly qdev?: string;
+  readonly inserted?: { readonly 'node-name': string };
+}
+
+/**
+ * `blkdebug` ends a request with the negated `errno` of its rule, and QEMU takes a positive result for success. That is
+ * not documented, so the filter is used only with the versions of QEMU that are known to behave so.
+ */
+const drop_writes = ['write', 'write-zeroes'].map((iotype) => ({
+  event: 'none',
+  iotype,
+  errno: -1,
+  immediately: true,
+}));
+const known_versions = { first: 7, last: 10 };
+
+export const flushFilterName = (disk_node: string): string => `flush-${disk_node}`;
+
+/**
+ * Creates the filter, which nothing uses yet. It returns false if this QEMU cannot have one.
+ * @param gate the options of the NBD node that receives the flushes
+ */
+export async function addFlushFilter(client: QmpClient, disk_node: string, gate: object): Promise<boolean> {
+  const { qemu } = (await client.execute('query-version', undefined, command_timeout_ms)) as {
+    readonly qemu: { readonly major: number };
+  };
+  if (qemu.major < known_versions.first || qemu.major > known_versions.last) return false;
+  const filter = {
+    driver: 'blklogwrites',
+    'node-name': flushFilterName(disk_node),
+    file: disk_node,
+    // The disk's node decides whether the guest may discard.
+    discard: 'unmap',
+    // Each update would flush the log.
+    'log-super-update-interval': Number.MAX_SAFE_INTEGER,
+    log: { driver: 'blkdebug', 'inject-error': drop_writes, image: gate },
+  };
+  try {
+    await client.execute('blockdev-add', filter, command_timeout_ms);
+    return true;
+  } catch (error) {
+    // Some distributions build QEMU without these drivers.
+    if (error instanceof DriverError && /whitelisted|Unknown driver/.test(error.message)) return false;
+    throw error;
+  }
+}
+
+/** Attaches the device that uses the node `from` to the node `to`. No mirror job may be running on either. */
+export async function moveDevice(client: QmpClient, from: string, to: string): Promise<void> {
+  const devices = (await client.execute('query-block', undefined, command_timeout_ms)) as BlockDevice[];
+  for (const { qdev = '', inserted } of devices) {
+    if (inserted?.['node-name'] !== from) continue;
+    const path = qdev.startsWith('/') ? qdev : `/machine/peripheral/${qdev}`;
+    await client.execute('qom-set', { path, property: 'drive', value: to }, command_timeout_ms);
+  }
+}
+
+export async function removeFlushFilter(client: QmpClient, disk_node: string): Promise<void> {
+  await moveDevice(client, flushFilterName(disk_node), disk_node);
+  await client.execute('blockdev-del', { 'node-name': flushFilterName(disk_node) }, command_timeout_ms);
+}

@@ -1,0 +1,107 @@
+/**
+ * The NBD server to which QEMU sends a guest's flushes, because its mirror job does not forward them. A flush is
+ * answered when all earlier writes are durable on the secondary, or when the guest may continue without that replica.
+ * No other request is served, and no error is ever sent.
+ */
+import { createServer, type Server, type Socket } from 'node:net';
+import { HeaderScanner } from '../drivers/mirror/gate/header-scanner.ts';
+import {
+  command,
+  NbdFault,
+  request_header_bytes,
+  requestPayload,
+  writeReply,
+} from '../drivers/mirror/gate/nbd-wire.ts';
+import { gate_limits } from './limits.ts';
+import { QemuClient } from './qemu-client.ts';
+import type { UnsyncedRanges } from './unsynced-ranges.ts';
+
+export interface FlushParts {
+  /** The UUID of the disk, which is the name of the export. */
+  readonly disk: string;
+  readonly unsynced: UnsyncedRanges;
+  isReleased(): boolean;
+  /** A flush has arrived. It may have been answered already. */
+  onFlush(): void;
+  /** QEMU has connected, or has closed its last connection, which it does only when it no longer mirrors the disk. */
+  onGuest(runs: boolean): void;
+}
+
+interface Flush {
+  readonly client: QemuClient;
+  readonly handle: bigint;
+  /** The value of {@link UnsyncedRanges.added} when the flush arrived. */
+  readonly added: number;
+}
+
+/** The export holds no data, so its size is arbitrary. */
+const size_bytes = 1 << 20;
+
+export class FlushServer {
+  readonly server: Server;
+  readonly #parts: FlushParts;
+  readonly #clients = new Set<QemuClient>();
+  #waiting: Flush[] = [];
+
+  constructor(parts: FlushParts) {
+    this.#parts = parts;
+    this.server = createServer((socket) => this.#serve(socket));
+    this.server.maxConnections = gate_limits.max_waiting;
+  }
+
+  get waiting(): boolean {
+    return this.#waiting.length > 0;
+  }
+
+  /** Answers the flushes that need not wait any longer. */
+  answer(): void {
+    const { unsynced, isReleased } = this.#parts;
+    while (this.#waiting.length > 0 && (this.#waiting[0]!.added <= unsynced.removed || isReleased())) {
+      const { client, handle } = this.#waiting.shift()!;
+      if (!client.dropped && !client.socket.write(writeReply(handle, null))) client.socket.pause();
+    }
+  }
+
+  async close(): Promise<void> {
+    const down = new Promise((resolve) => this.server.close(resolve));
+    for (const client of this.#clients) client.drop();
+    await down;
+  }
+
+  #serve(socket: Socket): void {
+    const client: QemuClient = new QemuClient(socket, () => client.drop());
+    this.#clients.add(client);
+    this.#parts.onGuest(true);
+    // Every error is followed by `close`, whose handler cleans up.
+    socket.on('error', () => undefined);
+    socket.on('drain', () => socket.resume());
+    socket.on('close', () => {
+      this.#clients.delete(client);
+      this.#waiting = this.#waiting.filter((flush) => flush.client !== client);
+      if (!client.dropped && this.#clients.size === 0) this.#parts.onGuest(false);
+    });
+    const scanner = new HeaderScanner({
+      header_bytes: request_header_bytes,
+      onHeader: (bytes, at) => this.#onRequest(client, bytes, at),
+      onEnd: () => undefined,
+    });
+    client.greet({ name: this.#parts.disk, size_bytes }, () =>
+      client.relay((chunk) => {
+        scanner.push(chunk);
+        return scanner.fault;
+      }),
+    );
+  }
+
+  #onRequest(client: QemuClient, bytes: Buffer, at: number): number | NbdFault {
+    const payload = requestPayload(bytes, at);
+    const type = bytes.readUInt16BE(at + 6);
+    if (typeof payload !== 'number' || type === command.disconnect) return payload;
+    if (type !== command.flush) return new NbdFault(`command is ${type}, expected a flush`);
+    if (this.#waiting.length >= gate_limits.max_in_flight) return new NbdFault('too many flushes in flight');
+    this.#waiting.push({ client, handle: bytes.readBigUInt64BE(at + 8), added: this.#parts.unsynced.added });
+    this.answer();
+    this.#parts.onFlush();
+    return 0;
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * Sends the unsynced ranges of an earlier connection again, because the secondary may have lost them. The data is read
+ * from the primary replica, and the secondary syncs each write. QEMU's requests wait meanwhile. If the guest overwrites
+ * a range during the read, QEMU therefore sends the newer data afterwards.
+ */
+import { constants } from 'node:fs';
+import { type FileHandle, open, stat } from 'node:fs/promises';
+import type { Socket } from 'node:net';
+import { command, requestHeader } from '../drivers/mirror/gate/nbd-wire.ts';
+import { TransmissionGuard } from '../drivers/mirror/gate/transmission-guard.ts';
+import type { Range, UnsyncedRanges } from './unsynced-ranges.ts';
+
+/** Node's type declarations lack this class. */
+declare const WebAssembly: {
+  readonly Memory: new (pages: {
+    initial: number;
+  }) => { readonly buffer: ArrayBuffer; grow(pages: number): void };
+};
+
+const batch_writes = 16;
+const batch_bytes = 4 << 20;
+const page_bytes = 4096;
+const wasm_page_bytes = 64 << 10;
+
+/**
+ * It has no timeout of its own, and rejects when `link` is destroyed. On success, the link is paused again.
+ * @param onProgress is called whenever ranges have been removed
+ */
+export async function resend(
+  unsynced: UnsyncedRanges,
+  path: string,
+  link: Socket,
+  onProgress: () => void,
+): Promise<void> {
+  // QEMU bypasses the page cache of a block device, so that cache may be outdated.
+  const direct = (await stat(path)).isBlockDevice() ? constants.O_DIRECT : 0;
+  const file = await open(path, constants.O_RDONLY | direct);
+  try {
+    const read = rangeReader(file);
+    while (unsynced.ranges.length > 0) {
+      const writes: Buffer[] = [];
+      for (const range of nextBatch(unsynced.ranges)) {
+        const header = requestHeader(command.write, 0, BigInt(writes.length), range.offset, range.length);
+        writes.push(Buffer.concat([header, await read(range)]));
+      }
+      await exchange(link, writes);
+      // The next connection may already be sending the same ranges.
+      if (link.destroyed) throw new Error('the connection was closed');
+      unsynced.remove(writes.length);
+      onProgress();
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+function nextBatch(ranges: readonly Range[]): readonly Range[] {
+  let bytes = 0;
+  return ranges.slice(0, batch_writes).filter(({ length }, at) => {
+    bytes += length;
+    return at === 0 || bytes <= batch_bytes;
+  });
+}
+
+/** Each result is valid until the next call. Direct I/O needs aligned memory, which only WebAssembly provides. */
+function rangeReader(file: FileHandle): (range: Range) => Promise<Buffer> {
+  const memory = new WebAssembly.Memory({ initial: 1 });
+  return async ({ offset, length }) => {
+    const skipped = offset % page_bytes;
+    const bytes = Math.ceil((skipped + length) / page_bytes) * page_bytes;
+    if (bytes > memory.buffer.byteLength)
+      memory.grow(Math.ceil((bytes - memory.buffer.byteLength) / wasm_page_bytes));
+    const { buffer, bytesRead } = await file.read(Buffer.from(memory.buffer), 0, bytes, offset - skipped);
+    if (bytesRead < skipped + length)
+      throw new Error(`the primary replica ends before byte ${offset + length}`);
+    return buffer.subarray(skipped, skipped + length);
+  };
+}
+
+/** Resolves when all of these writes have succeeded. */
+async function exchange(link: Socket, writes: readonly Buffer[]): Promise<void> {
+  const guard = new TransmissionGuard({ max_in_flight: batch_writes, errors: 'refuse' });
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  const onClose = (): void => reject(new Error('the peer closed the connection'));
+  const onData = (chunk: Buffer): void => {
+    guard.replies(chunk);
+    if (guard.fault !== null) reject(new Error(`replica: ${guard.fault.message}`));
+    else if (guard.in_flight === 0) resolve();
+  };
+  if (link.destroyed) onClose();
+  link.on('data', onData).on('close', onClose).resume();
+  for (const write of writes) {
+    guard.requests(write);
+    link.write(write);
+  }
+  await promise.finally(() => link.off('data', onData).off('close', onClose).pause());
+}
