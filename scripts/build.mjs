@@ -9,6 +9,7 @@ import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
+import { buildNative } from './build-native.mjs';
 import { putProvider } from './build-provider.mjs';
 import { buildUi } from './build-ui.mjs';
 import { putWhole } from './put-whole.mjs';
@@ -194,6 +195,7 @@ if (esbuild) {
   const version = (await import('./build-version.mjs')).buildVersion(root);
   mkdirSync(join(root, 'dist'), { recursive: true });
   for (const asset of assets) copyAsset(join(root, asset), join(root, 'dist', basename(asset)));
+  buildNative(root);
   const outcomes = await Promise.allSettled([
     ...bundles.map((bundle) => build(esbuild, bundle, version)),
     buildUi(esbuild),

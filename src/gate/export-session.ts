@@ -3,23 +3,17 @@
  *
  * Once `cut` has resolved with true, no request from this connection can reach the disk any more. Requests that the
  * export has begun cannot be canceled, so `cut` waits for their replies. An incomplete request is discarded with the
- * connection. Cacheable writes, and a small write that is the only request in flight, are written directly to the
- * file. `cut` waits for them and syncs them, even if the export has ended.
+ * connection. A small write that is the only request in flight is written directly to the file, and `cut` waits for it
+ * even if the export has ended. The same holds for all writes once the fast path has the connection.
  */
 import { connect, type Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
 import { ChecksumServer } from '../drivers/mirror/gate/checksums.ts';
 import { ClientHandshake } from '../drivers/mirror/gate/client-handshake.ts';
-import { type Message, MessageTap } from '../drivers/mirror/gate/message-tap.ts';
-import {
-  cached_flag,
-  command,
-  ping_flag,
-  request_header_bytes,
-  writeReply,
-} from '../drivers/mirror/gate/nbd-wire.ts';
+import { request_header_bytes, writeReply } from '../drivers/mirror/gate/nbd-wire.ts';
 import { TransmissionGuard } from '../drivers/mirror/gate/transmission-guard.ts';
+import { FastPath, fast_path_request } from './fast-path.ts';
 import { gate_limits } from './limits.ts';
-import { ReplicaCache } from './replica-cache.ts';
 import { ReplicaFile } from './replica-file.ts';
 import { forward, resumeOnDrain } from './sockets.ts';
 
@@ -66,19 +60,19 @@ export async function openExport(at: {
 
 export class ExportSession {
   readonly epoch: number;
-  readonly #link: Socket;
+  readonly #link: TLSSocket;
   readonly #socket: Socket;
   readonly #guard = new TransmissionGuard({ max_in_flight: gate_limits.max_in_flight, errors: 'pass' });
   readonly #onCut: (reason: string, in_flight: number) => void;
   readonly #ended = Promise.withResolvers<boolean>();
   readonly #sums = new ChecksumServer();
-  readonly #cache = new ReplicaCache();
-  readonly #cacheable = new MessageTap(request_header_bytes, (bytes, at) => this.#takeCacheable(bytes, at));
   readonly #size_bytes: number;
   /** Data of an incomplete write. The export cannot begin it yet, and TLS delivers only 16 KiB at a time. */
   readonly #collected: Buffer[] = [];
   #collected_bytes = 0;
   #file: ReplicaFile | null = null;
+  #path: string | null = null;
+  #fast_path: FastPath | null = null;
   #write_failed = false;
   #export_gone = false;
   #cut_reason: string | null = null;
@@ -87,7 +81,7 @@ export class ExportSession {
   /** @param onCut is called once, when the session stops accepting requests */
   constructor(
     epoch: number,
-    link: Socket,
+    link: TLSSocket,
     opened: OpenExport,
     onCut: (reason: string, in_flight: number) => void,
   ) {
@@ -99,6 +93,7 @@ export class ExportSession {
     this.#size_bytes = opened.size_bytes;
     link.on('data', (chunk: Buffer) => {
       if (this.#cut_reason !== null) return;
+      if (this.#guard.is_idle && chunk.equals(fast_path_request)) return this.#startFastPath();
       this.#bytes_received += chunk.length;
       this.#onRequests(chunk);
       this.#checkFault('primary');
@@ -124,17 +119,17 @@ export class ExportSession {
   }
 
   get bytes_received(): number {
-    return this.#bytes_received;
+    return this.#bytes_received + (this.#fast_path?.status.bytes ?? 0);
   }
 
   /** A request has failed. */
   get failed(): boolean {
-    return this.#guard.passed_error || this.write_failed;
+    return this.#guard.passed_error || this.#write_failed;
   }
 
   /** A write that bypassed the export has failed. */
   get write_failed(): boolean {
-    return this.#write_failed || this.#cache.failed;
+    return this.#write_failed;
   }
 
   get alive(): boolean {
@@ -143,9 +138,8 @@ export class ExportSession {
 
   /** @param path the file that the export writes */
   useFile(path: string): void {
-    if (!this.alive) return;
-    this.#file ??= ReplicaFile.forWriting(path);
-    this.#cache.open(path);
+    this.#path = path;
+    if (this.alive) this.#file ??= ReplicaFile.forWriting(path);
   }
 
   /**
@@ -157,6 +151,7 @@ export class ExportSession {
     if (this.#cut_reason === null) {
       this.#cut_reason = reason;
       this.#onCut(reason, this.#guard.in_flight);
+      this.#fast_path?.interrupt();
       this.#link.destroy();
       // Backpressure from the destroyed link may have paused this socket, but the remaining replies must be read.
       this.#socket.resume();
@@ -173,9 +168,19 @@ export class ExportSession {
     void this.#end();
   }
 
+  #startFastPath(): void {
+    try {
+      if (this.#path === null || this.failed) throw new Error('the fast path was not offered');
+      this.#fast_path = new FastPath(this.#link, this.#path, this.#size_bytes);
+      void this.#fast_path.ended.then(({ reason }) => this.cut(reason));
+    } catch (error) {
+      void this.cut((error as Error).message);
+    }
+  }
+
   #onRequests(chunk: Buffer): void {
     const complete = this.#guard.complete_in_flight;
-    const pieces = this.#cacheable.push(this.#guard.requests(chunk));
+    const pieces = this.#guard.requests(chunk);
     this.#collected.push(...pieces);
     for (const { length } of pieces) this.#collected_bytes += length;
     const incomplete = this.#guard.complete_in_flight === complete && this.#guard.in_flight > complete;
@@ -197,48 +202,16 @@ export class ExportSession {
     const request = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
     return this.#file.write(request.subarray(request_header_bytes), offset, (error) => {
       this.#write_failed ||= error !== null;
-      this.#answer(handle, error);
+      this.#guard.answered(write);
+      if (this.#cut_reason !== null) return this.#endIfSettled();
+      this.#sums.replies.insert(writeReply(handle, error));
+      forward(this.#sums.replies.push([]), this.#socket, this.#link);
     });
   }
 
-  /** Takes the requests for the cache out of the stream. All others go to the export, which syncs every write. */
-  #takeCacheable(bytes: Buffer, at: number): Message {
-    const flags = bytes.readUInt16BE(at + 4);
-    const type = bytes.readUInt16BE(at + 6);
-    const data_bytes = type === command.write ? bytes.readUInt32BE(at + 24) : 0;
-    if (flags !== cached_flag && flags !== ping_flag) return { data_bytes };
-    const handle = bytes.readBigUInt64BE(at + 8);
-    const done = (error: NodeJS.ErrnoException | null): void => this.#answer(handle, error);
-    if (type === command.flush) {
-      // No request may be answered before the rest of its chunk has been handled.
-      const ping = (): void => queueMicrotask(() => done(null));
-      return { data_bytes, consume: flags === ping_flag ? ping : () => this.#cache.sync(done) };
-    }
-    const offset = Number(bytes.readBigUInt64BE(at + 16));
-    const is_valid = flags === cached_flag && data_bytes > 0 && offset + data_bytes <= this.#size_bytes;
-    if (!is_valid || !this.#cache.accept(data_bytes)) {
-      bytes.writeUInt16BE(0, at + 4);
-      return { data_bytes };
-    }
-    const consume = (pieces: Buffer[]): void => {
-      pieces[0] = pieces[0]!.subarray(request_header_bytes);
-      this.#cache.write({ pieces, offset, length: data_bytes, done });
-    };
-    return { data_bytes, consume };
-  }
-
-  /** Answers a request in place of the export. */
-  #answer(handle: bigint, error: NodeJS.ErrnoException | null): void {
-    this.#guard.answered({ handle });
-    if (this.#cut_reason === null) {
-      this.#sums.replies.insert(writeReply(handle, error));
-      forward(this.#sums.replies.push([]), this.#socket, this.#link);
-    }
-    this.#endIfSettled();
-  }
-
   async #end(): Promise<void> {
-    await Promise.all([this.#file?.close(), this.#cache.close()]);
+    await this.#file?.close();
+    if ((await this.#fast_path?.ended)?.replica_failed) this.#write_failed = true;
     this.#ended.resolve(this.#export_gone || this.#guard.settled);
   }
 

@@ -12,17 +12,15 @@ import {
   requestPayload,
   writeReply,
 } from '../drivers/mirror/gate/nbd-wire.ts';
+import { isDrained, takeBack } from './fast-path.ts';
 import { gate_limits } from './limits.ts';
 import { QemuClient } from './qemu-client.ts';
-import type { UnsyncedRanges } from './unsynced-ranges.ts';
 
 export interface FlushParts {
   /** The UUID of the disk, which is the name of the export. */
   readonly disk: string;
-  readonly unsynced: UnsyncedRanges;
-  isReleased(): boolean;
-  /** A flush has arrived. It may have been answered already. */
-  onFlush(): void;
+  /** Whether flushes may be answered now. */
+  mayAnswer(): boolean;
   /** QEMU has connected, or has closed its last connection, which it does only when it no longer mirrors the disk. */
   onGuest(runs: boolean): void;
 }
@@ -30,8 +28,6 @@ export interface FlushParts {
 interface Flush {
   readonly client: QemuClient;
   readonly handle: bigint;
-  /** The value of {@link UnsyncedRanges.added} when the flush arrived. */
-  readonly added: number;
 }
 
 /** The export holds no data, so its size is arbitrary. */
@@ -41,6 +37,9 @@ export class FlushServer {
   readonly server: Server;
   readonly #parts: FlushParts;
   readonly #clients = new Set<QemuClient>();
+  /** The newest connection whose handshake is complete. */
+  #current: { readonly client: QemuClient; readonly scanner: HeaderScanner } | null = null;
+  #lent: QemuClient | null = null;
   #waiting: Flush[] = [];
 
   constructor(parts: FlushParts) {
@@ -49,17 +48,29 @@ export class FlushServer {
     this.server.maxConnections = gate_limits.max_waiting;
   }
 
-  get waiting(): boolean {
-    return this.#waiting.length > 0;
+  /** Answers the waiting flushes, if that is allowed. */
+  answer(): void {
+    // Only the fast path knows what is unsynced while it runs.
+    if (this.#lent !== null || !this.#parts.mayAnswer()) return;
+    for (const { client, handle } of this.#waiting.splice(0))
+      if (!client.dropped && !client.socket.write(writeReply(handle, null))) client.socket.pause();
   }
 
-  /** Answers the flushes that need not wait any longer. */
-  answer(): void {
-    const { unsynced, isReleased } = this.#parts;
-    while (this.#waiting.length > 0 && (this.#waiting[0]!.added <= unsynced.removed || isReleased())) {
-      const { client, handle } = this.#waiting.shift()!;
-      if (!client.dropped && !client.socket.write(writeReply(handle, null))) client.socket.pause();
-    }
+  /** Returns QEMU's connection for the fast path to serve, or null if there is no idle one. */
+  lend(): Socket | null {
+    if (this.#current === null || this.#clients.size > 1 || this.#waiting.length > 0) return null;
+    const { client, scanner } = this.#current;
+    if (!scanner.is_idle || !isDrained(client.socket)) return null;
+    this.#lent = client;
+    return client.socket;
+  }
+
+  /** @param has_unanswered if so, the connection is closed, and QEMU repeats its flushes on another one */
+  takeBack(has_unanswered: boolean): void {
+    if (has_unanswered) this.#lent?.drop();
+    else if (this.#lent !== null) takeBack(this.#lent.socket);
+    this.#lent = null;
+    this.answer();
   }
 
   async close(): Promise<void> {
@@ -85,12 +96,13 @@ export class FlushServer {
       onHeader: (bytes, at) => this.#onRequest(client, bytes, at),
       onEnd: () => undefined,
     });
-    client.greet({ name: this.#parts.disk, size_bytes }, () =>
+    client.greet({ name: this.#parts.disk, size_bytes }, () => {
+      this.#current = { client, scanner };
       client.relay((chunk) => {
         scanner.push(chunk);
         return scanner.fault;
-      }),
-    );
+      });
+    });
   }
 
   #onRequest(client: QemuClient, bytes: Buffer, at: number): number | NbdFault {
@@ -99,9 +111,8 @@ export class FlushServer {
     if (typeof payload !== 'number' || type === command.disconnect) return payload;
     if (type !== command.flush) return new NbdFault(`command is ${type}, expected a flush`);
     if (this.#waiting.length >= gate_limits.max_in_flight) return new NbdFault('too many flushes in flight');
-    this.#waiting.push({ client, handle: bytes.readBigUInt64BE(at + 8), added: this.#parts.unsynced.added });
+    this.#waiting.push({ client, handle: bytes.readBigUInt64BE(at + 8) });
     this.answer();
-    this.#parts.onFlush();
     return 0;
   }
 }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { createConnection } from 'node:net';
 import test from 'node:test';
 import { waitFor } from '../drivers/testing/wait-for.ts';
+import { fast_path_problem } from './fast-path.ts';
 import { Controller, type Fields } from './testing/controller.ts';
 import { FakeExport } from './testing/fake-export.ts';
 import { block, identity, isPending, keys, Rig, size_bytes, timeout_ms } from './testing/rig.ts';
@@ -31,8 +32,8 @@ test('writes and reads pass, and both gates say so', async (t) => {
     negotiated: true,
     in_flight: 0,
     stalled: false,
-    flush_socket: rig.path('disk.f'),
-    caches: false,
+    flush_socket: fast_path_problem === null ? rig.path('disk.f') : null,
+    fast_path: false,
     unsynced: 0,
     compares: false,
     file: null,

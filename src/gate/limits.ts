@@ -9,12 +9,6 @@ export const gate_limits = {
    * nothing.
    */
   max_small_write_bytes: 128 << 10,
-  /**
-   * The number and the size of the writes that a secondary may have only in its cache, for each disk. They limit how
-   * long a flush takes, and how much is sent again after a reconnection.
-   */
-  max_unsynced_writes: 2048,
-  max_unsynced_bytes: 128 << 20,
   /** How much of an incomplete write is collected before it is passed to the export. */
   max_collected_bytes: 256 << 10,
   /** A disk's socket serves one connection at a time, and this many others may wait. QEMU needs only one. */
@@ -39,6 +33,8 @@ export const gate_limits = {
   settle_timeout_ms: 8_000,
   /** The time that a destroyed socket may take to close. */
   close_timeout_ms: 2_000,
+  /** After the fast path has failed, it is not tried for this long, so that a lasting fault cannot stall the guest. */
+  fast_path_retry_ms: 5_000,
   retry_min_ms: 100,
   retry_max_ms: 2_000,
   keep_alive_ms: 5_000,

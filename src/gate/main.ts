@@ -8,6 +8,7 @@ import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { createRealEnv } from '../runtime/real-env.ts';
+import { fast_path_problem } from './fast-path.ts';
 import { type GateOptions, startGate } from './gate.ts';
 import type { Address } from './replica-server.ts';
 import { tlsIdentity } from './tls-identity.ts';
@@ -86,6 +87,10 @@ async function run(): Promise<void> {
     env: { ...env, now_ms: () => performance.now() },
   });
   env.log('info', 'gate started', { pid: process.pid, listen: gate.listen });
+  if (fast_path_problem !== null)
+    env.log('warn', 'mirrored disks are slower, because the fast path cannot be loaded', {
+      error: fast_path_problem,
+    });
   const end = () => void gate.close().then(() => process.exit(0));
   process.on('SIGTERM', end);
   process.on('SIGINT', end);

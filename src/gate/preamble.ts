@@ -19,21 +19,21 @@ type Answer =
       readonly ok: true;
       readonly size_bytes: number;
       readonly sums?: true;
-      readonly caches?: true;
+      readonly fast_path?: true;
     }
   | ({ readonly v: typeof preamble_version; readonly ok: false } & Refusal);
 
 /**
  * An older gate ignores the last two fields.
  * @param sums the primary may request block checksums
- * @param caches the primary may mark writes as cacheable
+ * @param fast_path the primary may hand the connection over to the fast path
  */
-export const acceptance = (size_bytes: number, sums = false, caches = false): Answer => ({
+export const acceptance = (size_bytes: number, sums = false, fast_path = false): Answer => ({
   v: preamble_version,
   ok: true,
   size_bytes,
   ...(sums && { sums }),
-  ...(caches && { caches }),
+  ...(fast_path && { fast_path }),
 });
 export const refusalAnswer = (refusal: Refusal): Answer => ({ v: preamble_version, ok: false, ...refusal });
 

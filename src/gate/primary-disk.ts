@@ -19,6 +19,7 @@ import { Backoff } from '../runtime/backoff.ts';
 import type { Env } from '../runtime/env.ts';
 import { within } from '../runtime/within.ts';
 import { CommandError, type Event, type Mode, type PrimarySpec } from './control-protocol.ts';
+import { fast_path_problem } from './fast-path.ts';
 import { FlushServer } from './flush-server.ts';
 import { gate_limits } from './limits.ts';
 import { preambleOf } from './preamble.ts';
@@ -47,7 +48,7 @@ export class PrimaryDisk {
   readonly #unsynced: UnsyncedRanges;
   /** It watches the requests of QEMU's mirror job. */
   readonly #watch: StallWatch;
-  /** It watches the unsynced ranges. A secondary whose disk hangs still accepts writes into its cache. */
+  /** It watches the unsynced ranges that must be sent again. */
   readonly #sync_watch: StallWatch;
   readonly #backoff: Backoff;
   #spec: PrimarySpec;
@@ -67,6 +68,7 @@ export class PrimaryDisk {
   #path: string | null = null;
   /** While this is set, the unsynced ranges are not sent, because nothing waits for them. */
   #guest_ended = false;
+  #fast_path_from_ms = 0;
   #bytes_sent = 0;
   #answered_with_error = 0;
   #last_refusal = '';
@@ -88,9 +90,7 @@ export class PrimaryDisk {
     this.#server = createServer((socket) => this.#onConnection(socket));
     this.#flushes = new FlushServer({
       disk: spec.disk,
-      unsynced: this.#unsynced,
-      isReleased: () => this.#release.mode === 'release',
-      onFlush: () => this.#relay?.flushed(),
+      mayAnswer: () => this.#unsynced.ranges.length === 0 || this.#release.mode === 'release',
       onGuest: (runs) => {
         this.#guest_ended = !runs;
         this.#advance();
@@ -121,7 +121,8 @@ export class PrimaryDisk {
 
   status() {
     const { instance, disk, epoch, replica } = this.#spec;
-    const waits = [this.#watch, this.#sync_watch].flatMap(({ waiting_ms }) => waiting_ms ?? []);
+    const fast_path = this.#relay?.fast_path;
+    const waits = [this.#watch, this.#sync_watch, fast_path].flatMap((each) => each?.waiting_ms ?? []);
     return {
       role: 'primary',
       instance,
@@ -134,13 +135,17 @@ export class PrimaryDisk {
       negotiated: this.#relay !== null,
       in_flight: this.#relay?.in_flight ?? 0,
       waiting_ms: waits.length === 0 ? null : Math.max(...waits),
-      stalled: this.#watch.stalled || this.#sync_watch.stalled,
-      flush_socket: flushSocketOf(this.socket),
-      caches: this.#relay?.caches ?? false,
-      unsynced: this.#unsynced.ranges.length,
+      stalled:
+        this.#watch.stalled ||
+        this.#sync_watch.stalled ||
+        (fast_path?.waiting_ms ?? 0) >= this.#spec.patience_ms,
+      // Without the fast path, a new guest would gain nothing from sending its flushes.
+      flush_socket: fast_path_problem === null ? flushSocketOf(this.socket) : null,
+      fast_path: fast_path !== undefined,
+      unsynced: fast_path?.unsynced ?? this.#unsynced.ranges.length,
       compares: this.#compares,
       file: this.#path,
-      bytes_sent: this.#bytes_sent,
+      bytes_sent: this.#bytes_sent + (this.#relay?.bytes_sent ?? 0),
       answered_with_error: this.#answered_with_error,
       reason: this.#reason,
     };
@@ -162,6 +167,7 @@ export class PrimaryDisk {
     this.#sync_watch.idle('the disk was reconfigured');
     this.#watch.idle('the disk was reconfigured');
     this.#backoff.reset();
+    this.#fast_path_from_ms = 0;
     this.#last_refusal = '';
     this.#restart('the disk was reconfigured');
   }
@@ -191,6 +197,7 @@ export class PrimaryDisk {
   /** Sets whether checksums are compared before a large write is sent, if the secondary's gate offers that. */
   compare(on: boolean): void {
     this.#compares = on;
+    if (on && this.#relay?.fast_path !== undefined) this.#restart('a resync begins');
   }
 
   /** Names the local replica, from which unsynced ranges are sent again. */
@@ -256,6 +263,7 @@ export class PrimaryDisk {
     this.#link = null;
     this.#relay = null;
     relay?.stop();
+    this.#bytes_sent += relay?.bytes_sent ?? 0;
     if (relay !== null) this.#emit('dropped', reason, relay.in_flight);
     this.#advance();
   }
@@ -355,14 +363,12 @@ export class PrimaryDisk {
     let answers = 0;
     this.#last_refusal = '';
     this.#relay = new PrimaryRelay(client, link, {
-      env: this.#parts.env,
+      size_bytes: this.#spec.size_bytes,
       unsynced: this.#unsynced,
+      flushes: this.#flushes,
       compares: () => this.#compares,
       path: () => this.#path,
-      isFlushWaiting: () => this.#flushes.waiting,
-      onSent: (bytes) => {
-        this.#bytes_sent += bytes;
-      },
+      mayTryFastPath: () => this.#parts.env.now_ms() >= this.#fast_path_from_ms,
       onAsked: () => this.#watch.asked(),
       onAnswered: (more) => {
         this.#watch.answered(more);
@@ -371,16 +377,10 @@ export class PrimaryDisk {
         // reason for a later stall.
         if (!more || ++answers > gate_limits.max_in_flight) this.#reason = '';
       },
-      onSyncSent: () => this.#sync_watch.asked(),
-      onSyncBusy: () => {
-        this.#sync_watch.progressed();
-        this.#watch.progressed();
+      onFault: (reason, in_fast_path) => {
+        if (in_fast_path) this.#fast_path_from_ms = this.#parts.env.now_ms() + gate_limits.fast_path_retry_ms;
+        this.#restart(reason, true);
       },
-      onSynced: () => {
-        this.#sync_watch.answered(false);
-        this.#flushes.answer();
-      },
-      onFault: (reason) => this.#restart(reason, true),
     });
     this.#emit('connected', '');
   }

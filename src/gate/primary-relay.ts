@@ -1,24 +1,40 @@
-/** Passes the requests of QEMU's mirror job to the secondary's gate, and the replies back, for one connection. */
+/**
+ * Passes the requests of QEMU's mirror job to the secondary's gate, and the replies back, for one connection. The
+ * secondary syncs each of these writes. When the connection is idle and qualifies, it is handed over to the fast path.
+ */
 import { ChecksumClient } from '../drivers/mirror/gate/checksums.ts';
 import { TransmissionGuard } from '../drivers/mirror/gate/transmission-guard.ts';
-import { CachedWrites, type CachedWritesParts } from './cached-writes.ts';
+import {
+  FastPath,
+  type FastPathStatus,
+  fast_path_problem,
+  fast_path_request,
+  isDrained,
+} from './fast-path.ts';
+import type { FlushServer } from './flush-server.ts';
 import { gate_limits } from './limits.ts';
 import type { QemuClient } from './qemu-client.ts';
 import { ReplicaFile } from './replica-file.ts';
 import type { Link } from './replica-link.ts';
 import { forward, resumeOnDrain } from './sockets.ts';
+import type { UnsyncedRanges } from './unsynced-ranges.ts';
 
-export interface RelayParts extends Omit<CachedWritesParts, 'mayCache' | 'hasRequests' | 'send'> {
+export interface RelayParts {
+  readonly size_bytes: number;
+  /** It must be empty. */
+  readonly unsynced: UnsyncedRanges;
+  readonly flushes: FlushServer;
   /** Whether the secondary is being resynchronized, so that checksums are compared. */
   compares(): boolean;
   /** The primary replica, if the agent has named it. */
   path(): string | null;
-  onSent(bytes: number): void;
+  /** It is false for some time after the fast path has ended by itself. */
+  mayTryFastPath(): boolean;
   onAsked(): void;
   /** @param more whether other requests are still unanswered */
   onAnswered(more: boolean): void;
-  /** The secondary has answered with an error, or has violated the protocol. Both connections must be closed. */
-  onFault(reason: string): void;
+  /** Both connections must be closed. */
+  onFault(reason: string, in_fast_path: boolean): void;
 }
 
 export class PrimaryRelay {
@@ -30,24 +46,19 @@ export class PrimaryRelay {
    * can be read but not written would never appear to be stalled.
    */
   readonly #guard = new TransmissionGuard({ max_in_flight: gate_limits.max_in_flight, errors: 'refuse' });
-  readonly #cached: CachedWrites;
   readonly #sums: ChecksumClient;
+  #fast_path: FastPath | null = null;
   #file: ReplicaFile | null = null;
+  #bytes_sent = 0;
 
   constructor(client: QemuClient, link: Link, parts: RelayParts) {
     this.#client = client;
     this.#link = link;
     this.#parts = parts;
     this.#sums = new ChecksumClient(() => link.sums && parts.compares());
-    this.#cached = new CachedWrites({
-      ...parts,
-      mayCache: () => this.caches,
-      hasRequests: () => this.in_flight > 0,
-      send: () => this.#send([]),
-    });
     client.relay((chunk) => {
       this.#send(this.#guard.requests(chunk));
-      if (this.in_flight > 0) parts.onAsked();
+      if (this.#guard.in_flight > 0) parts.onAsked();
       this.#syncEarly();
       return this.#guard.fault;
     });
@@ -58,22 +69,17 @@ export class PrimaryRelay {
     link.socket.resume();
   }
 
+  /** It is undefined unless the fast path has the connection. */
+  get fast_path(): FastPathStatus | undefined {
+    return this.#fast_path?.status;
+  }
+
   get in_flight(): number {
-    return this.#guard.in_flight;
+    return this.fast_path?.in_flight ?? this.#guard.in_flight;
   }
 
-  /**
-   * Whether the secondary may cache writes. A resync copies data that the guest has flushed long ago, so it is never
-   * cached. Without the path, lost writes could not be sent again.
-   */
-  get caches(): boolean {
-    const { compares, path } = this.#parts;
-    return this.#client.forwards_flushes && this.#link.caches && !compares() && path() !== null;
-  }
-
-  /** The guest has flushed. */
-  flushed(): void {
-    this.#cached.flushed();
+  get bytes_sent(): number {
+    return this.#bytes_sent + (this.fast_path?.bytes ?? 0);
   }
 
   closeFile(): void {
@@ -82,37 +88,66 @@ export class PrimaryRelay {
   }
 
   stop(): void {
-    this.#cached.stop();
     this.closeFile();
+    if (this.#fast_path === null) return;
+    const { flush_unanswered } = this.#fast_path.stopNow();
+    // The ranges must be known before the gate answers flushes again.
+    this.#parts.unsynced.load();
+    this.#parts.flushes.takeBack(flush_unanswered === 1);
   }
 
   #send(requests: readonly Buffer[]): void {
-    const pieces = this.#sums.requests.push(this.#cached.requests.push(requests));
-    for (const { length } of pieces) this.#parts.onSent(length);
+    const pieces = this.#sums.requests.push(requests);
+    for (const { length } of pieces) this.#bytes_sent += length;
     forward(pieces, this.#client.socket, this.#link.socket);
   }
 
   #onReplies(chunk: Buffer): void {
     const guard = this.#guard;
     const before = guard.in_flight;
-    const replies: Buffer[] = [];
-    for (const piece of this.#cached.replies.push(this.#sums.replies.push([chunk])))
-      replies.push(...guard.replies(piece));
+    const replies = this.#sums.replies.push([chunk]).flatMap((piece) => guard.replies(piece));
     forward(replies, this.#link.socket, this.#client.socket);
     if (guard.in_flight < before) this.#parts.onAnswered(guard.in_flight > 0);
-    if (guard.fault !== null) this.#parts.onFault(`replica: ${guard.fault.message}`);
+    if (guard.fault !== null) this.#parts.onFault(`replica: ${guard.fault.message}`, false);
+    else if (guard.is_idle && this.#mayCache()) this.#startFastPath();
     else this.#send([]);
   }
 
   /**
-   * QEMU has already written its own replica, but syncs it only after the secondary has synced this write. A sync that
-   * starts now leaves little for that one to do. No acknowledgement depends on it. It would not help with a block
-   * device, whose page cache QEMU bypasses.
+   * A resync copies data that the guest has flushed long ago, so it is never cached. Without the primary replica's path,
+   * lost writes could not be sent again.
+   */
+  #mayCache(): boolean {
+    const { compares, path, mayTryFastPath } = this.#parts;
+    const is_supported = this.#client.forwards_flushes && this.#link.fast_path && fast_path_problem === null;
+    return is_supported && !compares() && path() !== null && mayTryFastPath();
+  }
+
+  #startFastPath(): void {
+    const { unsynced, flushes, size_bytes, onFault } = this.#parts;
+    const [link, writes] = [this.#link.socket, this.#client.socket];
+    const flush_socket = isDrained(link) && isDrained(writes) ? flushes.lend() : null;
+    if (flush_socket === null) return;
+    try {
+      link.write(fast_path_request);
+      this.#fast_path = new FastPath(link, unsynced.open(), size_bytes, writes, flush_socket);
+      void this.#fast_path.ended.then(({ reason }) => this.#client.dropped || onFault(reason, true));
+      this.closeFile();
+    } catch (error) {
+      flushes.takeBack(false);
+      onFault((error as Error).message, true);
+    }
+  }
+
+  /**
+   * QEMU has already written its own replica, but syncs it only after the secondary has answered. A sync that starts now
+   * leaves little for that one to do. No acknowledgement depends on it. It would not help with a block device, whose
+   * page cache QEMU bypasses.
    */
   #syncEarly(): void {
     const path = this.#parts.path();
     const write = this.#guard.only_write;
-    if (path === null || write === null || this.caches || path.startsWith('/dev/')) return;
+    if (path === null || write === null || path.startsWith('/dev/')) return;
     if (write.length > gate_limits.max_small_write_bytes) return;
     this.#file ??= ReplicaFile.forSyncing(path);
     this.#file.startSync();

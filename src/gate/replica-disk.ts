@@ -10,6 +10,7 @@ import type { Env } from '../runtime/env.ts';
 import { within } from '../runtime/within.ts';
 import { CommandError, type Event, type ReplicaSpec } from './control-protocol.ts';
 import { ExportSession, type OpenExport, openExport } from './export-session.ts';
+import { fast_path_problem } from './fast-path.ts';
 import { gate_limits } from './limits.ts';
 import { acceptance, preambleOf, preambleRefusal, type Refusal, refusalAnswer } from './preamble.ts';
 import { sendObject } from './sockets.ts';
@@ -103,7 +104,7 @@ export class ReplicaDisk {
     this.#compares = on;
   }
 
-  /** Lets the gate write small and cacheable requests to the export's file itself, until another export is named. */
+  /** Lets the gate write to the export's file itself, until another export is named. */
   useFile(path: string): void {
     this.#path = path;
     if (!this.#failed) this.#session?.useFile(path);
@@ -185,7 +186,8 @@ export class ReplicaDisk {
   }
 
   #begin(spec: ReplicaSpec, link: TLSSocket, opened: OpenExport): void {
-    sendObject(link, acceptance(opened.size_bytes, this.#offersChecksums, true));
+    const fast_path = fast_path_problem === null && this.#path !== null && !this.#failed;
+    sendObject(link, acceptance(opened.size_bytes, this.#offersChecksums, fast_path));
     const session = new ExportSession(spec.epoch, link, opened, (reason, in_flight) => {
       this.#reason = reason;
       this.#emit('dropped', reason, in_flight);

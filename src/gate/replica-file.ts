@@ -4,9 +4,11 @@
  * pool without delaying any other disk.
  */
 import fs from 'node:fs';
-import { returnThreads, takeThreads } from './thread-pool.ts';
 
 type Done = (error: NodeJS.ErrnoException | null) => void;
+
+/** libuv has four threads by default. One is left for the gate's other work. */
+let free_threads = Number(process.env['UV_THREADPOOL_SIZE'] ?? 4) - 1;
 
 export class ReplicaFile {
   readonly #path: string;
@@ -65,10 +67,11 @@ export class ReplicaFile {
 
   /** The first call only opens the file. After any error, the file is not used again. */
   #withDescriptor(operation: (fd: number, finish: Done) => void, done: Done): boolean {
-    if (!this.#usable || this.#busy || !takeThreads(1)) return false;
+    if (!this.#usable || this.#busy || free_threads <= 0) return false;
     this.#busy = true;
+    free_threads -= 1;
     const finish = (error: Error | null): void => {
-      returnThreads(1);
+      free_threads += 1;
       this.#busy = false;
       if (error !== null) this.#usable = false;
       this.#onIdle?.();

@@ -40,8 +40,8 @@ export interface Link {
   readonly socket: TLSSocket;
   /** Whether the secondary's gate offers block checksums. */
   readonly sums: boolean;
-  /** Whether the secondary's gate understands writes that are marked as cacheable. */
-  readonly caches: boolean;
+  /** Whether the secondary's gate offers the fast path. */
+  readonly fast_path: boolean;
 }
 
 /** Retries until it has a connection. It returns null if the signal is aborted first, and never rejects. */
@@ -86,7 +86,7 @@ async function openLink(spec: PrimarySpec, identity: TlsIdentity, signal: AbortS
     const refusal = readAnswer(answer, spec.size_bytes);
     if (refusal !== null) throw new LinkRefused(refusal);
     signal.throwIfAborted();
-    return { socket, sums: answer['sums'] === true, caches: answer['caches'] === true };
+    return { socket, sums: answer['sums'] === true, fast_path: answer['fast_path'] === true };
   } catch (error) {
     socket.destroy();
     throw error;

@@ -11,7 +11,7 @@ import { encodeObject, parseObject } from './preamble.ts';
  * piece is not copied.
  */
 export function forward(pieces: readonly Buffer[], from: Socket, to: Socket): void {
-  const first = pieces[0];
+  const [first] = pieces;
   if (first === undefined) return;
   if (!to.write(pieces.length === 1 ? first : Buffer.concat(pieces))) from.pause();
 }

@@ -31,6 +31,7 @@ const runs: readonly { readonly file: string; readonly on: readonly Hosts[]; rea
   { file: `${drivers}/migration/replica-migration.test.ts`, on: both },
   { file: `${drivers}/host/platform.test.ts`, on: both },
   { file: `${drivers}/hardware/hotplug.test.ts`, on: ['QEMU 10'] },
+  { file: `${drivers}/disks/flush-filter.test.ts`, on: ['QEMU 10'] },
   { file: `${drivers}/disks/own-errors.test.ts`, on: ['QEMU 10'] },
   { file: `${drivers}/capture/change-carrier.test.ts`, on: both, only: 'migration' },
   { file: `${drivers}/capture/disk-capture.test.ts`, on: ['QEMU 10'] },

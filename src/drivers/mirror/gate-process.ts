@@ -36,8 +36,8 @@ export interface GateProcess {
 export const gate_name = 'gate';
 const start_timeout_ms = 10_000;
 const command_timeout_ms = 10_000;
-/** A secondary replica needs two threads of Node's pool while it has cached writes, and is slower without them. */
-const gate_threads = 128;
+/** The gate writes or syncs small requests in Node's thread pool, so this many disks can do that at the same moment. */
+const gate_threads = 16;
 const poll_ms = 20;
 
 const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::';

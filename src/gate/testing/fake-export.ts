@@ -111,6 +111,7 @@ export class FakeExport {
     if (type === command.disconnect) return void socket.end();
     const answer = (error = 0): void => {
       if (error === 0) data.copy(this.content, offset);
+      if (error === 0 && type === command.write_zeroes) this.content.fill(0, offset, offset + length);
       const read = error === 0 && type === command.read;
       socket.write(
         reply(handle, error, read ? this.content.subarray(offset, offset + length) : Buffer.alloc(0)),

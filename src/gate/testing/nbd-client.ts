@@ -38,6 +38,10 @@ export class NbdClient {
     return (await this.#ask({ type: 'write', handle: this.#take(), offset, data })).error;
   }
 
+  async flush(): Promise<number> {
+    return (await this.#ask({ type: 'flush', handle: this.#take() })).error;
+  }
+
   async read(offset: number, length: number): Promise<Buffer> {
     return (await this.#ask({ type: 'read', handle: this.#take(), offset, length })).data;
   }

@@ -79,6 +79,13 @@ export class Rig {
     return Controller.connect(this.path(`${name}.control`));
   }
 
+  /** The new gate is told of nothing. */
+  async restartPrimary(): Promise<void> {
+    this.primary.close();
+    await this.#gates.pop()?.close();
+    this.primary = await this.#gate('primary');
+  }
+
   path(name: string): string {
     return join(this.dir, name);
   }
@@ -116,8 +123,8 @@ export class Rig {
     return this.replica.ask('close-door', { disk: identity.disk, epoch, export_gone });
   }
 
-  qemu(): NbdClient {
-    const client = new NbdClient(this.path('disk'), identity.disk);
+  qemu(name = identity.disk, socket = 'disk'): NbdClient {
+    const client = new NbdClient(this.path(socket), name);
     this.#t.after(() => client.close());
     return client;
   }

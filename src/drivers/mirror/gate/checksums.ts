@@ -8,8 +8,8 @@
  * the same range. This file does no I/O.
  */
 import { hash } from 'node:crypto';
-import { type Message, Taps } from './message-tap.ts';
-import { command, reply_header_bytes, request_header_bytes } from './nbd-wire.ts';
+import { type Message, MessageTap } from './message-tap.ts';
+import { command, reply_header_bytes, request_header_bytes, simple_reply_magic } from './nbd-wire.ts';
 
 /** This is the granularity of the bitmap in which QEMU records the blocks that differ. */
 export const block_bytes = 64 << 10;
@@ -22,6 +22,36 @@ const max_compared_bytes = 1 << 20;
  * secondary appears to hang.
  */
 const max_runs = 4;
+
+const no_data: Message = { data_bytes: 0 };
+
+/**
+ * Both gates intercept the requests and the replies of a connection. A `TransmissionGuard` has already validated the
+ * requests.
+ */
+abstract class Taps {
+  /** How to treat the successful reply to each request, by its handle. A reply with an error is forwarded unchanged. */
+  protected readonly expected = new Map<bigint, Message>();
+  readonly requests = new MessageTap(request_header_bytes, (bytes, at) => {
+    const type = bytes.readUInt16BE(at + 6);
+    const data_bytes = bytes.readUInt32BE(at + 24);
+    if (type === command.read) this.expected.set(bytes.readBigUInt64BE(at + 8), { data_bytes });
+    const own =
+      data_bytes > max_compared_bytes ? null : this.take(type, bytes.readUInt16BE(at + 4), data_bytes);
+    return own ?? (type === command.write ? { data_bytes } : no_data);
+  });
+  readonly replies = new MessageTap(reply_header_bytes, (bytes, at) => {
+    if (this.expected.size === 0) return no_data;
+    const handle = bytes.readBigUInt64BE(at + 8);
+    const good = bytes.readUInt32BE(at) === simple_reply_magic && bytes.readUInt32BE(at + 4) === 0;
+    const message = good ? this.expected.get(handle) : undefined;
+    this.expected.delete(handle);
+    return message ?? no_data;
+  });
+
+  /** Says how to replace a request of this kind. It returns null if the request is forwarded unchanged. */
+  protected abstract take(type: number, flags: number, length: number): Message | null;
+}
 
 /**
  * The primary's end of one connection. A reply can insert new requests, so call `requests.push` after `replies.push`.
@@ -36,8 +66,7 @@ export class ChecksumClient extends Taps {
   }
 
   protected take(type: number, _flags: number, length: number): Message | null {
-    if (type !== command.write || length < block_bytes || length > max_compared_bytes || !this.#compares())
-      return null;
+    if (type !== command.write || length < block_bytes || !this.#compares()) return null;
     return { data_bytes: length, replace: (write) => [this.#ask(write)] };
   }
 
@@ -76,7 +105,7 @@ export class ChecksumClient extends Taps {
  */
 export class ChecksumServer extends Taps {
   protected take(type: number, flags: number, length: number): Message | null {
-    if (type !== command.read || flags !== sums_flag || length > max_compared_bytes) return null;
+    if (type !== command.read || flags !== sums_flag) return null;
     const summed = (reply: Buffer) => [
       reply.subarray(0, reply_header_bytes),
       ...sumsOf(reply.subarray(reply_header_bytes)),

@@ -40,6 +40,11 @@ export class HeaderScanner {
     return this.#data_left > 0;
   }
 
+  /** Whether the last message is complete, and the next one has not begun. */
+  get is_idle(): boolean {
+    return this.#held_bytes === 0 && this.#data_left === 0;
+  }
+
   /**
    * Returns the bytes that may be forwarded now, which nearly always are the unchanged chunk. The caller must check
    * `fault` afterwards.

@@ -47,13 +47,6 @@ export const max_option_bytes = 8192;
 export const max_options = 32;
 
 export const fua_flag = 1;
-/**
- * Only gates exchange the next two flags. A write with this one may stay in the secondary's cache, until a flush with
- * this flag syncs it.
- */
-export const cached_flag = 0x4000;
-/** A flush with this flag does nothing, and is answered at once. */
-export const ping_flag = 0x2000;
 
 /** With this suffix on the export's name, QEMU declares that it sends the guest's flushes to the gate. */
 export const flushes_suffix = '+flushes';

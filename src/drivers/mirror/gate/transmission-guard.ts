@@ -61,6 +61,11 @@ export class TransmissionGuard {
     return this.#in_flight.size;
   }
 
+  /** Whether every request has been answered completely, and no other has begun. */
+  get is_idle(): boolean {
+    return this.in_flight === 0 && this.#requests.is_idle && this.#replies.is_idle;
+  }
+
   /** A reply that reports an error has passed. */
   get passed_error(): boolean {
     return this.#passed_error;
@@ -91,8 +96,8 @@ export class TransmissionGuard {
     return alone && !this.#requests.inData ? this.#last_write : null;
   }
 
-  /** Records that the caller has answered a request in place of the server. */
-  answered({ handle }: Pick<Write, 'handle'>): void {
+  /** Records that the caller has answered a write in place of the server. */
+  answered({ handle }: Write): void {
     this.#in_flight.delete(handle);
   }
 

@@ -66,6 +66,12 @@ describe('decideMirror', () => {
     assert.equal(decideMirror({ ...idle, in_sync: true }), 'ask');
   });
 
+  it('does not count a replica until the writes that it may have lost were sent again', () => {
+    const copied = { ...alone, withdrawn: 3, job: 'in-sync' } as const;
+    assert.equal(decideMirror({ ...copied, gate: { ...gate, unsynced: true } }), null);
+    assert.equal(decideMirror({ ...copied, gate: { ...gate, unsynced: true, connected: false } }), 'ask');
+  });
+
   it('does not need the hypervisor, which may hang in a write, to let it go on; all else waits for its answer', () => {
     const waits = { ...gate, waiting_ms: mirror_patience_ms };
     assert.equal(decideMirror({ ...well, job: 'unknown', gate: waits }), 'alone');

@@ -1,6 +1,6 @@
 /**
- * Sends a guest's flushes to the disk gate, which QEMU's mirror job does not do (docs/internals/mirror.md, "Cached
- * writes"). The filter `blklogwrites` passes every request on to the disk, and also flushes a second node, its log. That
+ * Sends a guest's flushes to the disk gate, which QEMU's mirror job does not do (docs/internals/mirror.md, "The fast
+ * path"). The filter `blklogwrites` passes every request on to the disk, and also flushes a second node, its log. That
  * node is a connection to the gate. The gate needs no log entries, so a `blkdebug` node drops them on the way.
  *
  *     device ── mirror job ── blklogwrites ── disk
@@ -17,9 +17,10 @@ interface BlockDevice {
 
 /**
  * `blkdebug` ends a request with the negated `errno` of its rule, and QEMU takes a positive result for success. That is
- * not documented, so the filter is used only with the versions of QEMU that are known to behave so.
+ * not documented, so the filter is used only with the versions of QEMU that are known to behave so. The rule for
+ * flushes only saves a duplicate, because QEMU then flushes the node's child in any case.
  */
-const drop_writes = ['write', 'write-zeroes'].map((iotype) => ({
+const drop_writes = ['write', 'write-zeroes', 'flush'].map((iotype) => ({
   event: 'none',
   iotype,
   errno: -1,

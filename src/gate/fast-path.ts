@@ -1,0 +1,103 @@
+/**
+ * Hands an idle connection between two gates over to native threads (`native/`), with which the secondary caches writes
+ * until the guest flushes. The connection cannot be taken back, so it is closed when they end.
+ */
+import type { Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
+import { fileURLToPath } from 'node:url';
+import { command, requestHeader } from '../drivers/mirror/gate/nbd-wire.ts';
+
+/** `struct end` in native/fast-path.h explains the fields. */
+export interface FastPathStatus {
+  readonly bytes: number;
+  readonly in_flight: number;
+  readonly unsynced: number;
+  readonly waiting_ms?: number;
+  readonly flush_unanswered: 0 | 1;
+  readonly replica_failed: 0 | 1;
+  /** Why it has ended. */
+  readonly reason: string;
+}
+
+interface Native {
+  /** @param fds the link, and on the primary QEMU's connections for writes and for flushes */
+  start(onEnd: () => void, key: Buffer, path: string, size_bytes: number, ...fds: number[]): object;
+  /** Shuts down all sockets but that for flushes. @param waits whether it blocks until the thread has ended */
+  stop(thread: object, waits: boolean): void;
+  status(thread: object): FastPathStatus;
+}
+
+interface StreamHandle {
+  readonly fd: number;
+  readStop(): void;
+  readStart(): void;
+}
+
+/** The primary sends this as its last message in the gates' own TLS session. */
+export const fast_path_request: Buffer = requestHeader(command.flush, 0x4000, 0n, 0, 0);
+
+function load(): Native | string {
+  const file = import.meta.url.endsWith('.ts') ? '../../dist/fast-path.node' : './fast-path.node';
+  const module = { exports: {} };
+  try {
+    process.dlopen(module, fileURLToPath(new URL(file, import.meta.url)));
+    return 'start' in module.exports
+      ? (module.exports as Native)
+      : 'it was compiled for another version of Node';
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+const loaded = load();
+const native = loaded as Native;
+/** Why this gate has no fast path, or null if it has one. */
+export const fast_path_problem: string | null = typeof loaded === 'string' ? loaded : null;
+
+/** A paused socket keeps reading into its buffer, so only its handle can leave the data to a thread. */
+const handleOf = (socket: Socket): StreamHandle | null =>
+  (socket as unknown as { _handle: StreamHandle | null })._handle;
+
+/** Whether Node holds no data of this socket. */
+export const isDrained = (socket: Socket): boolean =>
+  socket.readyState === 'open' && !socket.isPaused() && socket.readableLength + socket.writableLength === 0;
+
+/** Lets Node read QEMU's connection for flushes again, after {@link FastPath.stopNow}. */
+export const takeBack = (socket: Socket): void => handleOf(socket)?.readStart();
+
+export const fastPathKey = (link: TLSSocket): Buffer =>
+  link.exportKeyingMaterial(32, 'EXPORTER-skein-fast-path', Buffer.alloc(0));
+
+export class FastPath {
+  readonly #thread: object;
+  /** It resolves when the threads have ended. On the secondary, they have then synced the replica, or failed to. */
+  readonly ended: Promise<FastPathStatus>;
+
+  /**
+   * @param path the file of unsynced ranges on the primary, and the replica on the secondary
+   * @param qemu on the primary, QEMU's connections for writes and for flushes
+   * @throws Error if the host lacks descriptors or threads, in which case the connection must be closed
+   */
+  constructor(link: TLSSocket, path: string, size_bytes: number, ...qemu: readonly Socket[]) {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const handles = [link, ...qemu].map((socket) => handleOf(socket)!);
+    this.#thread = native.start(resolve, fastPathKey(link), path, size_bytes, ...handles.map(({ fd }) => fd));
+    for (const handle of handles) handle.readStop();
+    this.ended = promise.then(() => this.stopNow());
+  }
+
+  get status(): FastPathStatus {
+    return native.status(this.#thread);
+  }
+
+  /** Closes the connection. A write to the replica may still be running until {@link ended} resolves. */
+  interrupt(): void {
+    native.stop(this.#thread, false);
+  }
+
+  /** Blocks until the thread has ended. That is immediate on the primary, whose thread waits only for sockets. */
+  stopNow(): FastPathStatus {
+    native.stop(this.#thread, true);
+    return this.status;
+  }
+}

@@ -1,0 +1,261 @@
+/*
+ * The primary's end. It keeps three rules:
+ *
+ * - A write is sent only after its range was recorded, and is answered only when the secondary has it in its cache.
+ * - A range is forgotten only when a sync that was sent after its write has succeeded.
+ * - A flush is answered only when the ranges of all writes that were answered before it are forgotten.
+ *
+ * QEMU is never sent an error.
+ */
+#include "fast-path.h"
+#include <endian.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+enum {
+  /* These limit how long a flush takes, and how much is sent again after a reconnection. */
+  MAX_UNSYNCED_WRITES = 2048,
+  MAX_UNSYNCED_BYTES = 64 << 20,
+  /* QEMU has at most 16 requests in flight on each connection. */
+  MAX_FLUSHES = 32,
+  /* If a guest flushes after at most this many writes, it is expected to do the same again. */
+  MAX_PREDICTED_WRITES = 8,
+  /* The writes have paused after this long. Short timeouts cost CPU time, so they are used only if syncs are slow. */
+  SHORT_PAUSE_MS = 1,
+  LONG_PAUSE_MS = 100,
+  SLOW_SYNC_US = 3000,
+  PING_INTERVAL_MS = 200,
+  /* A spinning disk is assumed to need this long for each write, and to write at least this fast. */
+  SEEK_US = 10000,
+  SLOW_BYTES_PER_US = 20,
+};
+
+/* Towards the secondary, the handle of a write is its number, which never reaches these. */
+static const uint64_t sync_handle = UINT64_MAX, ping_handle = UINT64_MAX - 1;
+
+/* One slot of the file that unsynced-ranges.ts reads. Its integers are little-endian, and a free slot has length 0. */
+struct range {
+  _Atomic uint64_t offset, length;
+};
+
+struct flush {
+  int fd;
+  uint64_t handle;
+  /* It is answered when this many writes are synced. */
+  uint64_t writes;
+};
+
+struct primary {
+  struct end *end;
+  /* Both are rings, indexed by the number of a write. */
+  struct range *ranges;
+  uint64_t qemu_handles[MAX_UNSYNCED_WRITES];
+  /* How many writes have reached each stage. A sync is running while `syncing` is above `synced`. */
+  uint64_t sent, answered, syncing, synced;
+  uint64_t unsynced_bytes;
+
+  struct flush flushes[MAX_FLUSHES];
+  int flush_count;
+  uint64_t writes_since_flush, writes_before_flush;
+
+  int64_t sync_began_us, last_sync_us, ping_sent_us;
+  /* Until this time, the amount of data explains why the sync is still running. */
+  int64_t sync_due_us;
+  bool is_pinging;
+
+  size_t input_at, input_bytes;
+  unsigned char input[BUFFER_BYTES];
+};
+
+static bool qemu_closed(struct primary *p) { return fail(p->end, "QEMU closed the connection"); }
+
+/* Takes the next bytes from QEMU's mirror job. It copies them to `into`, or to the secondary if that is NULL. */
+static bool take_input(struct primary *p, void *into, size_t length) {
+  for (size_t done = 0; done < length;) {
+    if (p->input_bytes == 0) {
+      ssize_t count = read(p->end->qemu_fd, p->input, sizeof p->input);
+      if (count <= 0) return qemu_closed(p);
+      p->input_at = 0;
+      p->input_bytes = count;
+    }
+    size_t count = length - done < p->input_bytes ? length - done : p->input_bytes;
+    if (into) memcpy((char *)into + done, p->input + p->input_at, count);
+    else if (!link_write(p->end, p->input + p->input_at, count)) return false;
+    p->input_at += count;
+    p->input_bytes -= count;
+    done += count;
+  }
+  return true;
+}
+
+static bool answer(struct primary *p, int fd, uint64_t handle) {
+  struct reply reply = {.magic = htobe32(REPLY_MAGIC), .handle = handle};
+  return send(fd, &reply, sizeof reply, MSG_NOSIGNAL) == sizeof reply || qemu_closed(p);
+}
+
+static bool answer_flushes(struct primary *p) {
+  while (p->flush_count > 0 && p->flushes[0].writes <= p->synced) {
+    if (!answer(p, p->flushes[0].fd, p->flushes[0].handle)) return false;
+    memmove(p->flushes, p->flushes + 1, --p->flush_count * sizeof *p->flushes);
+  }
+  if (p->flush_count == 0) p->end->flush_unanswered = false;
+  return true;
+}
+
+static bool add_flush(struct primary *p, int fd, const struct request *request) {
+  if (be16toh(request->type) == COMMAND_DISCONNECT) return qemu_closed(p);
+  if (be32toh(request->magic) != REQUEST_MAGIC || be16toh(request->type) != COMMAND_FLUSH ||
+      p->flush_count == MAX_FLUSHES)
+    return fail(p->end, "the fast path cannot serve a request of type %d", be16toh(request->type));
+  p->flushes[p->flush_count++] = (struct flush){fd, request->handle, p->answered};
+  /* QEMU sends most flushes twice. */
+  if (p->writes_since_flush > 0) p->writes_before_flush = p->writes_since_flush;
+  p->writes_since_flush = 0;
+  return answer_flushes(p);
+}
+
+/* This socket does not block, because the gate takes it back afterwards, and so cannot shut it down. */
+static bool read_flush(struct primary *p) {
+  struct request request;
+  ssize_t count = read(p->end->flush_fd, &request, sizeof request);
+  if (count > 0) p->end->flush_unanswered = true;
+  return count == sizeof request ? add_flush(p, p->end->flush_fd, &request) : qemu_closed(p);
+}
+
+static bool read_request(struct primary *p) {
+  struct end *end = p->end;
+  struct request request;
+  if (!take_input(p, &request, sizeof request)) return false;
+  if (be32toh(request.magic) != REQUEST_MAGIC || !is_cacheable_write(end, &request))
+    return add_flush(p, end->qemu_fd, &request);
+
+  uint32_t length = be32toh(request.length);
+  size_t slot = p->sent % MAX_UNSYNCED_WRITES;
+  p->ranges[slot].offset = htole64(be64toh(request.offset));
+  p->ranges[slot].length = htole64(length);
+  p->qemu_handles[slot] = request.handle;
+  request.handle = p->sent++;
+  p->unsynced_bytes += length;
+  p->writes_since_flush += 1;
+  end->unsynced += 1;
+  if (end->in_flight++ == 0) end->write_waits_since_us = now_us();
+
+  size_t data_bytes = be16toh(request.type) == COMMAND_WRITE ? length : 0;
+  end->bytes += sizeof request + data_bytes;
+  return link_write(end, &request, sizeof request) && take_input(p, NULL, data_bytes);
+}
+
+static bool finish_sync(struct primary *p) {
+  if (p->answered < p->syncing) return fail(p->end, "replica: a sync was answered before its writes");
+  for (; p->synced < p->syncing; p->synced++)
+    p->unsynced_bytes -= le64toh(atomic_exchange(&p->ranges[p->synced % MAX_UNSYNCED_WRITES].length, 0));
+  p->last_sync_us = now_us() - p->sync_began_us;
+  p->end->unsynced = p->sent - p->synced;
+  p->end->sync_waits_since_us = 0;
+  return answer_flushes(p);
+}
+
+static bool read_reply(struct primary *p) {
+  struct end *end = p->end;
+  struct reply reply;
+  if (!link_read(end, &reply, sizeof reply)) return false;
+  if (be32toh(reply.magic) != REPLY_MAGIC) return fail(end, "replica: a reply is malformed");
+  /* The agent finds the error number by this wording. */
+  if (reply.error != 0) return fail(end, "replica: the export answered error %u", be32toh(reply.error));
+
+  bool is_syncing = p->syncing > p->synced;
+  /* A slow sync is no stall while the secondary is alive, and the amount of data explains the delay. */
+  if (is_syncing && now_us() < p->sync_due_us) end->sync_waits_since_us = now_us();
+  if (reply.handle == sync_handle && is_syncing) return finish_sync(p);
+  if (reply.handle == ping_handle && p->is_pinging) {
+    p->is_pinging = false;
+    return true;
+  }
+  if (reply.handle != p->answered || p->answered == p->sent) return fail(end, "replica: a reply matches no request");
+  end->write_waits_since_us = --end->in_flight > 0 ? now_us() : 0;
+  return answer(p, end->qemu_fd, p->qemu_handles[p->answered++ % MAX_UNSYNCED_WRITES]);
+}
+
+static bool ask(struct primary *p, uint16_t type, uint64_t handle) {
+  struct request request = {.magic = htobe32(REQUEST_MAGIC), .type = htobe16(type), .handle = handle};
+  return link_write(p->end, &request, sizeof request);
+}
+
+/*
+ * QEMU syncs its own replica before it sends a flush. To let both hosts sync at the same time, the secondary begins
+ * when a flush is expected, or when the writes pause.
+ */
+static bool sync_if_due(struct primary *p, bool has_paused) {
+  uint64_t writes = p->sent - p->synced;
+  if (writes == 0 || p->syncing > p->synced) return true;
+  bool is_expected = p->writes_since_flush == p->writes_before_flush && p->writes_since_flush <= MAX_PREDICTED_WRITES;
+  bool is_half_full = 2 * writes >= MAX_UNSYNCED_WRITES || 2 * p->unsynced_bytes >= MAX_UNSYNCED_BYTES;
+  if (p->flush_count == 0 && !is_expected && !is_half_full && !has_paused) return true;
+  p->syncing = p->sent;
+  p->end->sync_waits_since_us = p->sync_began_us = p->ping_sent_us = now_us();
+  p->sync_due_us = p->sync_began_us + writes * SEEK_US + p->unsynced_bytes / SLOW_BYTES_PER_US;
+  return ask(p, COMMAND_FLUSH, sync_handle);
+}
+
+static bool ping_if_due(struct primary *p) {
+  if (p->syncing == p->synced || p->is_pinging || now_us() - p->ping_sent_us < PING_INTERVAL_MS * 1000) return true;
+  p->is_pinging = true;
+  p->ping_sent_us = now_us();
+  return ask(p, COMMAND_PING, ping_handle);
+}
+
+static int timeout_ms(const struct primary *p) {
+  if (p->syncing > p->synced) return PING_INTERVAL_MS;
+  if (p->sent == p->synced || p->answered < p->sent) return -1;
+  return p->last_sync_us < SLOW_SYNC_US ? LONG_PAUSE_MS : SHORT_PAUSE_MS;
+}
+
+/* Handles at most one message from each socket. */
+static bool step(struct primary *p) {
+  struct end *end = p->end;
+  bool has_room = p->sent - p->synced < MAX_UNSYNCED_WRITES && p->unsynced_bytes < MAX_UNSYNCED_BYTES;
+  bool has_request = has_room && p->input_bytes > 0, has_reply = link_has_input(end);
+  if (!has_request && !link_flush(end)) return false;
+
+  struct pollfd fds[] = {{end->link_fd, POLLIN}, {end->flush_fd, POLLIN}, {has_room ? end->qemu_fd : -1, POLLIN}};
+  int ready = poll(fds, 3, has_request || has_reply ? 0 : timeout_ms(p));
+  if (ready < 0) return errno == EINTR || fail(end, "poll: %m");
+  if (fds[1].revents && !read_flush(p)) return false;
+  if ((has_reply || fds[0].revents) && !read_reply(p)) return false;
+  if ((has_request || fds[2].revents) && !read_request(p)) return false;
+  return sync_if_due(p, ready == 0 && !has_request && !has_reply) && ping_if_due(p);
+}
+
+/* The gate has sent all earlier ranges again, so no slot is in use. The file outlives this process. */
+static struct range *map_ranges(const char *path, size_t bytes) {
+  int fd = open(path, O_RDWR | O_CLOEXEC);
+  if (fd < 0) return MAP_FAILED;
+  /* Without reserved space, a full file system would kill the process at a later store. */
+  errno = posix_fallocate(fd, 0, bytes);
+  void *ranges = errno == 0 ? mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0) : MAP_FAILED;
+  close(fd);
+  return ranges;
+}
+
+void run_primary(struct end *end) {
+  const size_t bytes = MAX_UNSYNCED_WRITES * sizeof(struct range);
+  struct primary *p = calloc(1, sizeof *p);
+  if (p && (p->ranges = map_ranges(end->path, bytes)) != MAP_FAILED) {
+    p->end = end;
+    /* QEMU's requests are not read during the handshake, so it counts as a wait. */
+    end->write_waits_since_us = now_us();
+    bool is_open = link_open(end, true);
+    end->write_waits_since_us = 0;
+    while (is_open && !end->stopping) is_open = step(p);
+    munmap(p->ranges, bytes);
+  } else {
+    fail(end, "the unsynced ranges cannot be recorded: %m");
+  }
+  free(p);
+}
