@@ -1,5 +1,5 @@
 /**
- * Durable writes under load, on mirrored disks beside disks with one copy. The gates, exports and mirror jobs are the
+ * Writes under load, on mirrored disks beside disks with one copy. The gates, exports and mirror jobs are the
  * product's. Each guest is replaced by `qemu-img bench` and QEMU's block layer in a qemu-storage-daemon, because ten
  * emulated guests would measure only the emulator.
  */
@@ -17,12 +17,14 @@ import { createMirrorDriver } from '../src/drivers/mirror/mirror-driver.ts';
 import type { MirrorDriver } from '../src/drivers/mirror/types.ts';
 import { createLocalProcessKeeper } from '../src/drivers/process/testing/local-process-keeper.ts';
 import type { ProcessKeeper } from '../src/drivers/process/types.ts';
+import { mountSlowDisk, type SlowDisk } from '../test/volatile-disk/slow-disk.ts';
+import { no_volatile_disk } from '../test/volatile-disk/volatile-disk.ts';
 import { type Child, startChild } from './child.ts';
 import { until } from './clock.ts';
 import type { BenchContext, Figure } from './figure.ts';
 import { emitRatio, measureSeries } from './measure.ts';
 
-const size_bytes = 64 << 20;
+const size_bytes = 128 << 20;
 const timeout_ms = 60_000;
 const max_disks = 10;
 const gate_program = fileURLToPath(new URL('../dist/gate.cjs', import.meta.url));
@@ -35,20 +37,33 @@ interface Load {
   readonly step_bytes: number;
   /** Writes to each disk in a round. */
   readonly count: number;
+  /** The writes are cached, and flushed after this many. Without it, each write is durable. */
+  readonly flush_every?: number;
+  readonly goal?: number;
 }
 
+const single = { disks: 1, depth: 1, bytes: 4096, step_bytes: 4096 };
+// The writes are scattered, because a guest would merge adjacent ones.
+const deep = { ...single, depth: 32, step_bytes: 17 * 4096 };
+const large = { disks: 1, depth: 4, bytes: 1 << 20, step_bytes: 1 << 20 };
+
 const loads: readonly Load[] = [
-  { name: 'queue depth 1', disks: 1, depth: 1, bytes: 4096, step_bytes: 4096, count: 600 },
-  // The writes are scattered, because a guest would merge adjacent ones.
-  { name: 'queue depth 32', disks: 1, depth: 32, bytes: 4096, step_bytes: 65_536, count: 3_000 },
-  { name: 'sequential 1 MiB', disks: 1, depth: 4, bytes: 1 << 20, step_bytes: 1 << 20, count: 64 },
-  { name: 'ten disks', disks: max_disks, depth: 1, bytes: 4096, step_bytes: 4096, count: 300 },
+  { name: 'cached, queue depth 1', ...single, count: 3_000, flush_every: 100, goal: 0.35 },
+  { name: 'cached, queue depth 32', ...deep, count: 8_000, flush_every: 1_000, goal: 0.4 },
+  { name: 'cached, sequential 1 MiB', ...large, count: 200, flush_every: 100, goal: 0.5 },
+  { name: 'queue depth 1', ...single, count: 600, goal: 0.35 },
+  { name: 'queue depth 32', ...deep, count: 3_000 },
+  { name: 'sequential 1 MiB', ...large, count: 64 },
+  { name: 'ten disks', ...single, disks: max_disks, count: 300 },
 ];
+const slow_sync_ms = 8;
+const slow_load: Load = { name: 'cached, slow syncs', ...single, count: 1_500, flush_every: 100, goal: 0.5 };
 
 interface Hosts {
   readonly dir: string;
   readonly primary: MirrorDriver;
   readonly secondary: MirrorDriver;
+  readonly keepers: readonly ProcessKeeper[];
   readonly children: Child[];
 }
 
@@ -77,37 +92,54 @@ function createImage(path: string): string {
   return path;
 }
 
-async function addDisk({ dir, primary, secondary, children }: Hosts, mirrored: boolean): Promise<Disk> {
+/** @param stores the directory of each replica */
+async function addDisk(
+  { dir, primary, secondary, children }: Hosts,
+  stores: readonly string[],
+): Promise<Disk> {
   const uuid = randomUUID();
   const base = join(dir, uuid);
-  const path = createImage(`${base}.a`);
+  const replicas = stores.map((store, at) => createImage(join(store, `${uuid}.${at}`)));
+  const [path, second] = replicas as [string, string?];
   const node = { driver: 'raw', 'node-name': 'disk0', file: { driver: 'file', filename: path } };
   const argv = [
     ...['qemu-storage-daemon', '--blockdev', JSON.stringify(node)],
     ...['--nbd-server', `addr.type=unix,addr.path=${base}.nbd`],
-    ...['--export', 'type=nbd,id=guest,node-name=disk0,writable=on'],
     ...['--chardev', `socket,id=qmp,path=${base}.qmp,server=on,wait=off`, '--monitor', 'chardev=qmp'],
   ];
   children.push(await startChild(argv, { namespace: null, log: `${base}.log` }));
   const client = await until('the monitor', timeout_ms, 20, () =>
     connectQmp(`${base}.qmp`, { timeout_ms }).catch(() => null),
   );
-  const replicas = mirrored ? [path, createImage(`${base}.b`)] : [path];
-  if (mirrored) {
+  if (second !== undefined) {
     const spec = { cluster: 'bench', instance: uuid, disk: uuid, epoch: 1, replica: 'b', size_bytes, path };
-    await secondary.follow({ ...spec, path: `${base}.b` }, (await primary.identity()).fingerprint);
-    await primary.lead(spec, { ...(await secondary.identity()), host: '127.0.0.1' });
+    await secondary.follow({ ...spec, path: second }, (await primary.identity()).fingerprint);
+    const flush_socket = await primary.lead(spec, { ...(await secondary.identity()), host: '127.0.0.1' });
     await primary.relay(uuid, 1);
-    const mirror = { socket: primary.socketOf(uuid), size_bytes, epoch: 1, even: true };
+    const mirror = {
+      socket: primary.socketOf(uuid),
+      size_bytes,
+      epoch: 1,
+      even: true,
+      ...(flush_socket && { flush_socket }),
+    };
     await beginReplicas(client, [{ uuid, path, mode: 'rw', mirror }]);
   }
+  const nodes = (await client.execute('query-named-block-nodes', { flat: true }, timeout_ms)) as Record<
+    string,
+    string
+  >[];
+  const top = nodes.find(({ drv }) => drv === 'mirror_top')?.['node-name'] ?? 'disk0';
+  const guest = { type: 'nbd', id: 'guest', name: 'disk0', 'node-name': top, writable: true };
+  await client.execute('block-export-add', guest, timeout_ms);
   client.close();
   return { url: `nbd+unix:///disk0?socket=${base}.nbd`, replicas };
 }
 
 /** The writes per second of all disks together. Every byte is written as `pattern`. */
 async function writesPerSecond(disks: readonly Disk[], load: Load, pattern: number): Promise<number> {
-  const options = `-w -f raw -t writethrough -c ${load.count} -d ${load.depth} -s ${load.bytes} -S ${load.step_bytes}`;
+  const cache = load.flush_every ? `-t writeback --flush-interval=${load.flush_every}` : '-t writethrough';
+  const options = `-w -f raw ${cache} -c ${load.count} -d ${load.depth} -s ${load.bytes} -S ${load.step_bytes}`;
   const seconds = await Promise.all(
     disks.slice(0, load.disks).map(async ({ url }) => {
       const argv = ['bench', ...options.split(' '), `--pattern=${pattern}`, url];
@@ -120,36 +152,59 @@ async function writesPerSecond(disks: readonly Disk[], load: Load, pattern: numb
   return (load.disks * load.count) / Math.max(...seconds);
 }
 
-async function measure(context: BenchContext, hosts: Hosts): Promise<void> {
+/** The CPU time of both hosts' gates and exports so far. Linux counts it in units of 10 ms. */
+async function cpuMs({ keepers }: Hosts): Promise<number> {
+  const processes = (await Promise.all(keepers.map((keeper) => keeper.list()))).flat();
+  return processes.reduce((sum, { pid }) => {
+    const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ');
+    return sum + 10 * (Number(fields[11]) + Number(fields[12]));
+  }, 0);
+}
+
+async function measure(
+  context: BenchContext,
+  hosts: Hosts,
+  stores: readonly string[],
+  all: readonly Load[],
+): Promise<void> {
   const plain: Disk[] = [];
   const mirrored: Disk[] = [];
-  for (let index = 0; index < max_disks; index += 1) {
-    plain.push(await addDisk(hosts, false));
-    mirrored.push(await addDisk(hosts, true));
-  }
   let rounds = 0;
-  for (const load of loads) {
+  for (const load of all) {
+    while (plain.length < load.disks) {
+      plain.push(await addDisk(hosts, stores.slice(0, 1)));
+      mirrored.push(await addDisk(hosts, stores));
+    }
+    // The first pass allocates the blocks, and is not measured.
+    for (const disks of [plain, mirrored]) await writesPerSecond(disks, load, 255);
     const name = `mirror-load/${load.name}`;
     const one = measureSeries(context, `${name}: writes a second, one copy`, 'count');
     const two = measureSeries(context, `${name}: writes a second, two copies`, 'count');
+    const cpu = measureSeries(context, `${name}: CPU time for each GiB`, 'ms');
     for (let round = 0; round < context.trials; round += 1) {
       context.signal.throwIfAborted();
-      const pattern = 1 + (rounds++ % 255);
+      const pattern = 1 + (rounds++ % 254);
       one.add(await writesPerSecond(plain, load, pattern));
+      const before_ms = await cpuMs(hosts);
       two.add(await writesPerSecond(mirrored, load, pattern));
+      cpu.add((((await cpuMs(hosts)) - before_ms) * 2 ** 30) / (load.disks * load.count * load.bytes));
     }
     for (const { replicas } of mirrored.slice(0, load.disks)) {
       if (!readFileSync(replicas[0]!).equals(readFileSync(replicas[1]!)))
         throw new Error(`the replicas differ after the load "${load.name}"`);
     }
-    const note = `${load.bytes} bytes each, ${load.disks * load.count} a round, durable`;
-    emitRatio(context, `${name}: two copies beside one`, two.emit(note) / one.emit(note), null);
+    const flushes = load.flush_every ? `a flush every ${load.flush_every}` : 'durable';
+    const note = `${load.bytes} bytes each, ${load.disks * load.count} a round, ${flushes}`;
+    const goal = load.goal === undefined ? null : ({ kind: 'at-least', value: load.goal } as const);
+    emitRatio(context, `${name}: two copies beside one`, two.emit(note) / one.emit(note), goal);
+    cpu.emit('the gates and exports of both hosts');
   }
 }
 
 export const mirrorLoad: Figure = {
   name: 'mirror-load',
-  summary: 'mirrored disks without an emulated guest: queue depth 32, sequential writes, ten disks at once',
+  summary:
+    'mirrored disks without an emulated guest: cached and durable writes, slow syncs, ten disks at once',
   root: false,
   needs: [
     ['qemu-storage-daemon', 'qemu-utils'],
@@ -160,13 +215,22 @@ export const mirrorLoad: Figure = {
     const dir = mkdtempSync(join(tmpdir(), 'skein-bench-'));
     const keepers = [createLocalProcessKeeper(), createLocalProcessKeeper()] as const;
     const children: Child[] = [];
+    const slow_disks: SlowDisk[] = [];
     try {
       const primary = createHost(join(dir, 'a'), keepers[0]);
       const secondary = createHost(join(dir, 'b'), keepers[1]);
-      await measure(context, { dir, primary, secondary, children });
+      const hosts = { dir, primary, secondary, keepers, children };
+      await measure(context, hosts, [dir, dir], loads);
+      if (no_volatile_disk)
+        return void process.stderr.write(`Slow syncs were not measured, because that ${no_volatile_disk}.\n`);
+      const stores = ['slow-a', 'slow-b'].map((name) => join(dir, name));
+      for (const store of stores)
+        slow_disks.push(await mountSlowDisk(store, { sync_delay_ms: slow_sync_ms }));
+      await measure(context, hosts, stores, [slow_load]);
     } finally {
       await Promise.all(children.map((child) => child.end()));
       for (const keeper of keepers) await keeper.close();
+      for (const disk of slow_disks) await disk.unmount();
       rmSync(dir, { recursive: true, force: true });
     }
   },
