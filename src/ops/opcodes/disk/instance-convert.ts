@@ -34,6 +34,7 @@ import {
   needNode,
 } from '../common/lookup.ts';
 import { checkHvConflicts } from '../common/param-check.ts';
+import { unusedDiscard } from '../instance/unused-discard.ts';
 import { refuseSnapshots } from '../snapshot/snapshot-lookup.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
 import { checkLiveConversion, convertLive } from './live-convert.ts';
@@ -148,9 +149,12 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
     disks,
     second: second?.uuid ?? null,
     others: [...new Set(facts.disks.flatMap(({ others = [] }) => others))],
-    warnings: [ignored ?? '', warning, ...unusedSubDirectory(given.file_storage_dir, disks)].filter(
-      (text) => text !== '',
-    ),
+    warnings: [
+      ignored ?? '',
+      warning,
+      ...unusedSubDirectory(given.file_storage_dir, disks),
+      ...unusedDiscard(state, changed),
+    ].filter((text) => text !== ''),
   };
 }
 

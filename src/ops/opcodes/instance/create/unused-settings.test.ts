@@ -116,3 +116,19 @@ test('a NIC is warned of the settings that its mode ignores, when it is added or
   ]);
   assert.equal(warnings(await modify('add', -1, { mode: 'user' })), null);
 });
+
+test('TRIM on a mirrored disk gets one warning, however the two come together', async () => {
+  const { create, run, enable } = setUp();
+  await enable('file', 'mirror');
+  await run('CLUSTER_SET_PARAMS', { enabled_hypervisors: ['fake', 'kvm'] });
+  const warning = /disk_discard=unmap has no effect/;
+  const [hvparams, disk_template, hypervisor] = [{ disk_discard: 'unmap' }, 'mirror', 'kvm'];
+  const modify = (instance_name, more) =>
+    run('INSTANCE_SET_PARAMS', { instance_name, ignore_ipolicy: true, ...more });
+  assert.match(await create('web', { hypervisor, hvparams, disk_template, ignore_ipolicy: true }), warning);
+  assert.doesNotMatch(await modify('web', { beparams: { vcpus: 2 } }), warning);
+  assert.doesNotMatch(await create('db', { hypervisor, disk_template, ignore_ipolicy: true }), warning);
+  assert.match(await modify('db', { hvparams }), warning);
+  assert.doesNotMatch(await create('mail', { hypervisor, hvparams }), warning);
+  assert.match(await modify('mail', { disk_template }), warning);
+});

@@ -8,6 +8,7 @@ import { groupOfNode } from '../../common/lookup.ts';
 import { unusedSubDirectory } from '../../disk/sub-directory.ts';
 import { copiedSourceWarnings, nicWarnings } from '../../firewall/filter-warnings.ts';
 import { copyWarnings, creationWarnings } from '../../image/cloud-init-warnings.ts';
+import { unusedDiscard } from '../unused-discard.ts';
 import { unusedNicSettings } from '../unused-nic-settings.ts';
 import type { CreateParams } from './create-params.ts';
 import type { Plan } from './create-plan.ts';
@@ -18,6 +19,7 @@ export function unusedSettings(state: StateView, given: CreateParams, plan: Plan
   const found = [
     ...ignoredTags(instance.tags),
     ...unusedNicSettings(state, instance.nics),
+    ...unusedDiscard(state, instance),
     ...nicWarnings(state, instance),
   ];
   const group = groupOfNode(state, instance.primary_node);

@@ -79,6 +79,7 @@ import { neededOs } from '../os-check.ts';
 import { osImageIn } from '../os-image.ts';
 import { releaseUnused, servesRetiredNic } from '../retired-devices.ts';
 import { trunkWarning } from '../trunk-warning.ts';
+import { unusedDiscard } from '../unused-discard.ts';
 import { unusedNicSettings } from '../unused-nic-settings.ts';
 import { admitModified } from './admit-growth.ts';
 import { later, type PlugWish, whenToPlug } from './device-plug.ts';
@@ -281,6 +282,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       const after = { ...instance, ...changes, nics: devices?.nics ?? instance.nics };
       const unused = [
         ...unusedNicSettings(ctx.state, after.nics, instance.nics),
+        ...unusedDiscard(ctx.state, after, instance),
         ...nicWarnings(ctx.state, after, instance.nics),
         ...lostForwardWarnings(ctx.state, instance.nics, after.nics),
       ];
