@@ -162,3 +162,6 @@ export function checkRateLevel(sets: readonly { readonly nicparams: object }[], 
 export function levelHas(level: number, feature: Feature): boolean {
   return since[feature] <= level;
 }
+
+/** From this level on, guests send their flushes to the disk gate. An older release's gate would never answer them. */
+export const mirror_flushes_level = 5;

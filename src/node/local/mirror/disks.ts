@@ -4,6 +4,7 @@ import type { StateView } from '../../../config/api.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import { secondaryLeaves } from '../../../config/ha/planned-shutdown.ts';
 import { cluster_key } from '../../../config/keys.ts';
+import { mirror_flushes_level } from '../../../config/levels.ts';
 import type { Disk, DiskMirror, Instance } from '../../../config/model.ts';
 import { paramsOfDisk } from '../../../config/params.ts';
 import type { MirrorJob, MirrorSpec } from '../../../drivers/mirror/types.ts';
@@ -91,11 +92,11 @@ export function isSecondaryLeaving(state: StateView, { instance, mirror }: Mirro
   return mirror.nodes.some((node) => node !== instance.owner.node && secondaryLeaves(state, node));
 }
 
-/** Below feature level 5, a host may go back to a release whose gate would never answer a guest's flushes. */
+/** Returns the part of a guest's mirror settings that makes it forward its flushes, if the feature level allows that. */
 export function flushOption(
   state: StateView,
   flush_socket: string | undefined,
 ): { readonly flush_socket?: string } {
   const level = state.get('cluster', 'cluster')?.feature_level ?? 1;
-  return flush_socket !== undefined && level >= 5 ? { flush_socket } : {};
+  return flush_socket !== undefined && level >= mirror_flushes_level ? { flush_socket } : {};
 }

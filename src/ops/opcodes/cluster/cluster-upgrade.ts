@@ -3,7 +3,8 @@
  * version is installed again. A node that is marked offline holds nothing up, nor does one that is lost if whoever asks
  * says so (`force`): it is named, and takes part again when it has a version that knows the level.
  */
-import { first_level } from '../../../config/levels.ts';
+import { usesDiskGate } from '../../../config/disk-templates.ts';
+import { first_level, mirror_flushes_level } from '../../../config/levels.ts';
 import type { Node } from '../../../config/model.ts';
 import { tooOldNodes, unreported_version } from '../../../config/nodes/node-versions.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -69,6 +70,20 @@ async function leaveBehind(ctx: RunContext, here: Choice['here']): Promise<reado
   return (await Promise.all(here.map(flush))).flat();
 }
 
+/** Names the guests that may send their flushes to the disk gate, if the gates of the lower level do not answer those. */
+function forwardingGuests({ state }: RunContext, level: number | null): { readonly mirrored?: string } {
+  if (
+    level === null ||
+    level >= mirror_flushes_level ||
+    clusterOf(state).feature_level < mirror_flushes_level
+  )
+    return {};
+  const running = state
+    .list('instances')
+    .filter(({ disk_template, admin_state }) => usesDiskGate(disk_template) && admin_state === 'up');
+  return running.length === 0 ? {} : { mirrored: running.map(({ name }) => name).join(', ') };
+}
+
 export const clusterUpgrade: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_CLUSTER_UPGRADE',
   version: 1,
@@ -77,9 +92,16 @@ export const clusterUpgrade: Opcode<ReturnType<typeof parse>> = {
   summary: ({ level }) => summary('OP_CLUSTER_UPGRADE', level === null ? null : `${level}`),
   locks: () => [cluster_shared, cluster_params],
   async run(ctx: RunContext, given) {
-    const { level, before, here, away } = await ctx.learn('level', () => ({
+    const {
+      level,
+      before,
+      here,
+      away,
+      mirrored = '',
+    } = await ctx.learn('level', () => ({
       ...choose(ctx, given),
       before: clusterOf(ctx.state).feature_level,
+      ...forwardingGuests(ctx, given.level),
     }));
     if (level === before) await ctx.log(`the cluster is already at feature level ${level}`);
     else {
@@ -93,6 +115,11 @@ export const clusterUpgrade: Opcode<ReturnType<typeof parse>> = {
       );
     if (given.level !== null && level <= before) {
       const late = [...away, ...(await leaveBehind(ctx, here))];
+      if (mirrored !== '')
+        await ctx.log(
+          `before you install an older version, migrate these instances or stop and start them, because their mirrored disks could hang otherwise: ${mirrored}`,
+          'warning',
+        );
       await ctx.log(
         late.length === 0
           ? `you can now install a version that supports only feature level ${level}`
