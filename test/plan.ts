@@ -159,6 +159,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/walk/plain.test.ts': { seconds: 340, covers: ['lvm'], needs: ['uml'], alone: true },
   'test/walk/drbd.test.ts': { seconds: 420, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },
   'test/walk/rbd.test.ts': { seconds: 300, covers: ['rbd'], needs: ['ceph'], alone: true },
+  'test/walk/mirror.test.ts': { seconds: 200, covers: ['mirror'], needs: ['qemu10'], alone: true },
   'test/walk/qemu10.test.ts': { seconds: 200, covers: ['capture'], needs: ['qemu10'], alone: true },
 
   // Simulators.

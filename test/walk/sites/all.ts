@@ -6,6 +6,7 @@ import { whyNoShiftedClock } from '../../hosts/support/shifted-clock.ts';
 import { whyNoUmlHosts } from '../../hosts/support/uml-hosts.ts';
 import type { OpenSite } from '../site.ts';
 import { openFiles, openFilesWithStall } from './files.ts';
+import { openMirror, whyNoMixedQemu } from './mirror.ts';
 import { openPaired } from './paired.ts';
 import { prepareQemu10 } from './qemu10.ts';
 import { openRbd, prepareRbd } from './rbd.ts';
@@ -33,6 +34,7 @@ export const sites = {
     open: openFilesWithStall,
     rounds_per_s: 16,
   },
+  mirror: { prepare: async () => (await whyNoLab()) || whyNoMixedQemu(), open: openMirror, rounds_per_s: 16 },
   paired: { prepare: whyNoLab, open: openPaired, rounds_per_s: 16 },
   plain: { prepare: async () => (await whyNoLab()) || whyNoUmlHosts(), open: openPlain, rounds_per_s: 2 },
   drbd: { prepare: async () => (await whyNoLab()) || whyNoDrbd(), open: openDrbd, rounds_per_s: 2 },

@@ -99,7 +99,7 @@ export function siteOf(lab: Lab, dir: string): Site {
   };
 }
 
-async function openLab(t: CleanUp, dir: string): Promise<Lab> {
+export async function openLab(t: CleanUp, dir: string): Promise<Lab> {
   useOsDefinition(dir);
   const lab = await withLab(t, { hypervisor: 'kvm', lease: 'scaled' });
   await cliOk(lab, 'n1', ['cluster', 'modify', '--ha', timing]);

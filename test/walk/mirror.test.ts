@@ -1,0 +1,3 @@
+import { testWalk } from './as-test.ts';
+
+await testWalk('mirror', 180);
