@@ -14,21 +14,20 @@ const flags = [
   '-Wl,-z,relro,-z,now',
 ];
 
+export function compileNative(root, output, more = []) {
+  const names = readdirSync(join(root, sources)).filter((name) => name.endsWith('.c'));
+  const files = names.sort().map((name) => join(sources, name));
+  const headers = `-Inode_modules/node-linux-${process.arch}/include/node`;
+  const options = { cwd: root, encoding: 'utf8', timeout: 120_000 };
+  return spawnSync('cc', [...flags, headers, '-o', output, ...files, ...more], options);
+}
+
 export function buildNative(root) {
   const target = join(root, 'dist/fast-path.node');
   const work = mkdtempSync(join(tmpdir(), 'skein-native-'));
   try {
     const output = join(work, 'fast-path.node');
-    const files = readdirSync(join(root, sources)).flatMap((name) =>
-      name.endsWith('.c') ? join(sources, name) : [],
-    );
-    const headers = `-Inode_modules/node-linux-${process.arch}/include/node`;
-    const options = { cwd: root, encoding: 'utf8', timeout: 120_000 };
-    const { status, stderr, error } = spawnSync(
-      'cc',
-      [...flags, headers, '-o', output, ...files.sort()],
-      options,
-    );
+    const { status, stderr, error } = compileNative(root, output);
     if (stderr) console.error(stderr);
     if (status === 0) return putWhole(target, readFileSync(output));
     // A module from older sources might not fit the new gate.

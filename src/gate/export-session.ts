@@ -191,7 +191,10 @@ export class ExportSession {
     this.#collected_bytes = 0;
   }
 
-  /** Saves four of the six thread wake-ups of a write through the export. Returns false if the export must do it. */
+  /**
+   * Starts a small write directly to the file, which takes two thread wake-ups instead of the export's six. It returns
+   * false if the export must do the write.
+   */
   #writeDirectly(pieces: readonly Buffer[], bytes: number): boolean {
     const write = this.#guard.only_write;
     if (this.#file === null || write === null || this.failed) return false;

@@ -65,7 +65,7 @@ export const isDrained = (socket: Socket): boolean =>
 /** Lets Node read QEMU's connection for flushes again, after {@link FastPath.stopNow}. */
 export const takeBack = (socket: Socket): void => handleOf(socket)?.readStart();
 
-export const fastPathKey = (link: TLSSocket): Buffer =>
+const fastPathKey = (link: TLSSocket): Buffer =>
   link.exportKeyingMaterial(32, 'EXPORTER-skein-fast-path', Buffer.alloc(0));
 
 export class FastPath {

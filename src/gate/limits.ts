@@ -29,7 +29,7 @@ export const gate_limits = {
   link_timeout_ms: 12_000,
   /** The time to connect to the local NBD export and to complete the handshake. */
   export_timeout_ms: 3_000,
-  /** The local NBD export has this long to answer the remaining requests of a connection that was closed. */
+  /** How long a command or a new connection waits until the previous connection's writes have ended. */
   settle_timeout_ms: 8_000,
   /** The time that a destroyed socket may take to close. */
   close_timeout_ms: 2_000,

@@ -65,8 +65,8 @@ struct primary {
   uint64_t writes_since_flush, writes_before_flush;
 
   int64_t sync_began_us, last_sync_us, ping_sent_us;
-  /* Until this time, the amount of data explains why the sync is still running. */
-  int64_t sync_due_us;
+  /* The amount of data explains why the running sync takes this long. */
+  int64_t sync_allowed_us;
   bool is_pinging;
 
   size_t input_at, input_bytes;
@@ -170,8 +170,10 @@ static bool read_reply(struct primary *p) {
   if (reply.error != 0) return fail(end, "replica: the export answered error %u", be32toh(reply.error));
 
   bool is_syncing = p->syncing > p->synced;
+  /* The secondary begins the sync only after the writes that were sent before it. */
+  if (p->answered < p->syncing) p->sync_began_us = now_us();
   /* A slow sync is no stall while the secondary is alive, and the amount of data explains the delay. */
-  if (is_syncing && now_us() < p->sync_due_us) end->sync_waits_since_us = now_us();
+  if (is_syncing && now_us() - p->sync_began_us < p->sync_allowed_us) end->sync_waits_since_us = now_us();
   if (reply.handle == sync_handle && is_syncing) return finish_sync(p);
   if (reply.handle == ping_handle && p->is_pinging) {
     p->is_pinging = false;
@@ -199,7 +201,7 @@ static bool sync_if_due(struct primary *p, bool has_paused) {
   if (p->flush_count == 0 && !is_expected && !is_half_full && !has_paused) return true;
   p->syncing = p->sent;
   p->end->sync_waits_since_us = p->sync_began_us = p->ping_sent_us = now_us();
-  p->sync_due_us = p->sync_began_us + writes * SEEK_US + p->unsynced_bytes / SLOW_BYTES_PER_US;
+  p->sync_allowed_us = writes * SEEK_US + p->unsynced_bytes / SLOW_BYTES_PER_US;
   return ask(p, COMMAND_FLUSH, sync_handle);
 }
 

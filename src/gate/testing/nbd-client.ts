@@ -38,6 +38,10 @@ export class NbdClient {
     return (await this.#ask({ type: 'write', handle: this.#take(), offset, data })).error;
   }
 
+  async zero(offset: number, length: number): Promise<number> {
+    return (await this.#ask({ type: 'write_zeroes', handle: this.#take(), offset, length })).error;
+  }
+
   async flush(): Promise<number> {
     return (await this.#ask({ type: 'flush', handle: this.#take() })).error;
   }

@@ -8,6 +8,7 @@
  */
 import { DriverError } from '../../../types.ts';
 import { command_timeout_ms } from '../guest-monitor.ts';
+import { deviceId } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 
 interface BlockDevice {
@@ -59,17 +60,22 @@ export async function addFlushFilter(client: QmpClient, disk_node: string, gate:
   }
 }
 
-/** Attaches the device that uses the node `from` to the node `to`. No mirror job may be running on either. */
-export async function moveDevice(client: QmpClient, from: string, to: string): Promise<void> {
+/**
+ * Attaches a disk's device to the node `to`, unless the guest has released it. No mirror job may be running. The device
+ * is recognized both by its ID and by its node, because one that was missed would write past the next job.
+ */
+export async function moveDevice(client: QmpClient, disk_node: string, to: string): Promise<void> {
   const devices = (await client.execute('query-block', undefined, command_timeout_ms)) as BlockDevice[];
   for (const { qdev = '', inserted } of devices) {
-    if (inserted?.['node-name'] !== from) continue;
+    const node = inserted?.['node-name'];
+    const is_this_disk = node === disk_node || qdev.split('/').includes(deviceId(disk_node));
+    if (!is_this_disk || node === to) continue;
     const path = qdev.startsWith('/') ? qdev : `/machine/peripheral/${qdev}`;
     await client.execute('qom-set', { path, property: 'drive', value: to }, command_timeout_ms);
   }
 }
 
 export async function removeFlushFilter(client: QmpClient, disk_node: string): Promise<void> {
-  await moveDevice(client, flushFilterName(disk_node), disk_node);
+  await moveDevice(client, disk_node, disk_node);
   await client.execute('blockdev-del', { 'node-name': flushFilterName(disk_node) }, command_timeout_ms);
 }
