@@ -19,7 +19,10 @@ export interface AgentProcessOptions {
   readonly now_ms: () => number;
   /** Longest delay before a restart after an ordinary end; default {@link max_delay_ms}. */
   readonly most_restart_delay_ms?: number;
-  /** Whether HA-managed guests are running. They are killed unless an agent renews the host's lease in time. */
+  /**
+   * Whether HA-managed guests exist and fencing is on. Those that run are killed unless an agent renews the host's
+   * lease in time.
+   */
   readonly guards: () => boolean;
   /** Returns how long the agent may go without sending a message, given the time of its last one. */
   readonly patienceMs: (heard_ms: number) => number;
@@ -28,7 +31,10 @@ export interface AgentProcessOptions {
   /** Called when bytes have arrived, before any of them is looked at. */
   readonly beforeInput: () => void;
   readonly onLine: (line: Record<string, unknown>) => void;
-  /** Called after the agent has exited, with the delay until its restart, or with null if it will not be restarted. */
+  /**
+   * Called after the agent has exited, with the delay until its restart, or with null if it stays down. It is not
+   * called after `stop`.
+   */
   readonly onDown: (wait_ms: number | null) => void;
   /** Called once for each agent process, when its pipe closes or it exits. */
   readonly onGone: () => void;

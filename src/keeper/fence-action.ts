@@ -55,15 +55,18 @@ export function leaseIsLive(now_ms: number, lease: FenceLease): boolean {
 const first_grant_ms = 1_000;
 
 /**
- * Whether an agent that starts in `wait_ms` (never, if that is null) cannot renew the lease before the fence time. The
- * guests will then be killed anyway, and killing them now lets them fail over sooner.
+ * Whether an agent that starts in `wait_ms` (never, if that is null) cannot renew the lease before the fence time.
+ * Guests that are not proven to be paused will then be killed anyway, and killing them now lets them fail over sooner.
  */
 export function comesTooLate(now_ms: number, lease: FenceLease, wait_ms: number | null): boolean {
   const fence_at_ms = fenceAtMs(lease);
   return now_ms < fence_at_ms && (wait_ms === null || now_ms + wait_ms + first_grant_ms >= fence_at_ms);
 }
 
-/** An agent that sends no message for this long is killed. A healthy one sends a message about every second. */
+/**
+ * An agent that sends no message for this long, not counting its wait for a CPU, is killed. A healthy one sends a
+ * message about every second.
+ */
 export const agent_timeout_ms = 10_000;
 /** The shorter timeout while protected guests run. It leaves the next agent time to renew their lease. */
 export const hung_ms = 4_000;

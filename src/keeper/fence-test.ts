@@ -60,7 +60,7 @@ export async function timeReset(
   if (facts === null) throw new Error('this host has no usable watchdog');
   const { identity, timeout_ms } = facts;
   const note = (lived_ms: number) => keep({ identity, timeout_ms, boot, lived_ms });
-  // This may refuse the test, so it comes before the result of the previous test is overwritten.
+  // `runOut` may refuse the test, so it comes before the result of the previous test is overwritten.
   watchdog.runOut();
   const since_ms = now_ms();
   try {

@@ -218,7 +218,10 @@ export function removeGroup(group: FreezerGroup): boolean {
   return group.kind === 'signals' || removeDir(group.dir);
 }
 
-/** Ends what an earlier keeper of the same data directory left behind, and tells how many groups there were. */
+/**
+ * Kills the processes in all cgroups of this data directory, such as those that an earlier keeper left, and tries to
+ * remove the cgroups. Returns how many it found.
+ */
 export function sweepGroups(freezer: Freezer): number {
   if (freezer.kind === 'signals') return 0;
   const { kind, base, former_base } = freezer;
@@ -238,7 +241,7 @@ function sweepBase(kind: FreezerKind, base: string): number {
   return names.length;
 }
 
-/** True when nothing of this keeper's is left in the hierarchy. */
+/** Kills what remains in this keeper's cgroups and removes them. Returns false if one is still busy. */
 export function removeFreezer(freezer: Freezer): boolean {
   if (freezer.kind === 'signals') return true;
   sweepGroups(freezer);

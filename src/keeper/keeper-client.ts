@@ -50,11 +50,11 @@ export interface KeeperClient extends ProcessKeeper {
    */
   setPaused(name: string, proven: boolean): Promise<void>;
   /**
-   * Makes the keeper kill this child of the agent, and its future children, when the lease expires or the agent or
-   * keeper dies. Rejects without a valid lease.
+   * Makes the keeper kill this child of the agent, and its future children, when the agent or keeper dies, or the lease
+   * expires while fencing is on. Rejects without a valid lease.
    */
   adopt(pid: number): Promise<void>;
-  /** Freezes a guest that the hypervisor cannot pause. Resolves when none of its processes is executing. */
+  /** Freezes a guest that the hypervisor cannot pause. Resolves when none of its processes can run its own code. */
   hold(name: string, fenced_io?: boolean): Promise<void>;
   /** Thaws a guest that `hold` froze. Returns false if it was not held, and rejects without a valid lease. */
   letGo(name: string): Promise<boolean>;
@@ -68,7 +68,7 @@ export interface KeeperClient extends ProcessKeeper {
   onThawed(handler: (names: readonly string[]) => void): void;
   /** The keeper has removed the master IP on its own. An agent that still leads must add it again. */
   onMasterDropped(handler: (params: MasterIpParams, error: string) => void): void;
-  /** The keeper is gone. The agent drops the master address and exits. */
+  /** The pipe to the keeper has closed, so the agent must exit. The keeper, or the next one, removes the master IP. */
   onClosed(handler: (reason: string) => void): void;
   close(): void;
 }
@@ -90,7 +90,7 @@ export interface KeeperConnection {
  */
 const default_beat_ms = 1_400;
 const request_timeout_ms = 30_000;
-/** A `sync` waits for any removal of the master IP, whose script may hang for 30 s before it times out. */
+/** A `sync` waits for any removal of the master IP. One attempt may take 30 s, and the check after it another 30 s. */
 const sync_timeout_ms = 70_000;
 /** This is more than twice the longest watchdog timeout, which is how long a failing test takes. */
 const fence_test_timeout_ms = 150_000;
@@ -173,7 +173,8 @@ function createClient(
     channel.request(build, timeout_ms);
   const sync = () => request((id) => ({ type: 'sync', id }), sync_timeout_ms).then(() => undefined);
 
-  // The agent does for a keeper of revision 1 what newer ones do themselves.
+  // A keeper of revision 1 neither resets its guests' OOM scores nor moves kernel threads out of their cgroups before a
+  // freeze, so the agent does both.
   const revision = welcome.revision ?? 1;
   if (revision === 1) for (const { pid } of welcome.processes) dropOomProtection(pid);
   function beforeFreeze(name: string): void {

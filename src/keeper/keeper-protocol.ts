@@ -92,8 +92,9 @@ export type FromKeeper =
   | { readonly type: 'thawed'; readonly names: readonly string[] };
 
 /**
- * A barrier. It is answered once every earlier line has taken effect, including a removal of the master IP. The master
- * role must be on the keeper's disk before the address is added, and a withdrawn pause must be known before a guest resumes.
+ * A barrier. It is answered once the keeper has read all earlier lines, saved the master IP's record, and finished any
+ * removal of that address. The record must be on disk before the address is added. It does not wait for other requests,
+ * such as `spawn` or `kill`.
  */
 export type SyncRequest = { readonly type: 'sync'; readonly id: number };
 
@@ -122,7 +123,10 @@ export type HoldRequest = {
   readonly type: 'hold';
   readonly id: number;
   readonly name: string;
-  /** Its storage keeps its pending writes from the next owner's disks, so threads that wait for them need not be frozen. */
+  /**
+   * The guest's storage prevents its pending writes from reaching the next owner's disks, so threads that wait for them
+   * need not be frozen.
+   */
   readonly fenced_io?: boolean;
 };
 

@@ -2,8 +2,8 @@
  * The entry point of `skeind`: keeper --data DIR --run DIR -- AGENT_ARGV...
  *
  * The keeper is the parent of the agent and of the guests. On SIGTERM it gives the agent 10 s to stop, removes the
- * master IP and kills the guests, which cannot outlive it. On SIGHUP it restarts the agent from the installed files,
- * and the guests keep running.
+ * master IP and kills the guests, which must not outlive it. On SIGHUP it restarts the agent from the installed files,
+ * and the guests keep running, unless a slow restart forces it to pause the HA-managed ones.
  */
 import { mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';

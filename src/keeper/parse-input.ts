@@ -156,7 +156,7 @@ function object(value: unknown, key: string): Fields {
   return value as Fields;
 }
 
-/** Every number of this protocol is a time, an id or a size: finite and not negative. */
+/** No number in the agent's messages may be negative or infinite. */
 function number(fields: Fields, key: string): number {
   const value = fields[key];
   if (typeof value !== 'number' || !Number.isFinite(value) || value < 0) {

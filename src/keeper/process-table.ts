@@ -141,7 +141,7 @@ export class ProcessTable {
     group.joinGroup(entry.group, pid);
   }
 
-  /** Kills the programs of job steps after their agent has gone. The next agent restarts those steps. */
+  /** Kills the programs of job steps after their agent has gone, because the next agent may run those steps again. */
   killAdopted(): void {
     for (const [name, entry] of this.#entries) if (name.startsWith(step_prefix)) this.#kill(entry);
   }

@@ -98,9 +98,11 @@ const first_pause_ms = 200;
 /** Retries stay frequent, because the failover of the guests waits for the release. */
 const longest_pause_ms = 1_000;
 const request_timeout_ms = 3_000;
-/** The delay before more agents are tried. A healthy agent commits a release to the Raft log within this time. */
+/**
+ * The delay before more agents are tried. A healthy agent normally commits a release to the Raft log within this time.
+ */
 const wave_interval_ms = 250;
-/** By this time the failover timeout has passed, so the release is no longer needed. */
+/** With the default timings, the failover timeout has long passed by this time, so the release is no longer needed. */
 const give_up_ms = 120_000;
 
 /** Sends the release to other agents. Resolves to whether one of them has committed it to the Raft log. */

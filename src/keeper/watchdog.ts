@@ -2,8 +2,9 @@
  * Decides when the keeper pets the watchdog, which otherwise resets the host (docs/internals/fencing.md, "Rules for the
  * node"). Protected processes are those that may run only under the host's lease.
  *
- * The watchdog runs from before the first protected process starts until the last one is proven to be gone. Once the
- * lease and its grace period have expired, it is petted only while every protected process is proven to be frozen.
+ * Unless HA is disarmed, the watchdog runs from before the first protected process starts until the last one is proven
+ * to be gone. Once the lease and its grace period have expired, it is petted only while every protected process is
+ * proven to be frozen.
  *
  * Each pet directly follows a reading of the clock, so a keeper that stalls between the two pets too late at most once.
  * The failover timeout includes a second watchdog timeout for that case.
@@ -38,7 +39,7 @@ export interface WatchdogOptions {
   readonly log: (message: string, fields?: Record<string, unknown>) => void;
 }
 
-/** How often the watchdog is petted within one timeout. */
+/** `tend` runs at least this many times within one timeout of the watchdog. */
 const pets = 4;
 
 export class Watchdog {

@@ -54,7 +54,7 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
   );
 }
 
-/** @throws TypeError naming the field, when the bytes are not what {@link encodeConfiguration} writes. */
+/** @throws SyntaxError or TypeError if the bytes are not what {@link encodeConfiguration} writes. */
 export function decodeConfiguration(data: Uint8Array): Configuration {
   const parsed: unknown = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(data));
   if (typeof parsed !== 'object' || parsed === null) {

@@ -65,7 +65,7 @@ export interface Core {
   tick(): void;
   /** The caller may sleep for this many ticks, if it delivers those that are due before anything else. At least 1. */
   idleTicks(): number;
-  /** The leader, if this member votes and a heartbeat is late; otherwise 0. */
+  /** Returns the leader if timing is adaptive, this member votes and a heartbeat is late, and otherwise 0. */
   lateLeader(): MemberId;
   /** The leader's host does not answer: forget the leader, and start a pre-vote in `delay_ticks`. */
   leaderUnreachable(delay_ticks: number): void;

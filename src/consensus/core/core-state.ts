@@ -198,7 +198,10 @@ export class CoreState {
     return true;
   }
 
-  /** Appends to the log, replacing what contradicts. True when the configuration in effect changed. */
+  /**
+   * Drops any entries from `entries[0].index` on, which must be uncommitted, and appends these. Returns whether the
+   * configuration in effect changed.
+   */
   append(entries: readonly Entry[]): boolean {
     const first = entries[0];
     if (first === undefined) return false;

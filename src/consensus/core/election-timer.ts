@@ -1,8 +1,8 @@
 /**
  * Counts the ticks until this member's next campaign. A member waits one to two election timeouts for a message from
  * the leader (Ongaro's thesis, section 3.4). Once the leader is considered lost, a failed campaign is repeated soon,
- * with a doubling back-off. The only possible obstacles are a rival campaign, or a voter that has not noticed the loss
- * yet.
+ * with a doubling back-off. The usual obstacles pass quickly: a rival campaign, or a voter that has not noticed the
+ * loss yet.
  */
 
 /** The first repetition comes after this many ticks at least, and fewer than `first_retry_ticks + retry_spread_ticks`. */
@@ -36,7 +36,7 @@ export class ElectionTimer {
     return this.#left;
   }
 
-  /** The leader is known to be lost: campaign in `delay_ticks`. */
+  /** Lets the timer expire in `delay_ticks`, because the leader seems to be lost. */
   hurry(delay_ticks: number): void {
     this.#campaigns = 0;
     this.#left = delay_ticks;

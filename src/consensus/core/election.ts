@@ -1,7 +1,7 @@
 /**
- * Elections: pre-vote, vote, and the voter's side of both (thesis, sections 3.4, 4.2.3 and 9.6).
- * A pre-vote changes nothing at the voter: neither its term, nor its vote, nor its idea of when a leader was last heard.
- * A member counts its own vote only once that vote is on disk.
+ * Elections: pre-vote, vote, and the voter's side of both (thesis, sections 3.4, 4.2.3 and 9.6). A pre-vote changes
+ * neither the voter's term, nor its vote, nor its idea of when a leader was last heard. A member counts its own vote
+ * only once that vote is on disk.
  */
 
 import type { Message } from '../types.ts';
@@ -46,7 +46,7 @@ export function onVoteRequest(s: CoreState, m: VoteRequest): void {
     return;
   }
   // A member with a live leader refuses to vote, unless that leader itself is asking, which shows that it has stepped
-  // down.
+  // down, or is transferring its leadership to the candidate.
   const has_live_leader = !s.leaderIsLost && s.leader !== m.from;
   if (!m.transfer && has_live_leader && m.term >= s.term) {
     // A real vote request of a higher term is ignored, so that its term does not spread. Others can safely be refused.

@@ -61,7 +61,10 @@ export function appendOwn(s: CoreState, kind: EntryKind, payloads: readonly Uint
   return first;
 }
 
-/** Commits what a quorum has on disk, this member's own disk included, if it is of this term (thesis, section 3.6.2). */
+/**
+ * Commits up to the last entry that a quorum has on disk, if that is of this term (thesis, section 3.6.2). The leader's
+ * own copy counts only once it is durable, and the quorum need not include it.
+ */
 export function advanceCommit(s: CoreState): void {
   const reached = quorumReached(s.configuration, (id) => matchOf(s, id));
   if (reached <= s.commit || !s.log.matches(reached, s.term)) return;
@@ -202,7 +205,7 @@ function leaveJointNow(s: CoreState): void {
   appendOwn(s, 'config', [encodeConfiguration(left.configuration)]);
 }
 
-/** Keeps flow control for exactly the members of the configuration in effect. */
+/** Keeps flow control for the other members of the configuration in effect, except those that a relay serves. */
 function followConfiguration(s: CoreState): void {
   const { progress, relays, transfer } = s.lead;
   const members = new Set(membersOf(s.configuration));

@@ -2,7 +2,7 @@
 import { isLoneVoter, isVoter } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
 
-/** In a quiet group, learners get one heartbeat out of this many. */
+/** With adaptive timing, the learners of a group that is quiet or has relays get one heartbeat out of this many. */
 const quiet_factor = 5;
 /** A group is quiet after this many heartbeats without a commit or a change of the relays. */
 const quiet_after_heartbeats = 6;
@@ -28,7 +28,7 @@ export function learnersAreDue(s: CoreState): boolean {
   return !(is_quiet || is_batched) || s.now - learners_heartbeat_at > learnerDelayTicks(s);
 }
 
-/** Whether this member is a voter whose leader has missed a heartbeat. */
+/** Whether this member is a voter whose leader's heartbeat is late. It is false without adaptive timing. */
 export function leaderIsLate(s: CoreState): boolean {
   return watchesLeader(s) && s.silent_ticks >= heartbeatTicks(s) + late_ticks;
 }
@@ -43,7 +43,8 @@ export function idleTicks(s: CoreState): number {
       ? Math.max(1, heartbeatTicks(s) - s.leadership.heartbeat_elapsed)
       : 1;
   if (isLoneVoter(s.configuration, s.id)) return 1;
-  // The last ticks of a timeout come separately, so that a stalled member first reads what has arrived meanwhile.
+  // The member wakes `late_ticks` before its election timer expires, and then on each tick. If its process was stalled,
+  // it thus reads the heartbeats that have arrived meanwhile before it campaigns.
   const until_timeout = s.timer.left > late_ticks ? s.timer.left - late_ticks : 1;
   if (!s.promotable) return until_timeout;
   const until_late = watchesLeader(s) ? heartbeatTicks(s) + late_ticks - s.silent_ticks : until_timeout;

@@ -127,8 +127,8 @@ export class Progress {
   }
 
   /**
-   * Call it when the member answers a heartbeat. Earlier appends have then arrived or are lost, so another probe may go
-   * out.
+   * Call it when the member answers a heartbeat. Unless the network reordered them, earlier appends have then arrived
+   * or are lost, so another probe may go out.
    */
   resume(): void {
     this.#setbacks = 0;

@@ -19,7 +19,10 @@ export const relay_limits: RelayLimits = { over: 20, fan_out: 16 };
 
 type RelayedProgress = Omit<MemberProgress, 'learner' | 'faulty'>;
 
-/** A learner that the leader feeds directly loses its place in the tree after this many unanswered heartbeats. */
+/**
+ * A learner that the leader feeds directly loses its place in the tree after this many heartbeat intervals without an
+ * answer. `patience` lengthens that under adaptive timing.
+ */
 const direct_heartbeats = 3;
 /** The same limit for a learner below a relay. It allows as many losses, plus one heartbeat of delay for each level. */
 const relayed_heartbeats = 6;
@@ -142,7 +145,10 @@ export function followMembers(s: CoreState, members: ReadonlySet<MemberId>): voi
   for (const id of [...progress.keys()]) if (!members.has(id)) progress.delete(id);
 }
 
-/** In a quiet group, each level of the tree delays an answer by one of the learners' rare heartbeats. */
+/**
+ * Returns how many ticks to wait for a learner's answer. With adaptive timing, each level of the tree delays an answer
+ * by one of the learners' rare heartbeats.
+ */
 function patience(s: CoreState, heartbeats: number, levels: number): number {
   const factor = s.adaptive ? (s.options.relayTimeoutFactor?.() ?? 1) : 1;
   return Math.ceil(factor * (heartbeats * heartbeatTicks(s) + levels * learnerDelayTicks(s)));

@@ -1,6 +1,6 @@
 /**
  * Plans the tree in which learners relay entries to other learners. The plan is a pure function of the previous tree
- * and the leader's knowledge, and moves only the learners that have lost their parent.
+ * and the leader's knowledge, and moves only the learners whose parent has left the tree or may no longer serve them.
  *
  * The tree has no cycles, at most `fan_out` children per parent, at most `max_depth` levels, and only eligible
  * learners. A learner for which there is no place is left out, and gets its entries directly from the leader.

@@ -18,7 +18,10 @@ import { sendEntries } from './replication.ts';
 type Heartbeat = Extract<Message, { type: 'heartbeat' }>;
 type Reply = Extract<Message, { type: 'append-reply' | 'heartbeat-reply' }>;
 
-/** The duty lasts for this many heartbeats. Each heartbeat renews it, so two in a row may be lost. */
+/**
+ * The duty lasts for this many heartbeat intervals plus `learnerDelayTicks`. Without adaptive timing, it thus survives
+ * two lost heartbeats in a row.
+ */
 const duty_heartbeats = 3;
 
 /** Whether the message is an append or a heartbeat that was forwarded on the leader's behalf. */
@@ -69,7 +72,7 @@ export function reportsOf(s: CoreState): readonly RelayReport[] {
   return reports;
 }
 
-/** Sends every child the committed entries that it lacks, as far as flow control allows. */
+/** Sends every child the committed entries that it lacks, as far as flow control and batching allow. */
 export function feedChildren(s: CoreState): void {
   const { relaying } = s;
   if (relaying === null) return;

@@ -23,7 +23,7 @@ export function matchOf(s: CoreState, id: MemberId): number | undefined {
   return id === s.id ? s.log.durable : s.lead.progress.get(id)?.match;
 }
 
-/** Sends every member the entries that it lacks, as far as flow control allows. */
+/** Sends missing entries to the members that the leader serves directly, as far as flow control and batching allow. */
 export function replicate(s: CoreState): void {
   for (const progress of s.lead.progress.values()) {
     while (!progress.paused && isBehind(s, progress)) sendAppend(s, progress);
@@ -79,7 +79,7 @@ export function sendEntries(
   progress.sent(last, bytes, Math.min(s.commit, last));
 }
 
-/** Takes an answer to an append. True when the member was seen to have more than before. */
+/** Takes an answer to an append. Returns true if it raises the member's `match` or ends a probe. */
 export function onAppendReply(s: CoreState, progress: Progress, m: AppendReply): boolean {
   invariant(!m.ok || m.index <= s.log.lastIndex, () => {
     return `member ${m.from} acknowledged ${m.index}, the log ends at ${s.log.lastIndex}`;
@@ -98,9 +98,10 @@ export function onAppendReply(s: CoreState, progress: Progress, m: AppendReply):
 }
 
 /**
- * Handles a reply to a heartbeat, which shows that all earlier messages have arrived or are lost. A member that still
- * lacks entries is sent an append even if its window is full, because a rejection then reveals a lost append. This
- * append is empty, because entries sent after the heartbeat may still be in transit, as the first append of a term is.
+ * Handles a reply to a heartbeat, which normally shows that earlier messages have arrived or are lost. A member that
+ * still lacks entries is sent an append even if its window is full, because a rejection then reveals a lost append.
+ * This append is empty, because entries sent after the heartbeat may still be in transit, as the first append of a term
+ * is.
  */
 export function onHeartbeatReply(s: CoreState, progress: Progress): void {
   progress.resume();

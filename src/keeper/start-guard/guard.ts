@@ -21,7 +21,10 @@ export interface StartGuard {
 
 const keeper_fd = 3;
 
-/** The keeper answers a second greeting too, but reports the exits that it has saved up only after the first. */
+/**
+ * Greets the keeper, and leaves all messages except its welcome in the stream. The agent greets it again later, but the
+ * keeper sends its queued exits only once.
+ */
 function greet(stream: Socket): Promise<Welcome> {
   return new Promise((resolve, reject) => {
     let received = Buffer.alloc(0);
@@ -45,7 +48,10 @@ function greet(stream: Socket): Promise<Welcome> {
   });
 }
 
-/** A thread, because loading the agent blocks this one. Resolves when the thread runs, or has failed. */
+/**
+ * The guard needs its own thread, because loading the agent blocks the main one. Resolves when the thread runs, or has
+ * failed.
+ */
 async function startThread(order: GuardOrder): Promise<Worker> {
   const program = import.meta.url.endsWith('.ts') ? './thread.ts' : './start-guard-thread.mjs';
   const thread = new Worker(new URL(program, import.meta.url), { workerData: order });

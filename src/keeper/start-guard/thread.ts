@@ -1,6 +1,6 @@
 /**
- * The thread of the start guard. Until the agent has its first lease, it sends the keeper heartbeats, and pauses the guests
- * when their time has come. It only writes to the keeper; the agent ignores the answers, and later thaws the guests.
+ * The thread of the start guard. Until the agent has its first lease, it sends the keeper heartbeats, and pauses the
+ * guests at `pause_at_ms`. It only writes to the keeper; the agent ignores the answers, and later thaws the guests.
  */
 import { writeSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,7 +1,7 @@
 /**
  * Finds the nodes whose clocks run too fast or too slow (docs/internals/fencing.md, "Clocks"). For each lease renewal,
  * the leader knows the sending time on the node's clock and the arrival time on its own. The smallest difference within
- * a minute is unaffected by delayed renewals. Its change from one minute to the next shows how much the rates of the
+ * a minute is the one that delays affect least. Its change from one minute to the next shows how much the rates of the
  * two clocks differ.
  *
  * The rate is the median of ten such changes, so a paused process or host does not look like a slow clock. Each rate is
@@ -33,7 +33,7 @@ export interface ClockRates {
   note(node: string, boot: number, sent_at_ms: number, now_ms: number): void;
   /**
    * Returns the fraction by which each node's clock runs faster than the median, which is negative for a slow clock.
-   * Nodes with less than ten minutes of measurements are omitted.
+   * Nodes with less than ten minutes of measurements are omitted, and the result is empty if fewer than three remain.
    */
   off(): ReadonlyMap<string, number>;
 }

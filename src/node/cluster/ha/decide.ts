@@ -29,7 +29,10 @@ export { calmMs, type HaMemory, no_memory, observe, stormThreshold } from './obs
 export { retryDelayMs } from './repair/attempts.ts';
 export type { HaWorld } from './world.ts';
 
-/** At most this many guests start on one node at a time. More would slow each other down until they time out. */
+/**
+ * Repair starts at most this many guests on one node at a time, because more would slow each other down until they time
+ * out. Repairs that have no target node yet are limited only in total.
+ */
 export const max_starts_per_node = 4;
 /** This shutdown timeout is short, because a guest whose disk returns errors may never finish shutting down. */
 const failed_shutdown_s = 10;

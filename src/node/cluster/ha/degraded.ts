@@ -20,8 +20,8 @@ import type { HaWorld } from './world.ts';
 /** A node is healthy again after this many times `calmMs` without a fault: ten minutes with the default lease. */
 const calms_until_healthy = 10;
 /**
- * Guests leave a node after it has been degraded for this many times `calmMs`. By then all other hosts have checked
- * themselves too, so a fault that affects all of them is noticed before any guest moves.
+ * Guests leave a node after it has been degraded for this many times `calmMs`. By then the other hosts should have
+ * checked themselves too, so a fault that affects all of them is noticed before any guest moves.
  */
 const calms_until_evacuation = 2;
 /** A wrong clock is accepted again when its rate error falls below this fraction of the allowed error. */

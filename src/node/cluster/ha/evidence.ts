@@ -3,8 +3,8 @@
  * stopped, so that they may start elsewhere (docs/internals/fencing.md, "Evidence"). The `offline` flag, a closed
  * connection and a failed call are never evidence.
  *
- * A heartbeat is a renewal of the node's lease. A host stops its HA-managed guests when its lease expires, and the
- * failover timeout is long enough for that. A node's `boot` number rises with each reboot.
+ * A heartbeat is a renewal of the node's lease. Unless it is disarmed, a host stops its HA-managed guests when its
+ * lease expires, and the failover timeout is long enough for that. A node's `boot` number rises with each reboot.
  */
 import { byUuid } from '../../../config/by-uuid.ts';
 import { type HeldLease, horizonMs } from '../../../config/ha/failover-timeout.ts';
@@ -30,7 +30,7 @@ export type EvidenceView = Pick<
 
 /**
  * Returns evidence that the guests which the node ran in `boot` have stopped, or null. `boot` defaults to the boot
- * number in the Raft log. The kinds are:
+ * number in the Raft log. `horizon` covers only HA-managed guests, which the caller must check. The kinds are:
  *
  * - `boot`: The node has reported a higher boot number.
  * - `horizon`: The failover timeout has passed since the last renewal that may have been granted, by an earlier leader
@@ -93,7 +93,8 @@ export function evidenceOn(view: EvidenceView, instance: Instance): Evidence | n
 /**
  * Returns evidence if an administrator confirmed that the node is off in this boot or a later one, and it has been
  * unreachable for the failover timeout. If the confirmation was a mistake, the host has by then either come back or
- * stopped its HA-managed guests.
+ * stopped its HA-managed guests, unless it is disarmed. For a disarmed host, and for guests that are not HA-managed,
+ * safety depends on the confirmation alone.
  */
 export function confirmedOff(view: EvidenceView, node: Node, of_boot: number): Evidence | null {
   const { uuid, name, word } = node;
@@ -107,7 +108,10 @@ export function confirmedOff(view: EvidenceView, node: Node, of_boot: number): E
   };
 }
 
-/** Whether the node can take new work: it may run guests, and has a recent heartbeat from the boot in the Raft log. */
+/**
+ * Whether the node may run guests, is neither offline nor lost, and has a recent heartbeat from the boot in the Raft
+ * log. It may still be drained or degraded.
+ */
 export function isHealthy(view: EvidenceView, node: Node): boolean {
   if (node.offline || !node.vm_capable) return false;
   if (node.health !== 'member' && node.health !== 'returning') return false;

@@ -56,7 +56,10 @@ export interface HaLoop {
    * Whether this host is the only voter, has rebooted, and must reach a peer before it starts guests (lone-voter.ts).
    */
   awaitsPeer(): boolean;
-  /** Returns a message that says what blocks all repairs and how to proceed, or '' if nothing does. */
+  /**
+   * Returns a message with the next steps if mass-failure protection or a single voter's wait for a peer holds repairs
+   * back, and otherwise ''.
+   */
   held(): string;
   /**
    * Ends mass-failure protection, which suspends failovers when many nodes fail together. Resolves with the names of

@@ -15,7 +15,10 @@ export interface LeaseRenewal {
   readonly timer_delay_ms?: number;
   /** The node's applied Raft index when it began to collect `live`, its report. Earlier releases do not send it. */
   readonly report_index?: number;
-  /** The node's wall-clock time, which only the health check reads. Earlier releases do not send it. */
+  /**
+   * The node's wall-clock time, which is used to report wrong clocks and the age of the node's checks, but not for
+   * leases. Earlier releases do not send it.
+   */
   readonly wall_s?: number;
   readonly node: string;
   readonly boot: number;
@@ -26,8 +29,8 @@ export interface LeaseRenewal {
   /** Whether work on the node waits for the grant. Other renewals may be delayed to share one quorum round. */
   readonly urgent: boolean;
   /**
-   * The lease length and grace period (`guard_slack_ms`) that the node's keeper still uses. The leader computes the
-   * failover timeout from the largest values that may be in force.
+   * The lease length and grace period (`guard_slack_ms`) of the node's last grant or of its settings, whichever are
+   * larger. The leader computes the failover timeout from the largest values that may be in force.
    */
   readonly lease_ms: number;
   readonly guard_slack_ms: number;
@@ -54,7 +57,7 @@ export interface LeaseGrant {
  */
 export interface LeaseState {
   /**
-   * When the lease expires: the sending time of the last granted renewal plus `lease_ms`. It is 0 until this boot's
+   * When the lease expires: the sending time of the last granted renewal plus `lease_ms`. It is 0 until this agent's
    * first grant.
    */
   readonly deadline_ms: number;

@@ -1,4 +1,7 @@
-/** Builds the message that says what blocks repairs in the whole cluster, and how an administrator can proceed. */
+/**
+ * Builds the message that says that mass-failure protection or a rebooted single voter holds repairs back, and how an
+ * administrator can proceed.
+ */
 import type { Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { named } from '../../../text/names.ts';

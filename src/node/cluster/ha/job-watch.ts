@@ -1,7 +1,7 @@
 /**
- * Tracks which jobs automatic repair must consider for each instance, and when a job may last have started or stopped
- * its guest, on this leader's clock. A node's report from before that time does not show whether the guest runs. Other
- * jobs that have not started are ignored, because repair jobs overtake them.
+ * Tracks, for each instance, the job that holds its lock and its unfinished repair jobs. Other queued jobs are ignored,
+ * because repair jobs overtake them. It also records when a job may last have started or stopped the guest, on this
+ * leader's clock. A node's report from before that time does not show whether the guest runs.
  */
 import type { StateView } from '../../../config/api.ts';
 import { jobKey } from '../../../config/keys.ts';
@@ -30,9 +30,9 @@ export interface InstanceJobs {
 export interface JobWatch {
   now(): InstanceJobs;
   /**
-   * Returns when the last job on each instance ended, including jobs that began and ended since the last call. Call it
-   * before each decision. A busy node sends reports that it collected long before, so a job is treated as just ended
-   * until the node's report is from after its end.
+   * Returns when a job may last have started or stopped each instance's guest, including jobs that began and ended
+   * since the last call. Call it before each decision. A busy node sends reports that it collected long before, so a
+   * job is treated as just ended until the node's report is from after its end.
    */
   look(now_ms: number, heard: ReadonlyMap<string, HeardNode>): ReadonlyMap<string, number>;
 }

@@ -71,7 +71,8 @@ export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource)
 
 /**
  * Arms HA again when the disarm period ends. The leader reads the remaining time from the wall clock once, when it
- * first sees the period, and then counts it down on its own monotonic clock.
+ * first sees the period, and then counts it down on its own monotonic clock. The period also ends when its replicated
+ * count of elapsed time (`lifetimes`) is over.
  */
 export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
   const { env, state } = ports;
@@ -81,7 +82,8 @@ export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
     if (disarmed === undefined) return;
     const { id, time, for_s } = disarmed;
     if (disarming?.id !== id) {
-      // A clock that is far ahead must not arm HA in the middle of the administrator's work.
+      // A wall clock that is more than a day past the period's end is taken to be wrong, and the whole period is
+      // counted from now. Otherwise it would arm HA in the middle of the administrator's work.
       const wall_passed_s = env.wall_s() - time;
       const passed_s = wall_passed_s > for_s + 86_400 ? 0 : Math.min(for_s, Math.max(0, wall_passed_s));
       disarming = { id, until_ms: env.now_ms() + (for_s - passed_s) * 1_000 };

@@ -1,7 +1,7 @@
 /**
  * Records the node conditions `suspect`, `heard` (reachable again) and `repaired` in the Raft log
  * (docs/reference/repair.md, "Node conditions"). No repair waits for these entries. One entry, which covers all nodes,
- * is proposed at a time. Even if its link flaps, a node is recorded as suspect at most once per `calmMs`.
+ * is proposed at a time. Even if a node's link flaps, one leader records it as suspect at most once per `calmMs`.
  */
 import { type Command, levelHasCommand } from '../../../config/commands.ts';
 import type { Instance, Node, NodeNote } from '../../../config/model.ts';

@@ -18,7 +18,10 @@ import { evidenceFor, isHealthy, silentMs } from './evidence.ts';
 import { isReportedDown, retryDelayMs } from './repair/attempts.ts';
 import type { HaWorld } from './world.ts';
 
-/** At most this many instances of one primary node resync at a time, because each disk is read and sent in full. */
+/**
+ * No replacement begins while this many instances of its primary node are resyncing, because each disk is read and sent
+ * in full.
+ */
 export const most_copies_per_node = 2;
 
 export interface CopyToReplace {

@@ -25,7 +25,8 @@ export interface HaWorld extends HaView {
    */
   readonly clocks_off?: ReadonlyMap<string, number>;
   /**
-   * When the last job on each instance ended. A node's report from before then does not show whether the guest runs.
+   * When a job may last have started or stopped each instance's guest. A node's report from before then does not show
+   * whether the guest runs.
    */
   readonly job_ended_at_ms?: ReadonlyMap<string, number>;
 }

@@ -1,7 +1,8 @@
 /**
- * Enforces the lease on this host's guests. In each pass, the guard lists the guests and acts by the stage of the lease:
- * it pauses or kills HA-managed guests if the lease is late, and resumes them when it returns. It also kills guests that
- * this node no longer owns. This file decides when a pass runs, and guest-fencer.ts acts.
+ * Enforces the lease on this host's guests. In each pass, the guard lists the guests and acts by the stage of the
+ * lease: it pauses or kills HA-managed guests if the lease is late, and resumes them when it returns. Under a valid
+ * lease, it also kills guests that this node no longer owns. This file decides when a pass runs, and guest-fencer.ts
+ * acts.
  */
 
 import type { Instance } from '../../../config/model.ts';
@@ -23,8 +24,8 @@ export interface GuardDeps extends FencerDeps {
 
 export interface Guard {
   /**
-   * Call it after a renewal, a grant or an applied entry. It starts a pass if the lease's stage or an instance has
-   * changed.
+   * Call it after a renewal, a grant or an applied entry. It starts a pass if the lease's stage, the permission to
+   * start guests or an instance has changed, or if the last pass left work to retry.
    */
   wake(): void;
   /** Starts a pass now if the next one is due within this time anyway, which saves the host a wake-up. */

@@ -2,9 +2,10 @@
  * Pauses, resumes and kills the guests of this host, with a timeout on each call. The guard (guard.ts) decides when,
  * and calls these functions in passes over all guests.
  *
- * The keeper is the supervisor process. When the lease expires, it freezes the guests that were reported to it as
- * paused, and kills the others. A guest is "held" if the keeper has frozen its process at the agent's request. A
- * process is "needed" if it is the source of a post-copy migration, and still has part of the guest's memory.
+ * The keeper is the supervisor process. When the lease expires, it freezes the HA-managed guests that were reported to
+ * it as paused, and kills the other HA-managed ones. A guest is "held" if the keeper has frozen its process at the
+ * agent's request. A process is "needed" if it is the source of a post-copy migration, and still has part of the
+ * guest's memory.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -43,7 +44,10 @@ export interface FencerDeps {
 }
 
 export interface GuestFencer {
-  /** Names of the guests that this agent, or an earlier one of this boot, paused or tried to pause. */
+  /**
+   * The names of the guests to resume under a valid lease: those that this agent paused or tried to pause, and those
+   * that `adoptPaused` found.
+   */
   readonly paused: ReadonlySet<string>;
   /** This pass found a guest that must be paused or gone, and is not proven to be. */
   readonly unproven: boolean;
@@ -96,8 +100,8 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   }
 
   /**
-   * Kills each guest whose instance was removed, or belongs to another node, boot or epoch. It acts only on a current
-   * state, because an outdated one could kill a rightful guest.
+   * Kills each guest whose instance was removed, or belongs to another node, boot or epoch, unless a migration still
+   * needs the process. It acts only on a current state, because an outdated one could kill a rightful guest.
    */
   async function endSuperseded(found: readonly Found[]): Promise<void> {
     if (deps.mayStart() !== null) return;
@@ -161,8 +165,8 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   async function resume(one: Found): Promise<void> {
     const { driver, guest } = one;
     if (!ours(guest)) return end(one, 'it was reassigned while this node had no lease');
-    // Nothing was awaited since the lease and the epoch were checked, so the keeper judges this request by the same
-    // lease.
+    // The keeper must judge this request by the lease under which the epoch was checked, so nothing may be awaited
+    // here. `resumeOurs` checked the lease, and has since waited only if it thawed a post-copy source.
     if (guest.held && (await limited(deps.letGo(guest.name), driver_timeout_ms, 'thawing the guest'))) {
       if (!only_held.delete(guest.name)) {
         thawed.add(guest.name);
@@ -228,8 +232,9 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   }
 
   /**
-   * Takes over the guests that an earlier agent of this boot has paused. Held guests are taken over in every pass,
-   * because the keeper and the start guard can hold them at any time during a reload.
+   * Takes over all paused guests in the first complete list, because an earlier agent of this boot may have paused
+   * them. Held guests are taken over in every pass, because the keeper and the start guard can hold them at any time
+   * during a reload.
    */
   function adoptPaused(found: readonly Found[]): void {
     for (const { guest } of found) if (guest.held) paused.add(guest.name);

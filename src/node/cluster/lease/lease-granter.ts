@@ -23,7 +23,7 @@ export interface LeaseGranterPorts {
   ha(): HaParams;
   /** The node's boot number in the applied state, or null if there is no such node. */
   loggedBoot(node_uuid: string): number | null;
-  /** It is called for each renewal when it arrives. */
+  /** It is called when a renewal arrives, before the queue accepts or refuses it. */
   heard?(renewal: LeaseRenewal, now_ms: number): void;
   /** While this returns true, renewals count as heartbeats but none is granted (recover-hold.ts, ha/lone-voter.ts). */
   hold?(): boolean;

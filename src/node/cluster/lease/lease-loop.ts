@@ -25,7 +25,9 @@ export interface LeaseLoopDeps extends HostReportDeps {
    */
   isAdaptive?(): boolean;
   setLease(deadline_ms: number, guard_slack_ms: number): void;
-  /** It is called whenever the stage of the lease may have changed. */
+  /**
+   * It is called when a renewal begins and when a grant is accepted. The stage also changes with time, without a call.
+   */
   changed(): void;
   /** A routine renewal begins, and the next one follows after `interval_ms`. Other periodic work may share this wake-up. */
   onRoutine?(interval_ms: number): void;
@@ -58,7 +60,10 @@ interface InFlight {
 const max_calls_per_member = 3;
 /** The number of peers that are asked at once to relay a renewal to the leader. */
 const max_relays = 4;
-/** With more peers than this only one is asked, because many late nodes would otherwise flood an overloaded cluster. */
+/**
+ * With adaptive timing and more peers than this, only one is asked, because many late nodes would otherwise flood an
+ * overloaded cluster.
+ */
 const many_peers = 32;
 
 export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
@@ -110,7 +115,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
 
   /**
    * Chooses where to send a renewal. If the lease is late or the leader is not connected, some connected peers are also
-   * asked to relay it, and they change each time.
+   * asked to relay it, and the choice of peers rotates.
    */
   function targets(): readonly { member: number; method: 'lead.renew' | 'relay.renew' }[] {
     const { leader } = replica.status();
@@ -124,9 +129,9 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   }
 
   /**
-   * Reserves one of the calls that a member may have outstanding. It returns null if all are in use and the oldest may
-   * still be answered. An older call, for example to a frozen leader, is aborted, so that it does not delay the next
-   * renewal.
+   * Reserves one of the calls that a member may have outstanding. It returns null if all are in use and the oldest is
+   * younger than one renewal interval. An older call, for example to a frozen leader, is aborted, so that it does not
+   * delay the next renewal.
    */
   function reserveCall(member: number): AbortController | null {
     const calls = in_flight.get(member) ?? [];

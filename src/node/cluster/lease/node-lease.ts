@@ -97,7 +97,10 @@ export interface NodeLease {
   mayStart(now_ms: number, applied: number): string | null;
 }
 
-/** So many leases are remembered. Fewer are granted while one of them is still in the stage `ok`. */
+/**
+ * This many leases are remembered, which normally covers all that are still in the stage `ok`. Forgetting one can only
+ * delay a start.
+ */
 const most_recent = 8;
 
 export function createNodeLease(): NodeLease {

@@ -1,6 +1,7 @@
 /**
- * A small HTTP server on every address of the host, including the master IP. It says which node answers and whether
- * that node is the leader, for health checks and for curl. It needs no quorum, and limits its connections and requests.
+ * A small HTTP server, normally on every address of the host, including the master IP. It says which node answers and
+ * whether that node is the leader, for health checks and for curl. It needs no quorum, and limits its connections and
+ * requests.
  *
  * It has only one request that changes anything. The keeper of a host whose agent has died posts its signed release
  * here, which says that its guests may fail over (src/keeper/release.ts).
@@ -14,7 +15,7 @@ export interface WhoAnswer {
   readonly role: string;
   readonly term: number;
   readonly leader: string;
-  /** This node leads and may act as master. */
+  /** Whether this node is the leader and has applied an entry of its own term. It may not hold the master IP yet. */
   readonly master: boolean;
 }
 
@@ -44,7 +45,7 @@ async function bodyOf(request: IncomingMessage): Promise<unknown> {
 const max_connections = 256;
 const request_timeout_ms = 5_000;
 
-/** Listens on all addresses; resolves when it does. Port 0 picks one. */
+/** Resolves when the server listens on `host`. Port 0 picks a free port. */
 export function startWhoServer(
   port: number,
   host: string,

@@ -25,9 +25,12 @@ export interface DiskMemory {
   ask_at_ms: number;
   ask_wait_ms: number;
   last_error: string;
-  /** Why the last write to the secondary replica failed; '' if it succeeded. */
+  /**
+   * The secondary replica's last storage error, or why the hypervisor cannot mirror. It is reset to '' when the replica
+   * is in sync again or is replaced.
+   */
   problem: string;
-  /** The secondary replica's current series of failures, or null if it has not failed since it was last in sync. */
+  /** The secondary replica's current series of storage errors, or null if it has had none since it was last in sync. */
   failing: Failing | null;
   /** How long to wait before a retry after the next failure to write the secondary replica. */
   rest_ms: number;

@@ -81,7 +81,10 @@ export function mirrorSpec(
   };
 }
 
-/** The bytes per second at which this node resynchronizes or compares a disk; 0 means no limit. */
+/**
+ * The limit in bytes per second for a resync of the disk, or for a comparison that a job runs; 0 means no limit.
+ * Scheduled comparisons use `replica_compare_rate` instead.
+ */
 export function resyncRate(state: Pick<StateView, 'get'>, { disk }: MirroredDisk, node_uuid: string): number {
   return Number(paramsOfDisk(state, disk, node_uuid)['resync-rate']) * 1024;
 }

@@ -1,4 +1,7 @@
-/** Pure functions that track for how long every attempt to resync a secondary replica has failed. */
+/**
+ * Pure functions that track for how long the resync of a secondary replica has kept failing with storage errors. Other
+ * failures, such as a lost connection, are not recorded here.
+ */
 
 export interface Failing {
   /** Identifies the pair of replicas that failed, by the disk epoch in which they became a pair (`mirror.since`). */
@@ -7,7 +10,7 @@ export interface Failing {
   readonly last_ms: number;
 }
 
-/** Attempts are at most 5 minutes apart, so this long without a failure means that an attempt is succeeding. */
+/** A series ends after this long without a storage error. That exceeds the longest back-off, which is 5 minutes. */
 const forgotten_ms = 420_000;
 
 const holds = (known: Failing | null, pair: number, now_ms: number): known is Failing =>

@@ -26,7 +26,7 @@ import { removeStaleReplicas, staleReplicas } from './stale-replicas.ts';
 import { type OutOfSyncInstance, whoseTurn } from './turns.ts';
 
 export interface MirrorLoop {
-  /** How much is left to copy of each disk whose secondary replica is resyncing or cannot be written. */
+  /** How much is left to copy of each disk whose secondary replica is resyncing, is stalled or cannot be written. */
   progress(): readonly MirrorLeft[];
   /** Starts a pass soon. Call it when entries were applied. */
   wake(): void;

@@ -13,7 +13,10 @@ import { followProblem, writeProblem } from './write-problem.ts';
 
 export interface Observation {
   readonly gate: MirrorView['gate'];
-  /** The guest's mirror jobs; null if the hypervisor was not asked or did not answer. */
+  /**
+   * The guest's mirror jobs; null if the hypervisor did not answer, or was not asked because a write is stalled. The
+   * list is empty if it was not asked because all disks are healthy.
+   */
   readonly jobs: readonly MirrorJob[] | null;
 }
 
@@ -24,7 +27,7 @@ export interface LoopControl {
   wake(): void;
 }
 
-/** Does nothing while an earlier pass over the disk is still running. Errors are logged, once each. */
+/** Does nothing while an earlier pass over the disk is still running. An error that repeats is logged only once. */
 export function reconcileDisk(
   deps: MirrorLoopDeps,
   loop: LoopControl,

@@ -1,4 +1,4 @@
-/** Detects resyncs of secondary replicas that make no progress, for `cluster verify`. */
+/** Detects resyncs of secondary replicas that make no progress, for `cluster verify`, the health report and metrics. */
 
 const stalled_after_ms = 60_000;
 

@@ -1,7 +1,7 @@
 /**
- * Copies one mirrored disk of a stopped instance to its secondary (docs/internals/mirror.md, "Stopped instances"). The primary
- * compares checksums and sends what differs. Every write is durable when it is acknowledged, so a copy can continue
- * after a failure of either host's agent or of the secondary host.
+ * Copies one mirrored disk of a stopped instance to its secondary (docs/internals/mirror.md, "Stopped instances"). The
+ * primary compares checksums and sends what differs. Every write is durable when it is acknowledged, so it need not be
+ * sent again after a failure of either host's agent or of the secondary host.
  */
 
 import { holesBy } from '../../../drivers/storage/holes.ts';

@@ -1,6 +1,7 @@
 /**
  * Brings the secondary replicas of this host's stopped instances in sync, one disk at a time (docs/internals/mirror.md,
- * "Stopped instances"). It holds no lock and gives way to every job on the instance.
+ * "Stopped instances"). It holds no lock and gives way to jobs that lock the instance, except those that wait for the
+ * resync.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -15,7 +16,10 @@ import type { MirrorLoop } from './loop.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 import { type CopyPosition, copyToSecondary } from './stopped-copy.ts';
 
-/** Each pass is delayed by this time, so that no copy begins for an instance that is only stopped between two jobs. */
+/**
+ * Each pass is delayed by this time, so that a copy rarely begins for an instance that is only stopped between two
+ * jobs.
+ */
 const tick_ms = 2_000;
 const retry_max_ms = 60_000;
 

@@ -6,8 +6,8 @@
  *
  * No host is switched off during a mass failure, which may be only a failed network switch, or before its failover
  * timeout has passed, or if it is reachable again. A host is switched off once per boot, unless the attempt failed, and
- * at most a tenth of the nodes are in ten minutes. Each attempt is in the Raft log before the program runs, so that
- * these limits also bind a new leader.
+ * the limit for ten minutes is a tenth of the nodes, or one node in a small cluster. Each attempt is in the Raft log
+ * before the program runs, so that these limits also bind a new leader.
  */
 import type { Command } from '../../../../config/commands.ts';
 import type { Node } from '../../../../config/model.ts';
@@ -105,7 +105,8 @@ export function createPowerOff(deps: PowerOffDeps): PowerOff {
   }
 
   /**
-   * Whether an attempt is allowed now. An attempt without a recorded outcome, as after a change of leader, has failed.
+   * Whether an attempt is allowed now. An attempt without a recorded outcome, as after a change of leader, counts as
+   * failed.
    */
   function mayTry({ uuid, boot, power_off: last }: Node): boolean {
     if (last === undefined || last.boot !== boot) return true;

@@ -6,7 +6,10 @@ import { type InstanceJobs, instanceJobs } from '../job-watch.ts';
 
 const named = (job: Job): string => `job ${job.id} (${jobSummary(job)})`;
 
-/** A sentence without its capital and its full stop; null if no job would delay a repair of the instance. */
+/**
+ * Describes the instance's unfinished repair job, or the job that a repair would wait for. Returns null if there is
+ * neither. The text has no capital or full stop, so that callers can put it into a sentence.
+ */
 export function jobInTheWay({ holders, repairs }: InstanceJobs, uuid: string): string | null {
   const [holder, repair] = [holders.get(uuid), repairs.get(uuid)];
   if (holder === undefined) return repair ? `repair ${named(repair)} is waiting to start` : null;

@@ -1,8 +1,8 @@
 /**
  * Selects the instances that the repair deciders see: all except those "at rest", which need nothing
  * (docs/internals/fencing.md, "The repair decider"). The result for a node is cached until its instances, their disks,
- * its guests, its boot or the set of nodes in good standing changes. A pass over a healthy cluster thus reads no
- * instance.
+ * its guests, its boot or the set of nodes in good standing changes. A pass over a healthy cluster thus examines no
+ * instance that is at rest.
  *
  * If you make a decider act on or count an instance that {@link isAtRest} excludes, change that function too.
  */

@@ -1,6 +1,7 @@
 /**
- * Submits the repair jobs of instances and tracks how they end, for the back-off. It never submits twice for the same
- * thing: each request id names the instance, its epoch and the attempt, and the state refuses a second one.
+ * Submits the repair jobs of instances and tracks how they end, for the back-off. Repeating a submission whose outcome
+ * is unknown creates no second job, because the request id stays the same unless the term, the instance's epoch or the
+ * opcode has changed.
  */
 import type { StateView } from '../../../../config/api.ts';
 import { jobKey } from '../../../../config/keys.ts';
@@ -63,7 +64,8 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
   const { env, state } = ports;
   let attempts = new Map<string, Attempt>();
   /**
-   * A summary of the nodes' states at the last review, or null if it had no attempts. A change cancels all back-offs.
+   * A summary of the nodes' states at the last review, or null if it had no attempts. A change cancels the back-offs in
+   * `attempts`.
    */
   let standing: string | null = null;
   let copies: CopyAttempts = new Map();

@@ -5,12 +5,12 @@
  */
 import type { HaParams } from '../../../../config/model.ts';
 
-/** The size of the first wave is this number divided by the number of nodes. Small clusters never fill that wave. */
+/** The size of the first wave is this number divided by the number of nodes. Small clusters rarely fill that wave. */
 const first_wave_work = 3_200;
 const least_wave = 4;
 /**
- * A wave lasts two lease renewal intervals: one for its entries to reach the nodes, and one for their renewals to show
- * the load.
+ * Without overload, a wave lasts two lease renewal intervals: one for its entries to reach the nodes, and one for their
+ * renewals to show the load.
  */
 const wave_in_renewals = 2;
 

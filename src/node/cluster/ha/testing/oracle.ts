@@ -20,7 +20,10 @@ export interface DoubleRun {
   readonly to_ms: number | null;
 }
 
-/** Every overlap, in order of its beginning. A moment shared by an end and a start that come in this order is none. */
+/**
+ * Returns the overlaps in the order in which they began. A start that is listed after a stop does not overlap with it,
+ * even if their times are equal.
+ */
 export function doubleRuns(events: readonly RunEvent[]): readonly DoubleRun[] {
   const running = new Map<string, Set<string>>();
   const open = new Map<

@@ -1,6 +1,7 @@
 /**
- * Compares the replicas of this host's mirrored disks in the background (docs/internals/mirror.md). It only reads, holds
- * no lock, and gives way to every job on the instance. The leader takes no part, except to record the result.
+ * Compares the replicas of this host's mirrored disks in the background (docs/internals/mirror.md). It only reads,
+ * holds no lock, and gives way to jobs that lock the instance (`isUsedByJob`). The leader takes no part, except to
+ * record the result.
  */
 import { clusterParameter } from '../../../../config/cluster/cluster-parameters.ts';
 import { levelHasCommand } from '../../../../config/commands.ts';

@@ -22,7 +22,8 @@ export function overdueBy(
   // The disk's epoch has changed since a difference was found. A resync may have removed it, so the disk is due now.
   if (last !== undefined && last.differs_at !== null && last.epoch !== mirror?.epoch) return interval_s;
   const age_s = counted_s ?? wall_s - (last?.time ?? ctime);
-  // A date in the future says nothing about the age.
+  // If the recorded time is more than a day in the future, a clock is or was wrong. The age is then unknown, so the
+  // disk is due now.
   return age_s < -day_s ? 0 : age_s - interval_s;
 }
 
