@@ -166,7 +166,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     const { driver, guest } = one;
     if (!ours(guest)) return end(one, 'it was reassigned while this node had no lease');
     // The keeper must judge this request by the lease under which the epoch was checked, so nothing may be awaited
-    // here. `resumeOurs` checked the lease, and has since waited only if it thawed a post-copy source.
+    // between the last check in `resumeOurs` and this call.
     if (guest.held && (await limited(deps.letGo(guest.name), driver_timeout_ms, 'thawing the guest'))) {
       if (!only_held.delete(guest.name)) {
         thawed.add(guest.name);
@@ -222,6 +222,11 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
       thawNeeded,
     );
     if (paused.size === 0) return;
+    // The lease may have ended during that wait, and the guests may have been reassigned.
+    if (deps.mayStart() !== null) {
+      unresumed = true;
+      return;
+    }
     const own = found.filter(({ guest }) => !isNeeded(guest));
     const names = new Set(own.map(({ guest }) => guest.name));
     if (!sweep.failed) for (const name of paused) if (!names.has(name)) paused.delete(name);
