@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type BackupTarget, duplicatesOf } from '../../../config/backups/backups.ts';
 import { backup_store_driver } from '../../../drivers/backup-store/store-driver.ts';
+import { createRealEnv } from '../../../runtime/real-env.ts';
 import type { ActionContext, ActionWorld } from '../../base/steps/types.ts';
 import { diskFileName, manifestName, newBackupId } from './manifest.ts';
 import { probeTarget } from './probe.ts';
@@ -31,7 +32,7 @@ function clusterWith(uuid: string, ...targets: BackupTarget[]): ActionWorld {
     state: { get, list: () => targets },
     mayStart: () => null,
     drivers: { backup_stores: backup_store_driver },
-    env: { uuid: randomUUID, wall_s: () => start_s + 100 },
+    env: { ...createRealEnv('test', 'error'), uuid: randomUUID, wall_s: () => start_s + 100 },
   } as unknown as ActionWorld;
 }
 
@@ -147,6 +148,13 @@ test('other clusters only read a target until they take it over', async (t) => {
   await assert.rejects(claim(first), /used by another cluster/);
   await assert.rejects(remove(first), /used by another cluster/);
   assert.ok((await remove(second)).freed_bytes > 0);
+});
+
+test('many first backups of one cluster can claim a target at the same time', async (t) => {
+  for (let round = 0; round < 5; round += 1) {
+    const world = clusterWith('first', await newVault(t));
+    await assert.doesNotReject(Promise.all(Array.from({ length: 16 }, () => claim(world))));
+  }
 });
 
 test('at most one of two simultaneous claims succeeds', async (t) => {

@@ -7,6 +7,7 @@ import { levelHasCommand } from '../../../config/commands.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Cluster } from '../../../config/model.ts';
 import type { BackupStore } from '../../../drivers/backup-store/types.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import type { Actions, ActionWorld } from '../../base/steps/types.ts';
 import { type Catalog, entriesOf } from './catalog.ts';
 import { needMounted, owner_prefix, ownerFileName } from './marker.ts';
@@ -15,7 +16,8 @@ import { needTarget, openStore } from './stores.ts';
 
 type World = Pick<ActionWorld, 'state'>;
 
-const claim_attempts = 3;
+const claim_attempts = 7;
+const retry_ms = 50;
 
 const clusterOf = ({ state }: World): Cluster => state.get('cluster', cluster_key)!;
 
@@ -69,8 +71,12 @@ export async function claimTarget(world: ActionWorld, series: OpenSeries): Promi
       await writeOwner(world, store);
       return await needWritable(world, series);
     } catch (error) {
-      // The first backups of several instances write the same file at the same time.
-      if (attempt < claim_attempts) continue;
+      // The first backups of several instances write the same file at the same time, and remove each other's drafts.
+      // A random delay lets one of them finish.
+      if (attempt < claim_attempts) {
+        await sleep(world.env, retry_ms * 2 ** attempt * world.env.random());
+        continue;
+      }
       // The node that has the directory may run an earlier release, which lets no other node write this file.
       const is_relayed = target.node !== null && target.node !== world.node_uuid;
       if (!is_relayed || levelHasCommand(clusterOf(world).feature_level, 'backup-target-set')) throw error;
