@@ -18,7 +18,7 @@ export async function removeStaleReplicas(deps: Omit<MirrorLoopDeps, 'ask' | 'bo
   for (const disk of staleReplicas(deps)) {
     const instance = state.get('instances', disk.instance);
     const spec = instance && diskSpecs(state, instance).find(({ uuid }) => uuid === disk.uuid);
-    if (!spec) return;
+    if (!spec) continue;
     // Only a current state proves that the replica is stale. An earlier proposal with an unknown outcome may have been
     // applied meanwhile, and a new replica may be in its place.
     const isStale = (): boolean =>
