@@ -27,10 +27,12 @@ export function takeKeeperLock(path: string): () => void {
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== 'EEXIST' || attempt === 3) throw error;
       }
-      const [pid, start_ticks, held_in = boot_id] = readFileSync(path, 'latin1').trim().split(' ');
+      const holder = readHolder(path);
+      if (holder === null) continue;
+      const [pid, start_ticks, held_in = boot_id] = holder.trim().split(' ');
       if (held_in === boot_id && isRunning(Number(pid), Number(start_ticks)))
         throw new Error(`keeper ${pid} already serves this data directory (${path})`);
-      rmSync(path, { force: true });
+      removeStale(path, holder);
     }
   } finally {
     rmSync(temporary, { force: true });
@@ -38,4 +40,27 @@ export function takeKeeperLock(path: string): () => void {
   return () => {
     if (readFileSync(path, 'latin1') === mine) rmSync(path, { force: true });
   };
+}
+
+/**
+ * Another keeper may have replaced the stale file since it was read, so it is compared and removed under a second lock.
+ * If a keeper dies while it holds that lock, the next one removes it in the same way.
+ */
+function removeStale(path: string, holder: string): void {
+  const unlock = takeKeeperLock(`${path}.removal`);
+  try {
+    if (readHolder(path) === holder) rmSync(path, { force: true });
+  } finally {
+    unlock();
+  }
+}
+
+/** Returns null if the file has been removed. */
+function readHolder(path: string): string | null {
+  try {
+    return readFileSync(path, 'latin1');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    throw error;
+  }
 }
