@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MasterIpParams } from '../drivers/master-ip/types.ts';
+import { max_ahead_ms } from './fence-action.ts';
 import { MasterGuard } from './master-guard.ts';
 import { until } from './testing/keeper-harness.ts';
 
@@ -145,4 +146,16 @@ test('a full disk: an address that cannot be noted is refused; one that cannot b
   guard.set(5000, { ...address, ip: '192.0.2.2' });
   guard.set(0, null);
   assert.deepEqual(seen.slice(3), ['note 192.0.2.2', 'note none']);
+});
+
+test('a deadline that is too far ahead is refused, and an earlier one stays in force', async () => {
+  const { guard, seen, clock } = setUp(null);
+  const too_far_ms = clock.now_ms + max_ahead_ms + 1;
+  guard.set(too_far_ms, address);
+  await assert.rejects(guard.settled(), /deadline is more than 600 s away/);
+  assert.deepEqual(seen, []);
+  guard.set(2000, address);
+  await guard.settled();
+  guard.set(too_far_ms, address);
+  assert.equal(guard.nextMs(), 2000);
 });

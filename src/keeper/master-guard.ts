@@ -55,6 +55,7 @@ export class MasterGuard {
     }
     if (deadline_ms > this.#options.now_ms() + max_ahead_ms) {
       this.#options.log('ignoring a master IP deadline that is too far in the future', { deadline_ms });
+      this.#refusal = `the master IP was not activated, because its deadline is more than ${max_ahead_ms / 1000} s away`;
       return;
     }
     this.#params = params;
