@@ -129,6 +129,14 @@ export class AgentProcess {
     running.pipe.write(encodeLine(line));
   }
 
+  /** Returns a `send` for the current agent only. Each agent numbers its requests from 1, so no other may get its replies. */
+  replySender(): (line: KeeperOutput) => void {
+    const asking = this.#running;
+    return (line) => {
+      if (this.#running === asking) this.send(line);
+    };
+  }
+
   /** Returns the time at which the agent is considered hung unless it sends a message, or null if none runs. */
   hungAtMs(): number | null {
     const running = this.#running;

@@ -541,9 +541,10 @@ export class Keeper {
   }
 
   #reply(id: number, outcome: Promise<unknown>): void {
+    const send = this.#agent.replySender();
     outcome.then(
-      (value) => this.#agent.send({ type: 'reply', id, ok: true, value, error: '' }),
-      (error: Error) => this.#agent.send({ type: 'reply', id, ok: false, value: null, error: error.message }),
+      (value) => send({ type: 'reply', id, ok: true, value, error: '' }),
+      (error: Error) => send({ type: 'reply', id, ok: false, value: null, error: error.message }),
     );
   }
 
