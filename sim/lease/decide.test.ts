@@ -367,6 +367,20 @@ test('a person who lifts the storm brake waives no evidence', () => {
   assert.deepEqual(typeof losses === 'string' ? losses : losses.map(({ node }) => node), ['n0']);
 });
 
+test('hosts in a planned shutdown do not keep the storm brake on, and are not lost without evidence', () => {
+  const planned = ['n0', 'n1', 'n2', 'n3', 'n4', 'n5', 'n6'];
+  const failed = ['n7', 'n8', 'n9', 'n10', 'n11', 'n12', 'n13'];
+  const all = world(state({}, 20), {}, Object.fromEntries([...planned, ...failed].map((uuid) => [uuid, T])));
+  const disarm = (disarmed: string) => ({
+    ...all,
+    nodes: all.nodes.map((node) => (planned.includes(node.uuid) ? { ...node, disarmed } : node)),
+  });
+  assert.equal(observe(no_memory, disarm('shutdown-1')).storm.on, true);
+  const losses = lossesToLift(disarm('shutdown-1'));
+  assert.deepEqual(typeof losses === 'string' ? losses : losses.map(({ node }) => node), failed);
+  assert.match(String(lossesToLift(disarm('by-an-operator'))), /cannot resume failover yet/);
+});
+
 test('nodes that fell silent long before each other are no storm', () => {
   const s = state({}, 7);
   let memory = observe(no_memory, world(s, {}, { n0: 700 }));

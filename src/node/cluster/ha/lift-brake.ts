@@ -4,6 +4,7 @@
  * towards a mass failure, so the decision also holds under later leaders, but does not disable the protection for a
  * later failure. Each node still needs the usual proof that its guests have stopped. This file is pure.
  */
+import { isPlannedDown } from '../../../config/ha/planned-shutdown.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { named } from '../../../text/names.ts';
 import { decide, type HaWorld, isSuspect, no_memory, stormThreshold } from './decide.ts';
@@ -13,7 +14,7 @@ type Loss = Extract<HaAction, { type: 'node-health' }>;
 
 /**
  * Returns the node losses to record, or an error message if so many nodes would remain that the protection would
- * resume.
+ * resume. It counts the same nodes as `nextStorm` in observe.ts.
  */
 export function lossesToLift(world: HaWorld): readonly Loss[] | string {
   const counted = world.nodes.filter((node) => !node.offline);
@@ -21,7 +22,11 @@ export function lossesToLift(world: HaWorld): readonly Loss[] | string {
     .filter((action) => action.type === 'node-health')
     .filter(({ health }) => health === 'lost' || health === 'fenced');
   const left = counted.filter(
-    (node) => !isLost(node) && isSuspect(world, node.uuid) && !losses.some((loss) => loss.node === node.uuid),
+    (node) =>
+      !isLost(node) &&
+      !isPlannedDown(node) &&
+      isSuspect(world, node.uuid) &&
+      !losses.some((loss) => loss.node === node.uuid),
   );
   if (left.length > stormThreshold(counted.length))
     return `cannot resume failover yet: instances may still be running on ${named(left)}. Try again after the failover timeout, when skein ha status reports mass-failure protection`;
