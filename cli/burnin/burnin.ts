@@ -68,7 +68,7 @@ async function supervised(run: Run, test: () => Promise<void>): Promise<void> {
   const { terminal } = run.session;
   const job = await submitSupervisor(run);
   terminal.err(`Job ${job} supervises this burn-in, and cleans up if the command is interrupted.\n`);
-  const undo = terminal.onInterrupt(() => run.fail('interrupted', 'the command was interrupted'));
+  const undo = terminal.onInterrupt(() => run.fail('interrupted', 'the command was interrupted'), 'SIGTERM');
   try {
     const prepare = (): Promise<void> => awaitSupervisor(run, job).then(() => addImage(run));
     if (await run.step({ subject: 'cluster', step: 'prepare', nodes: [] }, prepare)) await test();
@@ -99,7 +99,12 @@ async function cleanUp(run: Run): Promise<ExitStatus> {
       settings.force === true,
     );
   else session.terminal.err('No burn-in has left anything.\n');
-  return submitJobs(session, [[op]], { quiet: leftovers.length === 0 && !session.globals.json });
+  const status = await submitJobs(session, [[op]], {
+    quiet: leftovers.length === 0 && !session.globals.json,
+  });
+  if (status === exit_status.ok)
+    for (const leftover of leftovers) session.terminal.err(`Removed ${leftover}\n`);
+  return status;
 }
 
 export async function burnin(session: Session, options: BurninOptions): Promise<ExitStatus> {

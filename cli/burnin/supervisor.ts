@@ -84,7 +84,7 @@ export async function endSupervisor(run: Run, id: number): Promise<void> {
   const waiting = new AbortController();
   const leave = (why: unknown): void => waiting.abort(new Error(`${why}; job ${id} finishes the clean-up`));
   const timer = setTimeout(() => leave('the clean-up is slow'), clean_up_timeout_ms);
-  const undo = run.session.terminal.onInterrupt(() => leave('the command was interrupted'));
+  const undo = run.session.terminal.onInterrupt(() => leave('the command was interrupted'), 'SIGTERM');
   const view = new JobReader(run, ({ ops }) => {
     for (const [, , kind, text] of ops[0]!.log) if (kind === 'warning') leave(text);
   });

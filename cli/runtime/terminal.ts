@@ -22,8 +22,8 @@ export interface Terminal {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cwd: string;
   now_ms(): number;
-  /** Calls `handler` at Ctrl-C instead of ending; returns what takes it back. */
-  onInterrupt(handler: () => void): () => void;
+  /** Calls `handler` at Ctrl-C, and at the signal `also`, instead of ending; returns what takes it back. */
+  onInterrupt(handler: () => void, also?: 'SIGTERM'): () => void;
 }
 
 /**
@@ -68,9 +68,12 @@ export function processTerminal(): Terminal {
     env: process.env,
     cwd: process.cwd(),
     now_ms: () => Date.now(),
-    onInterrupt: (handler) => {
-      process.on('SIGINT', handler);
-      return () => process.removeListener('SIGINT', handler);
+    onInterrupt: (handler, also) => {
+      const signals = also === undefined ? ['SIGINT'] : ['SIGINT', also];
+      for (const signal of signals) process.on(signal, handler);
+      return () => {
+        for (const signal of signals) process.removeListener(signal, handler);
+      };
     },
   };
 }

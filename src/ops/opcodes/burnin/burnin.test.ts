@@ -126,6 +126,23 @@ test('the clean-up waits for a dead host, and an unreachable host refuses a new 
   assert.match(await runOp(world, supervisor), /needs every host, but node n2 is unreachable/);
 });
 
+test('a new run waits for the clean-up that a returning host has delayed', async () => {
+  const world = cluster();
+  const job = await begin(world);
+  await runOp(world, guest({ disk_template: 'file' }));
+  world.silent.add(node_uuid(2));
+  world.evidence.set(node_uuid(2), { kind: 'horizon', text: 'no heartbeat' });
+  world.apply({ type: 'job-cancel', time: 1, job });
+  await settle(world, () => /the clean-up continues/.test(logOf(world, job)));
+  world.silent.clear();
+  world.evidence.clear();
+  const [next] = world.submit([{ ...supervisor, run: `ffffffff${run.slice(8)}` }]);
+  await settle(world, () => ended(world, next) || logOf(world, next).includes(burnin_ready));
+  assert.deepEqual([world.job(job).status, world.job(next).status], ['success', 'running']);
+  assert.equal(await end(world, next), 'success');
+  assert.deepEqual(namesIn(world), []);
+});
+
 for (const [disk_template, id] of [
   ['sharedfile', 'OP_INSTANCE_MIGRATE'],
   ['sharedfile', 'OP_INSTANCE_FAILOVER'],

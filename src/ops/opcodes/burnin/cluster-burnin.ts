@@ -5,6 +5,7 @@
  */
 
 import { burnin_ready, burninName } from '../../../config/burnin/names.ts';
+import type { Job } from '../../../config/model.ts';
 import { runChild } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
@@ -29,9 +30,14 @@ const parse = parser({
 const reports_timeout_ms = 10_000;
 /** A node that has returned takes no instance for about a minute. */
 const returning_timeout_ms = 5 * 60_000;
+const earlier_clean_up_timeout_ms = 5 * 60_000;
 
-function needOnlyRun({ state, job }: RunContext): void {
-  const earlier = supervisors(state).find(({ id }) => id < job);
+const earlierRuns = ({ state, job }: RunContext): readonly Job[] =>
+  supervisors(state).filter(({ id }) => id < job);
+
+function needOnlyRun(ctx: RunContext): void {
+  const runs = earlierRuns(ctx);
+  const earlier = runs.find(({ cancel_requested }) => !cancel_requested) ?? runs[0];
   if (earlier === undefined) return;
   throw wrongState(
     earlier.cancel_requested
@@ -47,6 +53,18 @@ async function needAllHosts(ctx: RunContext): Promise<void> {
   await ctx.until(() => trouble() === null, reports_timeout_ms, 'all nodes to be reachable');
   await ctx.until(() => !isReturning(), returning_timeout_ms, 'a returning node to accept instances');
   if (trouble() !== null) throw wrongState(`a burn-in needs every host, but ${trouble()}`);
+}
+
+/** The hosts are checked first, because an earlier clean-up cannot end while one of them is down. */
+async function awaitEarlierCleanUp(ctx: RunContext): Promise<void> {
+  const runs = earlierRuns(ctx);
+  if (runs.length === 0 || runs.some(({ cancel_requested }) => !cancel_requested)) return;
+  await needAllHosts(ctx);
+  await ctx.until(
+    () => earlierRuns(ctx).length === 0,
+    earlier_clean_up_timeout_ms,
+    'an earlier burn-in to finish its clean-up',
+  );
 }
 
 async function supervise(ctx: RunContext, run: string, idle_s: number): Promise<void> {
@@ -99,6 +117,7 @@ export const clusterBurnin: Opcode<ReturnType<typeof parse>> = {
   async run(ctx: RunContext, given) {
     const { leader, leftovers } = await ctx.learn('check', async () => {
       needBurninLevel(ctx.state);
+      if (!given.clean_up) await awaitEarlierCleanUp(ctx);
       needOnlyRun(ctx);
       if (!given.clean_up) await needAllHosts(ctx);
       return { leader: ctx.ports.leader(), leftovers: leftoversOf(ctx.state, given) };
