@@ -107,3 +107,15 @@ test('lists and shows', async () => {
   assert.match((await run('network', 'info', 'net1')).out, /^name: net1\n(.*\n)*network: 10.0.0.0\/24\n/);
   assert.equal((await run('network', 'list-tags', 'net1')).out, 'dmz\n');
 });
+
+test('add accepts the gateway "none", and removes the route of a private network in the same job', async () => {
+  const add = { OP_ID: 'OP_NETWORK_ADD', network_name: 'net', network: '10.0.0.0/24' };
+  for (const options of [[], ['--overlay'], ['--overlay', '--dry-run']])
+    await run('network', 'add', '--network', add.network, '--gateway', 'none', ...options, 'net');
+  assert.deepEqual(submitted(), [
+    add,
+    { ...add, skein_overlay: true },
+    { OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: 'net', gateway: 'off' },
+    { ...add, skein_overlay: true, dry_run: true },
+  ]);
+});

@@ -96,9 +96,22 @@ async function isPrivate(session: Session, network: string): Promise<boolean> {
   );
 }
 
+const removedGateways = (options: NetworkOptions): readonly string[] =>
+  (['gateway', 'gateway6'] as const).filter((key) => options[key] === 'none');
+
+/** A private network is always created with its routes, so a second opcode removes them. */
+function addOps(name: string, options: NetworkOptions): readonly OpInput[] {
+  const removed = removedGateways(options);
+  const setTo = (value: string | undefined): object => Object.fromEntries(removed.map((key) => [key, value]));
+  const add = networkAddOp(name, { ...options, ...setTo(undefined) });
+  // A dry run creates no network that could be changed.
+  if (removed.length === 0 || !options.overlay || options.dryRun) return [add];
+  return [add, { OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: name, ...setTo('off') }];
+}
+
 async function modify(session: Session, name: string, options: NetworkOptions) {
   const op = networkModifyOp(name, options);
-  const removed = (['gateway', 'gateway6'] as const).filter((key) => options[key] === 'none');
+  const removed = removedGateways(options);
   // On a private network, the opcode's `none` only resets the gateway's address. The job reports a wrong name.
   const is_private = removed.length > 0 && (await isPrivate(session, name));
   const turned_off = is_private ? Object.fromEntries(removed.map((key) => [key, 'off'])) : {};
@@ -181,7 +194,7 @@ function registerChanges(network: Command, wrap: Wrap): void {
     .option('--tags <tags>', 'tags, separated by commas')
     .action(
       wrap((session, name: string, options: NetworkOptions) =>
-        submitJobs(session, [[networkAddOp(name, options)]], options),
+        submitJobs(session, [addOps(name, options)], options),
       ),
     );
   addAddressOptions(
