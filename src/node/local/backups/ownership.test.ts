@@ -150,11 +150,15 @@ test('other clusters only read a target until they take it over', async (t) => {
   assert.ok((await remove(second)).freed_bytes > 0);
 });
 
-test('many first backups of one cluster can claim a target at the same time', async (t) => {
-  for (let round = 0; round < 5; round += 1) {
-    const world = clusterWith('first', await newVault(t));
-    await assert.doesNotReject(Promise.all(Array.from({ length: 16 }, () => claim(world))));
-  }
+test('a claim that collides with that of another backup gives it time to finish', async (t) => {
+  const world = clusterWith('first', await newVault(t));
+  const opened = await openSeries(world, series, ctx);
+  const store = { ...opened.store, writeText: () => Promise.reject(new Error('the draft exists')) };
+  const after = (_delay_ms, wake) => {
+    void claim(world).then(wake);
+    return () => undefined;
+  };
+  await assert.doesNotReject(claimTarget({ ...world, env: { ...world.env, after } }, { ...opened, store }));
 });
 
 test('at most one of two simultaneous claims succeeds', async (t) => {
