@@ -46,8 +46,8 @@ export class ReplicaDisk {
    */
   #write_failed = false;
   /**
-   * Each reconfiguration, fence and new connection raises this counter. An admission in progress is refused if it
-   * changes.
+   * This counter rises when the configuration changes, the current epoch is fenced, an admission begins or the gate
+   * stops. An admission in progress is then refused.
    */
   #generation = 0;
   #bytes_received = 0;

@@ -77,7 +77,7 @@ export class Keeper {
   readonly #master: MasterGuard;
   readonly #watchdog: Watchdog;
   readonly #reload = new Reload();
-  /** When the lease was last extended. */
+  /** When a lease message was last accepted. */
   #leased_ms = 0;
   /** The content of the keeper's state file, as last saved. */
   #file: KeeperFile;
@@ -409,7 +409,7 @@ export class Keeper {
       return;
     }
     this.#serve(parsed.input);
-    // Only these messages change what is due. The lease was already checked before the message was read.
+    // These messages need a new check at once. The lease was already checked before the message was read.
     if (['lease', 'master', 'spawn', 'adopt', 'paused'].includes(parsed.input.type)) this.#poll();
   }
 

@@ -92,7 +92,7 @@ export interface MirrorDriver {
   compare(disk: string, on: boolean): Promise<void>;
   /** Withdraws the release like {@link relay}, for a disk that no guest has open. The gate is not told. */
   withdraw(disk: string, epoch: number): Promise<void>;
-  /** Finds the parts of this host's replica that read as zeros. */
+  /** Returns a reader of the known holes in this host's replica. Holes read as zeros, and other parts may too. */
   holes(replica: DiskAccess): WindowReader;
   /** Returns the highest epoch whose release was withdrawn on this host, or 0 if there is none. */
   withdrawn(disk: string): Promise<number>;

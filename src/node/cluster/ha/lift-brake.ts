@@ -13,8 +13,8 @@ import type { HaAction } from './ha-types.ts';
 type Loss = Extract<HaAction, { type: 'node-health' }>;
 
 /**
- * Returns the node losses to record, or an error message if so many nodes would remain that the protection would
- * resume. It counts the same nodes as `nextStorm` in observe.ts.
+ * Returns the node losses to record, or an error message if so many unreachable nodes cannot be declared lost yet that
+ * the protection would resume. It counts the same nodes as `nextStorm` in observe.ts.
  */
 export function lossesToLift(world: HaWorld): readonly Loss[] | string {
   const counted = world.nodes.filter((node) => !node.offline);

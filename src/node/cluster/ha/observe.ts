@@ -60,8 +60,8 @@ export function observe(memory: HaMemory, view: HaView): HaMemory {
 
 /**
  * A storm begins when more nodes than the threshold become suspect within `calmMs`. It ends when their number has been
- * within the threshold for the same time. Hosts in a planned shutdown and nodes already declared lost are not counted.
- * During a storm no node is declared lost by timeout, so a new leader detects the same storm as its predecessor.
+ * within the threshold for the same time. Nodes that are offline, lost or in a planned shutdown are not counted. During
+ * a storm no node is declared lost by timeout, so a new leader detects it again if enough nodes are still suspect.
  */
 function nextStorm(
   storm: HaMemory['storm'],

@@ -38,7 +38,10 @@ export interface MirrorView {
   readonly needs_second: boolean;
   /** The secondary's host is about to be switched off, or the quorum is about to end. */
   readonly secondary_leaves?: boolean;
-  /** The state of the mirror job. It is `unknown` if the hypervisor was not asked, or has not answered. */
+  /**
+   * The state of the mirror job. It is `unknown` if the hypervisor has not answered, or may be unable to. It is `none`
+   * if there is no job, or if all disks are healthy, so that the hypervisor was not asked.
+   */
   readonly job: MirrorJob['state'] | 'unknown';
 }
 

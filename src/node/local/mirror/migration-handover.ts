@@ -1,6 +1,6 @@
 /**
  * Sets up the mirrored disks of a guest that has migrated here. Both replicas are identical and in sync, and the source
- * node becomes the secondary before the guest resumes, so no write is ever acknowledged by only one replica. If that
+ * node becomes the secondary before the guest resumes, so no write is acknowledged by only one replica. If that
  * takes too long, the guest continues like a newly started one, with only this host's replicas (prepare.ts).
  */
 import type { GuestMirror } from '../../../drivers/hypervisor/types.ts';
