@@ -1,7 +1,7 @@
 /**
  * The keeper supervises the agent and the guests, and enforces the deadlines of the host's lease and of the master IP.
- * Shortly after the lease expires, it fences (freezes or kills) every protected process, whatever the agent does. It
- * checks the lease before it handles any message, and must never wait for the agent.
+ * Shortly after the lease expires, it fences (freezes or kills) every protected process, whatever the agent does,
+ * unless HA is disarmed. It checks the lease before it handles any message, and must never wait for the agent.
  *
  * A guest's tag is `uuid:epoch`, which names one ownership of an instance. A release is the keeper's signed promise
  * that the guest is gone and that its tag will not start here again. It lets other nodes start the instance without

@@ -24,6 +24,8 @@ const targetAt = (name: string, location: string): BackupTarget => ({
   ...{ name, kind: 'shared', location, node: null, timeout_s: 60, ctime: 1 },
 });
 
+const env = createRealEnv('test', 'error');
+
 function clusterWith(uuid: string, ...targets: BackupTarget[]): ActionWorld {
   const cluster = { uuid, cluster_name: uuid, feature_level: 4 };
   const get = (table: string, key: string) =>
@@ -32,7 +34,7 @@ function clusterWith(uuid: string, ...targets: BackupTarget[]): ActionWorld {
     state: { get, list: () => targets },
     mayStart: () => null,
     drivers: { backup_stores: backup_store_driver },
-    env: { ...createRealEnv('test', 'error'), uuid: randomUUID, wall_s: () => start_s + 100 },
+    env: { ...env, uuid: randomUUID, wall_s: () => start_s + 100 },
   } as unknown as ActionWorld;
 }
 
