@@ -1,7 +1,7 @@
 /**
  * The keeper supervises the agent and the guests, and enforces the deadlines of the host's lease and of the master IP.
- * Shortly after the lease expires, it fences (freezes or kills) every protected process, whatever the agent does. It
- * checks the lease before it handles any message, and must never wait for the agent.
+ * Shortly after the lease expires, it fences (freezes or kills) every protected process, whatever the agent does,
+ * unless HA is disarmed. It checks the lease before it handles any message, and must never wait for the agent.
  *
  * A guest's tag is `uuid:epoch`, which names one ownership of an instance. A release is the keeper's signed promise
  * that the guest is gone and that its tag will not start here again. It lets other nodes start the instance without
@@ -77,7 +77,7 @@ export class Keeper {
   readonly #master: MasterGuard;
   readonly #watchdog: Watchdog;
   readonly #reload = new Reload();
-  /** When the lease was last extended. */
+  /** When a lease message was last accepted. */
   #leased_ms = 0;
   /** The content of the keeper's state file, as last saved. */
   #file: KeeperFile;
@@ -409,7 +409,7 @@ export class Keeper {
       return;
     }
     this.#serve(parsed.input);
-    // Only these messages change what is due. The lease was already checked before the message was read.
+    // These messages need a new check at once. The lease was already checked before the message was read.
     if (['lease', 'master', 'spawn', 'adopt', 'paused'].includes(parsed.input.type)) this.#poll();
   }
 
@@ -541,9 +541,10 @@ export class Keeper {
   }
 
   #reply(id: number, outcome: Promise<unknown>): void {
+    const send = this.#agent.replySender();
     outcome.then(
-      (value) => this.#agent.send({ type: 'reply', id, ok: true, value, error: '' }),
-      (error: Error) => this.#agent.send({ type: 'reply', id, ok: false, value: null, error: error.message }),
+      (value) => send({ type: 'reply', id, ok: true, value, error: '' }),
+      (error: Error) => send({ type: 'reply', id, ok: false, value: null, error: error.message }),
     );
   }
 

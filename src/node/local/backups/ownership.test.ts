@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type BackupTarget, duplicatesOf } from '../../../config/backups/backups.ts';
 import { backup_store_driver } from '../../../drivers/backup-store/store-driver.ts';
+import { createRealEnv } from '../../../runtime/real-env.ts';
 import type { ActionContext, ActionWorld } from '../../base/steps/types.ts';
 import { diskFileName, manifestName, newBackupId } from './manifest.ts';
 import { probeTarget } from './probe.ts';
@@ -23,6 +24,8 @@ const targetAt = (name: string, location: string): BackupTarget => ({
   ...{ name, kind: 'shared', location, node: null, timeout_s: 60, ctime: 1 },
 });
 
+const env = createRealEnv('test', 'error');
+
 function clusterWith(uuid: string, ...targets: BackupTarget[]): ActionWorld {
   const cluster = { uuid, cluster_name: uuid, feature_level: 4 };
   const get = (table: string, key: string) =>
@@ -31,7 +34,7 @@ function clusterWith(uuid: string, ...targets: BackupTarget[]): ActionWorld {
     state: { get, list: () => targets },
     mayStart: () => null,
     drivers: { backup_stores: backup_store_driver },
-    env: { uuid: randomUUID, wall_s: () => start_s + 100 },
+    env: { ...env, uuid: randomUUID, wall_s: () => start_s + 100 },
   } as unknown as ActionWorld;
 }
 
@@ -147,6 +150,17 @@ test('other clusters only read a target until they take it over', async (t) => {
   await assert.rejects(claim(first), /used by another cluster/);
   await assert.rejects(remove(first), /used by another cluster/);
   assert.ok((await remove(second)).freed_bytes > 0);
+});
+
+test('a claim that collides with that of another backup gives it time to finish', async (t) => {
+  const world = clusterWith('first', await newVault(t));
+  const opened = await openSeries(world, series, ctx);
+  const store = { ...opened.store, writeText: () => Promise.reject(new Error('the draft exists')) };
+  const after = (_delay_ms, wake) => {
+    void claim(world).then(wake);
+    return () => undefined;
+  };
+  await assert.doesNotReject(claimTarget({ ...world, env: { ...world.env, after } }, { ...opened, store }));
 });
 
 test('at most one of two simultaneous claims succeeds', async (t) => {
