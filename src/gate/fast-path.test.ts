@@ -14,6 +14,7 @@ import { compileNative } from '../../scripts/build-native.mjs';
 import { flushes_suffix } from '../drivers/mirror/gate/nbd-wire.ts';
 import { waitFor } from '../drivers/testing/wait-for.ts';
 import { gate_limits } from './limits.ts';
+import { FakeExport } from './testing/fake-export.ts';
 
 const dir = fs.mkdtempSync(join(tmpdir(), 'fast-path-'));
 const compiled = compileNative(join(import.meta.dirname, '../..'), join(dir, 'module'), [
@@ -53,7 +54,7 @@ async function start(t: TestContext) {
   t.after(() => release());
   onSync = (done) => (holds ? held.push(done) : done(0));
   // The last sync of a connection must not reach the next test.
-  t.after(() => rig.fence(epoch, true));
+  t.after(() => rig.fence(epoch + 1, true));
   const rig = await Rig.joined(t);
   const nameFile = (role) => rig[role].ask('file', { role, disk, path: rig.path(`${role}.image`) });
   for (const role of ['primary', 'replica']) {
@@ -123,6 +124,21 @@ test('after a failed sync, the writes are sent again before the flush is answere
   assert.equal(await flushed, 0);
   assert.ok(isDurable(large(2)));
   assert.equal((await rig.replica.ask('compare', { role: 'replica', disk, on: true })).compares, false);
+});
+
+test('after a failed sync, the next export uses the fast path again', async (t) => {
+  const { rig, flushes, write, release, nameFile, status } = await start(t);
+  release(constants.errno.EIO);
+  await flushes.flush();
+  const next = await FakeExport.start(rig.path('next'), size_bytes);
+  t.after(() => next.close());
+  await rig.tellReplica({ epoch: epoch + 1, export: { socket: rig.path('next') } });
+  await nameFile('replica');
+  await rig.tellPrimary({ epoch: epoch + 1 });
+  await waitFor('the fast path', timeout_ms, async () => {
+    await write(large(3));
+    return (await status()).fast_path;
+  });
 });
 
 test('a restarted gate sends the unsynced writes again, although QEMU has nothing to write', async (t) => {

@@ -36,7 +36,7 @@ export class ReplicaDisk {
   #compares = false;
   /**
    * This export has reported an error. Its cache may return data that it could not write, so checksums must not be
-   * compared.
+   * compared. The gate no longer writes to its file directly.
    */
   #failed = false;
   /** The file behind this export, if the agent has named it. */
@@ -46,6 +46,8 @@ export class ReplicaDisk {
    * before that failure, so that export's checksums must not be compared either.
    */
   #write_failed = false;
+  /** `#write_failed` was set when this export replaced the previous one. */
+  #follows_failure = false;
   /**
    * This counter rises when the configuration changes, the current epoch is fenced, an admission begins or the gate
    * stops. An admission in progress is then refused.
@@ -111,7 +113,7 @@ export class ReplicaDisk {
   }
 
   get #offersChecksums(): boolean {
-    return this.#compares && !this.#failed;
+    return this.#compares && !this.#failed && !this.#follows_failure;
   }
 
   /** Returns why a connection with this preamble is refused, or null if it may be admitted. */
@@ -223,7 +225,8 @@ export class ReplicaDisk {
     this.#unsettled = false;
     this.#compares = false;
     this.#path = null;
-    this.#failed = this.#write_failed;
+    this.#failed = false;
+    this.#follows_failure = this.#write_failed;
     this.#write_failed = false;
   }
 

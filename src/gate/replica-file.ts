@@ -1,6 +1,6 @@
 /**
- * The gate's own descriptor of a replica, for the shortcuts of small writes (docs/internals/mirror.md, "Latency"). Every
- * operation may be declined, and the caller then takes the ordinary path. Hung disks can therefore occupy the thread
+ * The gate's own descriptor of a replica, for the shortcuts of small writes (docs/internals/mirror.md, "Small writes").
+ * Any operation may be declined, and the caller then does without it. Hung disks can therefore occupy the thread
  * pool without delaying any other disk.
  */
 import fs from 'node:fs';

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { known_levels } from '../../../config/levels.ts';
+import { createReports } from '../../testing/fake-node.ts';
 import { createFakeWorld } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 
 test('lowering the level below 5 names the running guests with mirrored disks', async () => {
   const world = createFakeWorld();
-  lead(world, 1, { live: (uuid) => ({ ...world.live(uuid), levels: known_levels }) });
+  lead(world, 1, { live: (uuid) => ({ ...createReports(world)(uuid), levels: known_levels }) });
   const run = (op, more) => runOp(world, { OP_ID: `OP_${op}`, ...more });
   await run('CLUSTER_UPGRADE', { level: 5 });
   await run('CLUSTER_SET_PARAMS', { enabled_disk_templates: ['file', 'mirror'] });
