@@ -1,7 +1,8 @@
 /**
- * Runs the agent as the keeper's child, with a duplex pipe on descriptor 3. The agent is restarted when it exits, and
- * killed when it stops sending messages. At most one agent runs at a time, and restart-policy.ts limits the rate of
- * restarts. This code must never touch a guest, because guests keep running when the agent dies.
+ * Runs the agent as the keeper's child, with a duplex pipe on descriptor 3. The agent is restarted when it exits,
+ * unless it keeps failing with the same fatal error. It is killed when it stops sending messages. At most one agent
+ * runs at a time, and restart-policy.ts limits the rate of restarts. This code must never touch a guest, because guests
+ * keep running when the agent dies.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Duplex } from 'node:stream';

@@ -3,8 +3,9 @@
  *
  * A protected process, such as an HA-managed guest, may run only under the host's lease, because another host may take
  * over afterwards. The fence time is the lease's deadline plus half of the grace period. From then on, every protected
- * process is frozen if it is proven to be paused, and killed otherwise. Thawing needs a valid lease. The decisions must
- * rely only on what the agent has proved, never on what it intended.
+ * process is frozen if it is proven to be paused, and killed otherwise. While HA is disarmed, the keeper passes no
+ * process to `fenceAction`. Thawing needs a valid lease. The decisions must rely only on what the agent has proved,
+ * never on what it intended.
  */
 
 export interface FenceLease {
@@ -20,12 +21,15 @@ export interface FenceLease {
 export interface FenceProcess {
   readonly name: string;
   readonly protected: boolean;
-  /** The process is proven to be paused: the guest's CPUs are stopped and its I/O is drained. */
+  /**
+   * The process is proven to be paused: the agent has reported that the guest is stopped, or the kernel has confirmed
+   * the freeze of a held guest, whose I/O need not be drained.
+   */
   readonly paused_proven: boolean;
   readonly frozen: boolean;
   /**
-   * The process was frozen while running, so it would run as soon as it is thawed. A valid lease is therefore not
-   * enough to thaw it: the agent must ask for that.
+   * The process was frozen at the agent's request or during a reload of the agent, and may run as soon as it is thawed.
+   * A valid lease is therefore not enough to thaw it: the agent must ask for that.
    */
   readonly held: boolean;
 }
@@ -68,12 +72,15 @@ export function comesTooLate(now_ms: number, lease: FenceLease, wait_ms: number 
  * message about every second.
  */
 export const agent_timeout_ms = 10_000;
-/** The shorter timeout while protected guests run. It leaves the next agent time to renew their lease. */
+/**
+ * The shorter timeout while protected guests exist and fencing is on, if it ends before the fence time. It leaves the
+ * next agent time to renew their lease.
+ */
 export const hung_ms = 4_000;
 
 /**
  * Returns how long the agent may go without a message after its last one at `heard_ms`.
- * @param guards whether protected guests are running
+ * @param guards whether protected guests exist and fencing is on
  */
 export function agentPatienceMs(heard_ms: number, lease: FenceLease, guards: boolean): number {
   return guards && heard_ms + hung_ms < fenceAtMs(lease) ? hung_ms : agent_timeout_ms;

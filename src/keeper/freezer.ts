@@ -24,7 +24,10 @@ export interface Freezer {
   readonly former_base?: string;
 }
 
-/** One guest's group. `leader` is set once its first process exists. */
+/**
+ * The group of a guest, or of any other process that the keeper starts or adopts. `leader` is its first process. It is
+ * null until that exists, and for a leftover cgroup.
+ */
 export interface FreezerGroup {
   readonly kind: FreezerKind;
   /** The cgroup's directory, or an empty string if `kind` is `signals`. */

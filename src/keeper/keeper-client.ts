@@ -27,7 +27,7 @@ export interface KeeperClient extends ProcessKeeper {
   /** The ownership epochs of guests that the keeper has given up for failover, and refuses to start in this boot. */
   readonly released: Welcome['released'];
   readonly armed: boolean;
-  /** What ran when the keeper greeted us: the guests that an earlier agent of this boot left. */
+  /** The processes that earlier agents had left when this one connected: guests, and others such as the disk gate. */
   readonly processes_at_start: readonly KeptProcess[];
   /**
    * Tells the keeper when the lease expires on the boot-time clock, and the grace period for fencing after that. The
@@ -54,7 +54,10 @@ export interface KeeperClient extends ProcessKeeper {
    * expires while fencing is on. Rejects without a valid lease.
    */
   adopt(pid: number): Promise<void>;
-  /** Freezes a guest that the hypervisor cannot pause. Resolves when none of its processes can run its own code. */
+  /**
+   * Freezes a guest that the hypervisor cannot pause reliably. Resolves when none of its processes can run its own
+   * code.
+   */
   hold(name: string, fenced_io?: boolean): Promise<void>;
   /** Thaws a guest that `hold` froze. Returns false if it was not held, and rejects without a valid lease. */
   letGo(name: string): Promise<boolean>;
@@ -78,7 +81,7 @@ export interface KeeperConnection {
   readonly stream: number | Duplex;
   /** The keeper's data directory, which names its cgroups. */
   readonly data_dir?: string;
-  /** Receives each deadline that the keeper is given. */
+  /** Receives each lease deadline that is sent to the keeper. */
   readonly onLease?: (deadline_ms: number) => void;
   readonly beat_ms?: number;
   readonly welcome_timeout_ms?: number;

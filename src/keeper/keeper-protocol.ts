@@ -1,6 +1,7 @@
 /**
  * The messages on the pipe between the agent and the keeper, one JSON object per line. The keeper is the parent of the
- * agent and of the guests. When the host's lease expires, it fences (freezes or kills) the protected guests.
+ * agent and of the guests. When the host's lease expires, it fences (freezes or kills) the protected guests, unless
+ * fencing is turned off.
  *
  * To hold a guest is to freeze it until the agent asks to thaw it. A release is the keeper's promise that a guest is
  * gone and will not start here again under the same ownership epoch, so that it can fail over at once.
@@ -39,13 +40,16 @@ export type ToKeeper =
     }
   /**
    * The keeper removes the master IP when this deadline passes or the agent dies. A deadline of 0 means that this node
-   * does not lead.
+   * does not lead and no longer has the address, so the keeper only forgets it.
    */
   | { readonly type: 'master'; readonly deadline_ms: number; readonly params: MasterIpParams | null }
   | { readonly type: 'spawn'; readonly id: number; readonly spec: ProcessSpec }
   | { readonly type: 'kill'; readonly id: number; readonly name: string; readonly timeout_ms: number }
   | { readonly type: 'list'; readonly id: number }
-  /** The agent proved (QMP) that this guest's CPUs are stopped and its I/O drained, or takes that back. */
+  /**
+   * Gives or withdraws the agent's proof that the guest is stopped: the hypervisor has paused it and drained its I/O,
+   * or it is the source of a post-copy migration.
+   */
   | { readonly type: 'paused'; readonly name: string; readonly proven: boolean }
   /** A heartbeat. The keeper kills and restarts an agent that sends no message for too long. */
   | { readonly type: 'beat' };
@@ -57,7 +61,7 @@ export type FromKeeper =
       readonly v: number;
       /** The keeper's {@link keeper_revision}. Keepers of revision 1 omit it. */
       readonly revision?: number;
-      /** It can fence Xen domains. An older keeper would ignore `ProcessSpec.domain`. */
+      /** The keeper can fence Xen domains. An older keeper would ignore `ProcessSpec.domain`. */
       readonly domains?: true;
       /** The boot number. It rises exactly when the kernel's boot id changes, and is on disk before it is sent. */
       readonly boot: number;
@@ -87,7 +91,10 @@ export type FromKeeper =
       readonly signal: string | null;
       readonly log_tail: string;
     }
-  /** The keeper froze or killed protected processes because the lease ran out. */
+  /**
+   * The keeper froze or killed protected processes because the lease ran out, or killed a frozen one whose proof of a
+   * pause was withdrawn.
+   */
   | { readonly type: 'fenced'; readonly frozen: readonly string[]; readonly killed: readonly string[] }
   | { readonly type: 'thawed'; readonly names: readonly string[] };
 
@@ -116,8 +123,8 @@ export type PeersLine = { readonly type: 'peers'; readonly node: string; readonl
 export type ArmRequest = { readonly type: 'arm'; readonly id: number; readonly armed: boolean };
 
 /**
- * Freezes a guest that QEMU cannot pause, because pausing would wait for a write to an unreachable replica. The reply
- * comes when none of the guest's processes is executing.
+ * Freezes a guest until `let-go`, for example while the agent starts, or because pausing would wait for a write to an
+ * unreachable replica. The reply comes when none of the guest's processes is executing.
  */
 export type HoldRequest = {
   readonly type: 'hold';

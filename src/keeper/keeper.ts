@@ -44,7 +44,7 @@ export interface KeeperOptions {
   readonly file: KeeperFile;
   readonly freezer: Freezer;
   readonly watchdog: WatchdogDevice | null;
-  /** What a test of the watchdog found before this boot. */
+  /** The result of the last watchdog test, or null unless that test reset the host in time. */
   readonly fence_test: FenceTest | null;
   readonly now_ms: () => number;
   /** Shorter than usual for tests that kill the agent again and again. */
@@ -55,7 +55,10 @@ export interface KeeperOptions {
 
 /** The limit on exits that are queued while no agent is connected. The list in `welcome` reveals any others. */
 const max_kept_exits = 1000;
-/** The longest time between checks of a deadline. Timers stop while the host is suspended, but deadlines still pass. */
+/**
+ * The longest time between checks while a deadline for fencing or for the master IP is ahead. Timers stop while the
+ * host is suspended, but deadlines still pass.
+ */
 const guarded_poll_ms = 1000;
 const idle_poll_ms = 5000;
 /** A check that runs this much later than planned means that the keeper itself was stalled. */
@@ -91,9 +94,15 @@ export class Keeper {
   readonly #unproven = new Map<string, number>();
   #timer: NodeJS.Timeout | null = null;
   #planned_ms: number | null = null;
-  /** The names of protected processes that were killed to fence them, and are not proven to be gone yet. */
+  /**
+   * The names of protected processes that `#giveUp` has killed and that are not proven to be gone yet. That can precede
+   * the fence time, if no agent can return by then. Processes that the table kills after an error are not included.
+   */
   readonly #given_up = new Set<string>();
-  /** The tags of fenced guests that are gone, and whose release has not been sent yet. */
+  /**
+   * The tags of guests from `#given_up` that exited without a responsive agent. A tag is removed when its release
+   * begins, even if that then fails.
+   */
   readonly #gone: string[] = [];
   #is_sending_release = false;
   /** While this is false, high availability is suspended and an expired lease fences no guest. */
@@ -164,7 +173,9 @@ export class Keeper {
     this.#poll();
   }
 
-  /** Restarts the agent, for example after an upgrade. Guests are paused if the new agent is slow to start. */
+  /**
+   * Restarts the agent, for example after an upgrade. Protected guests are paused if the new agent is slow to start.
+   */
   renewAgent(): void {
     if (this.#ending) return;
     this.#reload.begin(this.#connected);
@@ -255,8 +266,9 @@ export class Keeper {
   }
 
   /**
-   * Freezes the guests if a restart of the agent is about to outlast the lease, so that they are not killed. Returns
-   * the time of the next check, which is before fencing is due, or null if none is needed.
+   * Freezes the protected guests if a requested restart of the agent is about to outlast the lease, so that they are
+   * not killed. Guests whose I/O must be drained first are left to start-guard/thread.ts. Returns the time of the next
+   * check, which is before fencing is due, or null if none is needed.
    */
   #holdForReload(now_ms: number): number | null {
     if (!this.#armed || !this.#reload.is_under_way) return null;

@@ -68,8 +68,9 @@ export function isLaunched(pid: number): boolean {
 const at_secure = 23n;
 
 /**
- * Whether its exec has cleared the parent-death signal. Only a process itself can read that signal, so this reads the kernel's
- * reason to clear it: set-user-ID, set-group-ID, file capabilities, or a security module. false when it is gone.
+ * Whether the last exec of the process has cleared its parent-death signal, so that it would outlive the keeper. Only a
+ * process itself can read that signal, so this reads the kernel's reason to clear it: set-user-ID, set-group-ID, file
+ * capabilities, or a security module. It returns false if the process is gone.
  */
 export function isUntied(pid: number): boolean {
   try {

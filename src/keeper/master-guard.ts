@@ -31,7 +31,10 @@ export class MasterGuard {
   #recorded: MasterIpParams | null | undefined;
   /** Resolves when all writes of the record so far have succeeded or failed. */
   #recording: Promise<unknown> = Promise.resolve();
-  /** Why the address from the last call of `set` could not be recorded. It is empty if there was no error. */
+  /**
+   * Why the address from the last call of `set` must not be added: it could not be recorded, or its deadline is too far
+   * away. Otherwise it is empty.
+   */
   #refusal = '';
   #deadline_ms = 0;
   #removing: Promise<void> | null = null;
@@ -87,7 +90,8 @@ export class MasterGuard {
   }
 
   /**
-   * Waits for all removals and writes. Rejects if the address could not be recorded: the agent must then not add it.
+   * Waits for all removals and writes. Rejects if the address was refused or could not be recorded: the agent must then
+   * not add it.
    */
   async settled(): Promise<void> {
     // A write may begin during the wait for a removal, and the other way round.

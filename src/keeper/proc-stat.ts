@@ -44,7 +44,7 @@ export function isRunning(pid: number, start_ticks: number): boolean {
   return stat !== null && stat.start_ticks === start_ticks && stat.state !== 'Z' && stat.state !== 'X';
 }
 
-/** Its command line, arguments separated by NUL; '' when it is gone or a zombie. */
+/** Returns the process's arguments, separated by NUL, or '' if it is gone or a zombie. */
 export function commandLine(pid: number): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, 'latin1');

@@ -1,7 +1,7 @@
 /**
  * The processes that the keeper has started or adopted. A protected process may run only under the host's lease, and is
- * fenced (frozen or killed) when the lease expires. For a Xen guest, the process monitors a domain, which must be
- * paused or destroyed with it.
+ * fenced (frozen or killed) when the lease expires, unless HA is disarmed. For a Xen guest, the process monitors a
+ * domain, which must be paused or destroyed with it.
  *
  * - Each name has at most one process.
  * - No protected process starts without a valid lease.
@@ -40,13 +40,15 @@ interface Entry {
   readonly group: group.FreezerGroup;
   readonly ready: Promise<{ readonly pid: number }>;
   readonly domain?: XenDomain;
-  /** Resolves when the Xen domain is gone. It is set when the process is killed. */
+  /** Resolves when the Xen domain is gone. It is set when the process is killed or exits. */
   destroyed?: Promise<void>;
   /** The guest's storage prevents its pending writes from reaching the host that takes the instance over. */
   fenced_io?: boolean;
   paused_proven: boolean;
   frozen: boolean;
-  /** The process was frozen by `hold`. Only `letGo` thaws it; a renewed lease does not. */
+  /**
+   * `hold` was called, although the freeze may be unconfirmed. Only `letGo` ends the hold; a renewed lease does not.
+   */
   held: boolean;
   /**
    * The held guest was seen to run no code, although some threads still wait for I/O in the kernel. This is accepted as

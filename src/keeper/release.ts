@@ -28,7 +28,10 @@ export interface SignedRelease {
   readonly signature: string;
 }
 
-/** Maps an instance's UUID to its highest released epoch. The host never starts that epoch or an earlier one again. */
+/**
+ * Maps an instance's UUID to its highest released epoch. The keeper refuses that epoch and earlier ones. A reboot
+ * clears the map, because an ownership is valid for only one boot.
+ */
 export type Released = Readonly<Record<string, number>>;
 
 /** Parses a guest's process tag, `uuid:epoch`. Returns null for the tag of any other process. */

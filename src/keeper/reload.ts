@@ -1,7 +1,8 @@
 /**
- * What the keeper does while the agent is replaced on request (docs/internals/fencing.md, "Reloads"). Guests that still
- * run when the lease has expired are killed, and during a reload no agent pauses them. The keeper therefore holds
- * (freezes) them itself shortly before. The rules for fencing do not change.
+ * What the keeper does while the agent is replaced on request (docs/internals/fencing.md, "Reloads"). Protected guests
+ * that still run when the lease has expired are killed, and during a reload no agent pauses them. The keeper therefore
+ * holds (freezes) them itself shortly before, except those whose I/O must be drained first (see start-guard/thread.ts).
+ * The rules for fencing do not change.
  */
 import type { FenceLease, FenceProcess } from './fence-action.ts';
 

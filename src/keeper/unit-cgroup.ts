@@ -8,7 +8,10 @@ import { basename } from 'node:path';
 
 const systemctl_timeout_ms = 10_000;
 
-/** The path below the root of the version 2 hierarchy; null if this process does not lead a delegated service. */
+/**
+ * Returns the service's cgroup, relative to the root of the version 2 hierarchy. It returns null if this is not the
+ * main process of a service with `Delegate=yes`, or if that cannot be determined.
+ */
 export function delegatedCgroup(): string | null {
   try {
     const path = /^0::(\/.+\.service)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1];

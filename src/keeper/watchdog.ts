@@ -13,9 +13,9 @@ import type { FenceLease } from './fence-action.ts';
 import type { WatchdogDevice, WatchdogFacts } from './watchdog-device.ts';
 
 export interface Guarded {
-  /** Protected processes that are not proven gone. */
+  /** How many protected processes are not proven to be gone. The keeper passes 0 while HA is disarmed. */
   readonly present: number;
-  /** How many of the present processes are not proven to be frozen. */
+  /** How many of the present processes are being killed, or are not proven to be both paused and frozen. */
   readonly unproven: number;
 }
 
@@ -107,7 +107,7 @@ export class Watchdog {
 
   /**
    * Starts a test: it pets the watchdog once and never again, so that the watchdog resets the host.
-   * @throws Error if protected processes exist, or there is no watchdog
+   * @throws Error if protected processes exist while HA is armed, or there is no watchdog
    */
   runOut(): void {
     const { device, guarded } = this.#options;

@@ -36,7 +36,7 @@ export class XenDomain {
   readonly #uuid: string;
   readonly #log: Log;
   readonly #tools: XenTools;
-  /** What is proven since the last {@link pause}. */
+  /** What the last {@link pause} has proved. `unpause` and `destroy` clear it. */
   #proof = { paused: false, drained: false };
   /**
    * The domains that the keeper has paused. Xen counts pauses, so the keeper pauses and unpauses each exactly once, and
@@ -53,17 +53,17 @@ export class XenDomain {
     this.#tools = tools;
   }
 
-  /** Its CPUs are proven to be stopped. */
+  /** The domain's CPUs are proven to be stopped. */
   get paused(): boolean {
     return this.#proof.paused;
   }
 
-  /** It is paused, and none of its disk requests can still complete. */
+  /** The domain is paused, and none of its disk requests can still complete. */
   get drained(): boolean {
     return this.#proof.drained;
   }
 
-  /** {@link destroy} has seen it dying or gone, so its CPUs never run again. */
+  /** {@link destroy} has seen the monitor gone and the domain dying or gone, so its CPUs never run again. */
   get halted(): boolean {
     return this.#halted;
   }

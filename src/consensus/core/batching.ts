@@ -1,7 +1,7 @@
 /**
- * The learners of the relay tree get committed entries in batches, because no commit waits for them and each append costs
- * each of them a wake-up and a sync. A batch travels with a heartbeat. A learner that waits for an entry asks the leader
- * for it (seek.ts). Batching only delays messages, so no guarantee depends on it.
+ * With adaptive timing, the learners of the relay tree get committed entries in batches, because no commit waits for
+ * them and each append costs each of them a wake-up and a sync. A batch travels with a heartbeat. A learner that waits
+ * for an entry asks the leader for it (seek.ts). Batching only delays messages, so no guarantee depends on it.
  */
 import type { CoreState } from './core-state.ts';
 

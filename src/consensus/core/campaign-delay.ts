@@ -1,7 +1,7 @@
 /**
- * Decides which voter campaigns first when the connection to the leader closes. All voters notice that at about the
- * same time, and would split the vote if they campaigned at once. They therefore start in the order of their member
- * numbers.
+ * Decides which voter campaigns first when the connection to the leader closes or its host is unreachable. All voters
+ * notice that at about the same time, and would split the vote if they campaigned at once. They therefore start in the
+ * order of their member numbers.
  */
 import type { Configuration, MemberId } from '../types.ts';
 

@@ -23,10 +23,12 @@ export interface CoreOptions {
   readonly heartbeat_ticks: number;
   /** Payload bytes of one append message at most (an entry that is larger travels alone). */
   readonly max_append_bytes: number;
-  /** Appends in flight to one follower, by count and by bytes. */
+  /** No more entries are sent to a member once this many appends or bytes are in flight to it. */
   readonly max_inflight: number;
   readonly max_inflight_bytes: number;
-  /** Uncommitted payload bytes that the leader accepts before it answers `busy`. */
+  /**
+   * Uncommitted payload bytes that the leader accepts before it answers `busy`. A larger proposal passes if none wait.
+   */
   readonly max_uncommitted_bytes: number;
   /** When and how widely learners relay entries to other learners. The default is `relay_limits` in relay-plan.ts. */
   readonly relays?: RelayLimits;
@@ -88,10 +90,14 @@ export interface Core {
   /** Flow control: the connection to a peer came up (probe it at once) or went down. */
   peer(id: MemberId, up: boolean): void;
   /**
-   * Notes that a local caller waits for this committed entry. A learner that gets batches then asks the leader for it.
+   * Notes that a local caller waits for this entry, which this member may not have yet. A learner that gets its entries
+   * in delayed batches (batching.ts) then asks the leader for the committed entries that it lacks.
    */
   awaitIndex(index: number): void;
-  /** Leader: the commit index, if a member has not been told it yet; otherwise 0. */
+  /**
+   * On a leader, returns the commit index if a member has entries that it was not told are committed. Otherwise it
+   * returns 0.
+   */
   untoldCommit(): number;
   /** On a leader, sends the current commit index to the members that have not been sent one of at least `upto`. */
   tellCommit(upto: number): void;

@@ -29,13 +29,14 @@ export interface Leadership {
   readonly elected_after: Silence;
   heartbeat_elapsed: number;
   learners_heartbeat_at: number;
-  /** The tick of the last commit or change of the relays. */
+  /** The tick of the election, or of the last commit or change of the relays since then. */
   changed_at: number;
   uncommitted_bytes: number;
   transfer: { readonly to: MemberId; elapsed: number; told: boolean } | null;
   /**
    * The targets of abandoned leadership transfers that were already told to campaign. They may still do so, and win at
-   * once. Each value holds the last round and the last log index when the transfer was abandoned.
+   * once. An entry stays after `heirMayStillWin` in leader.ts has ruled that out. Each value holds the last round and
+   * the last log index when the transfer was abandoned.
    */
   readonly told: Map<MemberId, { readonly round: number; readonly last_index: number }>;
 }
@@ -54,11 +55,17 @@ export class CoreState {
   leader: MemberId = 0;
   /** Ticks since this core was made. */
   now = 0;
-  /** The ticks since this member last had a message from a leader or granted a vote. */
+  /**
+   * The ticks since this member started, last led, granted a vote or heard from a leader. A forwarded heartbeat counts,
+   * but forwarded entries and pre-votes do not.
+   */
   silent_ticks = 0;
   /** Answers of the campaign under way. */
   votes = new Map<MemberId, boolean>();
-  /** For how long each member that voted for this one had been without a leader. Pre-votes do not report that. */
+  /**
+   * For how long this member, and each that voted for it in its last campaign, had been without a leader. Pre-votes do
+   * not report that.
+   */
   silences = new Map<MemberId, Silence>();
   leadership: Leadership | null = null;
   /** The learners to which this member forwards entries, or null if it is not a relay. */

@@ -1,14 +1,14 @@
 /**
- * What the leader knows of one other member's log, and when it may send to that member. `match` is the last index known
- * to agree, and `next` is the next index to send. There are three states:
+ * What the leader, or a learner that relays entries, knows of one other member's log, and when it may send to that
+ * member. `match` is the last index known to agree, and `next` is the next index to send. There are three states:
  *
  * - `probe`: It is unknown where the logs agree. One append is sent, and the next waits for a reply to it or to a
  *   heartbeat.
  * - `replicate`: Appends are sent without waiting, up to a window of messages and bytes.
  * - `snapshot`: The member needs entries that the log no longer has. None is sent until the snapshot succeeds or fails.
  *
- * `match` is always below `next`. It only grows during a leadership, unless the member's storage is found damaged. It
- * is then reset, and is never used for a commit again.
+ * `match` is always below `next`. It only grows during this object's life, unless the member's storage is found
+ * damaged. It is then reset, and is never used for a commit again.
  */
 import { invariant } from '../invariant.ts';
 import type { MemberId } from '../types.ts';
@@ -33,16 +33,22 @@ export class Progress {
   #probe_sent = false;
   #inflight: { readonly last: number; readonly bytes: number }[] = [];
   #inflight_bytes = 0;
-  /** How often a rejection has discarded the window of appends since the member last answered a heartbeat. */
+  /**
+   * How often a rejection has discarded the window of appends since the member last answered a heartbeat. Only the
+   * leader resets it; a relay does not.
+   */
   #setbacks = 0;
   #snapshot_index = 0;
   /** The tick at which the member was reported to have accepted all chunks of the snapshot, or null until then. */
   #snapshot_taken_at: number | null = null;
-  /** The highest commit index sent. */
+  /** The highest commit index that an append or `tellCommit` has sent. Regular heartbeats do not update it. */
   commit_sent = 0;
   /** The member's last index as reported by a learner that used to relay entries to it. It is only displayed. */
   reported = 0;
-  /** The tick of the member's last message in this term. Until one arrives, it is the tick given to the constructor. */
+  /**
+   * The tick of the member's last reply to an append or heartbeat of this leader. Before the first reply, and always on
+   * a relay, it is the tick given to the constructor.
+   */
   heard_at: number;
 
   constructor(id: MemberId, next: number, now: number, window: Window) {

@@ -25,7 +25,7 @@ export class QuorumRounds {
   /** The tick at which the last round that a majority answered began, or null if there is none yet. */
   #over_began_at: number | null = null;
   #open: { readonly round: number; readonly began_at: number }[] = [];
-  /** The reads that wait for a round to begin. The next field holds the reads whose round has begun. */
+  /** The reads that wait for a round to begin. `#in_round` holds the reads whose round has begun. */
   #waiting: Read[] = [];
   #in_round: (Read & { readonly round: number })[] = [];
 
@@ -68,7 +68,10 @@ export class QuorumRounds {
     return this.#begun;
   }
 
-  /** `id` answered `round`; one that was never begun is ignored. */
+  /**
+   * Records that member `id` answered `round`, which counts for earlier rounds too. A round that has not begun is
+   * ignored.
+   */
   answered(id: MemberId, round: number): void {
     if (round > this.#begun) return;
     this.#answered.set(id, Math.max(round, this.#answered.get(id) ?? 0));

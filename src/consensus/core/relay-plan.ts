@@ -29,8 +29,8 @@ const relayed_heartbeats = 6;
 /** For this many election timeouts, a learner is not placed below a relay that has failed to reach it. */
 const shun_timeouts = 15;
 /**
- * For this many election timeouts, such a learner gets no other relay either. A slow learner would otherwise cost one
- * new connection after another.
+ * With adaptive timing, a learner that its relay failed to reach stays out of the tree for this many election timeouts.
+ * A slow learner would otherwise cost one new connection after another.
  */
 const rest_timeouts = 10;
 

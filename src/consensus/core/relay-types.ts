@@ -36,7 +36,10 @@ export interface Relays {
    * apart.
    */
   readonly shunned: Map<string, number>;
-  /** The learners that stopped answering below a relay, and the tick until which each stays out of the tree. */
+  /**
+   * With adaptive timing, the learners that stopped answering below a relay, and the tick until which each stays out of
+   * the tree.
+   */
   readonly resting: Map<MemberId, number>;
   /** The commit index at the last heartbeats, oldest first. */
   readonly commits: number[];

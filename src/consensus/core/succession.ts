@@ -24,7 +24,7 @@ export class LeaderContact {
   readonly #election_ticks: number;
   #term = 0;
   #heard_at = 0;
-  /** Whether that leader is taken to be gone, because it gave up its role or its connection closed. */
+  /** Whether the last leader is taken to be gone, because it gave up its role or its connection closed. */
   #has_left = false;
   /** Until when leaders before that one may rely on their last quorum round. */
   #earlier_until = 0;

@@ -1,5 +1,5 @@
 /**
- * The permanent fencing promises that this host has made for each mirrored disk:
+ * The fencing promises that this host has made for each mirrored disk. They last until its replica here is deleted:
  *
  * - Up to `withdrawn_epoch`, this host no longer lets a guest write without its secondary replica.
  * - Up to `closed_epoch`, it no longer lets another host write its local replica.
@@ -24,7 +24,10 @@ export interface Promises {
   of(disk: string): Promise<Promised>;
   /** The promise is durable when this resolves. An epoch that is lower than the stored one is ignored. */
   raise(disk: string, more: Partial<Promised>): Promise<void>;
-  /** Drops the promises for a removed disk. That is safe, because its UUID is never used again. */
+  /**
+   * Drops the promises when this host's replica is deleted. The UUID of a removed disk is never used again. A disk that
+   * still exists may get a new replica here, but the agent accepts a primary only for the epoch in its applied state.
+   */
   forget(disk: string): Promise<void>;
 }
 

@@ -10,7 +10,7 @@ import type { Capabilities } from '../types.ts';
 
 /** A mirrored disk, as the gates of both hosts are configured with it (docs/internals/mirror.md). */
 export interface MirrorSpec {
-  /** Name of the cluster. */
+  /** The UUID of the cluster. */
   readonly cluster: string;
   /** The UUID of the instance. */
   readonly instance: string;
@@ -18,7 +18,7 @@ export interface MirrorSpec {
   readonly disk: string;
   /** The epoch of the disk, which differs from that of its instance. */
   readonly epoch: number;
-  /** The UUID of the node that has the secondary replica. */
+  /** The UUID of the node that has the secondary replica, or `-` if there is none. */
   readonly replica: string;
   readonly size_bytes: number;
   /** The path of this host's replica. */
@@ -42,13 +42,18 @@ export type MirrorStatus =
        * In the mode `hold`, writes wait, because the gate does not know the secondary's address or must not use it yet.
        */
       readonly mode: 'relay' | 'release' | 'hold';
-      /** How long requests have waited without any progress. It is 0 if none is waiting. */
+      /**
+       * How long QEMU's requests or its NBD handshake have waited without any progress. It is 0 if nothing is waiting.
+       */
       readonly waiting_ms: number;
       /** The setting of {@link MirrorDriver.compare}. It is undefined if the gate is too old to compare. */
       readonly compares?: boolean;
       /** Whether the secondary's gate has accepted the connection. */
       readonly connected: boolean;
-      /** Why the connection was refused or last ended. It is empty if there was no such event. */
+      /**
+       * Why a connection last failed or was dropped, or the last error of the socket for QEMU. It is empty at first,
+       * and again once the secondary has answered the requests that were left waiting.
+       */
       readonly reason: string;
     }
   | {
@@ -99,8 +104,8 @@ export interface MirrorDriver {
   /**
    * Lets the primary with this fingerprint, and no other, write this host's secondary replica in this epoch. It rejects
    * if the epoch is fenced.
-   * @param copy with `failed`, an earlier write has failed, so the call rejects while there is no free space. With
-   * `behind`, the replica is out of sync, and is prepared for a comparison.
+   * @param copy with `failed`, an earlier write has failed, so the call rejects while the replica is read-only or lacks
+   * free space. With `behind`, the replica is out of sync, and is prepared for a comparison.
    */
   follow(
     spec: MirrorSpec,
@@ -108,9 +113,9 @@ export interface MirrorDriver {
     copy?: { readonly failed?: boolean; readonly behind?: boolean },
   ): Promise<void>;
   /**
-   * Permanently fences this host's replica against this epoch and all lower ones. It resolves when no earlier write can
-   * reach the replica any more, and neither the gate nor an export has it open. For a disk that the gate does not know,
-   * it only records the epoch.
+   * Fences this host's replica against this epoch and all lower ones, until {@link forget}. It resolves when no earlier
+   * write can reach the replica any more, and neither the gate nor an export has it open. For a disk that the gate does
+   * not know, it only records the epoch.
    */
   close(disk: string, epoch: number): Promise<void>;
   /** Fences a disk that is removed from this host, and then deletes it from the gate and from the recorded epochs. */
@@ -122,8 +127,8 @@ export interface MirrorDriver {
 export interface MirrorJob {
   readonly disk: string;
   /**
-   * `none` means that the guest has no such job. `stopped` means that the secondary could not be written, and the job
-   * records the blocks that differ.
+   * `none` means that the guest has no such job. `stopped` means that the job is paused, usually because the secondary
+   * could not be written, and records the blocks that differ.
    */
   readonly state: 'none' | 'stopped' | 'copying' | 'in-sync';
   readonly left_bytes: number;
@@ -131,6 +136,7 @@ export interface MirrorJob {
   readonly since: number;
   /**
    * The primary replica has had an I/O error since the guest started on this host, so it may differ from the secondary.
+   * If the flush before a stop fails, this is set for all disks, because QEMU does not say which one failed.
    */
   readonly own_failed?: true;
 }

@@ -13,7 +13,7 @@ import { notePauseTime, pause_variable, pauseTimeMs, readPauseTime } from './pau
 import type { GuardOrder } from './thread.ts';
 
 export interface StartGuard {
-  /** The pipe to the keeper, with everything that the keeper has sent after its first greeting. */
+  /** The pipe to the keeper, with all of the keeper's messages except the `welcome` that answered this guard. */
   readonly stream: Socket;
   /** Call it with each deadline that the keeper is given. The first one ends the guard. */
   leased(deadline_ms: number): void;

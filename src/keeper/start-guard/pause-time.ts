@@ -6,7 +6,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** The variable holds the time in milliseconds, or `never` if the agent was not started by a reload. */
+/**
+ * The variable holds the time in milliseconds, or `never` if no reload (a requested restart of the agent) is under way.
+ */
 export const pause_variable = 'SKEIN_PAUSE_AT_MS';
 
 /** The package's postinst writes this file too, because the agents of earlier releases do not. */

@@ -1,6 +1,7 @@
 /**
- * The thread of the start guard. Until the agent has its first lease, it sends the keeper heartbeats, and pauses the
- * guests at `pause_at_ms`. It only writes to the keeper; the agent ignores the answers, and later thaws the guests.
+ * The thread of the start guard. Until the agent has its first lease, it sends the keeper heartbeats, for at most
+ * `agent_start_timeout_ms`, and pauses the protected guests at `pause_at_ms`. It only writes to the keeper; the agent
+ * ignores the answers, and later thaws the guests.
  */
 import { writeSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,7 @@
 /**
  * Holds guests back after the whole cluster was down: replicated ones until their other site has answered, and lower
- * priorities until the higher ones are ready. The progress is replicated, but a new leader begins the current wait again.
+ * priorities until the higher ones are ready. Both waits have timeouts. The progress is replicated, but a new leader
+ * begins the current wait again.
  */
 
 import type { ColdStart } from '../../../config/cluster/tables.ts';
@@ -13,7 +14,7 @@ import type { LiveNode } from '../../../ops/types.ts';
 import { attemptCommand, type HaPorts } from './ha-ports.ts';
 
 export interface ColdStartDeps {
-  /** This leader was elected after an outage, and not as the successor of a working one. */
+  /** Whether this leader assumes an outage: the Raft log lacks its host's boot, or it had no leader for a long time. */
   readonly is_cold: boolean;
   live(): ReadonlyMap<string, LiveNode>;
   /** Whether the site has answered this leader, and the answer has been applied. */

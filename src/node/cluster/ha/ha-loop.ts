@@ -48,8 +48,8 @@ export interface HaLoop {
   /** Returns why an administrator's confirmation that the node is off is refused now, or null if it is accepted. */
   confirmationRefusal(node: Node): string | null;
   /**
-   * Returns proof that the node's guests have stopped, or null. With `instance_uuid`, the node's statement that it has
-   * stopped and released that instance is also proof.
+   * Returns proof that the node's guests have stopped, or null. The kind `horizon` covers only HA-managed guests. With
+   * `instance_uuid`, the node's statement that it has stopped and released that instance is also proof.
    */
   evidence(node_uuid: string, instance_uuid?: string): Evidence | null;
   /**
@@ -62,8 +62,8 @@ export interface HaLoop {
    */
   held(): string;
   /**
-   * Ends mass-failure protection, which suspends failovers when many nodes fail together. Resolves with the names of
-   * the nodes that this declares lost, or with null if the protection was not active.
+   * Ends mass-failure protection, which suspends failovers by timeout when many nodes fail together. Resolves with the
+   * names of the nodes that this declares lost, or with null if the protection was not active.
    * @throws CommandRefused if too many unreachable nodes may still be running guests.
    */
   liftBrake(): Promise<readonly string[] | null>;

@@ -3,7 +3,7 @@
  * loop in the agent calls those functions.
  *
  * A lease is a node's permission to run HA-managed guests. The node asks for a renewal, and the leader answers with a
- * grant. If the lease expires, the keeper (the host's supervisor process) stops those guests.
+ * grant. If the lease expires, the keeper (the host's supervisor process) stops those guests, unless HA is disarmed.
  */
 import type { HaParams, Instance, Node } from '../../../config/model.ts';
 import type { LiveNode } from '../../../ops/types.ts';
@@ -26,7 +26,10 @@ export interface LeaseRenewal {
   /** The sending time on the node's own boot-time clock. The leader echoes it in the grant. */
   readonly sent_at_ms: number;
   readonly applied: number;
-  /** Whether work on the node waits for the grant. Other renewals may be delayed to share one quorum round. */
+  /**
+   * Whether the grant is wanted at once: the lease is late, or an event such as a new leader caused this renewal. Other
+   * renewals may be delayed to share one quorum round.
+   */
   readonly urgent: boolean;
   /**
    * The lease length and grace period (`guard_slack_ms`) of the node's last grant or of its settings, whichever are
@@ -42,6 +45,7 @@ export type SentRenewal = Omit<LeaseRenewal, 'live'> & Partial<Pick<LeaseRenewal
 
 /**
  * The leader's answer. It lets the node start or resume guests only after it has applied the Raft log up to `index`.
+ * Until then, a recent earlier grant may still allow that.
  */
 export interface LeaseGrant {
   readonly sequence: number;
@@ -74,8 +78,8 @@ export interface HeardNode {
   readonly report_index?: number;
   readonly uuid: string;
   /**
-   * When the last renewal that was or may have been granted arrived, on the leader's clock. It is null if there was
-   * none in this term.
+   * When the last renewal that was or may have been granted arrived, on the leader's clock. A node without one in this
+   * term has no record at all, or null here.
    */
   readonly heard_at_ms: number | null;
   readonly boot: number;
@@ -109,9 +113,16 @@ export interface HaView {
   /** The unreachable nodes whose out-of-band programs have reported that they have no power, by UUID. */
   readonly no_power?: ReadonlyMap<string, PowerProof>;
   readonly live: ReadonlyMap<string, LiveNode>;
-  /** Instances with a repair job, or with a running job that repair must wait for. */
+  /**
+   * The instances to leave alone. For `decide`, they have a pending job that restarts the guest or records its
+   * shutdown, are locked by a job that repair must wait for, or are waiting after a cold start. For migrations and new
+   * secondary replicas, they are all that a job has locked or that have an unfinished repair job.
+   */
   readonly busy: ReadonlySet<string>;
-  /** When each instance's last repair attempt ended without success, and how many there were. */
+  /**
+   * The instances whose last repair failed, or whose guest stopped again soon, with the number of attempts in a row.
+   * `at_ms` is when the leader noticed that, or -Infinity if the back-off was canceled.
+   */
   readonly failures: ReadonlyMap<string, { readonly at_ms: number; readonly count: number }>;
 }
 

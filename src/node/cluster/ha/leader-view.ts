@@ -37,7 +37,10 @@ export interface LeaderView {
   world(cluster: Cluster): AttemptsView & Omit<HaWorld, 'failures'>;
   /** The nodes that miss heartbeats, each with its out-of-band script. */
   silentNodes(cluster: Cluster): readonly SilentNode[];
-  /** UUIDs of the instances that have a running job, or any job of repair. Repairs that are not urgent wait for these. */
+  /**
+   * UUIDs of the instances that a running job has locked, or that have an unfinished repair job. Repairs that are not
+   * urgent wait for these.
+   */
   occupied(): ReadonlySet<string>;
 }
 

@@ -1,8 +1,8 @@
 /**
- * Mass-failure protection (the "brake") keeps nodes from being declared lost when many become unreachable together
- * (docs/reference/repair.md). An administrator ends it by having those nodes declared lost. Lost nodes are not counted
- * towards a mass failure, so the decision also holds under later leaders, but does not disable the protection for a
- * later failure. Each node still needs the usual proof that its guests have stopped. This file is pure.
+ * Mass-failure protection (the "brake") keeps nodes from being declared lost by timeout when many become unreachable
+ * together (docs/reference/repair.md). An administrator ends it by having those nodes declared lost. Lost nodes are not
+ * counted towards a mass failure, so the decision also holds under later leaders, but does not disable the protection
+ * for a later failure. Each node still needs the usual proof that its guests have stopped. This file is pure.
  */
 import { isPlannedDown } from '../../../config/ha/planned-shutdown.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';

@@ -1,7 +1,8 @@
 /**
  * Computes what the leader remembers between two repair decisions: since when each node has been suspect (missing
  * heartbeats) or calm (reachable without a gap), and whether there is a storm. A storm is a mass failure, during which
- * automatic failover is on hold (docs/reference/repair.md). The functions are pure, and a new leader remembers nothing.
+ * no instance fails over merely because the failover timeout has passed (docs/reference/repair.md). Other proof, such
+ * as a reboot, still counts. The functions are pure, and a new leader remembers nothing.
  */
 
 import { isPlannedDown } from '../../../config/ha/planned-shutdown.ts';
@@ -17,7 +18,10 @@ export interface HaMemory {
   readonly calm_since_ms: ReadonlyMap<string, number>;
   readonly storm: {
     readonly on: boolean;
-    /** Since when the number of suspect nodes has been within the threshold. It is null while there are more. */
+    /**
+     * Since when the number of suspect nodes has been back within the threshold. It is null while there are more, and
+     * means nothing outside a storm.
+     */
     readonly below_since_ms: number | null;
   };
 }
@@ -28,7 +32,10 @@ export const no_memory: HaMemory = {
   storm: { on: false, below_since_ms: null },
 };
 
-/** The time within which failures count as one mass failure: 60 s with the default lease of 10 s. */
+/**
+ * The time within which failures count as one mass failure: 60 s with the default lease of 10 s. The waits for a storm
+ * to end and for nodes to be stable derive from it too.
+ */
 export function calmMs(ha: HaView['ha']): number {
   return 6 * ha.lease_ms;
 }

@@ -1,6 +1,6 @@
 /**
- * Pure functions that choose the mirrored instances that need a new secondary replica, because the node of the present
- * one is lost or cannot write it (docs/reference/repair.md, "Lost replicas").
+ * Pure functions that choose the mirrored instances that need a new secondary replica, because they have none, or the
+ * node of the present one is lost or cannot write it (docs/reference/repair.md, "Lost replicas").
  *
  * A reboot must not cause a replacement, so a lost node must be proven down and have been unreachable for a long time.
  * Nothing is replaced during a mass failure. The primary node is the source of the data, so it must be healthy and
@@ -34,7 +34,7 @@ export interface CopyAttempt {
   readonly job: number;
   /** The number of consecutive attempts, including this one. */
   readonly count: number;
-  /** When the leader saw that the job had failed, or null if the job has not ended. */
+  /** When the leader saw that the job had failed or no longer existed, or null if the job has not ended. */
   readonly failed_at_ms: number | null;
 }
 

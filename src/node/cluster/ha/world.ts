@@ -25,8 +25,8 @@ export interface HaWorld extends HaView {
    */
   readonly clocks_off?: ReadonlyMap<string, number>;
   /**
-   * When a job may last have started or stopped each instance's guest. A node's report from before then does not show
-   * whether the guest runs.
+   * When a job may last have started or stopped each instance's guest. The time keeps advancing until the node's report
+   * covers that job. A report from before this time does not show whether the guest runs.
    */
   readonly job_ended_at_ms?: ReadonlyMap<string, number>;
 }

@@ -44,7 +44,7 @@ interface Known {
   report_index: number | undefined;
   wall_s: number | undefined;
   applied: number;
-  /** When the node's applied index last advanced, or was last up to date. */
+  /** When the node's applied index last advanced or was up to date, or this leader first heard from this boot. */
   progressed_at_ms: number;
 }
 

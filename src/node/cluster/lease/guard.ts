@@ -1,8 +1,8 @@
 /**
  * Enforces the lease on this host's guests. In each pass, the guard lists the guests and acts by the stage of the
- * lease: it pauses or kills HA-managed guests if the lease is late, and resumes them when it returns. Under a valid
- * lease, it also kills guests that this node no longer owns. This file decides when a pass runs, and guest-fencer.ts
- * acts.
+ * lease: it pauses or kills HA-managed guests if the lease is late and HA is armed, and resumes them when the lease is
+ * renewed. Under a valid lease, it also kills guests that this node no longer owns. This file decides when a pass runs,
+ * and guest-fencer.ts acts.
  */
 
 import type { Instance } from '../../../config/model.ts';
@@ -68,7 +68,9 @@ export function createGuard(deps: GuardDeps): Guard {
   let again = false;
   /** The inputs of the latest pass, or null before the first. */
   let seen: PassInputs | null = null;
-  /** The time of the next routine pass. */
+  /**
+   * When the next pass is due even if no input changes: a routine pass, a retry, or the check after a pause or kill.
+   */
   let due_ms = 0;
 
   const passInputs = (): PassInputs => ({

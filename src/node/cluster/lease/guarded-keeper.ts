@@ -11,8 +11,8 @@ import type { ProcessKeeper, ProcessSpec } from '../../../drivers/process/types.
 import { DriverError } from '../../../drivers/types.ts';
 
 /**
- * @param refusal returns why the process must not start now, or null. The reasons are an invalid lease, a Raft log that
- * is not applied yet, and an epoch that this node no longer owns.
+ * @param refusal returns why the process must not start now, or null. The reasons include a late lease, a Raft log that
+ * is not applied yet, an unrecorded watchdog timeout, and an epoch that this node no longer owns.
  */
 export function guardedKeeper(
   keeper: ProcessKeeper,

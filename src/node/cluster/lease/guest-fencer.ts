@@ -2,10 +2,10 @@
  * Pauses, resumes and kills the guests of this host, with a timeout on each call. The guard (guard.ts) decides when,
  * and calls these functions in passes over all guests.
  *
- * The keeper is the supervisor process. When the lease expires, it freezes the HA-managed guests that were reported to
- * it as paused, and kills the other HA-managed ones. A guest is "held" if the keeper has frozen its process at the
- * agent's request. A process is "needed" if it is the source of a post-copy migration, and still has part of the
- * guest's memory.
+ * The keeper is the supervisor process. When the lease expires while HA is armed, it freezes the HA-managed guests that
+ * are proven to be paused or held, and kills the other HA-managed ones. A guest is "held" if the keeper has frozen its
+ * process at the agent's request or during a reload of the agent. A process is "needed" if it is the source of a
+ * post-copy migration, and still has part of the guest's memory.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -30,7 +30,10 @@ export interface FencerDeps {
   readonly boot: number;
   /** The time until the lease expires. */
   left_ms(): number;
-  /** Returns null if the lease is valid and the local state is current. Otherwise it returns the reason. */
+  /**
+   * Returns null if the lease was renewed recently (the stage `ok`) and the local state is current. Otherwise it
+   * returns the reason.
+   */
   mayStart(): string | null;
   isProtected(instance: Instance): boolean;
   /** Tells the keeper whether the guest is proven to be paused, and resolves when the keeper has recorded that. */
@@ -45,8 +48,8 @@ export interface FencerDeps {
 
 export interface GuestFencer {
   /**
-   * The names of the guests to resume under a valid lease: those that this agent paused or tried to pause, and those
-   * that `adoptPaused` found.
+   * The names of the guests to resume under a valid lease: those that this agent paused or tried to pause, those that
+   * `adoptPaused` found, and those that were still paused after a thaw.
    */
   readonly paused: ReadonlySet<string>;
   /** This pass found a guest that must be paused or gone, and is not proven to be. */
@@ -79,7 +82,9 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   const needed = new Set<string>();
   /** Guests that this agent has held without stopping them first. They run as soon as they are thawed. */
   const only_held = new Set<string>();
-  /** Guests that were thawed in the last pass, and may have been stopped before they were held. */
+  /**
+   * Thawed guests that may have been stopped before they were held. The next pass that may resume guests checks them.
+   */
   const thawed = new Set<string>();
   let adopted = false;
   let unproven = false;

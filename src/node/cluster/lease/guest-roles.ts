@@ -10,7 +10,8 @@ import type { GuestInfo } from '../../../drivers/hypervisor/types.ts';
 
 export interface GuestRoles {
   /**
-   * Returns the guest's instance if it is assigned to this node, boot and epoch, and no other site has taken it over.
+   * Returns the guest's instance if it is assigned to this node, boot and epoch, and is active at this site (see
+   * `inactiveReason`).
    */
   ours(guest: GuestInfo): Instance | null;
   isAwaited(guest: GuestInfo): boolean;

@@ -17,7 +17,7 @@ export interface HostReportDeps {
 }
 
 export interface HostReport {
-  /** Null until the first collection has ended. It stays the same object while its contents are the same. */
+  /** Null until a collection has succeeded. It stays the same object while its contents are the same. */
   last(): LeaseRenewal['live'] | null;
   /** The Raft index that this node had applied when it began to collect the last report. */
   index(): number;

@@ -79,7 +79,10 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   /** The interval with which the timer of the next renewal was set. */
   let interval_ms = 0;
   let timer_delay_ms = 0;
-  /** The report that was sent last, and the term of the leader that is known to have it. */
+  /**
+   * The report that was sent last, and the term of the leader that is known to have it. Any failed renewal of that
+   * report resets the term to null.
+   */
   let reported: { readonly live: LeaseRenewal['live']; term: number | null } | null = null;
 
   function renewal(live: LeaseRenewal['live'] | null, urgent: boolean): SentRenewal {

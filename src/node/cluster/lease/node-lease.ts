@@ -4,7 +4,7 @@
  *
  * - A lease is counted from when its renewal was sent, so a delayed answer cannot extend it.
  * - A late grant for an older renewal or term changes nothing.
- * - No guest may start before this node has applied the Raft index that the grant names.
+ * - No guest may start before this node has applied the Raft index of a recent grant (see `recent`).
  */
 
 import { catching_up } from '../../base/steps/types.ts';

@@ -1,7 +1,7 @@
 /**
  * Records this host's watchdog in the Raft log (docs/internals/fencing.md, "Watchdog"). If its timeout is longer than
- * the cluster's `kill_ms`, the leader must wait longer before it fails this node's guests over. No HA-managed guest may
- * start here until the log has that timeout.
+ * the cluster's `kill_ms`, the leader must wait longer before it fails this node's guests over. No guest may start here
+ * until the log has that timeout.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';

@@ -1,8 +1,8 @@
 /**
- * Records the state of the replicas in the Raft log after a guest with mirrored disks has ended. If the guest was
- * paused first, with no write in flight, both replicas are identical ("even"). The next start, on either host, then
- * copies nothing, and prepare.ts revokes the record before the guest can write. If the local replica has failed, that
- * failure is recorded instead.
+ * Records the state of the replicas in the Raft log after a guest with mirrored disks has ended. If the replicas were
+ * in sync and the guest was paused first, with no write in flight, they are identical ("even"). The next start, on
+ * either host, then copies nothing, and prepare.ts revokes the record before the guest can write. If the local replica
+ * has failed, that failure is recorded instead.
  */
 import type { GuestInfo } from '../../../drivers/hypervisor/types.ts';
 import type { MirrorJob } from '../../../drivers/mirror/types.ts';

@@ -1,8 +1,9 @@
 /**
  * A pure function that decides the next step of a mirrored disk's primary node (docs/internals/mirror.md). The Raft log
- * says which replicas are in sync, and gives the disk an epoch that rises whenever one stops being so. The hypervisor's
- * mirror job knows which blocks differ. The gate is the process that relays the guest's writes to the secondary. To
- * "release" the gate for an epoch lets writes complete without the secondary. Relaying withdraws that release for good.
+ * says which replicas are in sync, and gives the disk an epoch that rises at least whenever one stops being so. The
+ * hypervisor's mirror job knows which blocks differ. The gate is the process that relays the guest's writes to the
+ * secondary. To "release" the gate for an epoch lets writes complete without the secondary. Relaying withdraws that
+ * release for good.
  *
  * The gate is released only in an epoch in which the primary replica alone is in sync, and whose release was never
  * withdrawn. The secondary is proposed as in sync only after the epoch's release was withdrawn, and only on a report
@@ -10,7 +11,10 @@
  */
 import type { MirrorJob, MirrorStatus } from '../../../drivers/mirror/types.ts';
 
-/** How long a write waits for the secondary replica before the primary proposes to continue without it. */
+/**
+ * How long a write waits for the secondary replica before the primary proposes to continue without it. With
+ * `needs_second`, the write keeps waiting. This is also the timeout for connecting the secondary after a migration.
+ */
 export const mirror_patience_ms = 2_000;
 
 export interface MirrorView {
@@ -34,13 +38,16 @@ export interface MirrorView {
   readonly may_copy: boolean;
   /** Whether the primary replica has returned an I/O error that the Raft log does not record yet. */
   readonly newly_failed: boolean;
-  /** Whether a primary replica of this instance has failed, so that its secondaries may not be marked out of sync. */
+  /**
+   * Whether a primary replica of this instance has failed while its secondary is in sync on a node that is not offline.
+   * The instance's secondaries may then not be marked out of sync.
+   */
   readonly needs_second: boolean;
   /** The secondary's host is about to be switched off, or the quorum is about to end. */
   readonly secondary_leaves?: boolean;
   /**
    * The state of the mirror job. It is `unknown` if the hypervisor has not answered, or may be unable to. It is `none`
-   * if there is no job, or if all disks are healthy, so that the hypervisor was not asked.
+   * if there is no job.
    */
   readonly job: MirrorJob['state'] | 'unknown';
 }

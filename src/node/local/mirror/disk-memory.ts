@@ -26,28 +26,40 @@ export interface DiskMemory {
   ask_wait_ms: number;
   last_error: string;
   /**
-   * The secondary replica's last storage error, or why the hypervisor cannot mirror. It is reset to '' when the replica
-   * is in sync again or is replaced.
+   * The secondary replica's last storage error, or why the hypervisor cannot mirror. It is reset to '' when a resync
+   * completes, when a replica with `failing` is replaced, or when reconcile-disk.ts finds the replica in sync and no
+   * write waiting. It can therefore outlast its cause.
    */
   problem: string;
-  /** The secondary replica's current series of storage errors, or null if it has had none since it was last in sync. */
+  /**
+   * The secondary replica's last series of storage errors while out of sync. A completed resync or a replacement clears
+   * it.
+   */
   failing: Failing | null;
   /** How long to wait before a retry after the next failure to write the secondary replica. */
   rest_ms: number;
-  /** The failed attempts of the present resync. They are only reported, and decide nothing. */
+  /**
+   * The last series of failed resync attempts, which a success does not clear. It is only reported, and decides
+   * nothing.
+   */
   setbacks: Setbacks | null;
   /** The owner's epoch in which the primary replica returned an error to the guest; 0 for none. */
   failed_in: number;
-  /** The hypervisor's last report; null until it is asked. */
+  /**
+   * The hypervisor's last report, or null before the first. It is not refreshed while all of the guest's disks are
+   * healthy.
+   */
   job: MirrorJob | null;
-  /** The resync rate that the hypervisor was last given. */
+  /** The resync rate that this loop last gave the hypervisor, or null if it has given none. */
   rate_bytes_s: number | null;
 }
 
 export interface MirrorLeft {
   readonly disk: string;
   readonly left_bytes: number;
-  /** Why the secondary could not write the replica, if that is known. */
+  /**
+   * The secondary's storage error, why the hypervisor cannot mirror, or any error in the resync of a stopped instance.
+   */
   readonly problem?: string;
   /**
    * This is set once the secondary replica has kept failing for as long as repair waits for a lost host. The value is

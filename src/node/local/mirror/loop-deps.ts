@@ -15,8 +15,8 @@ export interface MirrorLoopDeps {
   readonly node_uuid: string;
   readonly boot: number;
   /**
-   * Returns null if this node has a valid lease and has applied the Raft index of its grant, and otherwise the
-   * obstacle.
+   * Returns null if this node has a recently renewed lease and has applied the Raft index of a recent grant, and
+   * otherwise the obstacle.
    */
   mayStart(): string | null;
   readonly ask: AskNode;

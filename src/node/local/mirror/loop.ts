@@ -1,6 +1,7 @@
 /**
  * Keeps the mirrored disks of the guests on this host in line with the Raft log. Each pass finds those guests, asks the
- * gate and the hypervisor for their state, and hands every disk to reconcile-disk.ts.
+ * gate and the hypervisor for their state, and hands their disks to reconcile-disk.ts. It skips a guest whose disks are
+ * all healthy.
  *
  * The gate is the process that relays a guest's writes to the secondary replica. When it is "released", writes complete
  * without the secondary. In a "drain", the hypervisor waits until no write is in flight.

@@ -13,10 +13,7 @@ import { followProblem, writeProblem } from './write-problem.ts';
 
 export interface Observation {
   readonly gate: MirrorView['gate'];
-  /**
-   * The guest's mirror jobs; null if the hypervisor did not answer, or was not asked because a write is stalled. The
-   * list is empty if it was not asked because all disks are healthy.
-   */
+  /** The guest's mirror jobs; null if the hypervisor did not answer, or was not asked because a write is stalled. */
   readonly jobs: readonly MirrorJob[] | null;
 }
 

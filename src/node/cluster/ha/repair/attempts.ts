@@ -19,7 +19,10 @@ export function retryDelayMs(count: number): number {
   return count <= 0 ? 0 : Math.min(first_retry_ms * 2 ** Math.min(count - 1, 20), last_retry_ms);
 }
 
-/** The last repair of an instance. `at_ms` is when it entered its `state`, on the leader's clock. */
+/**
+ * The last repair of an instance. `at_ms` is when it entered its `state`, on the leader's clock, or -Infinity after
+ * {@link withoutDelays}.
+ */
 export interface Attempt {
   readonly job: number;
   /** Attempts in a row, this one included, of which none has succeeded yet. */

@@ -69,7 +69,7 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
    */
   let standing: string | null = null;
   let copies: CopyAttempts = new Map();
-  /** How many jobs this leader has submitted for each instance. */
+  /** How many jobs this leader has submitted for each instance. A submission with an unknown outcome is not counted. */
   const submitted = new Map<string, number>();
   const entries = createSharedEntries(ports.propose, () => state.count('nodes'));
 

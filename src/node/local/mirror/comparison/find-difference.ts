@@ -5,8 +5,9 @@
 import { type CompareOptions, compareCopies, type Hasher, type Range } from '../compare.ts';
 
 /**
- * The pause between the two comparisons. Within it, a pending write either reaches the secondary replica, or that
- * replica is marked out of sync, which raises the disk's epoch and interrupts the comparison.
+ * The pause between the two comparisons. Within it, a pending write normally reaches the secondary replica, or that
+ * replica is marked out of sync, which raises the disk's epoch and interrupts the comparison. A write stays pending for
+ * longer if the Raft log cannot record that mark in time.
  */
 const confirm_ms = 10_000;
 

@@ -24,7 +24,7 @@ type World = Pick<ActionWorld, 'env' | 'state' | 'drivers' | 'node_uuid' | 'mayS
 
 const tick_ms = 60_000;
 const turn_ms = 30_000;
-/** A comparison must fail this many times in a row before its error is recorded. */
+/** A comparison must fail this many times without progress before its error is recorded. */
 const most_failures = 5;
 
 /** What this agent remembers of one pair of replicas. */

@@ -8,7 +8,10 @@ const retry_s = 3_600;
 export interface Times {
   readonly interval_s: number;
   readonly wall_s: number;
-  /** The time on the boot-time clock since this agent's last result for the disk. No wrong date affects it. */
+  /**
+   * The seconds since this agent last recorded a result or an error for the present pair of replicas, or undefined if
+   * it remembers none. They are counted on the boot-time clock, so a wrong date does not affect them.
+   */
   readonly counted_s: number | undefined;
 }
 
