@@ -27,7 +27,7 @@ export async function proposeWithBar(
   deps: ProposeWithBarDeps,
   command: Command,
   release: () => void,
-): Promise<void> {
+): Promise<{ index: number; value: unknown }> {
   function settle(delay_ms: number): void {
     deps.after(delay_ms, () => {
       if (deps.stopped()) return;
@@ -40,8 +40,9 @@ export async function proposeWithBar(
     });
   }
   try {
-    await deps.propose(command);
+    const applied = await deps.propose(command);
     release();
+    return applied;
   } catch (error) {
     if (isDecided(error)) release();
     else settle(first_delay_ms);

@@ -62,9 +62,12 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
     };
   });
   mesh.handle('lead.propose', (_from, { command }) =>
-    afterTakeover(() =>
-      command.type === 'node-join' ? proposeJoin(led(), state, command) : led().propose(command),
-    ),
+    afterTakeover(() => {
+      const current = led();
+      if (command.type !== 'node-join') return current.propose(command);
+      const stopped = (): boolean => duties() !== current;
+      return proposeJoin(current, state, command, { after: deps.env.after, stopped });
+    }),
   );
   mesh.handle('lead.lift-brake', () => led().liftBrake());
   mesh.handle('lead.leave', async (_from, { uuid, boot }) => ({ index: await led().leave(uuid, boot) }));

@@ -37,12 +37,27 @@ async function attempt(evidence: string | null, partner_age_ms: number): Promise
       },
     },
   };
-  await proposeJoin(duties as never, state, nodeJoin(9, 'again'));
+  await proposeJoin(duties as never, state, nodeJoin(9, 'again'), {} as never);
   return done;
 }
 
 test('the former node gets no lease while the entry is proposed', async () => {
   assert.deepEqual(await attempt('word', 100), ['bar node-2', 'propose', 'release']);
+});
+
+test('if the outcome is unknown, it gets no lease until a later entry is decided', async () => {
+  const done = [];
+  const timers = [];
+  const duties = {
+    evidence: () => ({ kind: 'word' }),
+    propose: async ({ type }) => (type === 'batch' ? done.push(type) : Promise.reject(new Error('timeout'))),
+    granter: { liveOf: () => ({ age_ms: 100 }), bar: () => () => done.push('release') },
+  };
+  const term = { after: (_delay_ms, fn) => timers.push(fn), stopped: () => false };
+  await assert.rejects(proposeJoin(duties, state, nodeJoin(9, 'again'), term), /timeout/);
+  assert.deepEqual(done, []);
+  await timers[0]();
+  assert.deepEqual(done, ['batch', 'release']);
 });
 
 test('the confirmation must be in effect for this leader', async () => {

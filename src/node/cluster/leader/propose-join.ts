@@ -8,6 +8,7 @@ import type { Command } from '../../../config/commands.ts';
 import { haParams } from '../../../config/ha/ha-settings.ts';
 import { replicaPartners } from '../../../config/nodes/apply-reinstall.ts';
 import type { LeaderDuties } from '../../start/leader-duties.ts';
+import { type ProposeWithBarDeps, proposeWithBar } from '../ha/await-outcome.ts';
 import { suspect_at } from '../lease/node-lease.ts';
 import { CommandRefused } from './command-refused.ts';
 
@@ -15,6 +16,7 @@ export function proposeJoin(
   duties: Pick<LeaderDuties, 'evidence' | 'granter' | 'propose'>,
   state: StateView,
   command: Extract<Command, { type: 'node-join' }>,
+  term: Omit<ProposeWithBarDeps, 'propose'>,
 ): ReturnType<LeaderDuties['propose']> {
   const token = state.get('tokens', command.token);
   const node = state.get('nodes', token?.replaces ?? '');
@@ -38,5 +40,5 @@ export function proposeJoin(
       `node ${silent.name} shares mirrored disks with ${node.name} and is unreachable; try again when it is back or known to be down`,
     );
   const release = duties.granter.bar(node.uuid);
-  return duties.propose(command).finally(release);
+  return proposeWithBar({ ...term, propose: duties.propose }, command, release);
 }
