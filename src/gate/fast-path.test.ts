@@ -141,6 +141,16 @@ test('after a failed sync, the next export uses the fast path again', async (t) 
   });
 });
 
+test('an I/O error of the primary replica is reported when the writes cannot be sent again', async (t) => {
+  const { rig, flushes, release, status } = await start(t);
+  // The first page of a process is not mapped, so reading it fails with EIO.
+  await rig.primary.ask('file', { role: 'primary', disk, path: '/proc/self/mem' });
+  const flushed = flushes.flush();
+  release(constants.errno.EIO);
+  await waitFor('the error', timeout_ms, async () => (await status()).read_failed === true);
+  assert.ok(await isPending(rig, flushed));
+});
+
 test('a restarted gate sends the unsynced writes again, although QEMU has nothing to write', async (t) => {
   const { rig, qemu, flushes, release, nameFile, isDurable } = await start(t);
   qemu.close();

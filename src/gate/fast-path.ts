@@ -7,13 +7,17 @@ import type { TLSSocket } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { command, requestHeader } from '../drivers/mirror/gate/nbd-wire.ts';
 
-/** `struct end` in native/fast-path.h explains the fields. */
 export interface FastPathStatus {
+  /** The size of the write requests so far. */
   readonly bytes: number;
+  /** The number of unanswered writes. Only the primary counts this and the next three fields. */
   readonly in_flight: number;
+  /** The number of writes that are not known to be synced. */
   readonly unsynced: number;
+  /** How long a write or a sync has waited without progress, if one is waiting. */
   readonly waiting_ms?: number;
   readonly flush_unanswered: 0 | 1;
+  /** On the secondary, the replica has returned an error. */
   readonly replica_failed: 0 | 1;
   /** Why it has ended. */
   readonly reason: string;
@@ -95,7 +99,7 @@ export class FastPath {
     native.stop(this.#thread, false);
   }
 
-  /** Blocks until the thread has ended. That is immediate on the primary, whose thread waits only for sockets. */
+  /** Blocks until the thread has ended. That is quick on the primary, whose thread uses no replica. */
   stopNow(): FastPathStatus {
     native.stop(this.#thread, true);
     return this.status;

@@ -21,7 +21,7 @@ export interface FlushParts {
   readonly disk: string;
   /** Whether flushes may be answered now. */
   mayAnswer(): boolean;
-  /** QEMU has connected, or has closed its last connection, which it does only when it no longer mirrors the disk. */
+  /** QEMU has connected, or its last connection has ended. A QEMU that waits for a flush reconnects at once. */
   onGuest(runs: boolean): void;
 }
 
@@ -89,7 +89,7 @@ export class FlushServer {
     socket.on('close', () => {
       this.#clients.delete(client);
       this.#waiting = this.#waiting.filter((flush) => flush.client !== client);
-      if (!client.dropped && this.#clients.size === 0) this.#parts.onGuest(false);
+      if (this.#clients.size === 0) this.#parts.onGuest(false);
     });
     const scanner = new HeaderScanner({
       header_bytes: request_header_bytes,

@@ -1,4 +1,4 @@
-/** All limits and timeouts of the disk gate. Every queue and every wait in the gate is bounded by one of them. */
+/** The limits and timeouts of the disk gate, except those of its fast path. A guest's requests never time out. */
 export const gate_limits = {
   /** The number of primary disks, and also the number of secondary disks. */
   max_disks: 1024,

@@ -30,6 +30,7 @@ import { findReplica, type Link, LinkRefused } from './replica-link.ts';
 import { resend } from './resend.ts';
 import { closed, listenHeld } from './sockets.ts';
 import { StallWatch } from './stall-watch.ts';
+import { returnThread, takeThread } from './thread-pool.ts';
 import type { TlsIdentity } from './tls-identity.ts';
 import { UnsyncedRanges } from './unsynced-ranges.ts';
 
@@ -66,8 +67,11 @@ export class PrimaryDisk {
   #removed = false;
   #compares = false;
   #path: string | null = null;
-  /** While this is set, the unsynced ranges are not sent, because nothing waits for them. */
+  /** QEMU's connection for flushes has ended. Until it returns or the mode changes, the gate does not connect by itself. */
   #guest_ended = false;
+  #resending = false;
+  /** The primary replica has returned an I/O error to the gate since the disk was last reconfigured. */
+  #read_failed = false;
   #fast_path_from_ms = 0;
   #bytes_sent = 0;
   #answered_with_error = 0;
@@ -143,6 +147,7 @@ export class PrimaryDisk {
       flush_socket: fast_path_problem === null ? flushSocketOf(this.socket) : null,
       fast_path: fast_path !== undefined,
       unsynced: fast_path?.unsynced ?? this.#unsynced.ranges.length,
+      ...(this.#read_failed && { read_failed: true }),
       compares: this.#compares,
       file: this.#path,
       bytes_sent: this.#bytes_sent + (this.#relay?.bytes_sent ?? 0),
@@ -168,6 +173,7 @@ export class PrimaryDisk {
     this.#watch.idle('the disk was reconfigured');
     this.#backoff.reset();
     this.#fast_path_from_ms = 0;
+    this.#read_failed = false;
     this.#last_refusal = '';
     this.#restart('the disk was reconfigured');
   }
@@ -181,6 +187,7 @@ export class PrimaryDisk {
     this.#release = changeMode(this.#release, mode, epoch, this.#spec.epoch);
     const client = this.#client;
     if (mode !== before) {
+      this.#guest_ended = false;
       if (mode === 'release') this.#watch.idle('mode release');
       this.#restart(`mode ${mode}`);
       this.#flushes.answer();
@@ -336,12 +343,23 @@ export class PrimaryDisk {
 
   async #resend(link: TLSSocket): Promise<void> {
     if (this.#path === null) throw new Error('the primary replica has not been named yet');
-    await resend(this.#unsynced, this.#path, link, () => {
-      this.#backoff.reset();
-      this.#watch.progressed();
-      this.#sync_watch.answered(this.#unsynced.ranges.length > 0);
-      this.#flushes.answer();
-    });
+    // An earlier attempt may hang in a read, and each further one would take another thread.
+    if (this.#resending || !takeThread()) throw new Error('the disks of the primary node are busy');
+    this.#resending = true;
+    try {
+      await resend(this.#unsynced, this.#path, link, () => {
+        this.#backoff.reset();
+        this.#watch.progressed();
+        this.#sync_watch.answered(this.#unsynced.ranges.length > 0);
+        this.#flushes.answer();
+      });
+    } catch (error) {
+      this.#read_failed ||= (error as NodeJS.ErrnoException).code === 'EIO';
+      throw error;
+    } finally {
+      this.#resending = false;
+      returnThread();
+    }
   }
 
   #onLinkFailure(error: Error): void {

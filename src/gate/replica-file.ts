@@ -4,11 +4,9 @@
  * pool without delaying any other disk.
  */
 import fs from 'node:fs';
+import { returnThread, takeThread } from './thread-pool.ts';
 
 type Done = (error: NodeJS.ErrnoException | null) => void;
-
-/** libuv has four threads by default. One is left for the gate's other work. */
-let free_threads = Number(process.env['UV_THREADPOOL_SIZE'] ?? 4) - 1;
 
 export class ReplicaFile {
   readonly #path: string;
@@ -67,11 +65,10 @@ export class ReplicaFile {
 
   /** The first call only opens the file. After any error, the file is not used again. */
   #withDescriptor(operation: (fd: number, finish: Done) => void, done: Done): boolean {
-    if (!this.#usable || this.#busy || free_threads <= 0) return false;
+    if (!this.#usable || this.#busy || !takeThread()) return false;
     this.#busy = true;
-    free_threads -= 1;
     const finish = (error: Error | null): void => {
-      free_threads += 1;
+      returnThread();
       this.#busy = false;
       if (error !== null) this.#usable = false;
       this.#onIdle?.();

@@ -8,17 +8,14 @@ import { type FileHandle, open, stat } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { command, requestHeader } from '../drivers/mirror/gate/nbd-wire.ts';
 import { TransmissionGuard } from '../drivers/mirror/gate/transmission-guard.ts';
-import type { Range, UnsyncedRanges } from './unsynced-ranges.ts';
+import { max_range_bytes, type Range, type UnsyncedRanges } from './unsynced-ranges.ts';
 
 /** Node's type declarations lack this class. */
 declare const WebAssembly: {
-  readonly Memory: new (pages: {
-    initial: number;
-  }) => { readonly buffer: ArrayBuffer; grow(pages: number): void };
+  readonly Memory: new (pages: { initial: number }) => { readonly buffer: ArrayBuffer };
 };
 
 const batch_writes = 16;
-const batch_bytes = 4 << 20;
 const page_bytes = 4096;
 const wasm_page_bytes = 64 << 10;
 
@@ -56,20 +53,18 @@ export async function resend(
 
 function nextBatch(ranges: readonly Range[]): readonly Range[] {
   let bytes = 0;
-  return ranges.slice(0, batch_writes).filter(({ length }, at) => {
+  return ranges.slice(0, batch_writes).filter(({ length }) => {
     bytes += length;
-    return at === 0 || bytes <= batch_bytes;
+    return bytes <= max_range_bytes;
   });
 }
 
 /** Each result is valid until the next call. Direct I/O needs aligned memory, which only WebAssembly provides. */
 function rangeReader(file: FileHandle): (range: Range) => Promise<Buffer> {
-  const memory = new WebAssembly.Memory({ initial: 1 });
+  const memory = new WebAssembly.Memory({ initial: max_range_bytes / wasm_page_bytes + 1 });
   return async ({ offset, length }) => {
     const skipped = offset % page_bytes;
     const bytes = Math.ceil((skipped + length) / page_bytes) * page_bytes;
-    if (bytes > memory.buffer.byteLength)
-      memory.grow(Math.ceil((bytes - memory.buffer.byteLength) / wasm_page_bytes));
     const { buffer, bytesRead } = await file.read(Buffer.from(memory.buffer), 0, bytes, offset - skipped);
     if (bytesRead < skipped + length)
       throw new Error(`the primary replica ends before byte ${offset + length}`);

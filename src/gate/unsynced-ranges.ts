@@ -14,6 +14,8 @@ export interface Range {
 
 /** The size of `struct range` in native/primary.c. */
 const slot_bytes = 16;
+/** Larger ranges are divided, so that sending them shows progress even on a slow link. */
+export const max_range_bytes = 1 << 20;
 
 export class UnsyncedRanges {
   readonly #path: string;
@@ -45,7 +47,9 @@ export class UnsyncedRanges {
     this.#ranges = [];
     for (let at = 0; at + slot_bytes <= stored.length; at += slot_bytes) {
       const length = Number(stored.readBigUInt64LE(at + 8));
-      if (length > 0) this.#ranges.push({ offset: Number(stored.readBigUInt64LE(at)), length });
+      const offset = Number(stored.readBigUInt64LE(at));
+      for (let done = 0; done < length; done += max_range_bytes)
+        this.#ranges.push({ offset: offset + done, length: Math.min(max_range_bytes, length - done) });
     }
   }
 

@@ -24,7 +24,7 @@ case $score in -*) echo 0 > /proc/self/oom_score_adj ;; esac
 shift 2
 exec "$@"`;
 
-/** Where setpriv is; null when the host has none. */
+/** Returns the path of `setpriv`, or null if it is not in the search path. */
 export function findSetpriv(path: string | undefined): string | null {
   for (const dir of (path ?? '/usr/bin:/bin').split(delimiter)) {
     const file = join(dir, 'setpriv');

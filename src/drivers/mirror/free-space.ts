@@ -11,8 +11,8 @@ import { DriverError } from '../types.ts';
 const least_bytes = 16 * bytes_per_mib;
 
 /**
- * @throws DriverError if the file system is read-only, or has too little free space to fill the holes of the sparse
- * file
+ * @throws DriverError if the file cannot be written, or if less than {@link least_bytes} is free and that is too little
+ * to fill its holes
  */
 export async function checkFreeSpace(path: string): Promise<void> {
   const { access, stat, statfs } = filesFor(path);

@@ -21,7 +21,7 @@ import { checkSocketPath, flushSocketOf, unsyncedFileOf } from './socket-path.ts
 import type { MirrorDriver, MirrorPeer, MirrorStatus } from './types.ts';
 
 export interface MirrorDriverOptions extends GateOptions, ExportOptions {
-  /** After this long without progress, the gate logs a warning. */
+  /** After this long without progress, the gate's status shows a disk as stalled. */
   readonly patience_ms: number;
 }
 
@@ -213,6 +213,7 @@ function statusOf(one: Fields): MirrorStatus {
     ...common,
     ...compares,
     ...unsynced,
+    ...(one['read_failed'] === true && { read_failed: true }),
     mode,
     waiting_ms: Number(one['waiting_ms']),
   };

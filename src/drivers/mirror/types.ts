@@ -50,6 +50,8 @@ export type MirrorStatus =
       readonly compares?: boolean;
       /** The secondary has acknowledged writes that are not known to be on its stable storage. */
       readonly unsynced?: boolean;
+      /** The primary replica returned an I/O error when the gate read such writes to send them again. */
+      readonly read_failed?: boolean;
       /** Whether the secondary's gate has accepted the connection. */
       readonly connected: boolean;
       /**

@@ -138,8 +138,9 @@ static void serve(struct secondary *s) {
   end->stopping = true;
   sem_post(&s->wake);
   pthread_join(syncer, NULL);
-  /* Whoever uses the replica next may then rely on what it reads, unless it has failed. */
+  /* Whoever uses the replica next may then rely on what it reads. Linux would keep the pages that it failed to write. */
   if (fdatasync(s->replica_fd) != 0) end->replica_failed = true;
+  if (end->replica_failed) posix_fadvise(s->replica_fd, 0, 0, POSIX_FADV_DONTNEED);
 }
 
 void run_secondary(struct end *end) {

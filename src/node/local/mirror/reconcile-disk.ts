@@ -90,6 +90,9 @@ async function decideAndAct(
   const { uuid } = mirrored.disk;
   const job = jobs?.find((one) => one.disk === uuid);
   memory.job = job ?? memory.job;
+  // QEMU does not see this error. Without it, the stall would be blamed on the secondary, which has the good replica.
+  if (gate?.read_failed && gate.epoch === mirrored.mirror.epoch)
+    memory.failed_in = mirrored.instance.owner.epoch;
   if (gate?.mode === 'relay' && gate.waiting_ms > 0)
     noteProblem(mirrored, memory, writeProblem(gate.reason), env.now_ms());
   else if (mirrored.mirror.in_sync.length > 1) memory.problem = '';

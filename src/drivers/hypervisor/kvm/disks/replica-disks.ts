@@ -241,7 +241,7 @@ async function replicasAnswer(client: QmpClient): Promise<boolean> {
 
 /**
  * Pauses a guest, flushes its disks and reports on its replicas. Unless all are in sync, it reports only the disks whose
- * own copies have failed. A guest whose replica does not answer is not paused, because all of QEMU would wait with it.
+ * own copies have failed. A guest with a stalled write is not paused, because all of QEMU would wait with it.
  */
 export async function pauseAndReport(
   client: QmpClient,
@@ -275,7 +275,7 @@ export async function pauseAndReport(
 /**
  * Whether the own copies of a guest that stands still are on stable storage. `stop` flushes them and does not say how that
  * went; a node that is opened anew, as it is, is flushed before, and does. (`qemu-io` with `flush` tells only QEMU's log.)
- * Replicas need no such question: `stop` waits until they are synced, and the gate hands no error on.
+ * Replicas need no such question: `stop` waits until they are synced, unless they are marked as out of sync first.
  */
 async function flush(
   client: QmpClient,
