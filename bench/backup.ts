@@ -14,6 +14,7 @@ import { emitRatio, measureSeries } from './measure.ts';
 import { settled, withLab } from './skein-lab.ts';
 
 const blocks_per_mib = 16;
+const command_limit_ms = 120_000;
 
 /** For each byte on its serial port, it overwrites every hundredth block of 64 KiB and then prints a `D`. */
 export function changingGuest(size_mib: number): Buffer {
@@ -74,12 +75,12 @@ async function peakMib(node: LabNode, work: () => Promise<unknown>): Promise<num
   return peak_kib / 1024;
 }
 
-/** The disk has random data, so compression only costs time here. */
+/** The disk has random data, so compression only costs time here. Resolves to the time of an encrypted backup in ms. */
 async function measureEncrypted(
   context: BenchContext,
   { dir }: Lab,
   skein: (line: string) => Promise<number>,
-): Promise<void> {
+): Promise<number> {
   execFileSync('age-keygen', ['-o', `${dir}/key`], { stdio: 'ignore' });
   const key = ` --encryption-key-file ${dir}/key --key-saved`;
   const targets = Object.entries({ plain: '', age: key, 'zstd-age': `${key} --compress` }).map(
@@ -103,13 +104,14 @@ async function measureEncrypted(
     kind: 'at-least',
     value: 0.7,
   });
+  return encrypted_ms!;
 }
 
 async function measure(context: BenchContext, lab: Lab): Promise<void> {
   const { leader } = await settled(lab);
   const size_mib = context.quick ? 256 : 2_048;
   const env = { PATH: process.env.PATH, SKEIN_SOCKET: leader.socket };
-  const time = async (...argv: string[]): Promise<number> => (await timed(argv, env))[0];
+  const time = async (...argv: string[]): Promise<number> => (await timed(argv, env, command_limit_ms))[0];
   const skein = (line: string) => time(join(packageRoot(), 'bin', 'skein'), ...line.split(' '));
   // With this cache mode the copy is durable when the command ends, as Skein's is.
   const convert = (...args: string[]) => time('qemu-img', 'convert', '-U', '-t', 'writeback', ...args);
@@ -154,21 +156,29 @@ async function measure(context: BenchContext, lab: Lab): Promise<void> {
     await skein('instance remove -f copy');
     await skein('backup delete web --all -f');
   }
-  await measureEncrypted(context, lab, skein);
+  const encrypted_ms = await measureEncrypted(context, lab, skein);
   const memory = measureSeries(context, 'backup/peak memory', 'MiB');
   memory.add(await peakMib(leader, () => skein('backup create web --full')));
   memory.emit(`of the transfer process, for a disk of ${size_mib} MiB`);
   const full_ms = full.emit('the whole command');
-  emitRatio(context, 'backup/speed of full ÷ qemu-img', to_qcow2.emit() / full_ms, {
+  const to_qcow2_ms = to_qcow2.emit();
+  emitRatio(context, 'backup/speed of full ÷ qemu-img', to_qcow2_ms / full_ms, {
     kind: 'at-least',
     value: 0.8,
+  });
+  emitRatio(context, 'backup/speed of encrypted ÷ qemu-img', to_qcow2_ms / encrypted_ms, {
+    kind: 'at-least',
+    value: 0.7,
   });
   emitRatio(context, 'backup/time of incremental ÷ full', incremental.emit() / full_ms, {
     kind: 'below',
     value: 0.05,
   });
   bytes.emit('of the full backup');
-  emitRatio(context, 'backup/speed of restore ÷ qemu-img', to_raw.emit() / restore.emit(), null);
+  emitRatio(context, 'backup/speed of restore ÷ qemu-img', to_raw.emit() / restore.emit(), {
+    kind: 'at-least',
+    value: 0.8,
+  });
 }
 
 export const backup: Figure = {
