@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { backup_store_driver as driver } from './store-driver.ts';
+import { threaded_from_bytes } from './transfer/hasher.ts';
 import type { BackupStore, Layer, TransferTask } from './types.ts';
 
 const mib = 1 << 20;
@@ -39,6 +40,32 @@ test('a disk is saved without its zeros, and replaces all that a larger disk had
   const used = diskWith('used', Buffer.alloc(20 * mib, 7));
   await driver.load(series, [layer], data.length, { ...used, is_new: false }, task);
   assert.ok(readFileSync(used.access.path).equals(Buffer.concat([data], 20 * mib)));
+});
+
+test('a disk that is hashed in threads gets the right checksums, and damage to its file is found', async () => {
+  const block_bytes = 1 << 16;
+  const content = randomBytes(threaded_from_bytes + 3 * block_bytes);
+  const layer = await driver.save(diskWith('large', content), series, 'large.qcow2', task);
+  const path = join(root, 'web', layer.name);
+  const file = readFileSync(path);
+  assert.equal(layer.sha256, sha256(file));
+  let expected = Buffer.from('skein-checksums-1 sha256 65536\n').toString('hex');
+  for (let at = 0; at < content.length; at += block_bytes)
+    expected +=
+      (at / block_bytes).toString(16).padStart(8, '0') + sha256(content.subarray(at, at + block_bytes));
+  assert.equal(readFileSync(join(root, 'web', layer.checksums!.name), 'hex'), expected);
+
+  const { checksums, ...without } = layer;
+  const [completed] = await driver.completeChecksums(series, [without], content.length, 'next.qcow2', task);
+  assert.equal(completed!.checksums!.sha256, checksums!.sha256);
+
+  const copy = diskWith('large-copy', Buffer.alloc(content.length));
+  const restore = () => driver.load(series, [layer], content.length, { ...copy, is_new: true }, task);
+  await restore();
+  assert.ok(readFileSync(copy.access.path).equals(content));
+  file[file.length - 1]! ^= 1;
+  writeFileSync(path, file);
+  await assert.rejects(restore(), /its SHA-256 checksum is wrong/);
 });
 
 test('a thin volume is zeroed only where it has data', async () => {

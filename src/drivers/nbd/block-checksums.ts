@@ -17,7 +17,7 @@ const zeros = Buffer.alloc(cluster_bytes);
 export const zero_sum: Buffer = hash('sha256', zeros, 'buffer');
 
 /** For at most one cluster. */
-export const isZero = (bytes: Buffer): boolean => bytes.equals(zeros.subarray(0, bytes.length));
+export const isZero = (bytes: Uint8Array): boolean => zeros.subarray(0, bytes.length).equals(bytes);
 
 /** Hashes one cluster in the thread pool, so that the copy goes on meanwhile. */
 export async function sumOf(cluster: Buffer): Promise<Buffer> {
@@ -25,14 +25,16 @@ export async function sumOf(cluster: Buffer): Promise<Buffer> {
   return Buffer.from(await crypto.subtle.digest('SHA-256', cluster as Buffer<ArrayBuffer>));
 }
 
-/** The checksums of whole clusters that begin at `offset` of the disk. */
-export function checksumsOf(bytes: Buffer, offset: number): Promise<BlockChecksum[]> {
-  return Promise.all(
-    Array.from({ length: bytes.length / cluster_bytes }, async (_none, at) => ({
-      cluster: offset / cluster_bytes + at,
-      sum: await sumOf(bytes.subarray(at * cluster_bytes, (at + 1) * cluster_bytes)),
-    })),
-  );
+/** The records of whole clusters that begin at `offset` of the disk. */
+export function recordsOf(bytes: Uint8Array, offset: number): Buffer {
+  const count = bytes.length / cluster_bytes;
+  const records = Buffer.alloc(count * record_bytes);
+  for (let at = 0; at < count; at++) {
+    const data = bytes.subarray(at * cluster_bytes, (at + 1) * cluster_bytes);
+    const sum = isZero(data) ? zero_sum : hash('sha256', data, 'buffer');
+    writeRecord({ cluster: offset / cluster_bytes + at, sum }, records, at * record_bytes);
+  }
+  return records;
 }
 
 export function writeRecord({ cluster, sum }: BlockChecksum, into: Buffer, at: number): void {

@@ -1,7 +1,4 @@
-/**
- * The NBD client for a QEMU on this host, with many requests in flight and with block status. Data is received directly
- * into the caller's buffers.
- */
+/** The NBD client for a QEMU on this host, with many requests in flight and with block status. */
 
 import { connect, type Socket } from 'node:net';
 import { getSystemErrorMessage } from 'node:util';
@@ -47,6 +44,8 @@ const force_unit_access = 1;
 const no_space = 28;
 /** QEMU refuses to read or write more than 32 MiB in one request. */
 const request_bytes = 16 << 20;
+/** One system call receives several answers. They are then copied, since Node cannot receive into shared memory. */
+const receive_bytes = 256 << 10;
 
 interface Request {
   readonly command: Command;
@@ -114,9 +113,14 @@ export class NbdConnection {
   ) {
     const session = this.#session(source.name, context ?? null, ready);
     let wanted = session.next().value as Buffer;
+    const buffer = Buffer.allocUnsafeSlow(receive_bytes);
     const callback = (length: number): boolean => {
       try {
-        wanted = length < wanted.length ? wanted.subarray(length) : (session.next().value as Buffer);
+        for (let at = 0; at < length; ) {
+          const copied = buffer.copy(wanted, 0, at, length);
+          at += copied;
+          wanted = copied < wanted.length ? wanted.subarray(copied) : (session.next().value as Buffer);
+        }
       } catch (error) {
         this.#socket.destroy(error as Error);
       }
@@ -130,7 +134,7 @@ export class NbdConnection {
       failed(this.#failure);
       for (const request of this.#requests.values()) request.settle(this.#failure);
     };
-    this.#socket = connect({ path: source.socket, onread: { buffer: () => wanted, callback } })
+    this.#socket = connect({ path: source.socket, onread: { buffer, callback } })
       .on('error', (error) => fail(error.message))
       .on('close', () => fail('QEMU closed it'));
     signal?.addEventListener('abort', cancel);
@@ -214,6 +218,13 @@ export class NbdConnection {
     } else if (type !== chunk_types.none) request.errno = payload.readUInt32BE(0);
   }
 
+  /** Sends the requests that are made together in one system call. */
+  #gatherWrites(): void {
+    if (this.#socket.writableCorked > 0) return;
+    this.#socket.cork();
+    queueMicrotask(() => this.#socket.uncork());
+  }
+
   #request(
     command: Command,
     { offset, length }: Extent,
@@ -239,6 +250,7 @@ export class NbdConnection {
       head.writeBigUInt64BE(BigInt(handle), 8);
       head.writeBigUInt64BE(BigInt(offset), 16);
       head.writeUInt32BE(length, 24);
+      this.#gatherWrites();
       this.#socket.write(head);
       if (command === 'write') this.#socket.write(data!);
     });

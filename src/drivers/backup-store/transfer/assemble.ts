@@ -1,14 +1,14 @@
 /** Builds a qcow2 file and its checksum file from its metadata and the held blocks. Both inputs are untrusted. */
 
-import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { heldRuns, reserveOf } from '../held-layout.ts';
 import type { Assembly } from '../types.ts';
-import { ChecksumWriter, checksumsOfPieces } from './checksum-file.ts';
+import { ChecksumWriter } from './checksum-file.ts';
 import { cluster_bytes } from './cluster-map.ts';
 import { openSink, openSource } from './endpoints.ts';
+import { Hasher } from './hasher.ts';
 import { readMetadata } from './load.ts';
 import { forEachBatch, inOrder, type Piece } from './pipelining.ts';
 import type { Report } from './save.ts';
@@ -42,7 +42,7 @@ async function readHeld(held: string, { bytes, offset: start }: Piece): Promise<
 
 export async function assemble(job: Assembly, report: Report): Promise<null> {
   const { layer, paths } = job;
-  const hash = createHash('sha256');
+  const hasher = new Hasher(layer.size_bytes);
   let [done_bytes, next_check_bytes] = [0, 0];
   const alive = (): void => report(done_bytes, layer.size_bytes);
   const source = await openSource({ kind: 'file', path: paths.metadata });
@@ -52,9 +52,7 @@ export async function assemble(job: Assembly, report: Report): Promise<null> {
       await needSpace(paths.file, layer.size_bytes - done_bytes);
       next_check_bytes = done_bytes + space_check_bytes;
     }
-    const written = sink.write(bytes);
-    hash.update(bytes);
-    await written;
+    await Promise.all([sink.write(bytes), hasher.update(bytes)]);
     done_bytes += bytes.length;
     alive();
   }
@@ -68,7 +66,7 @@ export async function assemble(job: Assembly, report: Report): Promise<null> {
   const next = inOrder();
   await forEachBatch(map, (buffer, pieces) => {
     const reads = pieces.map((piece) => readHeld(paths.held, piece));
-    const sums = Promise.all(reads).then(() => checksumsOfPieces(pieces));
+    const sums = Promise.all(reads).then(() => hasher.checksumsOf(pieces));
     return next(async () => {
       await append(buffer);
       await checksums.add(await sums);
@@ -76,7 +74,7 @@ export async function assemble(job: Assembly, report: Report): Promise<null> {
   });
   await sink.end();
   const { sha256 } = await checksums.end();
-  if (hash.digest('hex') !== layer.sha256 || sha256 !== layer.checksums?.sha256)
+  if ((await hasher.digest()) !== layer.sha256 || sha256 !== layer.checksums?.sha256)
     throw new Error('its SHA-256 checksum is wrong; the next transfer sends the damaged blocks again');
   return null;
 }

@@ -3,7 +3,7 @@
 import { type BlockChecksum, readRecords, record_bytes, writeRecord } from '../../nbd/block-checksums.ts';
 import type { Block } from '../types.ts';
 import { cluster_bytes } from './cluster-map.ts';
-import type { Sink } from './endpoints.ts';
+import type { Sink } from './types.ts';
 
 const frame_bytes = record_bytes + cluster_bytes;
 

@@ -3,7 +3,6 @@
 import { createHash } from 'node:crypto';
 import {
   type BlockChecksum,
-  checksumsOf,
   readRecords,
   record_bytes,
   writeRecord,
@@ -11,8 +10,8 @@ import {
 } from '../../nbd/block-checksums.ts';
 import type { Endpoint, HashedFile } from '../types.ts';
 import { type ClusterMap, cluster_states } from './cluster-map.ts';
-import { openSink, openSource, type Sink } from './endpoints.ts';
-import type { Piece } from './pipelining.ts';
+import { openSink, openSource } from './endpoints.ts';
+import type { Sink } from './types.ts';
 
 export type Written = Omit<HashedFile, 'name'>;
 
@@ -26,10 +25,6 @@ const header = Buffer.from('skein-checksums-1 sha256 65536\n');
 const buffer_bytes = 8 << 20;
 const records_per_read = 128;
 const nowhere: Sink = { write: async () => undefined, end: async () => null };
-
-export async function checksumsOfPieces(pieces: readonly Piece[]): Promise<BlockChecksum[]> {
-  return (await Promise.all(pieces.map(({ bytes, offset }) => checksumsOf(bytes, offset)))).flat();
-}
 
 /** One call at a time. */
 export class ChecksumWriter {

@@ -6,21 +6,9 @@ import { open } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { filterFrom, filterTo, filterToFile } from '../encoding/filters.ts';
 import type { Endpoint } from '../types.ts';
-import { Flusher } from './pipelining.ts';
+import { openFileSink, openFileSource } from './local-file.ts';
 import { type Channel, download, startUpload } from './rclone-streams.ts';
-
-export interface Sink {
-  /** One call at a time. The bytes may be reused when it resolves. */
-  write(bytes: Buffer): Promise<void>;
-  /** Resolves when the target has everything: to the size of the file there, or to null if that is what was written. */
-  end(): Promise<number | null>;
-}
-
-export interface Source {
-  /** One call at a time. Resolves to the number of bytes read, which is less than asked for only at the end. */
-  read(into: Buffer): Promise<number>;
-  close(): Promise<void>;
-}
+import type { Sink, Source } from './types.ts';
 
 function openSocket(path: string): Channel {
   const socket = connect(path);
@@ -45,21 +33,7 @@ export async function openSink(endpoint: Endpoint, size_bytes: number, alive: ()
     return endpoint.kind === 'file'
       ? filterToFile(filters, endpoint.path)
       : filterTo(filters, await openSink(unfiltered, size_bytes, alive), alive);
-  if (endpoint.kind === 'file') {
-    const file = await open(endpoint.path, 'wx', 0o600);
-    const flusher = new Flusher(() => file.datasync());
-    return {
-      async write(bytes) {
-        for (let done = 0; done < bytes.length; ) done += (await file.write(bytes, done)).bytesWritten;
-        await flusher.wrote(bytes.length);
-      },
-      async end() {
-        await flusher.finish();
-        await file.close();
-        return null;
-      },
-    };
-  }
+  if (endpoint.kind === 'file') return openFileSink(endpoint.path);
   const { input, output, ended } =
     endpoint.kind === 'socket' ? openSocket(endpoint.path) : await startUpload(endpoint, size_bytes, alive);
   output.resume();
@@ -86,18 +60,7 @@ async function* chunksOf(endpoint: Endpoint): AsyncGenerator<Buffer> {
 
 export async function openSource(endpoint: Endpoint): Promise<Source> {
   const { filters = [] } = endpoint;
-  if (endpoint.kind === 'file' && filters.length === 0) {
-    const file = await open(endpoint.path, constants.O_RDONLY | constants.O_NOFOLLOW);
-    return {
-      async read(into) {
-        let filled = 0;
-        for (let count = -1; count !== 0 && filled < into.length; filled += count)
-          count = (await file.read(into, filled, into.length - filled, null)).bytesRead;
-        return filled;
-      },
-      close: () => file.close(),
-    };
-  }
+  if (endpoint.kind === 'file' && filters.length === 0) return openFileSource(endpoint.path);
   const chunks = filters.length > 0 ? filterFrom(filters, chunksOf(endpoint)) : chunksOf(endpoint);
   let rest: Buffer = Buffer.alloc(0);
   return {

@@ -6,9 +6,10 @@
 import { createHash } from 'node:crypto';
 import { type Extent, NbdConnection, type NbdExport } from '../../nbd/nbd-connection.ts';
 import type { Endpoint, Layer } from '../types.ts';
-import { ChecksumWriter, checksumsOfPieces, type Written } from './checksum-file.ts';
+import { ChecksumWriter, type Written } from './checksum-file.ts';
 import { type ClusterMap, cluster_bytes, cluster_states } from './cluster-map.ts';
 import { openSource } from './endpoints.ts';
+import { Hasher } from './hasher.ts';
 import { Flusher, forEachBatch, inOrder } from './pipelining.ts';
 import { layoutOf, metadata, readClusterMap } from './qcow2.ts';
 import type { Report } from './save.ts';
@@ -71,7 +72,7 @@ async function writeZeroes(
 export async function load(job: LoadJob, report: Report): Promise<Written | null> {
   const { layer } = job;
   const source = await openSource(job.from);
-  const hash = createHash('sha256');
+  const hasher = new Hasher(layer.size_bytes);
   let done_bytes = 0;
   async function read(into: Buffer): Promise<void> {
     done_bytes += into.length;
@@ -79,27 +80,25 @@ export async function load(job: LoadJob, report: Report): Promise<Written | null
       throw new Error('it is missing or too short');
     report(done_bytes, layer.size_bytes);
   }
-  const map = await readMetadata(job, (into) => read(into).then(() => void hash.update(into)));
+  const map = await readMetadata(job, (into) => read(into).then(() => hasher.update(into)));
   const disk = job.to && (await NbdConnection.open(job.to));
   if (disk) await writeZeroes(disk, map, job, () => report(done_bytes, layer.size_bytes));
   const flusher = new Flusher(async () => disk?.flush());
   const checksums =
     job.checksums_to && new ChecksumWriter(job.checksums_to, map, () => report(done_bytes, layer.size_bytes));
-  const [nextRead, nextHash] = [inOrder(), inOrder()];
+  const [nextRead, nextSums] = [inOrder(), inOrder()];
   await forEachBatch(map, async (buffer, pieces) => {
-    await nextHash(
-      async () => {
-        hash.update(buffer);
-        await checksums?.add(await checksumsOfPieces(pieces));
-      },
-      nextRead(() => read(buffer)),
-    );
-    await Promise.all(pieces.map(({ bytes, offset }) => disk?.write(bytes, offset)));
+    await nextRead(() => read(buffer));
+    await Promise.all([
+      hasher.update(buffer),
+      checksums && nextSums(async () => checksums.add(await hasher.checksumsOf(pieces))),
+      ...pieces.map(({ bytes, offset }) => disk?.write(bytes, offset)),
+    ]);
     await flusher.wrote(buffer.length);
   });
   if ((await source.read(Buffer.alloc(1))) > 0) throw new Error('it is longer than the manifest says');
   await source.close();
-  if (hash.digest('hex') !== layer.sha256) throw new Error('its SHA-256 checksum is wrong');
+  if ((await hasher.digest()) !== layer.sha256) throw new Error('its SHA-256 checksum is wrong');
   await flusher.finish();
   disk?.close();
   return checksums ? await checksums.end() : null;

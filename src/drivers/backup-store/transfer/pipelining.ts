@@ -2,6 +2,7 @@
 
 import type { Extent } from '../../nbd/nbd-connection.ts';
 import type { ClusterMap } from './cluster-map.ts';
+import { allocateShared } from './shared-buffer.ts';
 
 export const batch_bytes = 2 << 20;
 const batches_in_flight = 6;
@@ -32,10 +33,13 @@ export async function forEachBatch(
   map: ClusterMap,
   work: (buffer: Buffer, pieces: readonly Piece[]) => Promise<void>,
 ): Promise<void> {
+  const memory = allocateShared(batches_in_flight * batch_bytes);
   const running: Promise<Buffer>[] = [];
   for (const { extents, bytes } of map.batches(batch_bytes)) {
     const buffer =
-      running.length < batches_in_flight ? Buffer.allocUnsafeSlow(batch_bytes) : await running.shift()!;
+      running.length < batches_in_flight
+        ? memory.subarray(running.length * batch_bytes, (running.length + 1) * batch_bytes)
+        : await running.shift()!;
     running.push(forLater(work(buffer.subarray(0, bytes), piecesOf(buffer, extents)).then(() => buffer)));
   }
   await Promise.all(running);

@@ -1,20 +1,14 @@
 /** Writes a disk, or what has changed on it, as one qcow2 file with its checksum file, and hashes the file on the way. */
 
-import { createHash } from 'node:crypto';
 import { type BlockChecksum, isZero } from '../../nbd/block-checksums.ts';
 import { type DiskExport, DiskReader } from '../../nbd/disk-reader.ts';
 import type { Changes, Endpoint } from '../types.ts';
 import { writeBlocks } from './block-stream.ts';
-import {
-  type ChecksumSource,
-  ChecksumWriter,
-  checksumsOfPieces,
-  readChecksums,
-  type Written,
-} from './checksum-file.ts';
+import { type ChecksumSource, ChecksumWriter, readChecksums, type Written } from './checksum-file.ts';
 import { ClusterMap, type ClusterState, cluster_bytes, cluster_states } from './cluster-map.ts';
 import { keepDifferences } from './compare.ts';
 import { openSink } from './endpoints.ts';
+import { Hasher } from './hasher.ts';
 import { forEachBatch, inOrder, type Piece } from './pipelining.ts';
 import { layoutOf, metadata } from './qcow2.ts';
 
@@ -105,32 +99,34 @@ export async function save(job: SaveJob, report: Report): Promise<Saved> {
     await markZeros(disk, map, changes ? cluster_states.zero : cluster_states.absent, report);
   const layout = layoutOf(map);
   const size_bytes = layout.end * cluster_bytes;
-  const hash = createHash('sha256');
+  const hasher = new Hasher(size_bytes);
   let done_bytes = 0;
   const sink = await openSink(job.to, size_bytes, () => report(done_bytes, size_bytes));
   const block_sink = blocks && (await openSink(blocks.to, size_bytes, () => report(done_bytes, size_bytes)));
   const isWanted = ({ cluster }: BlockChecksum): boolean => cluster < (blocks?.end_cluster ?? map.clusters);
   async function append(bytes: Buffer, sums?: readonly BlockChecksum[]): Promise<void> {
-    const written = block_sink && sums ? writeBlocks(block_sink, bytes, sums, isWanted) : sink.write(bytes);
-    hash.update(bytes);
-    await written;
+    await (block_sink && sums ? writeBlocks(block_sink, bytes, sums, isWanted) : sink.write(bytes));
     done_bytes += bytes.length;
     report(done_bytes, size_bytes);
   }
-  for (const part of metadata(map, layout, changes?.backing ?? null)) await append(part);
-  const next = inOrder();
-  const take = ({ bytes, offset }: Piece): Promise<void> =>
-    disk.read(bytes, offset).then(() => disk.release({ offset, length: bytes.length }));
+  for (const part of metadata(map, layout, changes?.backing ?? null))
+    await Promise.all([append(part), hasher.update(part)]);
+  const [nextHash, nextWrite] = [inOrder(), inOrder()];
+  const release = ({ bytes, offset }: Piece): Promise<void> => disk.release({ offset, length: bytes.length });
   const checksums = new ChecksumWriter(job.checksums_to, map, () => report(done_bytes, size_bytes));
-  await forEachBatch(map, (buffer, pieces) => {
-    const sums = Promise.all(pieces.map(take)).then(() => checksumsOfPieces(pieces));
-    return next(async () => {
+  await forEachBatch(map, async (buffer, pieces) => {
+    const read = Promise.all(pieces.map(({ bytes, offset }) => disk.read(bytes, offset)));
+    const released = read.then(() => Promise.all(pieces.map(release)));
+    const hashed = nextHash(() => hasher.update(buffer), read);
+    const sums = read.then(() => hasher.checksumsOf(pieces));
+    const written = nextWrite(async () => {
       await append(buffer, await sums);
       await checksums.add(await sums);
     }, sums);
+    await Promise.all([released, hashed, written]);
   });
   disk.close();
   await block_sink?.end();
   const stored_bytes = (await sink.end()) ?? size_bytes;
-  return { size_bytes, stored_bytes, sha256: hash.digest('hex'), checksums: await checksums.end() };
+  return { size_bytes, stored_bytes, sha256: await hasher.digest(), checksums: await checksums.end() };
 }

@@ -3,9 +3,9 @@
 import { type BlockChecksum, zero_sum } from '../../nbd/block-checksums.ts';
 import { DiskReader } from '../../nbd/disk-reader.ts';
 import { writeBlocks } from './block-stream.ts';
-import { checksumsOfPieces } from './checksum-file.ts';
 import { cluster_bytes, cluster_states } from './cluster-map.ts';
 import { openSink } from './endpoints.ts';
+import { Hasher } from './hasher.ts';
 import { forEachBatch, inOrder } from './pipelining.ts';
 import { type Report, readMap, type SaveJob } from './save.ts';
 
@@ -28,10 +28,11 @@ export async function sendRest(job: RestJob, report: Report): Promise<null> {
   const isWanted = ({ sum }: BlockChecksum): boolean =>
     !sum.equals(zero_sum) || ++zeros % zeros_per_mark === 0;
   const sink = await openSink(job.to, total_bytes, () => report(done_bytes, total_bytes));
+  const hasher = new Hasher(total_bytes - done_bytes);
   const next = inOrder();
   await forEachBatch(map, (buffer, pieces) => {
     const reads = pieces.map(({ bytes, offset }) => disk.read(bytes, offset));
-    const sums = Promise.all(reads).then(() => checksumsOfPieces(pieces));
+    const sums = Promise.all(reads).then(() => hasher.checksumsOf(pieces));
     return next(async () => {
       await writeBlocks(sink, buffer, await sums, isWanted);
       done_bytes += buffer.length;

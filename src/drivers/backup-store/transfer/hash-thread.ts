@@ -1,0 +1,7 @@
+/** The thread of a hasher. It answers each task in order. */
+
+import { parentPort } from 'node:worker_threads';
+import { createTaskRunner, type HashTask } from './hash-tasks.ts';
+
+const run = createTaskRunner();
+parentPort!.on('message', (task: HashTask) => parentPort!.postMessage(run(task)));
