@@ -19,11 +19,12 @@ function filesIn(dir: string, pattern: RegExp): readonly string[] {
     .map((name) => join(dir, name));
 }
 
-export function compileGuest(): Buffer {
+/** Tests pass other sources to build their own guests from the same drivers. */
+export function compileGuest(sources: readonly string[] = filesIn(source_dir, /\.[cS]$/)): Buffer {
   const cwd = mkdtempSync(join(tmpdir(), 'burnin-guest-'));
   const options = { cwd, timeout: 60_000 };
   try {
-    execFileSync('gcc', [...compiler_flags, '-c', ...filesIn(source_dir, /\.[cS]$/)], options);
+    execFileSync('gcc', [...compiler_flags, '-c', ...sources], options);
     const layout = join(source_dir, 'layout.ld');
     execFileSync('ld', ['-m', 'elf_i386', '-T', layout, '-o', 'guest', ...filesIn(cwd, /\.o$/)], options);
     return readFileSync(join(cwd, 'guest'));

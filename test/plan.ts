@@ -263,6 +263,8 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/mirror-comparison.test.ts': { seconds: 240, covers: ['mirror'] },
   'test/cluster/mirror-copies.test.ts': { seconds: 150, covers: ['mirror'] },
   'test/cluster/mirror-dead-primary.test.ts': { seconds: 70, covers: ['mirror', 'disks'] },
+  'test/cluster/mirror-lost-caches.test.ts': { seconds: 180, covers: ['mirror'], needs: ['fuse'] },
+  'test/cluster/mirror-lost-caches-upgrade.test.ts': { seconds: 180, covers: ['mirror'], needs: ['fuse'] },
   'test/cluster/mirror-migration.test.ts': { seconds: 120, covers: ['mirror', 'moves'] },
   'test/volatile-disk/volatile-disk.test.ts': { seconds: 15, covers: [], needs: ['fuse'] },
   'test/cluster/old-keeper.test.ts': { seconds: 60, covers: ['upgrades'] },
