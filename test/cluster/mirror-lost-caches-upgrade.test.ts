@@ -9,11 +9,9 @@ import { whyNoRelease } from './support-old-keeper.ts';
 import { installCheckout, raiseLevel, restartAgent, withReleasedLab } from './support-upgrade.ts';
 
 const release = '75c3c8e6';
+const options = { skip: no_volatile_disk || whyNoRelease(release), timeout: 600_000 };
 
-test('no durable write is lost between hosts of different versions', {
-  skip: no_volatile_disk || whyNoRelease(release),
-  timeout: 900_000,
-}, async (t) => {
+test('no durable write is lost between hosts of different versions', options, async (t) => {
   const { lab, installation } = await withReleasedLab(t, release);
   const cluster = new VolatileCluster(lab);
   cluster.installations.set('n2', installation);
@@ -39,3 +37,20 @@ test('no durable write is lost between hosts of different versions', {
   assert.deepEqual(guestPids(), started_by_release);
   await runOn('n2', 'after-migration');
 });
+
+test(
+  'no durable write is lost if a new guest forwards flushes while its secondary has an old gate',
+  options,
+  async (t) => {
+    const { lab, installation } = await withReleasedLab(t, release);
+    const cluster = new VolatileCluster(lab);
+    cluster.installations.set('n3', installation);
+    await cluster.setUp(t);
+    installCheckout(installation);
+    for (const name of ['n3', 'n1']) await restartAgent(lab, name);
+    await raiseLevel(lab);
+    // The first round restarts the guests, and the third one replaces the old gate.
+    for (const kind of ['primary', 'failed-sync', 'secondary', 'secondary'] as const)
+      await runRound(cluster, kind);
+  },
+);

@@ -25,6 +25,7 @@ struct descriptor {
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static double sync_delay_ms;
+static _Atomic long stalled_until_ms;
 static int power_cuts;
 static int failed_syncs;
 static bool fail_next_sync;
@@ -38,6 +39,12 @@ static off_t result(off_t value) { return value < 0 ? -errno : value; }
 static struct descriptor *descriptor_of(struct fuse_file_info *info) { return (struct descriptor *)info->fh; }
 static struct file *file_of(struct fuse_file_info *info) { return descriptor_of(info)->file; }
 static bool lost_power(struct fuse_file_info *info) { return descriptor_of(info)->power_cuts != power_cuts; }
+
+static long now_ms(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
 
 static void *on_init(struct fuse_conn_info *connection, struct fuse_config *config) {
   /* The kernel keeps its clean pages after a failed sync, and syncs in the thread that wrote. */
@@ -148,6 +155,7 @@ static off_t on_lseek(const char *path, off_t offset, int whence, struct fuse_fi
 
 static int on_fsync(const char *path, int only_data, struct fuse_file_info *info) {
   if (sync_delay_ms > 0) usleep(sync_delay_ms * 1000);
+  while (now_ms() < stalled_until_ms) usleep(10000);
   LOCK;
   if (lost_power(info)) return -EIO;
   struct file *file = file_of(info);
@@ -173,13 +181,15 @@ static const struct fuse_operations operations = {
 
 static long obey(const char *command) {
   LOCK;
-  long seed;
+  long seed, stall_ms;
   if (sscanf(command, "cut-power %ld", &seed) == 1) {
     power_cuts++;
+    stalled_until_ms = 0;
     fail_next_sync = false;
     return cache_cut_power(seed);
   }
   if (strcmp(command, "fail-next-sync\n") == 0) fail_next_sync = true;
+  else if (sscanf(command, "stall-syncs %ld", &stall_ms) == 1) stalled_until_ms = now_ms() + stall_ms;
   else if (strcmp(command, "failed-syncs\n") != 0) errx(2, "unknown command: %s", command);
   return failed_syncs;
 }

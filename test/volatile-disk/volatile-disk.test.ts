@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { constants, mkdtempSync, readFileSync, rmdirSync, statSync } from 'node:fs';
 import { open, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { runTool } from '../../cli/lab/run-tool.ts';
 import { mountSlowDisk } from './slow-disk.ts';
@@ -76,6 +76,17 @@ describe('a volatile disk', { skip: no_volatile_disk }, () => {
     assert.deepEqual([valuesOf(path), valuesOf(stable)], [[2], [1]]);
     await runTool(['dd', `if=${path}`, 'iflag=nocache', 'count=0']);
     assert.deepEqual(valuesOf(path), [1]);
+  });
+
+  it('loses the data of a stalled sync', async (t) => {
+    const { disk, path } = await withFile(t);
+    await using file = await open(path, 'r+');
+    await file.write(filled(2));
+    await disk.stallSyncs(60_000);
+    const failed = assert.rejects(file.datasync(), { code: 'EIO' });
+    await runTool(['ls', dirname(path)]);
+    assert.ok((await disk.cutPower(1)) > 0);
+    await failed;
   });
 
   it('delays a sync under ext4, and takes writes to the same file meanwhile', async (t) => {

@@ -24,6 +24,8 @@ export interface VolatileDisk {
    */
   failNextSync(): Promise<void>;
   failedSyncs(): Promise<number>;
+  /** No sync ends within this time from now. A power cut makes those that wait fail. */
+  stallSyncs(ms: number): Promise<void>;
   /** Also deletes the data. */
   unmount(): Promise<void>;
 }
@@ -80,6 +82,9 @@ export async function mountVolatileDisk(
       failedSyncs: () => ask('failed-syncs'),
       async failNextSync() {
         await ask('fail-next-sync');
+      },
+      async stallSyncs(ms) {
+        await ask(`stall-syncs ${ms}`);
       },
       async unmount() {
         server.stdin.end();

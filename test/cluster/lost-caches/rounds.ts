@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { stopHost } from '../../../cli/lab/host.ts';
 import { Dice } from '../../walk/dice.ts';
-import { allMembers, killHard, submitAndWait, waitUntil } from '../support.ts';
+import { allMembers, cli, killHard, submitAndWait, waitUntil } from '../support.ts';
 import { processOf } from '../support-mirror.ts';
 import { hosts, type VolatileCluster } from './cluster.ts';
 import type { Writer } from './writer.ts';
@@ -22,12 +22,25 @@ interface Round {
   readonly others: readonly Writer[];
 }
 
+/** This is less than the time after which a secondary is given up. */
+const stall_ms = 1_200;
+
+const otherHost = (host: string): string => hosts.find((other) => other !== host)!;
 const shutdown = { OP_ID: 'OP_INSTANCE_SHUTDOWN', timeout: 0 };
 const startup = { OP_ID: 'OP_INSTANCE_STARTUP' };
 const backup = { OP_ID: 'OP_BACKUP_CREATE', target: 'vault' };
 
 function killGate({ lab }: VolatileCluster, host: string): Promise<void> {
   return killHard(processOf(lab, host, '--control', 'gate.sock'));
+}
+
+/** The gates sync a write within milliseconds. A slow disk keeps it in the secondary's cache until the fault. */
+async function leaveUnsynced(cluster: VolatileCluster, writer: Writer): Promise<void> {
+  await writer.writeWithoutFlush();
+  await writer.flush();
+  const { primary } = await writer.state();
+  await cluster.disks.get(otherHost(primary))!.stallSyncs(stall_ms);
+  await writer.writeOnce();
 }
 
 const faults = {
@@ -38,6 +51,9 @@ const faults = {
   async 'both-and-failover'({ cluster, primary, secondary }) {
     await cluster.cutPower(...hosts);
     await cluster.powerOn(secondary);
+    const confirm = async () =>
+      (await cli(cluster.lab, 'n1', ['node', 'confirm-off', '-f', primary])).code === 0;
+    await waitUntil(confirm, `${primary} to be silent for long enough`, undefined, 2_000);
     await cluster.each((writer) =>
       waitUntil(async () => !(await writer.isInSync()), `${writer.name} to fail over`, undefined, 200),
     );
@@ -77,7 +93,7 @@ const faults = {
     const migrate = ({ name }: Writer) => cluster.job({ OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: name });
     await allMembers(cluster.lab, 'n1');
     await Promise.all(others.map(migrate));
-    await quiet.writeWithoutFlush();
+    await leaveUnsynced(cluster, quiet);
     await cluster.gatherOn(secondary);
     if (dice.chance(0.5)) await quiet.flush();
     await cluster.powerCycle(...victims);
@@ -108,9 +124,7 @@ const faults = {
     const job = submitAndWait(lab, 'n1', { ...backup, instance_name: quiet.name });
     const socket = join(lab.node(primary).run_dir, 'kvm', quiet.name, 'disks.sock');
     await waitUntil(() => existsSync(socket), 'the backup to begin', undefined, 5);
-    await quiet.writeWithoutFlush();
-    await quiet.flush();
-    await quiet.writeWithoutFlush();
+    await leaveUnsynced(cluster, quiet);
     await cluster.powerCycle(...victims);
     // The power cut may make it fail.
     await job;
@@ -118,9 +132,7 @@ const faults = {
 
   async 'after-backup'({ cluster, victims, quiet }) {
     await cluster.jobForEach(backup);
-    await quiet.writeWithoutFlush();
-    await quiet.flush();
-    await quiet.writeWithoutFlush();
+    await leaveUnsynced(cluster, quiet);
     await cluster.powerCycle(...victims);
   },
 } satisfies Record<string, (round: Round) => Promise<void>>;
@@ -136,14 +148,14 @@ export async function runRound(cluster: VolatileCluster, kind: Kind): Promise<vo
   const dice = new Dice(cluster.seed, cluster.rounds);
   const [quiet, ...others] = cluster.writers as [Writer, ...Writer[]];
   const { primary } = await quiet.state();
-  const secondary = hosts.find((host) => host !== primary)!;
+  const secondary = otherHost(primary);
   const victims = dice.pick([[primary], [secondary], hosts]);
   const title = `round ${cluster.rounds} of seed ${cluster.seed} (${kind}, primary ${primary})`;
   try {
     await cluster.gatherOn(primary);
     await cluster.each((writer) => writer.writeWithoutFlush().then(() => writer.assertIdentical()));
     for (const writer of others) writer.start();
-    await quiet.writeWithoutFlush();
+    await leaveUnsynced(cluster, quiet);
     await faults[kind]({ cluster, dice, primary, secondary, victims, quiet, others });
     await cluster.each(async (writer) => {
       await writer.untilInSync();

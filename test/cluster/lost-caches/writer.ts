@@ -65,6 +65,13 @@ export class Writer {
     for (let batch = 0; batch < 4; batch += 1) await this.#run(randomRequests(this.#dice));
   }
 
+  /** It is a single request, because FUSE would make a second one wait for a sync of the first. */
+  writeOnce(): Promise<void> {
+    const count = this.#dice.pick([4, 16, 64]);
+    const first = first_block + Math.floor(this.#dice.fraction() * (disk_blocks - first_block - count));
+    return this.#run([{ type: 'write', first, count }]);
+  }
+
   flush(): Promise<void> {
     return this.#run([flush]);
   }
