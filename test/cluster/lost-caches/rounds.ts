@@ -119,6 +119,14 @@ const faults = {
     await cluster.powerCycle(...victims);
   },
 
+  /** A grown disk gets a new mirror job while its guest runs. */
+  async 'after-growth'({ cluster, victims, quiet }) {
+    await cluster.jobForEach({ OP_ID: 'OP_INSTANCE_GROW_DISK', disk: 0, amount: 1 });
+    await cluster.each((writer) => writer.untilInSync());
+    await leaveUnsynced(cluster, quiet);
+    await cluster.powerCycle(...victims);
+  },
+
   async 'during-backup'({ cluster, primary, victims, quiet }) {
     const { lab } = cluster;
     const job = submitAndWait(lab, 'n1', { ...backup, instance_name: quiet.name });
