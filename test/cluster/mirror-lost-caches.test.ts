@@ -20,6 +20,7 @@ test(`no durable write is lost in ${rounds} rounds of lost caches`, {
     `SKEIN_CACHE_KINDS: expected some of ${kinds}`,
   );
   const cluster = new VolatileCluster(await withLab(t, { hypervisor: 'kvm', lease: 'default' }));
+  cluster.must_cache = true;
   await cluster.setUp(t);
   const dice = new Dice(cluster.seed, 0);
   // Every kind has its turn before any is repeated.

@@ -36,6 +36,8 @@ export class VolatileCluster {
   /** The first one is the quiet guest, which writes only when a round tells it to. */
   readonly writers: Writer[] = [];
   readonly #dice = new Dice(this.seed, 0);
+  /** Whether each fault waits until the secondary has a write only in its cache. */
+  must_cache = false;
   rounds = 0;
   lost_pages = 0;
 

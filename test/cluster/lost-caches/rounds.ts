@@ -36,11 +36,16 @@ function killGate({ lab }: VolatileCluster, host: string): Promise<void> {
 
 /** The gates sync a write within milliseconds. A slow disk keeps it in the secondary's cache until the fault. */
 async function leaveUnsynced(cluster: VolatileCluster, writer: Writer): Promise<void> {
-  await writer.writeWithoutFlush();
-  await writer.flush();
-  const { primary } = await writer.state();
-  await cluster.disks.get(otherHost(primary))!.stallSyncs(stall_ms);
-  await writer.writeOnce();
+  const attempt = async (): Promise<boolean> => {
+    await writer.writeWithoutFlush();
+    await writer.flush();
+    await writer.untilInSync();
+    const secondary = otherHost((await writer.state()).primary);
+    await cluster.disks.get(secondary)!.stallSyncs(stall_ms);
+    return (await writer.writeOnce(secondary)) || !cluster.must_cache;
+  };
+  // The gates cache nothing for some seconds after a fault, and a round would then prove little.
+  await waitUntil(attempt, `the secondary of ${writer.name} to cache a write`);
 }
 
 const faults = {
@@ -72,6 +77,7 @@ const faults = {
     await Promise.all(others.map((writer) => writer.stop().then(() => writer.assertIdentical())));
     const flushes = dice.chance(0.5);
     await failSync(() => quiet.writeWithoutFlush().then(() => (flushes ? quiet.flush() : undefined)));
+    await quiet.assertIdentical();
   },
 
   async 'gate-and-secondary'({ cluster, primary, secondary }) {

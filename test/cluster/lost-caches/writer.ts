@@ -65,11 +65,15 @@ export class Writer {
     for (let batch = 0; batch < 4; batch += 1) await this.#run(randomRequests(this.#dice));
   }
 
-  /** It is a single request, because FUSE would make a second one wait for a sync of the first. */
-  writeOnce(): Promise<void> {
+  /**
+   * Returns whether that node has not synced the write yet. It is a single request, because FUSE would make a second one
+   * wait for a sync of the first.
+   */
+  async writeOnce(node: string): Promise<boolean> {
     const count = this.#dice.pick([4, 16, 64]);
     const first = first_block + Math.floor(this.#dice.fraction() * (disk_blocks - first_block - count));
-    return this.#run([{ type: 'write', first, count }]);
+    await this.#run([{ type: 'write', first, count }]);
+    return this.#ledger.missingIn(this.#images.get(node)!, new Map([[first, this.#batches]])).length > 0;
   }
 
   flush(): Promise<void> {
