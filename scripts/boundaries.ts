@@ -131,6 +131,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/node\/base\/secrets\/(identity|make-certificate|sealing)\.ts$/,
   /^src\/node\/base\/store\/(image|job-archive)\.ts$/,
   /^src\/gate\/(main|control-server|export-session|primary-disk|replica-file|replica-link|replica-server|sockets|tls-identity)\.ts$/,
+  /^src\/gate\/(fast-path|flush-server|resend|thread-pool|unsynced-ranges)\.ts$/,
   /^(cli|scripts|bench|test)\//,
   /^terraform\/(main\.ts$|protocol\/|cluster\/)/,
   // The simulator's command line; its world may not.

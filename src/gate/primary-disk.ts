@@ -14,7 +14,7 @@
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { flushSocketOf, unsyncedFileOf } from '../drivers/mirror/socket-path.ts';
+import { flushSocketOf, unsyncedFileOf } from '../drivers/mirror/gate/disk-files.ts';
 import { Backoff } from '../runtime/backoff.ts';
 import type { Env } from '../runtime/env.ts';
 import { within } from '../runtime/within.ts';

@@ -15,7 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import type { TestContext } from 'node:test';
+import type { CleanUp } from '../cluster/support.ts';
 
 const programs = ['qemu-system-x86_64', 'qemu-storage-daemon', 'qemu-img', 'qemu-nbd'];
 const keyring = '/usr/share/keyrings/debian-archive-keyring.gpg';
@@ -90,9 +90,9 @@ export function qemu10Programs(mirror: string): string {
 }
 
 /** A directory for scripts that stand in for QEMU, which a sandboxed guest can reach. */
-export function programDirectory(t: TestContext): string {
+export function programDirectory(t: CleanUp): string {
   const dir = mkdtempSync('/opt/qemu-versions-');
-  t.after(() => rmSync(dir, { recursive: true }));
+  t.after(async () => rmSync(dir, { recursive: true }));
   chmodSync(dir, 0o755);
   return dir;
 }

@@ -11,13 +11,14 @@ import { createTurns } from '../process/turns.ts';
 import { readHoles } from '../storage/holes.ts';
 import { type Capabilities, DriverError } from '../types.ts';
 import { checkFreeSpace } from './free-space.ts';
+import { flushSocketOf, unsyncedFileOf } from './gate/disk-files.ts';
 import type { Fields, GateClient } from './gate-client.ts';
 import { gateKey } from './gate-key.ts';
 import { createGateProcess, type GateOptions, gateDisks, gateEntry } from './gate-process.ts';
 import { openPromises } from './promises.ts';
 import { type ExportOptions, endExport, exportFor } from './replica-exports.ts';
 import { replicaBytes } from './replica-volume.ts';
-import { checkSocketPath, flushSocketOf, unsyncedFileOf } from './socket-path.ts';
+import { checkSocketPath } from './socket-path.ts';
 import type { MirrorDriver, MirrorPeer, MirrorStatus } from './types.ts';
 
 export interface MirrorDriverOptions extends GateOptions, ExportOptions {

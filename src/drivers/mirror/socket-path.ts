@@ -1,6 +1,5 @@
 import { DriverError } from '../types.ts';
-
-const max_socket_path_bytes = 107;
+import { max_socket_path_bytes } from './gate/disk-files.ts';
 
 /** Returns `path`, or throws if it is too long for a unix socket. */
 export function checkSocketPath(path: string): string {
@@ -12,11 +11,3 @@ export function checkSocketPath(path: string): string {
     'choose a shorter run directory',
   );
 }
-
-/** The socket for a guest's flushes, given that for its writes. It is null if its path would be too long. */
-export function flushSocketOf(socket: string): string | null {
-  return Buffer.byteLength(socket) + 2 <= max_socket_path_bytes ? `${socket}.f` : null;
-}
-
-/** The file in which the gate records the ranges that a disk's secondary has not synced. */
-export const unsyncedFileOf = (socket: string): string => `${socket}.unsynced`;

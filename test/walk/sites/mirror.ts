@@ -18,7 +18,7 @@ export const openMirror: OpenSite = async (t, dir) => {
   for (const program of ['qemu-system-x86_64', 'qemu-storage-daemon']) {
     const script = `#!/bin/sh
 case "$*" in
-  *[/-]n3/*) exec '${join(qemu10Programs(debianMirror()), program)}' "$@" ;;
+  *[/-]n3/*) exec '${join(qemu10Programs(debianMirror()!), program)}' "$@" ;;
   *) exec '${await requireProgram(program)}' "$@" ;;
 esac
 `;
