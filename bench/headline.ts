@@ -3,7 +3,7 @@ import type { Measurement } from './figure.ts';
 import { aligned, digits, goalText, verdict } from './report.ts';
 import { median } from './stats.ts';
 
-interface Row {
+export interface Row {
   readonly label: string;
   /** The name of Skein's measurement. */
   readonly own: string;
@@ -11,6 +11,8 @@ interface Row {
   readonly beside?: readonly [label: string, name: string];
   /** The ratio that has the goal, where Skein's measurement itself does not. */
   readonly ratio?: string;
+  /** Without it, a lower value of Skein's measurement is better. */
+  readonly higher_is_better?: true;
 }
 
 const writes = (clients: number, what: string): Omit<Row, 'label'> => ({
@@ -26,13 +28,14 @@ const add = (nodes: number): Row => ({
   ratio: `scale/instance add, ${nodes} nodes : 3 nodes`,
 });
 
-const rowsFor = (nodes: number): readonly Row[] => [
+/** @param add_nodes the sizes of the clusters in which `instance add` is measured */
+export const rowsFor = (nodes: number, add_nodes: readonly number[] = [40, nodes]): readonly Row[] => [
   { label: 'Idle CPU of a voter, 3 nodes', own: 'idle/3 nodes/CPU of a voter' },
   { label: 'Idle CPU of the leader, 3 nodes', own: 'idle/3 nodes/CPU of the leader' },
   { label: `Idle CPU of a non-voter, ${nodes} nodes`, own: 'scale/CPU of a non-voter' },
   { label: `Idle CPU of the leader, ${nodes} nodes`, own: 'scale/CPU of the leader' },
   { label: `Connections of a non-voter, ${nodes} nodes`, own: 'scale/connections of a non-voter' },
-  ...[...new Set([40, nodes])].map(add),
+  ...[...new Set(add_nodes)].map(add),
   { label: `cluster verify, ${nodes} nodes`, own: 'scale/skein cluster verify' },
   {
     label: "The leader's link is cut, until the next commit",
@@ -46,12 +49,13 @@ const rowsFor = (nodes: number): readonly Row[] => [
     beside: ['keepalived', 'failover-kill/keepalived'],
   },
   { label: "Latency of one client's writes", ...writes(1, 'median') },
-  { label: 'Writes per second of 64 clients', ...writes(64, 'per second') },
+  { label: 'Writes per second of 64 clients', ...writes(64, 'per second'), higher_is_better: true },
   {
     label: 'Mirrored synchronous writes per second',
     own: 'mirror/O_DSYNC: writes a second, two copies',
     beside: ['one disk', 'mirror/O_DSYNC: writes a second, one copy'],
     ratio: 'mirror/O_DSYNC: two copies beside one',
+    higher_is_better: true,
   },
   {
     label: "The leader's host dies, until its guest runs elsewhere",
@@ -72,7 +76,7 @@ export const headline_figures: readonly string[] = [
 
 const lab_up = /^scale\/lab up, (\d+) nodes$/;
 
-const valueText = ({ values, unit }: Measurement): string =>
+export const valueText = ({ values, unit }: Pick<Measurement, 'values' | 'unit'>): string =>
   `${digits(median(values))}${unit === 'count' ? '' : ` ${unit}`}`;
 
 /** The lines of the table. Of two measurements with one name, the later counts. A row that lacks one says so. */
