@@ -253,7 +253,7 @@ export function initParams(record: LabRecord): ClusterInitParams {
 
 const most_voters = 5;
 /** Such a lab can saturate the processors by itself. */
-const isLarge = (record: LabRecord): boolean => record.nodes.length > 32;
+const isLarge = (record: Pick<LabRecord, 'nodes'>): boolean => record.nodes.length > 32;
 const most_hosts_with_health_program = 64;
 /** Hosts that start at a time. With more, those that already run would get too little CPU time to keep their leases. */
 const starts_at_once = 8;
@@ -276,6 +276,29 @@ function listed(names: readonly string[]): string {
   return (names.length > 10 ? [...names.slice(0, 3), '...', names.at(-1)] : names).join(', ');
 }
 
+interface StartPlan {
+  /** A stage begins when all agents of the one before it answer. */
+  readonly stages: readonly (readonly NodeLayout[])[];
+  /** Whether the machine must calm down after the start of a non-voter. */
+  readonly rests: boolean;
+}
+
+/**
+ * Real hosts boot side by side. In a large lab the voters wait for all others, because a leader's repairs would starve
+ * the hosts that have yet to start, until it declares them lost.
+ */
+export function startPlan(
+  record: Pick<LabRecord, 'nodes' | 'lease'>,
+  down: readonly NodeLayout[],
+): StartPlan {
+  if (!isLarge(record)) return { stages: [down], rests: false };
+  const voters = down.filter(({ index }) => index <= most_voters);
+  const others = down.filter(({ index }) => index > most_voters);
+  // The rests protect the leases of running hosts, and a cold start has none. A crowded lab always needs them.
+  const rests = down.length < record.nodes.length || crowdedLease(record) !== null;
+  return { stages: [others.toReversed(), voters.toReversed()], rests };
+}
+
 /** Starts the hosts that should run and do not. Answers whether there were any. */
 async function startHosts(record: LabRecord, daemon: readonly string[], log: LabLog): Promise<boolean> {
   const boot_id = machineBootId();
@@ -285,9 +308,8 @@ async function startHosts(record: LabRecord, daemon: readonly string[], log: Lab
   });
   if (down.length > 0) log(`starting ${listed(down.map((node) => node.name))}`);
   if (down.length > 0) writeOobProgram(record.dir, record.namespaces);
-  // Real hosts boot side by side. If the voters came first here, the repairs would starve the hosts that have yet to start.
-  const in_order = isLarge(record) ? down.toReversed() : down;
-  await forEachLimited(in_order, starts_at_once, async (node) => {
+  const { stages, rests } = startPlan(record, down);
+  async function start(node: NodeLayout): Promise<void> {
     const state = loadState(node);
     if (!existsSync(node.boot_id_file) || state.machine_boot_id !== boot_id) newBootId(node);
     if (record.namespaces) await setCut(record, node, state.cut, true);
@@ -303,8 +325,9 @@ async function startHosts(record: LabRecord, daemon: readonly string[], log: Lab
     if (!is_favored && crowdedLease(record)) [keeper.pid, pid].forEach(deferSession);
     if (is_favored) favorAgent(pid);
     // A member has most of its work still ahead: it dials its peers and applies the log.
-    else if (isLarge(record) && in_cluster) await untilMachineIsCalm(longest_rest_after_start_ms);
-  });
+    else if (rests && in_cluster) await untilMachineIsCalm(longest_rest_after_start_ms);
+  }
+  for (const stage of stages) await forEachLimited(stage, starts_at_once, start);
   return down.length > 0;
 }
 
