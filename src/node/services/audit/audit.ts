@@ -183,9 +183,11 @@ export class Audit {
       if (facts && job.end_timestamp === null) this.#open_jobs.set(key, facts);
       else this.#open_jobs.delete(key);
       if (!facts || job.end_timestamp === null) continue;
+      const leads = replica.status().role === 'leader';
+      if (!leads && !this.#is_holder) continue;
       for (const record of jobRecords(job, facts)) {
         if (this.#is_holder) void this.#local.add(record);
-        if (replica.status().role === 'leader') this.#forward(record);
+        if (leads) this.#forward(record);
       }
     }
   }
