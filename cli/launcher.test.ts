@@ -19,7 +19,7 @@ import { fileURLToPath } from 'node:url';
 
 const bin = fileURLToPath(new URL('../bin/', import.meta.url));
 const scripts = fileURLToPath(new URL('../scripts/', import.meta.url));
-const build_files = ['build.mjs', 'build-provider.mjs', 'build-ui.mjs', 'put-whole.mjs'];
+const build_files = ['build.mjs', 'build-native.mjs', 'build-provider.mjs', 'build-ui.mjs', 'put-whole.mjs'];
 let dir: string;
 /** A package with a space in its path, whose bundles only say what they were given. */
 let root: string;

@@ -96,7 +96,13 @@ export const subjects = {
   lvm: ['src/drivers/storage/lvm'],
   membership: ['src/node/cluster/{membership,voters,recovery}', 'src/ops/opcodes/{cluster,node}'],
   memory: ['src/node/local/memory', 'src/drivers/hypervisor/kvm/resources'],
-  mirror: ['src/drivers/mirror', 'src/gate', 'src/node/local/mirror', 'src/ops/opcodes/disk/*replace*'],
+  mirror: [
+    'scripts/build-native.mjs',
+    'src/drivers/mirror',
+    'src/gate',
+    'src/node/local/mirror',
+    'src/ops/opcodes/disk/*replace*',
+  ],
   monitoring: ['src/node/services/monitor', 'monitoring'],
   moves: ['src/ops/opcodes/move', 'src/ops/maintenance'],
   networks: [
