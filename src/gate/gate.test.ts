@@ -198,9 +198,9 @@ test('closing the door: answered when what the export had got was carried out, a
   await waitFor('the export is left', timeout_ms, () => rig.storage.sockets.size === 0);
   await assert.rejects(rig.tellReplica(), /epoch is 4, expected more than 4, which is fenced/);
 
+  rig.storage.behaviour = 'answer';
   await rig.tellReplica({ epoch: 5 });
   await rig.tellPrimary({ epoch: 5 });
-  rig.storage.behaviour = 'answer';
   assert.equal(await written, 0);
   assert.equal((await rig.fence(4))['closed_epoch'], 4);
   assert.equal(await qemu.write(0, block(1)), 0, 'the door of another epoch');
