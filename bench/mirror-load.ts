@@ -201,6 +201,37 @@ async function measure(
   }
 }
 
+/** The durable writes per second of one disk, while another one is written as fast as it can be. */
+async function besideBusyDisk(quiet: Disk, busy: Disk): Promise<number> {
+  let is_done = false;
+  const keepBusy = async (): Promise<void> => {
+    while (!is_done)
+      await writesPerSecond([busy], { name: 'busy', ...large, count: 400, flush_every: 100 }, 1);
+  };
+  const measured = writesPerSecond([quiet], { name: 'quiet', ...single, count: 1_000 }, 1).finally(() => {
+    is_done = true;
+  });
+  return (await Promise.all([measured, keepBusy()]))[0];
+}
+
+async function measureFairness(context: BenchContext, hosts: Hosts): Promise<void> {
+  const name = 'mirror-load/beside a busy disk';
+  const addPair = async (...stores: string[]): Promise<[Disk, Disk]> => [
+    await addDisk(hosts, stores),
+    await addDisk(hosts, stores),
+  ];
+  const [plain, mirrored] = [await addPair(hosts.dir), await addPair(hosts.dir, hosts.dir)];
+  for (const pair of [plain, mirrored]) await besideBusyDisk(...pair);
+  const one = measureSeries(context, `${name}: writes a second, one copy`, 'count');
+  const two = measureSeries(context, `${name}: writes a second, two copies`, 'count');
+  for (let round = 0; round < context.trials; round += 1) {
+    context.signal.throwIfAborted();
+    one.add(await besideBusyDisk(...plain));
+    two.add(await besideBusyDisk(...mirrored));
+  }
+  emitRatio(context, `${name}: two copies beside one`, two.emit() / one.emit(), null);
+}
+
 export const mirrorLoad: Figure = {
   name: 'mirror-load',
   summary:
@@ -221,6 +252,7 @@ export const mirrorLoad: Figure = {
       const secondary = createHost(join(dir, 'b'), keepers[1]);
       const hosts = { dir, primary, secondary, keepers, children };
       await measure(context, hosts, [dir, dir], loads);
+      await measureFairness(context, hosts);
       if (no_volatile_disk)
         return void process.stderr.write(`Slow syncs were not measured, because that ${no_volatile_disk}.\n`);
       const stores = ['slow-a', 'slow-b'].map((name) => join(dir, name));
