@@ -62,7 +62,10 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
   { folder: 'src/ganeti/', may: [all('src/config/')] },
   { folder: 'src/runtime/', may: [all('src/config/levels.ts'), all('src/drivers/process/data-reserve.ts')] },
   { folder: 'src/mesh/', may: [runtime, typesOf('src/consensus/')] },
-  { folder: 'src/gate/', may: [runtime, all('src/drivers/mirror/gate/')] },
+  {
+    folder: 'src/gate/',
+    may: [runtime, all('src/drivers/mirror/gate/'), all('src/drivers/storage/shared-buffer.ts')],
+  },
   { folder: 'src/keeper/', may: [runtime, all('src/drivers/')] },
   ...node_layers.map((folder, at) => ({
     folder,

@@ -3,6 +3,7 @@
  * keeps its data in memory, and stands for what was written durably.
  */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import { createServer } from 'node:net';
@@ -149,6 +150,25 @@ test('an I/O error of the primary replica is reported when the writes cannot be 
   release(constants.errno.EIO);
   await waitFor('the error', timeout_ms, async () => (await status()).read_failed === true);
   assert.ok(await isPending(rig, flushed));
+});
+
+test('a primary replica that hangs while the writes are sent again is no stall of the secondary', async (t) => {
+  const { rig, release, status } = await start(t);
+  // Opening a named pipe blocks until it has a writer.
+  const path = rig.path('hung');
+  execFileSync('mkfifo', [path]);
+  await rig.primary.ask('file', { role: 'primary', disk, path });
+  release(constants.errno.EIO);
+  const waits = [];
+  await waitFor('the time of the stall to stand still', timeout_ms, async () => {
+    const { fast_path, waiting_ms } = await status();
+    if (!fast_path && waiting_ms !== null) waits.push(waiting_ms);
+    return waits.length > 10 && waits.at(-1) === waits.at(-10);
+  }).finally(async () => {
+    await rig.primary.ask('file', { role: 'primary', disk, path: rig.path('primary.image') });
+    fs.closeSync(fs.openSync(path, 'r+'));
+  });
+  await waitFor('the writes', timeout_ms, async () => (await status()).unsynced === 0);
 });
 
 test('a restarted gate sends the unsynced writes again, although QEMU has nothing to write', async (t) => {

@@ -29,7 +29,7 @@ import { changeMode, initialRelease, type ReleaseState, raiseWithdrawn } from '.
 import { findReplica, type Link, LinkRefused } from './replica-link.ts';
 import { resend } from './resend.ts';
 import { closed, listenHeld } from './sockets.ts';
-import { StallWatch } from './stall-watch.ts';
+import { createStallClock, type StallClock, StallWatch } from './stall-watch.ts';
 import { returnThread, takeThread } from './thread-pool.ts';
 import type { TlsIdentity } from './tls-identity.ts';
 import { UnsyncedRanges } from './unsynced-ranges.ts';
@@ -47,6 +47,7 @@ export class PrimaryDisk {
   readonly #server: Server;
   readonly #flushes: FlushServer;
   readonly #unsynced: UnsyncedRanges;
+  readonly #clock: StallClock;
   /** It watches the requests of QEMU's mirror job. */
   readonly #watch: StallWatch;
   /** It watches the unsynced ranges that must be sent again. */
@@ -89,8 +90,9 @@ export class PrimaryDisk {
       stalled: () => this.#emit('stalled', this.#reason),
       goesOn: (reason: string) => this.#emit('goes-on', reason),
     };
-    this.#watch = new StallWatch(parts.env, spec.patience_ms, handlers);
-    this.#sync_watch = new StallWatch(parts.env, spec.patience_ms, handlers);
+    this.#clock = createStallClock(parts.env);
+    this.#watch = new StallWatch(this.#clock, spec.patience_ms, handlers);
+    this.#sync_watch = new StallWatch(this.#clock, spec.patience_ms, handlers);
     this.#server = createServer((socket) => this.#onConnection(socket));
     this.#flushes = new FlushServer({
       disk: spec.disk,
@@ -347,7 +349,7 @@ export class PrimaryDisk {
     if (this.#resending || !takeThread()) throw new Error('the disks of the primary node are busy');
     this.#resending = true;
     try {
-      await resend(this.#unsynced, this.#path, link, () => {
+      await resend(this.#unsynced, this.#path, link, this.#clock, () => {
         this.#backoff.reset();
         this.#watch.progressed();
         this.#sync_watch.answered(this.#unsynced.ranges.length > 0);

@@ -8,16 +8,12 @@ import { type FileHandle, open, stat } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { command, requestHeader } from '../drivers/mirror/gate/nbd-wire.ts';
 import { TransmissionGuard } from '../drivers/mirror/gate/transmission-guard.ts';
+import { allocateShared } from '../drivers/storage/shared-buffer.ts';
+import type { StallClock } from './stall-watch.ts';
 import { max_range_bytes, type Range, type UnsyncedRanges } from './unsynced-ranges.ts';
-
-/** Node's type declarations lack this class. */
-declare const WebAssembly: {
-  readonly Memory: new (pages: { initial: number }) => { readonly buffer: ArrayBuffer };
-};
 
 const batch_writes = 16;
 const page_bytes = 4096;
-const wasm_page_bytes = 64 << 10;
 
 /**
  * It has no timeout of its own, and rejects when `link` is destroyed. On success, the link is paused again.
@@ -27,18 +23,19 @@ export async function resend(
   unsynced: UnsyncedRanges,
   path: string,
   link: Socket,
+  clock: StallClock,
   onProgress: () => void,
 ): Promise<void> {
   // QEMU bypasses the page cache of a block device, so that cache may be outdated.
-  const direct = (await stat(path)).isBlockDevice() ? constants.O_DIRECT : 0;
-  const file = await open(path, constants.O_RDONLY | direct);
+  const direct = (await clock.without(stat(path))).isBlockDevice() ? constants.O_DIRECT : 0;
+  const file = await clock.without(open(path, constants.O_RDONLY | direct));
   try {
     const read = rangeReader(file);
     while (unsynced.ranges.length > 0) {
       const writes: Buffer[] = [];
       for (const range of nextBatch(unsynced.ranges)) {
         const header = requestHeader(command.write, 0, BigInt(writes.length), range.offset, range.length);
-        writes.push(Buffer.concat([header, await read(range)]));
+        writes.push(Buffer.concat([header, await clock.without(read(range))]));
       }
       await exchange(link, writes);
       // The next connection may already be sending the same ranges.
@@ -59,13 +56,13 @@ function nextBatch(ranges: readonly Range[]): readonly Range[] {
   });
 }
 
-/** Each result is valid until the next call. Direct I/O needs aligned memory, which only WebAssembly provides. */
+/** Each result is valid until the next call. */
 function rangeReader(file: FileHandle): (range: Range) => Promise<Buffer> {
-  const memory = new WebAssembly.Memory({ initial: max_range_bytes / wasm_page_bytes + 1 });
+  const memory = allocateShared(max_range_bytes + page_bytes);
   return async ({ offset, length }) => {
     const skipped = offset % page_bytes;
     const bytes = Math.ceil((skipped + length) / page_bytes) * page_bytes;
-    const { buffer, bytesRead } = await file.read(Buffer.from(memory.buffer), 0, bytes, offset - skipped);
+    const { buffer, bytesRead } = await file.read(memory, 0, bytes, offset - skipped);
     if (bytesRead < skipped + length)
       throw new Error(`the primary replica ends before byte ${offset + length}`);
     return buffer.subarray(skipped, skipped + length);

@@ -13,6 +13,32 @@ export interface StallHandlers {
   goesOn(reason: string): void;
 }
 
+/**
+ * A clock that stops while the gate waits for the primary replica. If that time counted as a stall, a hung primary
+ * replica would cause the healthy secondary one to be marked as out of sync.
+ */
+export interface StallClock extends Pick<Env, 'now_ms' | 'after'> {
+  /** Stops the clock until `work` has settled. Calls must not overlap. */
+  without<T>(work: Promise<T>): Promise<T>;
+}
+
+export function createStallClock(env: Pick<Env, 'now_ms' | 'after'>): StallClock {
+  let stopped_at_ms: number | null = null;
+  let omitted_ms = 0;
+  return {
+    after: (delay_ms, run) => env.after(delay_ms, run),
+    now_ms: () => (stopped_at_ms ?? env.now_ms()) - omitted_ms,
+    without(work) {
+      const since_ms = env.now_ms();
+      stopped_at_ms = since_ms;
+      return work.finally(() => {
+        omitted_ms += env.now_ms() - since_ms;
+        stopped_at_ms = null;
+      });
+    },
+  };
+}
+
 export class StallWatch {
   readonly #env: Pick<Env, 'now_ms' | 'after'>;
   readonly #on: StallHandlers;

@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { allocateShared } from '../../storage/shared-buffer.ts';
 import { openFileSink, openFileSource } from './local-file.ts';
-import { allocateShared } from './shared-buffer.ts';
 
 const block_bytes = 1 << 16;
 

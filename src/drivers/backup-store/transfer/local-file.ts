@@ -5,8 +5,8 @@
 
 import { constants } from 'node:fs';
 import { type FileHandle, open, statfs } from 'node:fs/promises';
+import { isShared } from '../../storage/shared-buffer.ts';
 import { Flusher } from './pipelining.ts';
-import { isShared } from './shared-buffer.ts';
 import type { Sink, Source } from './types.ts';
 
 /** Other file systems need the cache, for example to hide the delay of a network or to compress. */

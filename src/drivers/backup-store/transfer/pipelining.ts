@@ -1,8 +1,8 @@
 /** Lets reading, hashing and writing overlap, in a fixed amount of memory. */
 
 import type { Extent } from '../../nbd/nbd-connection.ts';
+import { allocateShared } from '../../storage/shared-buffer.ts';
 import type { ClusterMap } from './cluster-map.ts';
-import { allocateShared } from './shared-buffer.ts';
 
 export const batch_bytes = 2 << 20;
 const batches_in_flight = 6;
