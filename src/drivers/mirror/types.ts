@@ -144,4 +144,6 @@ export interface MirrorJob {
    * If the flush before a stop fails, this is set for all disks, because QEMU does not say which one failed.
    */
   readonly own_failed?: true;
+  /** The guest was started with a socket for its flushes. */
+  readonly forwards_flushes?: true;
 }

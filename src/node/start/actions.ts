@@ -79,6 +79,7 @@ import { runHooks } from '../local/hooks/hooks.ts';
 import { copyImage, fetchImage, pruneImages } from '../local/images/images.ts';
 import { ejectMedium } from '../local/images/media.ts';
 import { writeOsImage } from '../local/images/os-image.ts';
+import { forwardingGuests } from '../local/mirror/forwarding-guests.ts';
 import { acceptPoint } from '../local/sites/points/accept.ts';
 import { compactPoint } from '../local/sites/points/compact.ts';
 import { loadPoint } from '../local/sites/points/load.ts';
@@ -194,7 +195,7 @@ export const real_actions: Actions = {
   'node.verify': verifyNode,
   'node.flush': async (world) => {
     await world.flush();
-    return true;
+    return { forwarding: await forwardingGuests(world) };
   },
   'node.certificate': awaitCertificate,
   'node.check-certificate': checkCertificate,

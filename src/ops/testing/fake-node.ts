@@ -31,6 +31,8 @@ export interface FakeNode {
   readonly plugged: Set<string>;
   /** The feature level in its durable state. */
   flushed?: number;
+  /** The guests that send their flushes to the disk gate. */
+  forwarding?: readonly string[];
   /** Those of the disks that have what another node had. */
   readonly copied: Set<string>;
   readonly backups: Map<string, InstanceBackup>;

@@ -131,8 +131,11 @@ export const host_verbs = {
   'node.certificate': verb<Record<string, never>, { given: string }>({ lease: false }),
   /** Why no server could show this certificate with its key; '': it could. */
   'node.check-certificate': verb<{ sealed: string }, { problem: string }>({ lease: false, read_only: true }),
-  /** Makes durable what it has applied, so that a start reads nothing of the log before that. Null: it is lost. */
-  'node.flush': verb<Record<string, never>, true>({ lease: false }),
+  /**
+   * Prepares for an older version. It saves the applied state, so that a start reads no earlier entry of the log, and
+   * names the guests that forward their flushes. Older releases answer `true`.
+   */
+  'node.flush': verb<Record<string, never>, true | { forwarding: readonly string[] }>({ lease: false }),
   /** Reboots this host by the operator's program, unless it has left the boot `boot` already. Done when that has ended; the host may go down before it answers. `hard`: at once, in no order. */
   'node.reboot': verb<{ boot: number; hard?: true }, { rebooted: boolean }>({ lease: false }),
   /** Runs Ganeti's out-of-band program for *another* host, unless that has left the boot `boot` already; null: whatever its boot. */

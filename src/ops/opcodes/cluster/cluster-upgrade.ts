@@ -3,7 +3,6 @@
  * version is installed again. A node that is marked offline holds nothing up, nor does one that is lost if whoever asks
  * says so (`force`): it is named, and takes part again when it has a version that knows the level.
  */
-import { usesDiskGate } from '../../../config/disk-templates.ts';
 import { first_level, mirror_flushes_level } from '../../../config/levels.ts';
 import type { Node } from '../../../config/model.ts';
 import { tooOldNodes, unreported_version } from '../../../config/nodes/node-versions.ts';
@@ -58,30 +57,26 @@ function choose(ctx: RunContext, { level: asked, force }: ReturnType<typeof pars
   };
 }
 
-/**
- * An older version must find nothing in the log that it does not know: what is before the lower level is in the image
- * when this ends. @returns names of the nodes where it is not
- */
-async function leaveBehind(ctx: RunContext, here: Choice['here']): Promise<readonly string[]> {
-  const flush = async ({ name, uuid }: Choice['here'][number]): Promise<readonly string[]> => {
-    const done = await ctx.step(`flush-${name}`, uuid, 'node.flush', {}, { tolerate_lost: true });
-    return done === null ? [name] : [];
-  };
-  return (await Promise.all(here.map(flush))).flat();
-}
-
-/** Names the guests that may send their flushes to the disk gate, if the gates of the lower level do not answer those. */
-function forwardingGuests({ state }: RunContext, level: number | null): { readonly mirrored?: string } {
-  if (
-    level === null ||
-    level >= mirror_flushes_level ||
-    clusterOf(state).feature_level < mirror_flushes_level
-  )
-    return {};
-  const running = state
-    .list('instances')
-    .filter(({ disk_template, admin_state }) => usesDiskGate(disk_template) && admin_state === 'up');
-  return running.length === 0 ? {} : { mirrored: running.map(({ name }) => name).join(', ') };
+/** Has each node save its state, so that an older version finds no unknown log entry, and says whether one may be installed. */
+async function prepareDowngrade(ctx: RunContext, { level, here, away }: Choice): Promise<void> {
+  const answers = await Promise.all(
+    here.map(({ name, uuid }) => ctx.step(`flush-${name}`, uuid, 'node.flush', {}, { tolerate_lost: true })),
+  );
+  const late = [...away, ...here.filter((_, at) => answers[at] === null).map(({ name }) => name)];
+  const forwarding = answers.flatMap((answer) =>
+    answer === null || answer === true || level >= mirror_flushes_level ? [] : answer.forwarding,
+  );
+  if (forwarding.length > 0)
+    await ctx.log(
+      `before you install an older version, migrate these instances or stop and start them, because their mirrored disks could hang otherwise: ${forwarding.join(', ')}`,
+      'warning',
+    );
+  if (late.length > 0)
+    await ctx.log(
+      `do not install an older version on ${late.join(', ')} yet: run this command again when they are up`,
+    );
+  else if (forwarding.length === 0)
+    await ctx.log(`you can now install a version that supports only feature level ${level}`);
 }
 
 export const clusterUpgrade: Opcode<ReturnType<typeof parse>> = {
@@ -92,16 +87,9 @@ export const clusterUpgrade: Opcode<ReturnType<typeof parse>> = {
   summary: ({ level }) => summary('OP_CLUSTER_UPGRADE', level === null ? null : `${level}`),
   locks: () => [cluster_shared, cluster_params],
   async run(ctx: RunContext, given) {
-    const {
-      level,
-      before,
-      here,
-      away,
-      mirrored = '',
-    } = await ctx.learn('level', () => ({
+    const { level, before, here, away } = await ctx.learn('level', () => ({
       ...choose(ctx, given),
       before: clusterOf(ctx.state).feature_level,
-      ...forwardingGuests(ctx, given.level),
     }));
     if (level === before) await ctx.log(`the cluster is already at feature level ${level}`);
     else {
@@ -113,19 +101,7 @@ export const clusterUpgrade: Opcode<ReturnType<typeof parse>> = {
       await ctx.log(
         `these nodes cannot rejoin until their version supports feature level ${level}: ${away.join(', ')}`,
       );
-    if (given.level !== null && level <= before) {
-      const late = [...away, ...(await leaveBehind(ctx, here))];
-      if (mirrored !== '')
-        await ctx.log(
-          `before you install an older version, migrate these instances or stop and start them, because their mirrored disks could hang otherwise: ${mirrored}`,
-          'warning',
-        );
-      await ctx.log(
-        late.length === 0
-          ? `you can now install a version that supports only feature level ${level}`
-          : `do not install an older version on ${late.join(', ')} yet: run this command again when they are up`,
-      );
-    }
+    if (given.level !== null && level <= before) await prepareDowngrade(ctx, { level, here, away });
     return level;
   },
 };

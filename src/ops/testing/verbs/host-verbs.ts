@@ -44,7 +44,7 @@ export const host_verbs = {
   'node.certificate': () => ({ given: '' }),
   'node.flush'({ state, node }) {
     node.flushed = state.get('cluster', 'cluster')?.feature_level ?? 0;
-    return true;
+    return node.forwarding === undefined ? true : { forwarding: node.forwarding };
   },
   'node.check': ({ node, args }) => ({
     problems: node.problems ?? [],

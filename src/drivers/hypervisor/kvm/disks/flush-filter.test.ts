@@ -31,6 +31,7 @@ async function start(t, hvparams) {
   const inSync = () =>
     waitFor('the mirror', timeout_ms, async () => (await mirror.jobs(guest.name))[0]?.state === 'in-sync');
   await inSync();
+  assert.equal((await mirror.jobs(guest.name))[0].forwards_flushes, true);
 
   /** Sends a request through the guest's device. Returns the secondary's first byte at each flush that it waited for. */
   async function request(line) {
@@ -80,4 +81,11 @@ for (const disk_type of ['paravirtual', 'scsi-hd', 'ide'])
 test('with disk_cache=writethrough, every write waits for a flush', { skip }, async (t) => {
   const { request } = await start(t, { disk_cache: 'writethrough' });
   assert.deepEqual(await request('write -P 1 0 4k'), [1, 1]);
+});
+
+test('a disk with an I/O thread of its own is mirrored', { skip }, async (t) => {
+  const kvm_extra = '-object iothread,id=io -global virtio-blk-device.iothread=io';
+  const { request, renew } = await start(t, { disk_type: 'paravirtual', kvm_extra });
+  await renew();
+  assert.deepEqual(await request('write -f -P 1 0 4k'), [1, 1]);
 });

@@ -182,12 +182,13 @@ export async function replicasOf(
   return disks.flatMap((disk, index): readonly MirrorJob[] => {
     if (!isMirrored(disk)) return [];
     const job = jobs.find(({ device }) => device === jobName(disks, index));
-    if (job === undefined) return [{ disk: disk.uuid, state: 'none', left_bytes: 0, since: 0 }];
+    const base = { disk: disk.uuid, ...(disk.mirror?.flush_socket && { forwards_flushes: true as const }) };
+    if (job === undefined) return [{ ...base, state: 'none', left_bytes: 0, since: 0 }];
     const left_bytes = dirtyBytes(nodes, diskName(disks, index));
     if (left_bytes === undefined) {
       // A job that is ending, or has ended since it was listed, has released its bitmap.
       if (!jobs_after.some((each) => each.device === job.device && isCopying(each)))
-        return [{ disk: disk.uuid, state: 'none', left_bytes: 0, since: 0 }];
+        return [{ ...base, state: 'none', left_bytes: 0, since: 0 }];
       throw new DriverError(
         'unsupported',
         `QEMU reports no dirty bitmap for the mirror of disk ${index}, so it is unknown whether the replicas are in sync`,
@@ -196,7 +197,7 @@ export async function replicasOf(
     }
     const since = disk.mirror?.epoch ?? 0;
     const own = failed.includes(disk.uuid) ? ({ own_failed: true } as const) : {};
-    return [{ disk: disk.uuid, state: stateOf(job, left_bytes), left_bytes, since, ...own }];
+    return [{ ...base, state: stateOf(job, left_bytes), left_bytes, since, ...own }];
   });
 }
 
