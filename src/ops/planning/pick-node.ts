@@ -535,6 +535,7 @@ export function whyUnusable(node: Node): readonly string[] {
     node.drained && 'is drained',
     node.returns !== undefined && 'is shutting down',
     !node.vm_capable && 'is not vm_capable',
-    node.health !== 'member' && `is ${node.health}`,
+    node.health !== 'member' &&
+      `is ${node.health}${node.health === 'returning' ? ' after an outage, and takes guests again soon' : ''}`,
   ].filter((text) => text !== false);
 }

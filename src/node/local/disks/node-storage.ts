@@ -1,6 +1,6 @@
 /** What a node finds in its storage directories for `cluster verify`. A directory that hangs or fails is a finding. */
 
-import { basename } from 'node:path';
+import { basename, join } from 'node:path';
 import { sharedPoolKey, storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
 import { sharedPoolTemplates, templateOf, volumePath } from '../../../config/disk-templates.ts';
 import { probe_file_prefix } from '../../../drivers/health/types.ts';
@@ -86,6 +86,11 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
       volumePath(volume.dev_type, volume.logical_id),
     ),
   );
+  const targets = state.list('backup_targets').map(({ location }) => join(location, '/'));
+  const isKnown = (file: string): boolean =>
+    known_paths.has(file) ||
+    basename(file).startsWith(probe_file_prefix) ||
+    targets.some((directory) => file.startsWith(directory));
   const orphan_files: string[] = [];
   const free_mib: Record<string, number> = {};
   const storage: Record<string, StorageReport> = {};
@@ -100,8 +105,7 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
     try {
       free_mib[path] = (await spaceOfPool(world, path)).free_mib;
       const files = (await driverOfPool(world, path)?.list()) ?? [];
-      for (const file of files)
-        if (!known_paths.has(file) && !basename(file).startsWith(probe_file_prefix)) orphan_files.push(file);
+      for (const file of files) if (!isKnown(file)) orphan_files.push(file);
       if (!shared || measures.storage === undefined) continue;
       const not_shared_with = await notSharedWith(world, path);
       const unseen = await unseenInstances(world, files);
