@@ -98,3 +98,8 @@ export const command_timeout_ms = 5_000;
 
 /** Uses a guest's monitor once, in its turn. Each use is short, so that a pause never waits for a migration. */
 export type Talk = <T>(act: (client: QmpClient) => Promise<T>) => Promise<T>;
+
+export async function majorVersion(client: QmpClient): Promise<number> {
+  const answer = await client.execute('query-version', undefined, command_timeout_ms);
+  return (answer as { readonly qemu: { readonly major: number } }).qemu.major;
+}

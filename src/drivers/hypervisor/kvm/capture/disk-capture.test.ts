@@ -300,3 +300,16 @@ test('a capture includes the state disks, and leaves the TPM its export', {
     ['tpm'],
   );
 });
+
+test('a guest with an I/O thread survives a capture, which is refused before QEMU 9', { skip }, async (t) => {
+  const kvm_extra = '-object iothread,id=io -global virtio-blk-device.iothread=io';
+  const { driver, name, capture, read, qmp } = await rig(t, { hvparams: { kvm_extra } });
+  // A disk moves to its thread when the firmware begins to use it.
+  await waitFor('a read', 30_000, async () =>
+    (await qmp('query-blockstats')).some(({ stats }) => stats.rd_operations > 0),
+  );
+  if ((await qmp('query-version')).qemu.major < 9) await assert.rejects(capture(), /has an I\/O thread/);
+  else for (const each of (await capture()).exports) assert.equal((await read(each)).length, 4 * mib);
+  await driver.capture.end(name);
+  assert.equal((await qmp('query-status')).status, 'running');
+});

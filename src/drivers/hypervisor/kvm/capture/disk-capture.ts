@@ -13,6 +13,7 @@ import type { CaptureExport, DiskCapture, Instant, ServeOptions, Tracking } from
 import type { GuestSpec } from '../../types.ts';
 import { io_timeout_ms } from '../disks/moving-disk.ts';
 import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
+import { majorVersion } from '../guest-monitor.ts';
 import type { GuestProcesses } from '../guest-processes.ts';
 import type { QmpClient } from '../qmp.ts';
 import { type CapturedVolume, exportDisk, exportView } from './capture-exports.ts';
@@ -50,6 +51,14 @@ function problemOf({ guest, moves }: GuestRecord, disks: readonly string[]): str
   if (moves !== undefined) return 'its disks are being converted';
   const has_all = disks.every((uuid) => guest.disks.some((disk) => disk.uuid === uuid));
   return has_all ? null : 'a change of its disks is waiting for the next start';
+}
+
+/** Before version 9, QEMU aborts if the disk of an I/O thread gets a filter, or if a client of its export disconnects. */
+async function threadProblem(client: QmpClient): Promise<string | null> {
+  const threads = (await client.execute('query-iothreads', undefined, io_timeout_ms)) as readonly unknown[];
+  return threads.length === 0 || (await majorVersion(client)) >= 9
+    ? null
+    : 'it has an I/O thread, and QEMU before version 9 would crash; stop the instance first, or remove the thread from kvm_extra';
 }
 
 const indexesOf = (guest: GuestSpec, disks: readonly string[]): readonly number[] =>
@@ -146,7 +155,8 @@ export class KvmCapture implements DiskCapture {
   async prepare(name: string, disks: readonly string[]): Promise<void> {
     await this.end(name);
     const record = await this.#guests.runningRecord(name);
-    const problem = problemOf(record, disks);
+    const problem =
+      problemOf(record, disks) ?? (await this.#guests.monitor(name, threadProblem, io_timeout_ms));
     if (problem !== null)
       throw new DriverError(
         'unsupported',

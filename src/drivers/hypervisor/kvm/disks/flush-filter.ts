@@ -7,7 +7,7 @@
  *                                  └── blkdebug ── gate
  */
 import { DriverError } from '../../../types.ts';
-import { command_timeout_ms } from '../guest-monitor.ts';
+import { command_timeout_ms, majorVersion } from '../guest-monitor.ts';
 import { deviceId } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 
@@ -36,10 +36,8 @@ export const flushFilterName = (disk_node: string): string => `flush-${disk_node
  * @param gate the options of the NBD node that receives the flushes
  */
 export async function addFlushFilter(client: QmpClient, disk_node: string, gate: object): Promise<boolean> {
-  const { qemu } = (await client.execute('query-version', undefined, command_timeout_ms)) as {
-    readonly qemu: { readonly major: number };
-  };
-  if (qemu.major < known_versions.first || qemu.major > known_versions.last) return false;
+  const major = await majorVersion(client);
+  if (major < known_versions.first || major > known_versions.last) return false;
   const filter = {
     driver: 'blklogwrites',
     'node-name': flushFilterName(disk_node),
