@@ -74,7 +74,8 @@ const bundles = [
     supported: { 'dynamic-import': false },
     plugins: [commander_alone],
   },
-  { entry: 'cli/main.ts', out: 'skein-whole.cjs', ...cjs },
+  // The client package has no node_modules. msgpackr works without its native part.
+  { entry: 'cli/main.ts', out: 'skein-whole.cjs', ...cjs, external: ['msgpackr-extract'] },
   { entry: 'cli/ovf/converter-main.ts', out: 'ovfconverter.cjs', ...cjs },
   { entry: 'cli/htools/main.ts', out: 'htools.cjs', ...cjs },
   { entry: 'cli/htools/hail-main.ts', out: 'hail.cjs', ...cjs },

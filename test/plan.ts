@@ -227,6 +227,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/moving-in.test.ts': { seconds: 90, covers: ['ganeti'] },
 
   // Packages.
+  'test/package/client.test.ts': { seconds: 15, covers: ['packaging', 'remote'] },
   'test/package/npm.test.ts': { seconds: 180, covers: ['packaging'], alone: true },
   'test/hosts/package.test.ts': { seconds: 290, covers: ['packaging'], needs: ['containers'], alone: true },
   'test/hosts/life-cycle.test.ts': { seconds: 540, covers: ['packaging', 'upgrades'], needs: ['containers'], alone: true, release_only: too_long },

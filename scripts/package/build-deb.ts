@@ -24,6 +24,7 @@ import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { nodeVersionWarning } from '../../src/node/base/host/node-version.ts';
 import { buildVersion, debianVersion } from '../build-version.mjs';
+import { libraryLicences, licence_separator } from './licences.ts';
 import { manPages } from './man-pages.ts';
 
 interface Manifest {
@@ -110,29 +111,15 @@ function stageService(): void {
   copy('scripts/package/needrestart.conf', 'etc/needrestart/conf.d/skein.conf');
 }
 
-/** Tools, of which nothing is shipped, and Node, whose licence comes from the chosen release. */
-const not_libraries =
-  /^node_modules\/(@biomejs|@types|@?esbuild|@?typescript|fast-check|pure-rand|undici-types|node-linux-)/;
-
 /** The licences of Skein, of Node and of every library that is bundled or copied. */
 function copyright(node_dir: string): string {
-  const { packages } = JSON.parse(read('package-lock.json')) as {
-    packages: Record<string, { license?: string }>;
-  };
-  const libraries = Object.entries(packages)
-    .filter(([dir]) => dir !== '' && !not_libraries.test(dir) && existsSync(join(root, dir)))
-    .map(([dir, { license = 'see below' }]) => {
-      const files = readdirSync(join(root, dir)).filter((name) => /^licen[cs]e/i.test(name));
-      const name = dir.split('node_modules/').at(-1);
-      return [`${name} (${license})`, ...files.map((file) => read(join(dir, file)))].join('\n\n');
-    });
   return [
     `Skein\n\n${read('LICENSE')}`,
     `Node.js\n\n${read(join(node_dir, 'LICENSE'))}`,
     `LevelDB\n\n${read('node_modules/classic-level/deps/leveldb/leveldb-1.20/LICENSE')}`,
     `Snappy\n\n${read('node_modules/classic-level/deps/snappy/snappy/COPYING')}`,
-    ...libraries,
-  ].join(`\n${'='.repeat(78)}\n`);
+    ...libraryLicences(root),
+  ].join(licence_separator);
 }
 
 async function stageDocumentation(node_dir: string): Promise<void> {
