@@ -16,6 +16,7 @@ import { labWeb } from '../cli/lab/web.ts';
 import { opError } from '../cli/output/job-text.ts';
 import type { AgentStatus } from '../src/node/base/api/api-data.ts';
 import { connectApi } from '../src/node/services/api/api-client.ts';
+import { evidenceText } from '../src/text/terms.ts';
 import { installPackages, missingPackages } from './packages.ts';
 
 const { values } = parseArgs({
@@ -240,7 +241,7 @@ async function loseHost(lab: Lab, host: LabNode): Promise<void> {
   say(`it counts on from its disk: ${next.count} (was ${last}), ${seconds(Date.now() - lost)} after the cut`);
   const why = await watcher.call('instance.why', { instance: guest });
   const change = why.log.at(-1);
-  if (change) aside(`why: ${change.evidence.kind}: ${change.evidence.text}`);
+  if (change) aside(`the reason for the failover: ${evidenceText(change.evidence.text)}`);
 }
 
 /** Adds an administrator with a random password, and returns the lines that tell how to log in. */

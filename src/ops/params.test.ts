@@ -57,6 +57,13 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
     { ...create, disk_template: 'tape' },
     /invalid disk_template "tape": expected one of/,
   ],
+  ['OP_CLUSTER_SET_PARAMS', { enabled_disk_templates: ['plain', 'drdb'] }, /drdb(?!.*not supported)/],
+  ['OP_INSTANCE_CREATE', { ...create, disk_template: 'drbd', pnode: 'n1' }, /template drbd needs two nodes/],
+  [
+    'OP_INSTANCE_SET_PARAMS',
+    { instance_name: 'web', remote_node: 'n2', disk_template: 'file' },
+    /template mirror or drbd/,
+  ],
   ['OP_INSTANCE_CREATE', { ...create, disk_template: 'diskless' }, /diskless allows no disks/],
   [
     'OP_INSTANCE_CREATE',

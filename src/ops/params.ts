@@ -207,12 +207,12 @@ export function parser<S extends Table>(table: S): (input: OpInput) => Parsed<S>
   };
 }
 
-/** Disk templates and hypervisors of Ganeti's. */
-const without_driver = /^(plain|lxc|chroot)$/;
+/** The hypervisors of Ganeti that Skein lacks. */
+const without_driver = /^(lxc|chroot)$/;
 
 /** Tells what is right for Ganeti from a slip of the pen. */
 function notYet(key: string, value: unknown): string {
-  if (!/disk_template|hypervisor/.test(key)) return '';
+  if (!key.includes('hypervisor')) return '';
   const lacking = [value].flat().filter((one) => typeof one === 'string' && without_driver.test(one));
   return lacking.length === 0 ? '' : `; ${lacking.join(', ')} is not supported in this release`;
 }

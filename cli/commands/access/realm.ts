@@ -7,6 +7,7 @@ import { cleanPem } from '../../../src/text/decode.ts';
 import { input_limits } from '../../../src/text/input-limits.ts';
 import { passwordLine } from '../../../src/text/password-line.ts';
 import { readTextFileSync } from '../../../src/text/read-file.ts';
+import { addInfo } from '../../output/info-command.ts';
 import { formatTable } from '../../output/table.ts';
 import { noteAnonymousReading } from '../../runtime/anonymous-notice.ts';
 import { askSecret } from '../../runtime/ask-secret.ts';
@@ -155,6 +156,11 @@ export const register: Register = (program, wrap) => {
   addExamples(realm.command('list'), 'skein realm list')
     .description('list realms with the rights of their groups')
     .action(wrap(list));
+  addInfo(realm, wrap, {
+    noun: 'realm',
+    example: 'corp',
+    from: async (session) => (await session.call('realm.list', {})).realms,
+  });
   addExamples(addOptions(realm.command('modify')), 'skein realm modify corp --valid-for 300')
     .description('change the settings of a realm')
     .argument('<name>')

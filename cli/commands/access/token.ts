@@ -3,6 +3,7 @@
 import { Option } from 'commander';
 import type { ApiToken } from '../../../src/config/model.ts';
 import { parseDuration } from '../../options/sizes.ts';
+import { addInfo } from '../../output/info-command.ts';
 import { tellRemoval } from '../../output/removal.ts';
 import { formatTable } from '../../output/table.ts';
 import { noteAnonymousReading } from '../../runtime/anonymous-notice.ts';
@@ -70,6 +71,11 @@ export const register: Register = (program, wrap) => {
   addExamples(token.command('list'), 'skein token list')
     .description('list tokens, including expired ones')
     .action(wrap(list));
+  addInfo(token, wrap, {
+    noun: 'token',
+    example: 'monitoring',
+    from: async (session) => (await session.call('api-token.list', {})).tokens,
+  });
   addExamples(token.command('remove').alias('delete'), 'skein token remove monitoring')
     .description('revoke a token on all nodes')
     .argument('<name>')

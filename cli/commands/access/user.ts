@@ -1,5 +1,6 @@
 /** `skein user`: who may log in to the web interface (docs/guide/users.md). */
 
+import { addInfo } from '../../output/info-command.ts';
 import { formatTable } from '../../output/table.ts';
 import { noteAnonymousReading } from '../../runtime/anonymous-notice.ts';
 import { askCode, askNewPassword } from '../../runtime/ask-secret.ts';
@@ -95,6 +96,11 @@ export const register: Register = (program, wrap) => {
   addExamples(user.command('list'), 'skein user list')
     .description('list users with their rights')
     .action(wrap(list));
+  addInfo(user, wrap, {
+    noun: 'user',
+    example: 'alice',
+    from: async (session) => (await session.call('user.list', {})).users,
+  });
   addExamples(user.command('modify'), 'skein user modify bob operator')
     .description('replace the rights of a user')
     .argument('<name>')

@@ -4,16 +4,19 @@ import { type Command, Option } from 'commander';
 import { input_limits } from '../../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../../src/text/read-file.ts';
 import { collect } from '../../options/collect.ts';
+import { addInfo } from '../../output/info-command.ts';
 import { tellRemoval } from '../../output/removal.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
 import type { Register } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { deliveryLines, problemLines, targetLines } from './alert-lines.ts';
-import { type TargetOptions, targetSettings } from './target-options.ts';
+import { recipients, type TargetOptions, targetSettings } from './target-options.ts';
 
 /** It outlasts the agent's own limit for a mail server. */
 const test_timeout_ms = 60_000;
+const formats = ['json', 'teams', 'ntfy', 'alertmanager'];
+const severities = ['warning', 'critical'];
 
 async function add(
   session: Session,
@@ -35,6 +38,23 @@ async function add(
   await session.call('alert.target-add', { name, min_severity: options.minSeverity, settings });
   if (!session.globals.json)
     session.print(`Added alert target ${name}. To test it: skein alert test ${name}`);
+}
+
+async function modify(
+  session: Session,
+  name: string,
+  { minSeverity, format, from, to }: TargetOptions & { readonly minSeverity?: 'warning' | 'critical' },
+): Promise<void> {
+  const changes = {
+    ...(minSeverity && { min_severity: minSeverity }),
+    ...(format && { format }),
+    ...(from !== undefined && { from }),
+    ...(to && { to: recipients(to) }),
+  };
+  if (Object.keys(changes).length === 0)
+    throw usageError('nothing to change', 'skein alert target modify --help');
+  await session.call('alert.target-set', { name, changes });
+  if (!session.globals.json) session.print(`Changed alert target ${name}`);
 }
 
 async function listing(session: Session) {
@@ -88,7 +108,7 @@ function addCommand(parent: Command): Command {
       new Option(
         '--format <format>',
         'what the webhook expects (default: json, which Slack and Mattermost read)',
-      ).choices(['json', 'teams', 'ntfy', 'alertmanager']),
+      ).choices(formats),
     )
     .option('--header <header>', "HTTP header as 'NAME: VALUE'; may be repeated", collect)
     .option('--header-file <file>', 'file with one HTTP header on each line')
@@ -106,7 +126,7 @@ function addCommand(parent: Command): Command {
     .option('--ca-file <file>', 'CA certificate (PEM) to trust for this server')
     .addOption(
       new Option('--min-severity <severity>', 'lowest severity to send')
-        .choices(['warning', 'critical'])
+        .choices(severities)
         .default('warning'),
     );
 }
@@ -125,6 +145,19 @@ export const register: Register = (program, wrap) => {
   addExamples(target.command('list'), 'skein alert target list')
     .description('list alert targets, without their secrets')
     .action(wrap(listTargets));
+  addInfo(target, wrap, {
+    noun: 'alert target',
+    example: 'chat',
+    from: async (session) => (await listing(session)).targets,
+  });
+  addExamples(target.command('modify'), 'skein alert target modify chat --min-severity critical')
+    .description('change an alert target; for another server or secret, remove it and add it again')
+    .argument('<name>')
+    .addOption(new Option('--min-severity <severity>', 'lowest severity to send').choices(severities))
+    .addOption(new Option('--format <format>', 'what the webhook expects').choices(formats))
+    .option('--from <address>', 'sender of the mail')
+    .option('--to <address>', 'replace the recipients of the mail; may be repeated', collect)
+    .action(wrap(modify));
   addExamples(target.command('remove').alias('delete'), 'skein alert target remove chat')
     .description('remove an alert target')
     .argument('<name>')

@@ -64,6 +64,9 @@ function readPassword(path: string, read: ReadFile): string {
   }
 }
 
+export const recipients = (lists: readonly string[]): string[] =>
+  lists.flatMap((list) => list.split(',')).map((address) => address.trim());
+
 function mailSettings(options: TargetOptions, read: ReadFile): Settings {
   refuseOptions(options, ['format', 'header', 'headerFile'], 'mail');
   const { smtp = '', from, to, user, passwordFile } = options;
@@ -79,7 +82,7 @@ function mailSettings(options: TargetOptions, read: ReadFile): Settings {
   return {
     ...{ kind: 'mail', host, tls, from },
     port: port === undefined ? default_ports[tls] : Number(port),
-    to: to.flatMap((list) => list.split(',')).map((address) => address.trim()),
+    to: recipients(to),
     ...(user !== undefined && { login: { user, password } }),
   };
 }

@@ -87,7 +87,7 @@ export function addConfigCommands(backup: Command, wrap: Wrap): void {
     addExamples(parent.command(verb), `skein backup config ${verb} vault`)
       .description(description)
       .argument('<backup-target>');
-  addSubmitOptions(add('create', 'save the configuration to an encrypted target now')).action(
+  addSubmitOptions(add('create', 'save the configuration to an encrypted target now').alias('add')).action(
     wrap((session, target: string, options: SubmitOptions) =>
       submitJobs(session, [[{ OP_ID: 'OP_BACKUP_CONFIG', target }]], options),
     ),

@@ -6,6 +6,7 @@ import { counted } from '../../../src/text/quantities.ts';
 import { parseNodePair } from '../../options/node-pair.ts';
 import { parseDuration } from '../../options/sizes.ts';
 import { formatTime } from '../../output/fields.ts';
+import { printObjects } from '../../output/info-command.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { CliError, type ExitStatus, usageError } from '../../runtime/exit-status.ts';
@@ -192,10 +193,10 @@ async function remove(
   options: BackupOptions & { readonly all?: boolean },
 ): Promise<ExitStatus> {
   const { all = false, target } = options;
-  // In the first release, this was another name of `backup remove`.
+  // This form is Ganeti's, whose `remove` does not ask.
   if (ids.length === 0 && !all && target === undefined) {
     const loss = `This will delete the exports of ${name} from all nodes. Its backups in targets are kept; to delete those, give their IDs or --all.`;
-    await confirm(session.terminal, loss, options.force === true);
+    await confirm(session.terminal, loss, options.force === true || session.called.at(-1) === 'remove');
     return submitJobs(session, [[{ OP_ID: 'OP_BACKUP_REMOVE', instance_name: name }]], options);
   }
   if (all === ids.length > 0)
@@ -242,8 +243,23 @@ function addCopyOptions(command: Command): Command {
     );
 }
 
+function addRemovalOptions(command: Command): Command {
+  return addSubmitOptions(command)
+    .argument('<instance>')
+    .argument(
+      '[backups...]',
+      'their IDs; without IDs, --all or --target, it removes the exports from all nodes',
+    )
+    .option('--all', 'delete all backups of the instance')
+    .option('--other-instance', 'with --all, also those of other instances that had this name')
+    .option('--target <backup-target>', 'only in this target')
+    .option('-f, --force', 'do not ask for confirmation');
+}
+
 export function addJobCommands(backup: Command, wrap: Wrap): void {
-  addSubmitOptions(addExamples(backup.command('create'), 'skein backup create web1 --target vault'))
+  addSubmitOptions(
+    addExamples(backup.command('create').alias('add'), 'skein backup create web1 --target vault'),
+  )
     .description('back up instances without stopping them; only changes are copied if possible')
     .argument('<instances...>')
     .option('--target <backup-target>', 'where the backup goes (needed if there are several targets)')
@@ -276,16 +292,20 @@ export function addJobCommands(backup: Command, wrap: Wrap): void {
     .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
     .option('-f, --force', 'do not ask for confirmation')
     .action(wrap(restore));
-  addSubmitOptions(addExamples(backup.command('delete'), 'skein backup delete web1 20260301T021500Z-4f9a1c'))
+  addRemovalOptions(addExamples(backup.command('delete'), 'skein backup delete web1 20260301T021500Z-4f9a1c'))
     .description('delete backups; the other backups of the instance stay restorable')
-    .argument('<instance>')
-    .argument(
-      '[backups...]',
-      'their IDs; without IDs, --all or --target, it asks and then removes the exports, like `backup remove`',
-    )
-    .option('--all', 'delete all backups of the instance')
-    .option('--other-instance', 'with --all, also those of other instances that had this name')
-    .option('--target <backup-target>', 'only in this target')
-    .option('-f, --force', 'do not ask for confirmation')
     .action(wrap(remove));
+  addRemovalOptions(addExamples(backup.command('remove'), 'skein backup remove web1'))
+    .description('the same as `delete`, but it removes exports without asking')
+    .action(wrap(remove));
+  addExamples(backup.command('info').alias('show'), 'skein backup info web1')
+    .description('show the details of a backup')
+    .argument('<instance>', 'the instance that was backed up, which may have been removed')
+    .argument('[backup]', 'its ID (default: the newest)')
+    .option('--target <backup-target>', 'look only in this target')
+    .action(
+      wrap(async (session, name: string, id: string | undefined, options: BackupOptions) =>
+        printObjects(session, [await findBackup(session, name, id, options)]),
+      ),
+    );
 }

@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import { parseWhole } from '../../options/key-values.ts';
+import { addInfo } from '../../output/info-command.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../../output/list.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { usageError } from '../../runtime/exit-status.ts';
@@ -126,9 +127,11 @@ export function addScheduleCommands(backup: Command, wrap: Wrap): void {
         printList(session, 'schedule', names, options),
       ),
     );
+  addInfo(parent, wrap, { noun: 'schedule', example: 'nightly', from: 'schedule' });
   addListFields(parent, wrap, 'schedule');
   for (const [verb, description, op] of simple_commands)
     addSubmitOptions(addExamples(parent.command(verb), `skein backup schedule ${verb} nightly`))
+      .aliases(verb === 'remove' ? ['delete'] : [])
       .description(description)
       .argument('<schedule>')
       .action(

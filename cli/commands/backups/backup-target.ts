@@ -5,6 +5,7 @@ import type { OpInput } from '../../../src/config/model.ts';
 import { input_limits } from '../../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../../src/text/read-file.ts';
 import { parseDuration } from '../../options/sizes.ts';
+import { addInfo } from '../../output/info-command.ts';
 import { type Column, formatTable } from '../../output/table.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -124,7 +125,7 @@ export function addTargetCommands(backup: Command, wrap: Wrap): void {
     .description('manage the directories and S3 buckets that store backups');
   addSubmitOptions(
     addExamples(
-      addEncodingOptions(parent.command('add')),
+      addEncodingOptions(parent.command('add').alias('create')),
       { note: 'A directory on one node', line: 'skein backup target add vault /srv/backups --node n3' },
       {
         note: 'A share that every node has mounted',
@@ -183,6 +184,11 @@ export function addTargetCommands(backup: Command, wrap: Wrap): void {
         },
       ),
     );
+  addInfo(parent, wrap, {
+    noun: 'backup target',
+    example: 'vault',
+    from: async (session) => (await session.call('backup.list', { targets_only: true })).targets,
+  });
   addChangeCommands(parent, wrap);
   addSubmitOptions(addExamples(parent.command('remove').alias('delete'), 'skein backup target remove vault'))
     .description('remove a backup target from the cluster; its files are kept')

@@ -182,14 +182,6 @@ function addCommands(backup: Command, wrap: Wrap): void {
         submitJobs(session, [[importOp(name, options)]], options),
       ),
     );
-  addSubmitOptions(addExamples(backup.command('remove'), 'skein backup remove web1'))
-    .description('remove the exports of an instance from all nodes')
-    .argument('<instance>')
-    .action(
-      wrap((session, name: string, options: SubmitOptions) =>
-        submitJobs(session, [[{ OP_ID: 'OP_BACKUP_REMOVE', instance_name: name }]], options),
-      ),
-    );
   addListFields(backup, wrap, 'export');
 }
 

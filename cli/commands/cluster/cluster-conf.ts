@@ -81,7 +81,7 @@ export function registerConf(cluster: Command, wrap: Wrap): void {
       .description(drained ? 'refuse new jobs; existing jobs continue' : 'accept new jobs again')
       .action(wrap((session) => session.call('queue.drain', { drained })));
   }
-  addExamples(queue.command('info'), 'skein cluster queue info')
+  addExamples(queue.command('info').alias('show'), 'skein cluster queue info')
     .description('show whether the queue is drained, and the number of jobs')
     .action(
       wrap(async (session) => {

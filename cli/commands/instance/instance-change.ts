@@ -1,7 +1,7 @@
 /** `skein instance modify|migrate|failover|remove`. */
 
 import type { Command } from 'commander';
-import { hasDisks, listTemplates, templateOf } from '../../../src/config/disk-templates.ts';
+import { hasDisks, isReplicated, listTemplates, templateOf } from '../../../src/config/disk-templates.ts';
 import { user_data_params } from '../../../src/config/instances/os-parameters.ts';
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
@@ -245,10 +245,13 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .option('--force-variant', 'accept an OS variant that the OS definition does not list')
     .option('-t, --disk-template <template>', `convert its disks to ${listTemplates(hasDisks)}`)
     .option('--disk-parameters <params>', 'with -t: parameters of the new disks, as KEY=VALUE,…')
-    .option('-n, --node <node>', 'with -t mirror: the secondary node (default: chosen automatically)')
+    .option(
+      '-n, --node <node>',
+      `with -t ${listTemplates(isReplicated)}: the secondary node (default: chosen automatically)`,
+    )
     .option(
       '-I, --iallocator <name>',
-      'with -t mirror: allocator that chooses the secondary node (default: hail)',
+      `with -t ${listTemplates(isReplicated)}: allocator that chooses the secondary node (default: hail)`,
     )
     .option(
       '--disk <change>',

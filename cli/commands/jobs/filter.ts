@@ -41,14 +41,23 @@ function parsePredicates(text: string): readonly unknown[] {
   return value;
 }
 
-async function set(session: Session, uuid: string | null, options: RuleOptions): Promise<void> {
+async function set(
+  session: Session,
+  uuid: string | null,
+  options: RuleOptions,
+  old?: JobFilter,
+): Promise<void> {
   const { priority, predicates, action, reason } = options;
   const rule = {
+    ...(old && { priority: old.priority, predicates: old.predicates, action: old.action }),
     ...(uuid === null ? {} : { uuid }),
     ...(priority === undefined ? {} : { priority: parseWhole(priority, '--priority') }),
     ...(predicates === undefined ? {} : { predicates: parsePredicates(predicates) }),
     ...(action === undefined ? {} : { action: parseAction(action) }),
-    reason: [['gnt:user', reason ?? '', session.terminal.now_ms() * 1_000_000]],
+    reason:
+      old && reason === undefined
+        ? old.reason_trail
+        : [['gnt:user', reason ?? '', session.terminal.now_ms() * 1_000_000]],
   };
   const answer = await session.call('filter.set', rule);
   if (session.globals.json) session.printJson(answer);
@@ -85,6 +94,20 @@ export const register: Register = (program, wrap) => {
     .description('replace a rule, and move its watermark to the latest job')
     .argument('<uuid>')
     .action(wrap((session, uuid: string, options: RuleOptions) => set(session, uuid, options)));
+  addExamples(filter.command('modify'), 'skein filter modify --priority 5 UUID')
+    .description('change some settings of a rule, and move its watermark to the latest job')
+    .argument('<uuid>')
+    .option('--priority <n>', 'rules with lower numbers are evaluated first')
+    .option('--predicates <json>', 'conditions that a job must all meet')
+    .option('--action <action>', actions)
+    .option('--reason <text>', 'a note to record with the rule')
+    .action(
+      wrap(async (session, uuid: string, options: RuleOptions) => {
+        if (Object.keys(options).length === 0)
+          throw usageError('nothing to change', 'skein filter modify --help');
+        await set(session, uuid, options, (await rulesOf(session, [uuid]))[0]);
+      }),
+    );
   addExamples(filter.command('delete').alias('remove'), 'skein filter delete UUID')
     .description('remove a rule')
     .argument('<uuid>')

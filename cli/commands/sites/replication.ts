@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import { parseWhole } from '../../options/key-values.ts';
 import { parseDuration } from '../../options/sizes.ts';
+import { addInfo } from '../../output/info-command.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../../output/list.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { usageError } from '../../runtime/exit-status.ts';
@@ -94,6 +95,7 @@ export const register: Register = (program, wrap) => {
         printList(session, 'replication', names, options),
       ),
     );
+  addInfo(parent, wrap, { noun: 'rule', example: 'dr', from: 'replication' });
   addListFields(parent, wrap, 'replication');
   addChoice(addExamples(parent.command('run'), 'skein replication run web1'))
     .description('send a recovery point now, and wait until the standby has it')
@@ -109,6 +111,7 @@ export const register: Register = (program, wrap) => {
     );
   for (const [verb, description, op] of simple_commands)
     addSubmitOptions(addExamples(parent.command(verb), `skein replication ${verb} dr`))
+      .aliases(verb === 'remove' ? ['delete'] : [])
       .description(description)
       .argument('<rule>')
       .action(

@@ -1,6 +1,7 @@
 /** `skein site list`, `modify` and `remove`. */
 
 import type { Command } from 'commander';
+import { addInfo } from '../../output/info-command.ts';
 import { tellRemoval } from '../../output/removal.ts';
 import { type Column, formatTable } from '../../output/table.ts';
 import { confirm } from '../../runtime/confirm.ts';
@@ -83,6 +84,7 @@ export function addEditCommands(site: Command, wrap: Wrap): void {
     .option('--pause', 'close the link in both directions; the sites then do not learn of promotions either')
     .option('--resume', 'use the link again')
     .action(wrap(modify));
+  addInfo(site, wrap, { noun: 'site', example: 'dr', from: (session) => session.call('site.list', {}) });
   addExamples(site.command('remove').alias('delete'), 'skein site remove dr')
     .description('end the pairing with a site; its recovery points are kept')
     .argument('<site>')

@@ -98,7 +98,7 @@ async function join(
 
 export function addPairCommands(site: Command, wrap: Wrap): void {
   const pairing = (name: string): Command =>
-    addSiteOptions(site.command(name))
+    addSiteOptions(site.command(name).aliases(name === 'add' ? ['create'] : []))
       .argument('<new-name>', 'what this cluster calls the other site')
       .option('--new-key', 'replace the key of a site that is already paired; its replicas stay')
       .option(

@@ -1,5 +1,6 @@
 /** `skein disk`: disks as objects of their own. `instance modify --disk` attaches and detaches them. */
 
+import { addInfo } from '../../output/info-command.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../../output/list.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -19,6 +20,7 @@ export const register: Register = (program, wrap) => {
     .action(
       wrap((session, names: string[], options: ListOptions) => printList(session, 'disk', names, options)),
     );
+  addInfo(parent, wrap, { noun: 'disk', example: 'old-data', from: 'disk' });
   addListFields(parent, wrap, 'disk');
   addSubmitOptions(addExamples(parent.command('remove').alias('delete'), 'skein disk remove old-data'))
     .description('delete a detached disk and its data')

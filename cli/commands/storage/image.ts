@@ -6,6 +6,7 @@ import type { OpInput } from '../../../src/config/model.ts';
 import { checksumFor } from '../../../src/text/checksum.ts';
 import { input_limits } from '../../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../../src/text/read-file.ts';
+import { addInfo } from '../../output/info-command.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../../output/list.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { usageError } from '../../runtime/exit-status.ts';
@@ -86,6 +87,7 @@ export const register: Register = (program, wrap) => {
     .action(
       wrap((session, names: string[], options: ListOptions) => printList(session, 'image', names, options)),
     );
+  addInfo(parent, wrap, { noun: 'image', example: 'debian13', from: 'image' });
   addListFields(parent, wrap, 'image');
   addSubmitOptions(addExamples(parent.command('remove').alias('delete'), 'skein image remove debian13'))
     .description('remove an image; instances that were made from it are not affected')

@@ -1,6 +1,7 @@
 /** `skein snapshot`: the disks of an instance at one instant. */
 
 import type { Command } from 'commander';
+import { printQueried } from '../../output/info-command.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../../output/list.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -78,6 +79,16 @@ function registerList(parent: Command, wrap: Wrap): void {
     .argument('[instances...]')
     .action(wrap(listSnapshots));
   addListFields(parent, wrap, 'snapshot');
+  addExamples(parent.command('info').alias('show'), 'skein snapshot info web1 before-upgrade')
+    .description('show the details of a snapshot')
+    .argument('<instance>')
+    .argument('<snapshot>')
+    .action(
+      wrap(async (session, instance: string, snapshot: string) => {
+        const { name } = await session.queryOne('instance', instance);
+        await printQueried(session, 'snapshot', [`${name}/${snapshot}`]);
+      }),
+    );
 }
 
 function registerRollback(parent: Command, wrap: Wrap): void {

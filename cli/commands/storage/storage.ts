@@ -1,19 +1,52 @@
-/** `skein storage`: the external storage providers that the nodes have. */
-import { addListFields, addListOptions, type ListOptions, printList } from '../../output/list.ts';
+/** `skein storage`: the storage pools, and the external storage providers that the nodes have. */
+
+import { formatSize } from '../../options/sizes.ts';
+import { addListFields, addListOptions, type ListOptions, parseUnit, printList } from '../../output/list.ts';
 import { printDiagnosis, printProviders } from '../../output/providers.ts';
+import { type Column, formatTable } from '../../output/table.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { CliError } from '../../runtime/exit-status.ts';
 import type { Register } from '../../runtime/register.ts';
+import type { Session } from '../../runtime/session.ts';
+
+const pool_columns = ['Type', 'Node', 'Location', 'Size', 'Free', 'Problem'].map(
+  (title): Column => ({ title, align: title === 'Size' || title === 'Free' ? 'right' : 'left' }),
+);
+
+async function listPools(session: Session, { headers, separator, units }: ListOptions): Promise<void> {
+  const unit = parseUnit(units, separator !== undefined);
+  const { pools } = await session.call('storage.pools', {});
+  if (session.globals.json) return session.printJson(pools);
+  const size = (mib: number | null): string => (mib === null ? '?' : formatSize(mib, unit));
+  const rows = pools.map(({ type, node, location, total_mib, free_mib, problem }) => [
+    type,
+    node ?? '(shared)',
+    location,
+    size(total_mib),
+    size(free_mib),
+    problem ?? '-',
+  ]);
+  session.printLines(formatTable(pool_columns, rows, { headers, separator: separator ?? null }));
+}
 
 export const register: Register = (program, wrap) => {
-  const storage = program.command('storage').description('show the external storage providers');
+  const storage = program.command('storage').description('show storage pools and external storage providers');
+  addExamples(storage.command('pools'), 'skein storage pools')
+    .description('list the storage pools of all nodes, with their free space')
+    .option('--no-headers', 'do not print column headers')
+    .option('--separator <text>', 'separate the columns with this text instead of aligning them')
+    .option('--units <unit>', 'unit of sizes: h (human-readable), m, g or t')
+    .action(wrap(listPools));
   addListOptions(addExamples(storage.command('list'), 'skein storage list'))
-    .description('list the providers and their free space')
+    .description('list the external providers and their free space')
     .argument('[providers...]')
     .action(
-      wrap((session, names: string[], options: ListOptions) =>
-        printList(session, 'extstorage', names, options),
-      ),
+      wrap(async (session, names: string[], options: ListOptions) => {
+        const status = await printList(session, 'extstorage', names, options);
+        if (session.terminal.out_is_tty && !session.globals.ganeti)
+          session.terminal.err('These are the external providers. For all storage: skein storage pools\n');
+        return status;
+      }),
     );
   addListFields(storage, wrap, 'extstorage');
   addExamples(storage.command('info'), 'skein storage info loopfile')

@@ -251,8 +251,8 @@ export function checkSecondNode(
   }
   if ((pnode === null) !== (snode === null))
     throw wrongInput(
-      `the disk template mirror needs two nodes, but only ${pnode ?? snode} was given; use -n NODE1:NODE2, or omit -n`,
+      `the disk template ${disk_template} needs two nodes, but only ${pnode ?? snode} was given; use -n NODE1:NODE2, or omit -n`,
     );
   if (disks.some((disk) => disk.mode === 'ro'))
-    throw wrongInput('the disk template mirror does not support read-only disks (mode=ro)');
+    throw wrongInput(`the disk template ${disk_template} does not support read-only disks (mode=ro)`);
 }

@@ -2,7 +2,7 @@
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Command } from '../../../../config/commands.ts';
-import { isReplicated } from '../../../../config/disk-templates.ts';
+import { isReplicated, listTemplates } from '../../../../config/disk-templates.ts';
 import { dataDisks } from '../../../../config/disks/state-disks.ts';
 import { os_iso_params, usesCloudInit } from '../../../../config/instances/os-parameters.ts';
 import { redactedParams } from '../../../../config/jobs/secrets.ts';
@@ -198,7 +198,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     const second = remote_node_uuid ?? remote_node;
     if ((second !== null || iallocator !== null) && !isReplicated(disk_template ?? ''))
       throw wrongInput(
-        `${second === null ? 'iallocator' : `remote_node ${second}`} is only valid when converting to the disk template mirror`,
+        `${second === null ? 'iallocator' : `remote_node ${second}`} is only valid when converting to the disk template ${listTemplates(isReplicated)}`,
       );
     if (second !== null && iallocator !== null)
       throw wrongInput('remote_node and iallocator cannot be combined');
