@@ -10,6 +10,7 @@ import { ganeti_nouns } from './ganeti/nouns.ts';
 import { expectCommand } from './runtime/asked-command.ts';
 import { adviceOfCode, CliError, errorText, exit_status, exitOfCode } from './runtime/exit-status.ts';
 import { help_layout } from './runtime/help.ts';
+import { inHelpOrder, topicOf } from './runtime/help-topics.ts';
 import type { Action, Group, Register, Wrap } from './runtime/register.ts';
 import { warnOfRepeatedOptions } from './runtime/repeated-options.ts';
 import { type GlobalOptions, Session } from './runtime/session.ts';
@@ -167,6 +168,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/support/support-bundle.ts')).register,
   },
   {
+    name: 'remote',
+    summary: 'log in to clusters from a workstation',
+    load: async () => (await import('./remote/remote-command.ts')).register,
+  },
+  {
     name: 'inventory',
     summary: 'print the instances as a dynamic inventory for Ansible',
     load: async () => (await import('./remote/inventory-command.ts')).register,
@@ -235,7 +241,9 @@ export const groups: readonly Group[] = [
 ];
 
 /** Options of every command that take a value. */
-const valued_globals = new Set(['--socket', '-N', '--on']);
+const valued_globals = new Set(['--socket', '-N', '--on', '--remote']);
+/** These work without a cluster, or choose it themselves, so a damaged remote must not stop them. */
+const self_contained = new Set(['remote', 'inventory', 'lab', 'sim', 'htools', 'completion', '__complete']);
 
 /** The words that are no options and, as far as the global options go, no values of them. */
 function words(argv: readonly string[]): readonly string[] {
@@ -255,6 +263,7 @@ export function createProgram(terminal: Terminal): Command {
       '--socket <path>',
       'the agent’s socket (default: $SKEIN_SOCKET, /run/skein/api.sock, or the lab in ./.lab)',
     )
+    .option('--remote <name>', 'send the command to this cluster of `skein remote list`')
     .option('-N, --on <node>', 'send the command to this node of the lab')
     .option('--json', 'print JSON')
     .helpCommand(false)
@@ -279,13 +288,16 @@ export async function registerGroups(
 ): Promise<void> {
   expectCommand(program, asked);
   const loaded = new Set<Register>();
-  for (const group of groups) {
+  for (const group of word === null ? inHelpOrder(groups) : groups) {
     if (word === 'all' || group.name === word) {
       const register = await group.load(asked);
       if (!loaded.has(register)) register(program, wrap, asked);
       loaded.add(register);
     } else if (word === null || !groups.some((known) => known.name === word)) {
-      program.command(group.name, { hidden: group.name.startsWith('__') }).description(group.summary);
+      program
+        .command(group.name, { hidden: group.name.startsWith('__') })
+        .description(group.summary)
+        .helpGroup(topicOf(group.name));
     }
   }
 }
@@ -337,6 +349,7 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
       const called = commandPath(commandOf(program, typed)).split(' ');
       const session = new Session(terminal, program.opts<GlobalOptions>(), called);
       try {
+        if (!self_contained.has(called[1] ?? '')) await session.prepare();
         const result = await action(session, ...(args as unknown as A));
         status = typeof result === 'number' ? result : exit_status.ok;
       } finally {

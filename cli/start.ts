@@ -50,14 +50,15 @@ function run(bundle: string, compiled: string): void {
   script.runInThisContext()(exports, require, module, bundle, __dirname);
 }
 
-const [, , noun = '', command = ''] = process.argv;
+const [noun = '', command = ''] = process.argv.slice(process.argv[2] === '--remote' ? 4 : 2);
 const directory = process.env['NODE_COMPILE_CACHE'];
-// The smaller bundle lacks the burn-in, and the libraries that read and write OVF.
+// The smaller bundle lacks the burn-in, and the libraries that read and write OVF or open a remote console.
 if (
   directory &&
   nouns.test(noun) &&
   command !== 'burnin' &&
   !(noun === 'instance' && (command === 'import' || command === 'export')) &&
+  command !== 'console' &&
   /^[a-z][a-z-]*$/.test(command)
 )
   run(join(__dirname, 'skein-often.cjs'), join(directory, `${noun}-${command}`));

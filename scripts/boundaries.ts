@@ -89,6 +89,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/ganeti/'),
       all('src/config/hypervisors/'),
       all('src/node/services/api/api-client.ts'),
+      all('src/node/services/audit/method-rules.ts'),
       all('src/node/base/host/version.ts'),
       all('src/drivers/host/host-check.ts'),
       all('src/drivers/image/raw-file.ts'),

@@ -60,7 +60,9 @@ const rare = [
   'options/user-data-check',
   'ovf/import-package',
   'ovf/export-instance',
+  'remote/console',
   'remote/inventory-command',
+  'remote/remote-command',
 ].map((name) => `./cli/${name}.ts`);
 
 const bundles = [

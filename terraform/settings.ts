@@ -6,6 +6,9 @@ import { openSession, type Session } from './cluster/session.ts';
 import { type Attributes, flag, integer, list, text, type Values, validate } from './model/attributes.ts';
 
 export const provider_attributes: Attributes = {
+  remote: text(
+    'A remote of `skein remote add`, whose nodes, CA and login are used. The default is `SKEIN_REMOTE`.',
+  ),
   endpoints: list('Nodes to try in turn, as `HOST` or `HOST:PORT`. The default is `SKEIN_ENDPOINTS`.'),
   token: text('An API token. The default is `SKEIN_API_TOKEN`.', { sensitive: true }),
   ca_file: text(
@@ -17,6 +20,7 @@ export const provider_attributes: Attributes = {
 };
 
 type Settings = {
+  readonly remote: string | null;
   readonly endpoints: readonly string[] | null;
   readonly token: string | null;
   readonly ca_file: string | null;
@@ -27,8 +31,10 @@ type Settings = {
 
 export function connect(config: Values, env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<Session> {
   validate(provider_attributes, config);
-  const { endpoints, token, ca_file, retry_timeout_s, job_timeout_s, check_capacity } = config as Settings;
+  const { remote, endpoints, token, ca_file, retry_timeout_s, job_timeout_s, check_capacity } =
+    config as Settings;
   const settings = remoteSettings(env, {
+    ...(remote && { name: remote }),
     ...(endpoints && { endpoints }),
     ...(token !== null && { token }),
     ...(ca_file && { ca: readCaFile(ca_file) }),
@@ -36,7 +42,8 @@ export function connect(config: Values, env: NodeJS.ProcessEnv, signal: AbortSig
   });
   if (settings.endpoints.length === 0)
     throw new Error('set endpoints in the provider block, or SKEIN_ENDPOINTS');
-  if (!settings.token) throw new Error('set token in the provider block, or SKEIN_API_TOKEN');
+  if (!settings.token && !settings.name)
+    throw new Error('set token in the provider block, or SKEIN_API_TOKEN');
   return openSession(createRemoteClient(settings), signal, {
     job_timeout_ms: (job_timeout_s ?? 86_400) * 1000,
     check_capacity: check_capacity ?? true,

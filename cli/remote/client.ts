@@ -6,7 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { sendRequest } from '../../src/drivers/outbound/request.ts';
 import { decodeStream } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
-import { endpointUrl, type RemoteSettings } from './settings.ts';
+import { credentialHeaders, originsOf, type RemoteSettings, trustOf } from './settings.ts';
+import { unescapeHtml } from './unescape.ts';
 
 export class RemoteError extends Error {
   /** The status of Skein's own refusal. It is null if no node gave an answer, so a change may or may not have been made. */
@@ -37,14 +38,6 @@ const retry_pause_ms = 500;
 const transient_statuses = new Set([408, 429, 502, 503, 504]);
 /** A TLS handshake costs more than most requests. An idle connection is dropped soon, because its node may have died. */
 const pool = new Agent({ keepAlive: true, timeout: 1_000 });
-/** The API escapes its messages for HTML, as Ganeti's does. */
-const entities: Readonly<Record<string, string>> = {
-  '&amp;': '&',
-  '&lt;': '<',
-  '&gt;': '>',
-  '&quot;': '"',
-  '&#x27;': "'",
-};
 
 function parsed(text: string): unknown {
   try {
@@ -62,7 +55,7 @@ function readAnswer(status: number, text: string): Attempt {
   const may_pass = transient_statuses.has(status);
   if (code !== status || typeof explain !== 'string')
     return { failure: `the answer, with HTTP status ${status}, is not from Skein's API`, may_pass };
-  const failure = String(message).replace(/&[#\w]+;/g, (entity) => entities[entity] ?? entity);
+  const failure = unescapeHtml(String(message));
   if (may_pass) return { failure, may_pass };
   // The API repeats Ganeti's text for this status, which does not mention the token.
   if (status === 401) throw new RemoteError('the token is missing, wrong, expired or revoked', status);
@@ -71,7 +64,7 @@ function readAnswer(status: number, text: string): Attempt {
 
 async function attempt(
   url: URL,
-  { token, ca }: RemoteSettings,
+  settings: RemoteSettings,
   { method, key, body, signal }: RequestOptions & { readonly method: string; readonly key: string },
 ): Promise<Attempt> {
   const slow = new AbortController();
@@ -83,17 +76,19 @@ async function attempt(
     'idempotency-key': key,
     'content-type': 'application/json',
     'content-length': String(Buffer.byteLength(json)),
-    ...(token && { authorization: `Bearer ${token}` }),
+    ...credentialHeaders(settings),
   };
   try {
     const response = await sendRequest(url, {
-      ...{ method, headers, ca, pool, body: json },
+      ...{ method, headers, pool, body: json, ...trustOf(settings) },
       signal: AbortSignal.any([slow.signal, ...(signal ? [signal] : [])]),
       onSent: () => clearTimeout(timers[0]),
     });
     return readAnswer(response.statusCode ?? 0, await decodeStream(response, input_limits.cluster_file));
   } catch (error) {
     signal?.throwIfAborted();
+    if (error instanceof RemoteError && error.status === 401 && settings.name)
+      throw new RemoteError(`the login has ended: run skein remote login ${settings.name}`, 401);
     if (error instanceof RemoteError) throw error;
     const failure = slow.signal.aborted ? String(slow.signal.reason) : (error as Error).message;
     return { failure, may_pass: !/certificate|ENOTFOUND/.test(failure) };
@@ -104,11 +99,8 @@ async function attempt(
 
 /** @throws Error if a setting is invalid */
 export function createRemoteClient(settings: RemoteSettings): RemoteClient {
-  const { token = '', timeout_ms = 120_000 } = settings;
-  let urls = settings.endpoints.map(endpointUrl);
-  if (urls.length === 0) throw new Error('no endpoint is given: name at least one node of the cluster');
-  if (/[^!-~]/.test(token))
-    throw new Error('the token is invalid: expected the line that skein token add printed');
+  const { timeout_ms = 120_000 } = settings;
+  let urls = originsOf(settings).map((origin) => new URL(origin));
   return {
     async request<T>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
       const deadline_ms = performance.now() + timeout_ms;

@@ -1,14 +1,11 @@
 /** `skein inventory`: a dynamic inventory for Ansible, from the local agent or the remote API (docs/guide/ansible.md). */
 
 import { resolve } from 'node:path';
-import { input_limits } from '../../src/text/input-limits.ts';
-import { readTextFileSync } from '../../src/text/read-file.ts';
 import { collect } from '../options/collect.ts';
 import { addExamples } from '../runtime/examples.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
-import type { Terminal } from '../runtime/terminal.ts';
 import { createRemoteClient, type RemoteClient } from './client.ts';
 import {
   hostVariables,
@@ -17,6 +14,7 @@ import {
   inventoryOf,
   isReservedName,
 } from './inventory.ts';
+import { readToken } from './login.ts';
 import { readCaFile, remoteSettings } from './settings.ts';
 
 interface Options {
@@ -34,24 +32,20 @@ interface Cells {
 const timeout_ms = 15_000;
 const help = 'skein inventory --help';
 
-function readToken(path: string): string {
-  try {
-    return readTextFileSync(path, input_limits.small_file);
-  } catch (error) {
-    throw new Error(`cannot read the token file ${path}: ${(error as Error).message}`);
-  }
-}
-
 /** Returns null if nothing names a remote cluster. */
-function remoteClient({ env, cwd }: Terminal, { endpoint, tokenFile, caFile }: Options): RemoteClient | null {
+function remoteClient(
+  { terminal: { env, cwd }, globals, remote_choice }: Session,
+  { endpoint, tokenFile, caFile }: Options,
+): RemoteClient | null {
   try {
     const settings = remoteSettings(env, {
       timeout_ms,
+      name: globals.remote ?? (endpoint ? undefined : remote_choice?.name),
       ...(endpoint && { endpoints: endpoint }),
       token: tokenFile && readToken(resolve(cwd, tokenFile)),
       ca: caFile && readCaFile(resolve(cwd, caFile)),
     });
-    if (settings.token) return createRemoteClient(settings);
+    if (settings.token || settings.name) return createRemoteClient(settings);
     if (settings.endpoints.length === 0 && (endpoint ?? tokenFile ?? caFile) === undefined) return null;
     throw new Error('the token is missing or empty: give it with --token-file or in SKEIN_API_TOKEN');
   } catch (error) {
@@ -60,7 +54,7 @@ function remoteClient({ env, cwd }: Terminal, { endpoint, tokenFile, caFile }: O
 }
 
 async function readInstances(session: Session, options: Options): Promise<readonly InventoryRow[]> {
-  const client = remoteClient(session.terminal, options);
+  const client = remoteClient(session, options);
   const { data }: Cells = client
     ? await client
         .request<Cells>('GET', `/2/query/instance?fields=${inventory_fields}`)

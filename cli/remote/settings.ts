@@ -1,19 +1,14 @@
 /** Where a workstation finds a cluster's remote API, and how it authenticates. */
 
 import { isIPv6 } from 'node:net';
+import type { OutboundRequest } from '../../src/drivers/outbound/request.ts';
 import { cleanPem } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../src/text/read-file.ts';
+import { storedSettings } from './store.ts';
+import type { RemoteSettings } from './types.ts';
 
-export interface RemoteSettings {
-  /** Each is `HOST`, `HOST:PORT` or a URL without a path. */
-  readonly endpoints: readonly string[];
-  readonly token?: string | undefined;
-  /** PEM certificates to trust instead of the workstation's CAs. */
-  readonly ca?: string | undefined;
-  /** How long a request is repeated while no node can answer it. */
-  readonly timeout_ms?: number;
-}
+export type { RemoteSettings };
 
 const default_port = 5080;
 
@@ -41,11 +36,44 @@ export function readCaFile(path: string): string {
   }
 }
 
-/** Takes each setting that is not given from the environment. @throws Error */
+/** The nodes in the order in which they are tried. @throws Error if a setting is invalid */
+export function originsOf({ endpoints, known = [], token = '' }: RemoteSettings): readonly string[] {
+  if (endpoints.length === 0) throw new Error('no endpoint is given: name at least one node of the cluster');
+  if (/[^!-~]/.test(token))
+    throw new Error('the token is invalid: expected the line that skein token add printed');
+  return [...new Set([...known, ...endpoints].map((endpoint) => endpointUrl(endpoint).origin))];
+}
+
+export function credentialHeaders({ token, session }: RemoteSettings): Record<string, string> {
+  if (token) return { authorization: `Bearer ${token}` };
+  return session ? { cookie: session.cookie, 'x-csrf-token': session.csrf_token } : {};
+}
+
+/** The pinned certificate is the last one that the server showed, which need not be a root. */
+export function trustOf({ ca, server_name }: RemoteSettings): Pick<OutboundRequest, 'ca' | 'tls'> {
+  const tls = {
+    rejectUnauthorized: true,
+    allowPartialTrustChain: true,
+    ...(server_name && { servername: server_name }),
+  };
+  return ca ? { ca, tls } : {};
+}
+
+/**
+ * Takes each setting that is not given from a stored remote, or else from the environment. The two are never mixed,
+ * because the credentials of one cluster would be sent to another.
+ * @throws Error
+ */
 export function remoteSettings(
   env: Readonly<Record<string, string | undefined>>,
   given: Partial<RemoteSettings> = {},
 ): RemoteSettings {
+  const name = given.name ?? (given.endpoints ? undefined : env['SKEIN_REMOTE'] || undefined);
+  if (name !== undefined) {
+    if (given.endpoints || given.ca)
+      throw new Error('a stored remote has its own endpoints and CA: give only one of the two');
+    return { ...given, ...storedSettings(env, name), ...(given.token && { token: given.token.trim() }) };
+  }
   const ca_file = env['SKEIN_CA_FILE'];
   const lists = given.endpoints ?? [env['SKEIN_ENDPOINTS'] ?? ''];
   return {

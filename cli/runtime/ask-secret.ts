@@ -7,17 +7,17 @@ import type { Terminal } from './terminal.ts';
 /** Picks the secret from piped text. */
 type Picker = (text: string) => string | null;
 
-async function typedLine(terminal: Terminal, prompt: string): Promise<string | null> {
+async function typedLine(terminal: Terminal, prompt: string, hidden = true): Promise<string | null> {
   const { createInterface } = await import('node:readline');
   // On a terminal, readline switches the echo off, and it has no output to write its own echo to.
-  const lines = createInterface({ input: terminal.stdin, terminal: true, historySize: 0 });
+  const lines = createInterface({ input: terminal.stdin, terminal: hidden, historySize: 0 });
   terminal.err(prompt);
   const line = await new Promise<string | null>((resolve) => {
     lines.once('line', resolve);
     lines.once('close', () => resolve(null));
   });
   lines.close();
-  terminal.err('\n');
+  if (hidden) terminal.err('\n');
   return line;
 }
 
@@ -60,4 +60,9 @@ export async function askNewPassword(terminal: Terminal): Promise<string> {
   if (terminal.stdin_is_tty && password !== (await ask(terminal, 'Repeat the password: ', passwordLine)))
     throw new CliError('the passwords differ: nothing was changed', 'the same command again');
   return password;
+}
+
+/** Reads a line that is no secret, and that the terminal shows. It is empty if the input ends. */
+export async function askLine(terminal: Terminal, prompt: string): Promise<string> {
+  return (await typedLine(terminal, prompt, false))?.trim() ?? '';
 }

@@ -9,13 +9,17 @@ import {
 } from '../../src/node/services/api/api-client.ts';
 import type { ApiMethods, QueryKind } from '../../src/node/services/api/api-types.ts';
 import type { Row } from '../output/fields.ts';
-import { CliError } from './exit-status.ts';
+import { chooseRemote, type RemoteChoice } from '../remote/choose.ts';
+import type { RemoteConnection } from '../remote/connection.ts';
+import { whyLocal } from '../remote/local-commands.ts';
+import { CliError, usageError } from './exit-status.ts';
 import { locateAgent } from './locate-agent.ts';
 import type { Terminal } from './terminal.ts';
 
 export interface GlobalOptions {
   readonly socket?: string;
   readonly on?: string;
+  readonly remote?: string;
   readonly json?: boolean;
   /** Called by the name of a program of Ganeti's: speaks its words. */
   readonly ganeti?: boolean;
@@ -32,6 +36,8 @@ export class Session {
   readonly globals: GlobalOptions;
   /** The program, and the words of its command: `gnt-node`, `add`. */
   readonly called: readonly string[];
+  /** It is null for the local agent, and until {@link prepare} has run. That happens before a command begins. */
+  remote: RemoteConnection | null = null;
   private client: Promise<ApiClient> | null = null;
   private ended = false;
 
@@ -46,9 +52,49 @@ export class Session {
     return locateAgent({ socket, on, env: this.terminal.env, cwd: this.terminal.cwd });
   }
 
+  get remote_choice(): RemoteChoice | null {
+    const { socket, on, remote } = this.globals;
+    return chooseRemote(remote, { socket, on, env: this.terminal.env, cwd: this.terminal.cwd });
+  }
+
+  /** Loads the remote, if the command goes to one. @throws CliError */
+  async prepare(): Promise<void> {
+    try {
+      const choice = this.remote === null ? this.remote_choice : null;
+      if (choice === null) return;
+      const reason = whyLocal(this.called);
+      if (reason !== undefined)
+        throw usageError(
+          `${this.called.join(' ')} must run on a host of the cluster, because ${reason}`,
+          'the same command as root on a host',
+        );
+      const { remoteSettings } = await import('../remote/settings.ts');
+      const { RemoteConnection } = await import('../remote/connection.ts');
+      this.remote = new RemoteConnection(remoteSettings(this.terminal.env, choice));
+    } catch (error) {
+      throw error instanceof CliError ? error : usageError((error as Error).message, 'skein remote list');
+    }
+  }
+
+  /** A local agent knows it without a quorum, and a remote one tells it to every caller. */
+  async clusterName(): Promise<string> {
+    await this.prepare();
+    if (this.remote)
+      return (await this.remote.json<{ cluster_name: string }>('GET', '/skein/v1/session')).cluster_name;
+    const { rows } = await this.call('query', { resource: 'cluster', fields: ['name'], stale: true });
+    return String(rows[0]?.['name']);
+  }
+
+  private async open(): Promise<ApiClient> {
+    await this.prepare();
+    return this.remote
+      ? (await import('../remote/calls.ts')).remoteApi(this.remote)
+      : connectApi(this.socket_path);
+  }
+
   /** The connection; made again after {@link disconnect}. */
   connect(): Promise<ApiClient> {
-    this.client ??= connectApi(this.socket_path);
+    this.client ??= this.open();
     return this.client;
   }
 
@@ -163,7 +209,7 @@ export class Session {
       connected.close();
     } catch (error) {
       // A connection that was never made needs no closing; whoever asked for it was told.
-      if (!(error instanceof ApiCallError)) throw error;
+      if (!(error instanceof ApiCallError || error instanceof CliError)) throw error;
     }
   }
 
@@ -177,5 +223,8 @@ export class Session {
 /** A first attempt that finds no agent is an answer; one that did and lost it is not. */
 function mayRetry(error: unknown, attempt: number): boolean {
   if (!(error instanceof ApiCallError)) return false;
-  return error.code === 'unknown-outcome' || (error.code === 'unavailable' && attempt > 0);
+  return (
+    error.code === 'unknown-outcome' ||
+    ((error.code === 'unavailable' || error.code === 'no-quorum') && attempt > 0)
+  );
 }

@@ -79,6 +79,12 @@ export function jobReason(session: Session, options: SubmitOptions): [string, st
   return reason;
 }
 
+/** On a host, the kernel saves the 8 ms that node:crypto takes to load. */
+function newRequestId({ remote }: Session): string {
+  if (remote !== null || process.platform !== 'linux') return crypto.randomUUID();
+  return process.getBuiltinModule('node:fs').readFileSync('/proc/sys/kernel/random/uuid', 'latin1').trim();
+}
+
 /** Submits one job for each list of opcodes and, unless --submit, waits for all. */
 export async function submitJobs(
   session: Session,
@@ -92,11 +98,7 @@ export async function submitJobs(
   if (!options.quiet) await warnOfUserData(session, jobs.flat());
   const own_jobs = await jobsWithOwnTemplates(session, jobs);
   const answer = await session.callAgain('submit', {
-    // Not by node:crypto, which takes 8 ms to load: a tenth of a command.
-    request_id: process
-      .getBuiltinModule('node:fs')
-      .readFileSync('/proc/sys/kernel/random/uuid', 'latin1')
-      .trim(),
+    request_id: newRequestId(session),
     jobs: own_jobs.map((ops) => ({
       ops: ops.map((op) => ({ ...op, ...options.params, ...(options.dryRun ? { dry_run: true } : {}) })),
       ...(priority === null ? {} : { priority }),

@@ -14,6 +14,9 @@ import { localUserReason } from '../../runtime/local-user.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import { Session } from '../../runtime/session.ts';
 
+const attach_timeout_ms = 30_000;
+const reconnect_pause_ms = 1_000;
+
 interface ConsoleOptions {
   readonly showCmd?: boolean;
   readonly log?: boolean;
@@ -123,12 +126,12 @@ async function attach(session: Session, name: string, options: ConsoleOptions): 
     );
   const { terminal } = session;
   const client = await session.connect();
-  const { result, stream } = await client.attachConsole(name, 30_000);
+  let { result, stream } = await client.attachConsole(name, attach_timeout_ms);
   const typing = options.stdin && !options.follow;
   if (typing && terminal.stdin_is_tty)
     terminal.err(`Connected to ${name} on ${result.node}. Press Ctrl-] to exit.\r\n`);
 
-  const done = Promise.withResolvers<'guest' | 'user'>();
+  const done = Promise.withResolvers<'user'>();
   const typed = new EscapeFilter();
   const onTyped = (bytes: Uint8Array): void => {
     const { send, leave } = typed.push(bytes);
@@ -137,20 +140,36 @@ async function attach(session: Session, name: string, options: ConsoleOptions): 
   };
   const undo = terminal.onInterrupt(() => done.resolve('user'));
   const timer = seconds === null ? null : setTimeout(() => done.resolve('user'), seconds * 1000);
-  stream.onData((bytes) => terminal.out(bytes));
-  stream.onClose(() => done.resolve('guest'));
+  let has_left = false;
+  async function relay(): Promise<'guest'> {
+    while (!has_left) {
+      stream.onData((bytes) => terminal.out(bytes));
+      await new Promise<void>((resolve) => stream.onClose(resolve));
+      const failure = has_left ? null : stream.failure?.();
+      if (!failure) break;
+      if (failure.code !== 'unavailable') throw failure;
+      terminal.err(`\r\nskein: ${failure.message}; reconnecting\r\n`);
+      await new Promise((resolve) => setTimeout(resolve, reconnect_pause_ms));
+      ({ stream } = await client.attachConsole(name, attach_timeout_ms));
+    }
+    stream.close();
+    return 'guest';
+  }
   if (typing) {
     if (terminal.stdin_is_tty) terminal.stdin.setRawMode?.(true);
     terminal.stdin.on('data', onTyped);
     terminal.stdin.resume();
   }
   try {
-    if (result.started_paused) await wake(session, name);
-    const who = await done.promise;
+    const [who] = await Promise.all([
+      Promise.race([done.promise, relay()]),
+      result.started_paused && wake(session, name),
+    ]);
     if (typing && terminal.stdin_is_tty)
       terminal.err(`\r\n${who === 'guest' ? 'The guest closed the console' : 'Disconnected'}.\r\n`);
     return exit_status.ok;
   } finally {
+    has_left = true;
     undo();
     if (timer) clearTimeout(timer);
     if (typing) {

@@ -37,7 +37,8 @@ async function follow(session: Session, since: number, state: { readonly ended: 
       const pause_ms = retry_pauses_ms[attempt];
       const lost =
         error instanceof ApiCallError &&
-        (error.code === 'unknown-outcome' || (error.code === 'unavailable' && attempt > 0));
+        (error.code === 'unknown-outcome' ||
+          (['unavailable', 'no-quorum'].includes(error.code) && attempt > 0));
       if (!lost || pause_ms === undefined) throw error;
       session.terminal.err(`skein: ${error.message}; reconnecting in ${pause_ms / 1000} s\n`);
       await session.disconnect();

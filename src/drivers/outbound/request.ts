@@ -5,7 +5,7 @@ import { type IncomingMessage, request } from 'node:http';
 import type { Agent } from 'node:https';
 import { connect, type Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
-import { connect as connectTls } from 'node:tls';
+import { type ConnectionOptions, connect as connectTls, type TLSSocket } from 'node:tls';
 import { hostOf, type ProxyServer, portOf, proxyFor, proxyUrl } from './proxy-choice.ts';
 import { askHttpProxy, askSocksProxy, connectToProxy, proxyHeaders, tlsNames } from './proxy-connection.ts';
 import { hostTrust } from './site-settings.ts';
@@ -14,15 +14,18 @@ export interface OutboundRequest {
   readonly headers: Readonly<Record<string, string>>;
   /** The default is POST with a body, and GET without one. */
   readonly method?: string;
-  readonly body?: string;
+  readonly body?: string | Uint8Array;
   /** Replaces the host's CAs for the server. */
   readonly ca?: string | undefined;
+  readonly tls?: Pick<ConnectionOptions, 'servername' | 'allowPartialTrustChain' | 'rejectUnauthorized'>;
   /** Keeps direct HTTPS connections open for later requests. */
   readonly pool?: Agent;
   /** Ends the connection at any stage. The caller sets the time limit with it. */
   readonly signal: AbortSignal;
   /** Called when the connection is established and the request has been written. */
   readonly onSent?: () => void;
+  /** Called when the connection is established. Until then, the server cannot have received anything. */
+  readonly onConnected?: () => void;
 }
 
 /** The error for a name with several addresses has no message. */
@@ -42,13 +45,34 @@ async function throughProxy(proxy: ProxyServer, url: URL, signal: AbortSignal): 
   }
 }
 
+async function trustFor(
+  url: URL,
+  { ca, tls }: Pick<OutboundRequest, 'ca' | 'tls'>,
+): Promise<ConnectionOptions | false> {
+  return url.protocol === 'https:' && { ...(ca ? { ca } : { secureContext: await hostTrust() }), ...tls };
+}
+
+/** Opens a connection for another protocol than plain requests. The socket is still connecting. */
+export async function connectTo(
+  url: URL,
+  options: Pick<OutboundRequest, 'ca' | 'tls' | 'signal'>,
+): Promise<Socket> {
+  const [proxy, trust] = [proxyFor(url), await trustFor(url, options)];
+  const server = { ...tlsNames(hostOf(url)), port: portOf(url) };
+  const socket = proxy && trust ? await throughProxy(proxy, url, options.signal) : undefined;
+  return addAbortSignal(
+    options.signal,
+    trust ? connectTls({ ...server, ...trust, socket }) : connect(server),
+  );
+}
+
 /** Resolves when the headers of the answer have arrived. It follows no redirect. */
 export async function sendRequest(
   url: URL,
-  { method, headers, body, ca, pool, signal, onSent }: OutboundRequest,
+  { method, headers, body, pool, signal, onSent, onConnected, ...security }: OutboundRequest,
 ): Promise<IncomingMessage> {
   const proxy = proxyFor(url);
-  const trust = url.protocol === 'https:' && (ca ? { ca } : { secureContext: await hostTrust() });
+  const trust = await trustFor(url, security);
   const socket = proxy === null ? undefined : await throughProxy(proxy, url, signal);
   const server = { ...tlsNames(hostOf(url)), port: portOf(url) };
   // Most proxies allow CONNECT only to port 443, so they get a plain request with the whole URL.
@@ -71,6 +95,10 @@ export async function sendRequest(
       ...(pool && trust && !proxy && { protocol: 'https:', agent: pool, ...server, ...trust }),
       signal,
     })
+      .on('socket', (used) => {
+        if (trust ? (used as TLSSocket).authorized : !used.connecting) onConnected?.();
+        else used.once(trust ? 'secureConnect' : 'connect', () => onConnected?.());
+      })
       .on('finish', () => onSent?.())
       .on('response', resolve)
       .on('error', (error) => reject(new Error(reasonOf(error))))

@@ -21,7 +21,7 @@ const expectations = {
     POST /2/instances/{name}/reboot /2/instances/{name}/reinstall /2/instances/{name}/disk/{#disk}/grow
     PUT /2/instances/{name}/startup /2/instances/{name}/shutdown /2/instances/{name}/rename /2/instances/{name}/modify
     GET,PUT,DELETE /2/instances/{name}/tags ~/firewalls/{name} ~/uploads/{id}
-    POST ~/uploads/{id}/finish
+    POST ~/uploads/{id}/finish ~/calls/{method}
     GET /2/instances/{name}/console ~/instances/{name}/history ~/instances/{name}/console ~/instances/{name}/why
     GET /2/jobs/{#id}/wait ~/jobs/{#id}/events ~/jobs/{#id}/why ~/instance-choices ~/firewall-check`,
   /** It is refused for every object, in the same words. */
@@ -91,6 +91,7 @@ function bodiesFor({ name, instance }: Owner): Readonly<Record<string, unknown>>
     'PUT /2/query/{name}': { fields: ['name'] },
     'GET /2/jobs/{#id}/wait': { fields: ['ops'] },
     'POST ~/jobs': { ops: [{ OP_ID: 'OP_INSTANCE_SHUTDOWN', instance_name: instance }] },
+    'POST ~/calls/{method}': { instance, attach: false },
     'POST ~/firewalls': { name: 'new', project: name },
     'PUT ~/firewalls/{name}': { description: 'changed' },
     'POST ~/tokens': { name: 'new', project: name, role: 'viewer' },
@@ -111,6 +112,7 @@ function objectFor(path: string, { name, instance, job, upload }: Owner): string
     instances: instance,
     jobs: String(job),
     uploads: upload,
+    calls: 'instance.console',
     nodes: 'n1',
     query: 'instance',
   };
@@ -167,6 +169,10 @@ export const refused_methods: readonly string[] = `
   filter.set filter.delete job.watch job.hold token.create token.revoke token.list user.add user.set user.remove user.list
   realm.add realm.set realm.remove realm.grant realm.revoke realm.list firewall.status storage.pools node.log
   alert.target-add alert.target-set alert.target-list alert.target-remove alert.test site.list site.status
-  site.compare`
+  site.compare backup.browse backup.extract instance.console instance.console-log cluster.info acme.status queue.info
+  cluster.time filter.list cluster.capacity placement.cluster ha.status raft.status status acme.enable acme.renew
+  acme.disable config-backup.set config-backup.list site.remove queue.drain job.autoarchive job.priority job.archive
+  user.totp-offer ha.disarm ha.lift-brake ha.arm node.vouch-look node.vouch raft.transfer site.set config.get
+  node.report alert.list config-backup.restore site.add site.join realm.test`
   .trim()
   .split(/\s+/);

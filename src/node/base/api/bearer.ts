@@ -7,6 +7,7 @@ import {
   type RightVerb,
   right_kinds,
 } from '../../../config/access/api-token.ts';
+import { missingRight } from '../../../config/access/grants.ts';
 import type { StateView } from '../../../config/api.ts';
 import type { ApiToken } from '../../../config/model.ts';
 import type { Role } from '../../../config/projects/project-schemas.ts';
@@ -100,3 +101,28 @@ export const readsPlans = needs(['node', 'instance'], 'read', 'plans and failove
 
 export const readsInstance: AccessRule<{ instance: string }> = (who, { instance }, pass) =>
   pass({ instance: pinned(who, 'instance', 'read', instance) });
+
+export const readsCluster = needs(['cluster'], 'read', 'the cluster');
+export const readsHosts = needs(['cluster', 'node', 'instance'], 'read', 'the state of the hosts');
+export const modifiesCluster = needs(['cluster'], 'modify', 'administration');
+
+/** For an administrator who may also read everything. */
+export function inspectsCluster<P>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> {
+  return modifiesCluster(who, params, () => needs('*', 'read', 'the whole configuration')(who, params, pass));
+}
+
+/** For an administrator who may also take the data of every guest. */
+export function readsGuestData<P>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> {
+  needAll(who, 'instance', 'export', 'the files of guests');
+  return modifiesCluster(who, params, pass);
+}
+
+/** For calls that give lasting access to everything. No credential may create access that outlives it. */
+export function ownsCluster<P>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> {
+  const { name, rights, expires, owner } = who.token;
+  const missing = missingRight({ rights, is_token: !who.is_user }, { rights: ['*:*'], is_token: false });
+  if (missing === null && typeof expires !== 'number' && owner === undefined) return pass(params);
+  const why =
+    missing === null ? 'is neither a local user nor a token that never expires' : `lacks ${missing}`;
+  throw new HttpError(403, `Forbidden: this grants lasting access to the whole cluster, and ${name} ${why}`);
+}

@@ -5,6 +5,7 @@ import * as is from '../../../config/field-schemas.ts';
 import type { BackupDisk, BackupFilesDriver, FileRequest } from '../../../drivers/backup-files/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
 import { type ApiContext, ApiFailure } from '../../base/api/api-server.ts';
+import { readsGuestData } from '../../base/api/bearer.ts';
 import { clusterMethod } from '../../base/api/method.ts';
 import type { Member } from '../../base/member-types.ts';
 import { needBackup, readCatalog } from './catalog.ts';
@@ -67,7 +68,7 @@ function fileMethod<T>(
 ) {
   return clusterMethod({
     params,
-    access: 'root',
+    access: readsGuestData,
     async run(member, asked, ctx): Promise<T> {
       try {
         const driver = member.drivers.backup_files;

@@ -159,7 +159,7 @@ export const backup_methods = {
         return pass({ ...params, projects: [...who.roles.keys()] });
       const own_only = !mayAll(who, 'cluster', 'modify');
       if (params.instance !== undefined)
-        return pass({ instance: pinned(who, 'instance', 'read', params.instance), own_only });
+        return pass({ ...params, instance: pinned(who, 'instance', 'read', params.instance), own_only });
       needAll(who, 'instance', 'read', 'the backups of all instances');
       return pass({ ...params, own_only });
     },

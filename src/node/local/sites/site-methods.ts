@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
-import { needs } from '../../base/api/bearer.ts';
+import { modifiesCluster, needs, ownsCluster } from '../../base/api/bearer.ts';
 import { propose } from '../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../base/api/method.ts';
 import { readState } from '../../base/api/read-state.ts';
@@ -34,7 +34,7 @@ async function readSite(member: Member, name: string): Promise<SiteRow> {
 export const site_methods = {
   'site.add': clusterMethod({
     params: newSite.extend({ expires_s: z.int().min(1).max(604_800).default(3_600) }),
-    access: 'root',
+    access: ownsCluster,
     help: 'skein site add --help',
     async run(member, wanted, { signal }): Promise<{ site: SiteRow; token: string; cluster_name: string }> {
       const { state, env } = member;
@@ -55,7 +55,7 @@ export const site_methods = {
   }),
   'site.join': clusterMethod({
     params: newSite.extend({ token: z.string().max(8_192) }),
-    access: 'root',
+    access: ownsCluster,
     help: 'skein site join --help',
     async run(member, { token, ...wanted }, { signal }): Promise<SiteRow> {
       await readState(member, false);
@@ -65,7 +65,7 @@ export const site_methods = {
   }),
   'site.set': clusterMethod({
     params: givenSettings.extend({ name: z.string() }),
-    access: 'root',
+    access: modifiesCluster,
     help: 'skein site modify --help',
     async run(member, { name, ...changes }): Promise<SiteRow> {
       await readSite(member, name);
@@ -76,7 +76,7 @@ export const site_methods = {
   }),
   'site.remove': clusterMethod({
     params: z.object({ name: z.string() }),
-    access: 'root',
+    access: modifiesCluster,
     async run(member, { name }): Promise<SiteRow> {
       const site = await readSite(member, name);
       await propose(member, { type: 'site-remove', time: member.env.wall_s(), name });

@@ -7,10 +7,10 @@ import { expandPresets } from '../../../config/access/api-token.ts';
 import { type Holder, missingRight } from '../../../config/access/grants.ts';
 import { localRoles, rightsCoverRole } from '../../../config/access/member-roles.ts';
 import type { Role } from '../../../config/projects/project-schemas.ts';
-import { type Bearer, hasRole, mayAll, needs, type Pass } from '../../base/api/bearer.ts';
+import { type Bearer, hasRole, mayAll, modifiesCluster, type Pass } from '../../base/api/bearer.ts';
 import { HttpError, shortened } from '../../base/api/http-error.ts';
 
-export const administers = needs(['cluster'], 'modify', 'administration');
+export const administers = modifiesCluster;
 
 interface Named {
   readonly name: string;

@@ -20,8 +20,9 @@ export async function guardRows<P extends { what: QueryKind; fields?: readonly s
   params: P,
   pass: Pass<P>,
 ): Promise<unknown> {
-  const { what, fields = [] } = params;
+  const { what } = params;
   async function only(field: string, keep: (value: unknown) => boolean) {
+    const { fields = resources[what].whole } = params;
     const found = (await pass({ ...params, fields: [field, ...fields] })) as QueryAnswer;
     const data = found.data.filter(([cell]) => keep(cell?.[1])).map((row) => row.slice(1));
     return { ...found, fields: found.fields.slice(1), data };

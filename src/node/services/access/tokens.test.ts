@@ -167,6 +167,7 @@ test('no resource serves a token whose rights are about something else', async (
   for (const { method, path } of resources.filter(({ own_account }) => !own_account)) {
     const filled = path
       .replace('query/{name}', 'query/node')
+      .replace('{method}', 'queue.info')
       .replace(/\{#\w+\}/, '1')
       .replace(/\{\w+\}/, 'db.bank');
     const line = `${method} ${filled}?fields=name&output_fields=name&storage_type=file&name=a&node=a`;

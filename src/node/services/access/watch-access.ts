@@ -9,7 +9,7 @@ export interface WatchDeps {
   onApplied?(handler: () => void): () => void;
 }
 
-interface Watch {
+export interface Watch {
   readonly client: { recheck(): void };
   /** Authorizes the request again. It notices an expiry, a changed users file, and that this node is cut off. */
   admit(): Promise<unknown>;

@@ -11,6 +11,7 @@ import {
 import * as is from '../../../config/field-schemas.ts';
 import { makeAccountKey } from '../../../drivers/acme/account-key.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
+import { modifiesCluster, readsCluster } from '../../base/api/bearer.ts';
 import { propose } from '../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../base/api/method.ts';
 import { readState } from '../../base/api/read-state.ts';
@@ -64,7 +65,7 @@ export const acme_methods = {
   'acme.enable': clusterMethod({
     params: z.object({ settings, binding, agree_tos: z.literal(true) }),
     help: 'skein cluster acme enable --help',
-    access: 'root',
+    access: modifiesCluster,
     async run(member, { settings, binding }) {
       await readState(member, false);
       const taken = settings.domains.find((name) => isNodeName(member, name));
@@ -90,7 +91,7 @@ export const acme_methods = {
   }),
   'acme.status': clusterMethod({
     params: z.object({ stale: z.boolean().default(false) }),
-    access: 'root',
+    access: readsCluster,
     async run(member, { stale }): Promise<AcmeStatus | { readonly enabled: false }> {
       await readState(member, stale);
       const acme = member.state.get('acme', acme_key);
@@ -99,7 +100,7 @@ export const acme_methods = {
   }),
   'acme.renew': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: modifiesCluster,
     async run(member) {
       await propose(member, { type: 'acme-renew', time: member.env.wall_s() });
       return null;
@@ -107,7 +108,7 @@ export const acme_methods = {
   }),
   'acme.disable': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: modifiesCluster,
     async run(member) {
       await propose(member, { type: 'acme-disable', time: member.env.wall_s() });
       return null;

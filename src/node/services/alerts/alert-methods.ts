@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { type AlertTarget, severity } from '../../../config/alerts/alert-schemas.ts';
 import type { Message, NotifySettings } from '../../../drivers/notify/types.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
+import { inspectsCluster } from '../../base/api/bearer.ts';
 import { propose } from '../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../base/api/method.ts';
 import { readState } from '../../base/api/read-state.ts';
@@ -115,7 +116,7 @@ export const alert_methods = {
   /** Needs no leader. `raised` has the ids of the problems that have become alerts. */
   'alert.list': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: inspectsCluster,
     async run({ member, collector }: AlertDeps): Promise<AlertListing> {
       const { problems, problems_omitted, stale_s } = await readHealth(member, collector);
       const raised = problems

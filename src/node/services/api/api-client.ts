@@ -31,6 +31,11 @@ export interface CallOptions {
   readonly onEvent?: (event: unknown) => void;
 }
 
+export interface ConsoleStream extends ByteStream {
+  /** Why it has closed, unless the guest closed it. With the code `unavailable`, another node may serve it. */
+  failure?(): ApiCallError | null;
+}
+
 export interface ApiClient {
   /** Calls a method. Rejects with {@link ApiCallError}. Calls may overlap. */
   call<M extends keyof ApiMethods>(
@@ -42,7 +47,7 @@ export interface ApiClient {
   attachConsole(
     instance: string,
     timeout_ms: number,
-  ): Promise<{ readonly result: ApiMethods['instance.console']['result']; readonly stream: ByteStream }>;
+  ): Promise<{ readonly result: ApiMethods['instance.console']['result']; readonly stream: ConsoleStream }>;
   /** What the agent had to say beside its last answer; '' for nothing. */
   notice?(): string;
   /** Ends the connection; calls that wait end with `unknown-outcome`. */
@@ -57,7 +62,7 @@ interface Pending {
   readonly raw: boolean;
 }
 
-interface Line {
+export interface Line {
   readonly id?: number;
   readonly result?: unknown;
   readonly error?: ApiError;
@@ -223,7 +228,7 @@ function isAttached(result: unknown): boolean {
 const newline = Buffer.from('\n');
 
 /** Splits a byte stream into lines without ever copying what it has already seen. */
-class LineDecoder {
+export class LineDecoder {
   private chunks: Buffer[] = [];
   private bytes = 0;
   private lines: Buffer[] = [];

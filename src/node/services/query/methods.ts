@@ -4,7 +4,7 @@ import * as z from 'zod';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Present } from '../../../ganeti/trial.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
-import { needs } from '../../base/api/bearer.ts';
+import { inspectsCluster, needs, readsCluster } from '../../base/api/bearer.ts';
 import { clusterMethod, no_params } from '../../base/api/method.ts';
 import { readState } from '../../base/api/read-state.ts';
 import { version } from '../../base/host/version.ts';
@@ -169,7 +169,7 @@ export const query_methods = {
   /** The cluster as Ganeti tells of it (`/2/info` of the remote API). */
   'cluster.info': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: readsCluster,
     async run(member): Promise<Readonly<Record<string, unknown>>> {
       await readState(member, false);
       const master = member.state
@@ -181,7 +181,7 @@ export const query_methods = {
   /** The configuration as it is stored, without jobs and tokens. Linearizable. */
   'config.get': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: inspectsCluster,
     async run(member): Promise<Present> {
       const { state } = member;
       await readState(member, false);

@@ -14,7 +14,7 @@ export const public_opcodes: readonly string[] = [...opcodes.values()]
   .sort();
 
 /** With these, a job would pass for one of the cluster's own. */
-const internal_params = ['skein_repair', 'skein_if_ended', 'admin_state_source'];
+export const internal_params = ['skein_repair', 'skein_if_ended', 'admin_state_source'];
 
 /** The JSON Schema of what {@link readPublicOpcode} accepts for this opcode. */
 export function publicOpcodeSchema(id: string): object {
@@ -35,8 +35,12 @@ export function readPublicOpcode(given: unknown): OpInput {
   const op = fillOpcode(id, params, {});
   const internal = internal_params.find((name) => Object.hasOwn(op, name));
   if (internal) throw new HttpError(403, `Forbidden: the parameter ${internal} is internal`);
-  // The check of rights looks the object up by its kind.
-  if (id.startsWith('OP_TAGS_') && !tagged_kinds.includes(op['kind']))
-    throw new HttpError(400, `Invalid kind ${shortened(op['kind'])}: expected ${tagged_kinds.join(', ')}`);
+  checkTagKind(op);
   return op;
+}
+
+/** The check of rights looks the tagged object up by its kind. @throws HttpError 400 */
+export function checkTagKind(op: OpInput): void {
+  if (op.OP_ID.startsWith('OP_TAGS_') && !tagged_kinds.includes(op['kind']))
+    throw new HttpError(400, `Invalid kind ${shortened(op['kind'])}: expected ${tagged_kinds.join(', ')}`);
 }

@@ -13,6 +13,7 @@ import { keepSweepingUploads } from '../../local/images/uploads.ts';
 import { accountDeps } from '../access/account-deps.ts';
 import { Sessions } from '../access/sessions.ts';
 import { openUsersFile } from '../access/users-file.ts';
+import { haNotice } from '../api/agent-status.ts';
 import { type ConsoleKind, openConsoleStream } from '../api/methods/console-methods.ts';
 import { createClusterApi } from './cluster-api.ts';
 import type { AuditDeps } from './request-audit.ts';
@@ -54,6 +55,7 @@ export function runRapi(
     openConsole: (uuid: string, kind: ConsoleKind) => openConsoleStream(member, uuid, kind),
     state: () => readState(member, false).then(() => member.state),
     require_authentication,
+    notice: () => haNotice(member),
   };
   let server: RapiServer | null = null;
   let shown = '';

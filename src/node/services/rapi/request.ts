@@ -21,14 +21,20 @@ export interface RapiRequest {
   readonly signal: AbortSignal;
   /** The age of the local replica if the credentials were checked against it (see `stale_ok`); otherwise null. */
   readonly stale_ms: number | null;
+  /** Returns what the user of a command should know about the cluster, or an empty text. */
+  readonly notice?: (() => string) | undefined;
   /** For the routes that deal with the caller's session and rights. */
   readonly access: {
     readonly sessions: Sessions | undefined;
     /** Null if the request has no credentials. */
     readonly caller: Caller | null;
+    /** Identifies the caller, also among earlier ones of the same name. */
+    readonly client?: string | null;
     /** The client's IP address. */
     readonly address: string;
     readonly headers?: IncomingHttpHeaders;
+    /** @throws HttpError if the credentials have ended, or the rights have changed */
+    recheck?(): void;
     setHeader(name: string, value: string): void;
     /** A login route tells the audit trail whom it has logged in. It passes `failed` if it refuses the login without throwing. */
     noteLogin?(outcome: { readonly user: string } | 'failed'): void;

@@ -1,6 +1,7 @@
 /** The whole table, and how a request finds its row. */
 
 import { HttpError } from '../../base/api/http-error.ts';
+import { call_resource } from './calls/call-route.ts';
 import { describeApi } from './openapi.ts';
 import { get, type Resource } from './resource.ts';
 import { admin_resources } from './routes/admin/index.ts';
@@ -48,6 +49,7 @@ export const resources: readonly Resource[] = [
   ...site_resources,
   ...upload_resources,
   submit_job,
+  call_resource,
   ...explanation_resources,
   ...plan_resources,
   ...failure_resources,

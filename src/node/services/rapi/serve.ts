@@ -10,18 +10,18 @@ import { input_limits } from '../../../text/input-limits.ts';
 import { errorBody, HttpError } from '../../base/api/http-error.ts';
 import { bearerOf } from '../access/tokens.ts';
 import { realm } from '../access/users.ts';
-import { type WatchDeps, watchAccess } from '../access/watch-access.ts';
+import { type Watch, type WatchDeps, watchAccess } from '../access/watch-access.ts';
 import { openEvents, sendJson } from './answer.ts';
-import { type AuthorizeDeps, authorize, type Client } from './authorize.ts';
+import { type AuthorizeDeps, authorize } from './authorize.ts';
 import { isFromPage, refuseForeign, refuseForeignOrigin, sessionSecretOf } from './browser-guards.ts';
 import { toHttpError } from './cluster-api.ts';
 import { QueryArgs, type RapiRequest } from './request.ts';
 import { type AuditDeps, RequestAudit } from './request-audit.ts';
-import type { SendEvent } from './resource.ts';
 import { route } from './resources.ts';
 
 export interface ServeDeps extends AuthorizeDeps, AuditDeps, WatchDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'uuid' | 'wall_s'>;
+  readonly notice?: RapiRequest['notice'];
 }
 
 function bodyRefused({ message, too_large }: TextError): HttpError {
@@ -106,7 +106,10 @@ export async function serve(
       last_event_id: message.headers['last-event-id']?.toString() ?? null,
       signal: gone.signal,
       stale_ms: client.stale_ms,
+      notice: deps.notice,
       access: {
+        client: user,
+        recheck: client.recheck,
         sessions: deps.sessions,
         caller: client.caller,
         address: message.socket.remoteAddress ?? '',
@@ -118,11 +121,16 @@ export async function serve(
       },
     };
     audit.body = request.body;
-    if (resource.waits || resource.events) onWait();
+    if (resource.waits || resource.events || resource.respond) onWait();
     const answer = await resource.answer(request, cluster);
+    const { events, respond } = resource;
+    const watch = { client, admit, beat: () => undefined };
+    if (respond) return await stream(deps, watch, () => respond(request, cluster, response), response);
     await audit.succeeded(answer);
-    const { events } = resource;
-    if (events) return await stream(deps, (send) => events(request, cluster, send), client, admit, response);
+    if (events) {
+      const { send, beat } = openEvents(response);
+      return await stream(deps, { ...watch, beat }, () => events(request, cluster, send), response);
+    }
     if (user && resource.opcodes.length > 0)
       deps.env.log('info', 'job submitted through the remote API', { user, method, path, job: answer });
     if (resource.text_type) response.writeHead(200, { 'content-type': resource.text_type }).end(answer);
@@ -155,18 +163,19 @@ export async function serve(
   }
 }
 
+/** Lets `write` run for as long as the caller has the right to it. */
 async function stream(
   deps: ServeDeps,
-  events: (send: SendEvent) => Promise<void>,
-  client: Client,
-  admit: () => Promise<unknown>,
+  watch: Omit<Watch, 'onLost'>,
+  write: () => Promise<void>,
   response: ServerResponse,
 ): Promise<void> {
-  const { send, beat } = openEvents(response);
   const refused = Promise.withResolvers<never>();
-  const stop = watchAccess(deps, { client, admit, beat, onLost: refused.reject });
+  // A short call may finish, because it may be the very change that ends the right, and an error status would deny that it ran.
+  const onLost = (error: unknown): void => void (response.headersSent && refused.reject(error));
+  const stop = watchAccess(deps, { ...watch, onLost });
   try {
-    await Promise.race([events(send), refused.promise]);
+    await Promise.race([write(), refused.promise]);
     response.end();
   } finally {
     stop();

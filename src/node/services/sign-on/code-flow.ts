@@ -53,11 +53,15 @@ export function loginPage(
   return { url: url.href, redirect_uri, challenge: { state, nonce, verifier } };
 }
 
-/** Returns the provider's login page, and the value of the cookie. */
+/**
+ * Returns the provider's login page, and the value of the cookie.
+ * @param state_prefix tells the web interface to leave the login to the command line
+ */
 export async function beginLogin(
   { deps, realms }: Sessions,
   name: string,
   origin: string,
+  state_prefix = '',
 ): Promise<{ readonly url: string; readonly sealed: string }> {
   const realm = await realms.find(name, 'oidc');
   const endpoint = await realms.endpoint(realm);
@@ -66,6 +70,7 @@ export async function beginLogin(
     realm.settings as OidcSettings,
     endpoint.href,
     origin,
+    state_prefix,
   );
   const pending: PendingLogin = {
     ...{ realm: name, realm_uuid: realm.uuid, redirect_uri },

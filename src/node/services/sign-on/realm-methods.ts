@@ -15,6 +15,7 @@ import {
 } from '../../../config/access/realm-schemas.ts';
 import type { Command } from '../../../config/commands.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
+import { ownsCluster } from '../../base/api/bearer.ts';
 import { propose } from '../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../base/api/method.ts';
 import { readState } from '../../base/api/read-state.ts';
@@ -169,7 +170,7 @@ export const realm_methods = {
   'realm.test': clusterMethod({
     params: test_params,
     // It checks passwords without the limits on failed logins.
-    access: 'root',
+    access: ownsCluster,
     run: async (member, given) => testRealm(member, await needRealm(member, given.name), given),
   }),
   'realm.list': clusterMethod({

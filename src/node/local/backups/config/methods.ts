@@ -6,6 +6,7 @@ import { cluster_key } from '../../../../config/keys.ts';
 import { createState } from '../../../../config/store/state.ts';
 import type { BackupStore } from '../../../../drivers/backup-store/types.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
+import { modifiesCluster, ownsCluster } from '../../../base/api/bearer.ts';
 import { propose } from '../../../base/api/member-calls.ts';
 import { clusterMethod } from '../../../base/api/method.ts';
 import { readState } from '../../../base/api/read-state.ts';
@@ -69,7 +70,7 @@ export function chooseBackup(backups: readonly Listed[], target: string, id?: st
 export const config_backup_methods = {
   'config-backup.set': clusterMethod({
     params: of_target.extend({ enabled: z.boolean() }),
-    access: 'root',
+    access: modifiesCluster,
     async run(member, { target, enabled }): Promise<{ schedules: readonly string[] }> {
       await propose(member, { type: 'config-backup-set', time: member.env.wall_s(), name: target, enabled });
       await readState(member, false);
@@ -81,7 +82,7 @@ export const config_backup_methods = {
   }),
   'config-backup.list': clusterMethod({
     params: of_target,
-    access: 'root',
+    access: modifiesCluster,
     async run(member, { target }): Promise<{ backups: readonly Listed[]; enabled: boolean }> {
       const { backups } = await open(member, target);
       return { backups, enabled: member.state.get('backup_targets', target)?.config_backup !== undefined };
@@ -89,7 +90,7 @@ export const config_backup_methods = {
   }),
   'config-backup.restore': clusterMethod({
     params: of_target.extend({ id: z.string().optional(), dry_run: z.boolean() }),
-    access: 'root',
+    access: ownsCluster,
     async run(member, { target, id, dry_run }) {
       const { env } = member;
       const { store, backups } = await open(member, target);

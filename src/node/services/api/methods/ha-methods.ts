@@ -6,7 +6,7 @@ import { disarmedLeft_s, loggedLease, timeOnlyReason } from '../../../../config/
 import { tooFewHosts, tooSmallPool } from '../../../../config/ha/protected.ts';
 import { meta_key } from '../../../../config/keys.ts';
 import type { HaStatus, VouchLook } from '../../../base/api/api-data.ts';
-import { readsPlans } from '../../../base/api/bearer.ts';
+import { modifiesCluster, readsCluster, readsHosts, readsPlans } from '../../../base/api/bearer.ts';
 import { needNode, propose, read_timeout_ms, submit_timeout_ms } from '../../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../../base/api/method.ts';
 import { readState } from '../../../base/api/read-state.ts';
@@ -18,7 +18,7 @@ import type { FailoverReport } from '../plan-types.ts';
 export const ha_methods = {
   'ha.status': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: readsHosts,
     async run(member): Promise<HaStatus> {
       const { state } = member;
       await readState(member, false);
@@ -43,7 +43,7 @@ export const ha_methods = {
   /** The leader's wall clock, by which timed tags end. If it has not reported one, this node's own. */
   'cluster.time': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: readsCluster,
     async run(member): Promise<{ time: number }> {
       await member.readBarrier(read_timeout_ms, true);
       const leader = member.state
@@ -65,7 +65,7 @@ export const ha_methods = {
   }),
   'ha.disarm': clusterMethod({
     params: z.object({ for_s: z.int().min(1).max(86_400) }),
-    access: 'root',
+    access: modifiesCluster,
     async run(member, { for_s }) {
       await propose(member, { type: 'ha-disarm', time: member.env.wall_s(), id: member.env.uuid(), for_s });
       return null;
@@ -74,7 +74,7 @@ export const ha_methods = {
   /** `lost`: names of the nodes that are declared so by it; null: the storm brake was not on. */
   'ha.lift-brake': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: modifiesCluster,
     async run(member) {
       // Not repeated: a new leader has seen no storm yet, and would say that there is none.
       const lost = await member.leader.call(
@@ -88,7 +88,7 @@ export const ha_methods = {
   /** Succeeds if HA is already armed. */
   'ha.arm': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: modifiesCluster,
     async run(member) {
       await readState(member, false);
       const id = member.state.get('meta', meta_key)?.disarmed?.id;
@@ -99,7 +99,7 @@ export const ha_methods = {
   /** What a manual fence confirmation would do. */
   'node.vouch-look': clusterMethod({
     params: z.object({ node: z.string().min(1) }),
-    access: 'root',
+    access: modifiesCluster,
     async run(member, { node }): Promise<VouchLook> {
       await readState(member, false);
       return vouchLook(member.state, needNode(member, node), member.env.wall_s());
@@ -116,7 +116,7 @@ export const ha_methods = {
       by: z.string().min(1).max(255),
       text: z.string().max(1_000),
     }),
-    access: 'root',
+    access: modifiesCluster,
     async run(member, given) {
       await readState(member, false);
       const node = needNode(member, given.node);

@@ -14,6 +14,7 @@ import { switchOfNode } from '../../../../config/nodes/node-switch.ts';
 import type { Finding, HostCheckSettings } from '../../../../drivers/host/host-check.ts';
 import type { AgentOptions } from '../../../base/agent-options.ts';
 import { type AgentStatus, default_host_settings } from '../../../base/api/api-data.ts';
+import { readsHosts } from '../../../base/api/bearer.ts';
 import { hostMethod, no_params } from '../../../base/api/method.ts';
 import type { Host } from '../../../base/host/host.ts';
 import type { Member } from '../../../base/member-types.ts';
@@ -150,7 +151,7 @@ export const host_methods = {
   /** This agent alone, without quorum. */
   status: hostMethod({
     params: no_params,
-    access: 'root',
+    access: readsHosts,
     run: (deps: HostDeps): Promise<AgentStatus> => agentStatus(deps),
   }),
   /** Whether this host is ready to run guests. What is not given comes from the cluster, or from the defaults. */

@@ -17,6 +17,7 @@ import type { Member } from '../../../base/member-types.ts';
 import type { ConsoleCheck, PeerResult } from '../../../base/peer-calls.ts';
 import { checkLocalConsole, localConsoleLog, openLocalConsole } from '../../../local/guests/console.ts';
 import { dryStartHere } from '../../../local/guests/dry-start.ts';
+import { consoleOf } from '../../access/console-access.ts';
 import { unknownLines } from '../../query/condition.ts';
 import { awaitLink } from '../await-link.ts';
 import { formerName } from '../former-names.ts';
@@ -33,7 +34,7 @@ export const instance_methods = {
   /** The end of what the guest has written to its serial console on its present node. */
   'instance.console-log': clusterMethod({
     params: one_instance,
-    access: 'root',
+    access: (who, { instance }, pass) => pass({ instance: consoleOf(who, instance) }),
     async run(member, { instance: name }) {
       const { node, answer } = await askOwner(member, name, 'console.log', (instance) =>
         localConsoleLog(hypervisorOf(member.drivers, instance.hypervisor), instance.name),
@@ -52,23 +53,25 @@ export const instance_methods = {
   }),
   /**
    * With `attach`, the connection becomes the console's byte stream after the answer, wherever the guest runs.
+   * A remote client attaches through a WebSocket, and uses `check` to get the same answer first.
    * `started_paused` means that the guest was started paused and has not run yet.
    */
   'instance.console': clusterMethod({
-    params: z.object({ instance: z.string().min(1), attach: z.boolean() }),
-    access: 'root',
+    params: z.object({ instance: z.string().min(1), attach: z.boolean(), check: z.boolean().optional() }),
+    access: (who, params, pass) =>
+      pass({ ...params, instance: consoleOf(who, params.instance), attach: false }),
     async run(
       member,
-      { instance: name, attach },
+      { instance: name, attach, check },
       ctx,
     ): Promise<{ node: string; kind: string; message: string; started_paused?: true }> {
       const { instance, node } = await withOwner(member, name);
       const message = `serial console of ${instance.name} on ${node.name}`;
       const where = { node: node.name, kind: 'serial', message };
-      if (attach) {
+      if (attach || check) {
         try {
-          const { stream, started_paused } = await openConsole(member, instance, node.member);
-          ctx.upgrade(stream);
+          const { started_paused } = await checkConsole(member, instance, node.member);
+          if (attach) ctx.upgrade(await openConsole(member, instance, node.member));
           if (started_paused) return { ...where, started_paused };
         } catch (error) {
           const next = instance.admin_state === 'up' ? 'info' : 'startup';
@@ -182,21 +185,24 @@ async function askOwner<M extends 'console.log' | 'instance.dry-start'>(
   }
 }
 
-/** The guest's console, from here or from the node that runs it. @throws Error that says why there is none */
-async function openConsole(
-  member: Member,
-  instance: Instance,
-  on: number,
-): Promise<ConsoleCheck & { readonly stream: ByteStream }> {
-  if (on === member.file.member) {
-    const driver = hypervisorOf(member.drivers, instance.hypervisor);
-    const check = await checkLocalConsole(member.env, driver, instance.name);
-    return { ...check, stream: await openLocalConsole(driver, instance.name) };
-  }
-  const hello = { instance: instance.uuid };
+/** @throws Error that says why the guest has no console */
+async function checkConsole(member: Member, instance: Instance, on: number): Promise<ConsoleCheck> {
+  if (on === member.file.member)
+    return checkLocalConsole(member.env, hypervisorOf(member.drivers, instance.hypervisor), instance.name);
   await awaitLink(member, on);
   // An older agent answers null.
-  const check = await member.mesh.call(on, 'console.check', hello, { timeout_ms: read_timeout_ms });
-  const started_paused = check?.started_paused === true;
-  return { started_paused, stream: await member.mesh.openStream(on, 'console', hello, read_timeout_ms) };
+  const check = await member.mesh.call(
+    on,
+    'console.check',
+    { instance: instance.uuid },
+    { timeout_ms: read_timeout_ms },
+  );
+  return { started_paused: check?.started_paused === true };
+}
+
+/** The guest's console, from here or from the node that runs it. */
+function openConsole(member: Member, instance: Instance, on: number): Promise<ByteStream> {
+  return on === member.file.member
+    ? openLocalConsole(hypervisorOf(member.drivers, instance.hypervisor), instance.name)
+    : member.mesh.openStream(on, 'console', { instance: instance.uuid }, read_timeout_ms);
 }

@@ -10,14 +10,14 @@ import { within } from '../../../../runtime/within.ts';
 import { redactUrls } from '../../../../text/redact.ts';
 import type { JobEvent } from '../../../base/api/api-data.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
-import { needAll, needs } from '../../../base/api/bearer.ts';
+import { modifiesCluster, needAll, needs } from '../../../base/api/bearer.ts';
 import { jobOf, watchJob } from '../../../base/api/job-watch.ts';
 import { propose, read_timeout_ms, submit_timeout_ms } from '../../../base/api/member-calls.ts';
 import { clusterMethod } from '../../../base/api/method.ts';
 import { readState } from '../../../base/api/read-state.ts';
 import type { Member } from '../../../base/member-types.ts';
 import type { PeerParams } from '../../../base/peer-calls.ts';
-import { hasJobRole, needJob, permitJobs } from '../../access/token-jobs.ts';
+import { hasJobRole, isOwn, needJob, permitJobs } from '../../access/token-jobs.ts';
 import { stepsUnderWay } from '../job-why.ts';
 
 /** For all names of one submission. */
@@ -59,7 +59,12 @@ const job_schema = z.object({ job: z.number().int().positive() });
 export const job_methods = {
   submit: clusterMethod({
     params: submit_schema,
-    access: (who, params, pass) => pass(permitJobs(who, params)),
+    async access(who, params, pass) {
+      // The first attempt may have created or removed the object, so its repetition could fail the check of rights.
+      const jobs = who.state.get('requests', params.request_id)?.jobs;
+      const first = jobs && who.state.get('jobs', jobKey(jobs[0]!));
+      return first && isOwn(who, first.reason) ? { jobs } : pass(permitJobs(who, params));
+    },
     async run(member, { request_id, jobs }) {
       const request = { request_id, jobs: await prepareJobs(member, jobs) };
       // The request ID makes this safe to repeat across leaders.
@@ -120,7 +125,7 @@ export const job_methods = {
   }),
   'job.priority': clusterMethod({
     params: job_schema.extend({ priority: z.number().int().min(-20).max(19) }),
-    access: 'root',
+    access: modifiesCluster,
     async run(member, { job, priority }) {
       await readState(member, false);
       jobOf(member, job);
@@ -146,7 +151,7 @@ export const job_methods = {
   }),
   'job.archive': clusterMethod({
     params: z.object({ jobs: z.array(z.number().int().positive()).min(1).max(10_000) }),
-    access: 'root',
+    access: modifiesCluster,
     async run(member, { jobs }) {
       await readState(member, false);
       for (const job of jobs) jobOf(member, job);

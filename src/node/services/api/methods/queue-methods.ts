@@ -5,7 +5,7 @@ import { meta_key } from '../../../../config/keys.ts';
 import { endedBefore } from '../../../../ops/engine/archiver.ts';
 import { byPriority } from '../../../../ops/engine/queue-rules.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
-import { needs } from '../../../base/api/bearer.ts';
+import { modifiesCluster, needs, readsCluster } from '../../../base/api/bearer.ts';
 import { clusterMethod, no_params } from '../../../base/api/method.ts';
 import { readState } from '../../../base/api/read-state.ts';
 import type { Member } from '../../../base/member-types.ts';
@@ -29,7 +29,7 @@ export const queue_methods = {
   /** In the order in which they are looked at. */
   'filter.list': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: readsCluster,
     async run(member) {
       await readState(member, false);
       return { filters: [...member.state.list('filters')].sort(byPriority) };
@@ -64,7 +64,7 @@ export const queue_methods = {
   }),
   'queue.info': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: readsCluster,
     async run(member) {
       await readState(member, false);
       const open = member.state.find('jobs', 'open');
@@ -78,7 +78,7 @@ export const queue_methods = {
   /** A drained queue takes no new jobs but the cluster's own. */
   'queue.drain': clusterMethod({
     params: z.object({ drained: z.boolean() }),
-    access: 'root',
+    access: modifiesCluster,
     async run(member, { drained }) {
       await readState(member, false);
       await propose(member, { type: 'queue-drain', time: member.env.wall_s(), drained });
@@ -88,7 +88,7 @@ export const queue_methods = {
   /** Those that ended at least so long ago, and on which no other waits. */
   'job.autoarchive': clusterMethod({
     params: z.object({ age_s: z.number().min(0) }),
-    access: 'root',
+    access: modifiesCluster,
     async run(member, { age_s }) {
       await readState(member, false);
       const jobs = endedBefore(member.state, member.env.wall_s() - age_s);

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import type { Node } from '../../../../config/model.ts';
 import type { RaftStatus } from '../../../base/api/api-data.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
+import { modifiesCluster, readsHosts } from '../../../base/api/bearer.ts';
 import { needNode, read_timeout_ms } from '../../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../../base/api/method.ts';
 import { readState } from '../../../base/api/read-state.ts';
@@ -14,13 +15,13 @@ export const raft_methods = {
   /** As the leader sees the group. */
   'raft.status': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: readsHosts,
     run: (member): Promise<RaftStatus> =>
       member.leader.call('lead.standings', {}, { timeout_ms: read_timeout_ms, repeat: true }),
   }),
   'raft.transfer': clusterMethod({
     params: z.object({ to: z.string().optional() }),
-    access: 'root',
+    access: modifiesCluster,
     async run(member, { to }) {
       await readState(member, false);
       const node = to === undefined ? undefined : needNode(member, to);

@@ -29,7 +29,7 @@ import { one_node, readLoss } from '../../../../placement/redundancy/loss.ts';
 import type { Loss } from '../../../../placement/redundancy/redundancy-model.ts';
 import type { Report, ReportOf } from '../../../../placement/reports.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
-import { readsPlans } from '../../../base/api/bearer.ts';
+import { readsHosts, readsPlans } from '../../../base/api/bearer.ts';
 import { needNode } from '../../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../../base/api/method.ts';
 import { readState } from '../../../base/api/read-state.ts';
@@ -76,7 +76,7 @@ export const report_methods = {
   /** What the cluster still holds, and what losses would do. `lost`: only that, of `n3`, `n3,n4`, `rack:r7`, `2` or `rack`. Linearizable. */
   'cluster.capacity': clusterMethod({
     params: z.object({ disk_template: z.string().optional(), lost: z.string().optional() }),
-    access: 'root',
+    access: readsHosts,
     async run(member, { disk_template, lost }): Promise<ClusterReport> {
       const { state } = member;
       await readState(member, false, true);
@@ -144,7 +144,7 @@ export const report_methods = {
   /** The cluster as the engine that places instances sees it now. Linearizable. The node that leads is the `master`. */
   'placement.cluster': clusterMethod({
     params: no_params,
-    access: 'root',
+    access: readsHosts,
     async run(member): Promise<{ cluster: PlacementCluster }> {
       await readState(member, false, true);
       const { cluster } = viewNow(member);

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { findNamed } from '../../../../ops/engine/full-names.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
+import { inspectsCluster } from '../../../base/api/bearer.ts';
 import { clusterMethod } from '../../../base/api/method.ts';
 import { awaitLink } from '../await-link.ts';
 
@@ -13,7 +14,7 @@ const peer_methods = { status: 'agent.status', host: 'agent.host-check', verify:
 export const support_methods = {
   'node.report': clusterMethod({
     params: z.object({ node: z.string(), part: z.enum(['status', 'host', 'verify']) }),
-    access: 'root',
+    access: inspectsCluster,
     async run(member, { node: name, part }, { signal }): Promise<unknown> {
       const node = findNamed(member.state.list('nodes'), name);
       if (!node)

@@ -155,12 +155,27 @@ export const session_resources: readonly Resource[] = [
     ...route(
       `POST ${session_path}/oidc/begin`,
       'Begins an OpenID Connect login: sets a cookie, and returns the login page of the provider',
-      { body: z.object({ realm: realm_name }), result: z.object({ url: z.string() }) },
-      async ({ access }, { realm }) => {
+      {
+        body: z.object({
+          realm: realm_name,
+          command_line_origin: z
+            .url({ protocol: /^https$/ })
+            .max(300)
+            .optional()
+            .describe('The `skein` command gives the address of the web interface here'),
+        }),
+        result: z.object({ url: z.string() }),
+      },
+      async ({ access }, { realm, command_line_origin }) => {
         // The server has already refused an origin that is not its own.
-        const origin = access.headers?.origin;
+        const origin = command_line_origin ?? access.headers?.origin;
         if (!origin) throw new HttpError(400, 'The Origin header is missing');
-        const { url, sealed } = await beginLogin(sessionsOf(access), realm, origin);
+        const { url, sealed } = await beginLogin(
+          sessionsOf(access),
+          realm,
+          origin,
+          command_line_origin && 'cli.',
+        );
         access.setHeader('set-cookie', cookieHeader(sign_on_cookie, sealed, flow_lifetime_s));
         return { url };
       },

@@ -1,4 +1,4 @@
-/** `/skein/v1/sites`. Clusters are paired only by root on a node, so no route handles a key. */
+/** `/skein/v1/sites`. Clusters are paired through the route of calls. */
 
 import * as z from 'zod';
 import { HttpError } from '../../../base/api/http-error.ts';

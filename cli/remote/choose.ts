@@ -1,0 +1,36 @@
+/** Decides whether a command goes to a remote cluster. Every command loads this, so it imports no network code. */
+import { existsSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { usageError } from '../runtime/exit-status.ts';
+import { default_socket, type Whereabouts } from '../runtime/locate-agent.ts';
+import { defaultRemote } from './store.ts';
+
+/** Without a name, the environment has the settings. */
+export interface RemoteChoice {
+  readonly name: string | undefined;
+}
+
+/** A host remains one while its agent is down. Its commands must not reach another cluster then. */
+const host_paths = [dirname(default_socket), '/var/lib/skein'];
+
+/** Returns null for the local agent. @throws CliError */
+export function chooseRemote(
+  remote: string | undefined,
+  { socket, on, env, cwd }: Whereabouts,
+  exists: (path: string) => boolean = existsSync,
+): RemoteChoice | null {
+  if (socket !== undefined || on !== undefined) {
+    if (remote === undefined) return null;
+    throw usageError('--remote cannot be used with --socket or --on', 'only one of them');
+  }
+  if (remote !== undefined || env['SKEIN_REMOTE']) return { name: remote ?? env['SKEIN_REMOTE'] };
+  if (
+    env['SKEIN_SOCKET'] ||
+    env['SKEIN_LAB'] ||
+    [...host_paths, resolve(cwd, '.lab')].some((path) => exists(path))
+  )
+    return null;
+  if (env['SKEIN_ENDPOINTS']) return { name: undefined };
+  const name = defaultRemote(env);
+  return name === undefined ? null : { name };
+}

@@ -1,0 +1,194 @@
+/** The nodes of a remote cluster, and requests to the first of them that can answer. */
+import type { IncomingMessage } from 'node:http';
+import { Agent } from 'node:https';
+import { sendRequest } from '../../src/drivers/outbound/request.ts';
+import { ApiCallError } from '../../src/node/services/api/api-client.ts';
+import { decodeStream } from '../../src/text/decode.ts';
+import { input_limits } from '../../src/text/input-limits.ts';
+import { credentialHeaders, endpointUrl, originsOf, type RemoteSettings, trustOf } from './settings.ts';
+import { unescapeHtml } from './unescape.ts';
+
+export interface OpenOptions {
+  /** Bytes are sent as they are, and anything else as JSON. */
+  readonly body?: unknown;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly signal?: AbortSignal;
+  /** It may be sent to another node although the first may have received it. The default is true for GET. */
+  readonly repeatable?: boolean;
+  /** Only this node is asked. */
+  readonly origin?: string;
+  /** The time until the answer begins. */
+  readonly timeout_ms?: number;
+}
+
+/** A node has answered with an HTTP error. */
+export class Refusal extends ApiCallError {
+  readonly status: number;
+  readonly body: Readonly<Record<string, unknown>>;
+  constructor(status: number, body: Refusal['body'], message: string, next: string) {
+    super(
+      status === 400 ? 'invalid' : status === 502 || status === 503 ? 'no-quorum' : 'refused',
+      message,
+      next,
+    );
+    this.status = status;
+    this.body = body;
+  }
+}
+
+const connect_timeout_ms = 4_000;
+/** A node waits ten seconds for a leader before it accepts or refuses the credentials. */
+const answer_timeout_ms = 15_000;
+/** No further node is tried after this time. */
+const search_timeout_ms = 45_000;
+const max_learned_nodes = 16;
+
+export class RemoteConnection {
+  readonly settings: RemoteSettings;
+  /** An idle connection is dropped soon, because its node may have died. */
+  readonly #pool = new Agent({ keepAlive: true, timeout: 1_000 });
+  #origins: readonly string[];
+
+  /** @throws Error if a setting is invalid */
+  constructor(settings: RemoteSettings) {
+    this.settings = settings;
+    this.#origins = originsOf(settings);
+  }
+
+  /** The node that is asked first. After a request has succeeded, it is the one that answered. */
+  get origin(): string {
+    return this.#origins[0]!;
+  }
+
+  /** Moves a node that has failed to the end of the list. */
+  avoid(origin: string): void {
+    this.#origins = [...this.#origins.filter((other) => other !== origin), origin];
+  }
+
+  /** Resolves when a successful answer begins. The caller must read or destroy it. @throws ApiCallError */
+  async open(method: string, path: string, options: OpenOptions = {}): Promise<IncomingMessage> {
+    const { repeatable = method === 'GET', signal } = options;
+    const deadline_ms = Date.now() + search_timeout_ms;
+    const failures: ApiCallError[] = [];
+    for (const origin of options.origin ? [options.origin] : this.#origins) {
+      try {
+        const response = await this.#ask(origin, method, path, options);
+        this.#learn(origin, response.headers['skein-nodes']?.toString());
+        return response;
+      } catch (error) {
+        signal?.throwIfAborted();
+        if (!(error instanceof ApiCallError) || error.code === 'refused' || error.code === 'invalid')
+          throw error;
+        this.avoid(origin);
+        if (error.code === 'unknown-outcome' && !repeatable) throw error;
+        failures.push(error);
+        if (Date.now() > deadline_ms) break;
+      }
+    }
+    const worst = (['unknown-outcome', 'no-quorum'] as const).find((code) =>
+      failures.some((one) => one.code === code),
+    );
+    const reasons = failures.map(({ message }) => message).join('; ');
+    const next = /certificate/.test(reasons)
+      ? 'skein remote fingerprint on a host; if the CA was replaced, remove the remote and add it again'
+      : 'check the network, or run skein status on a host';
+    throw new ApiCallError(worst ?? 'unavailable', `no node of the cluster can answer (${reasons})`, next);
+  }
+
+  async json<T>(method: string, path: string, options?: OpenOptions): Promise<T> {
+    return (await readJson(await this.open(method, path, options))) as T;
+  }
+
+  async #ask(origin: string, method: string, path: string, options: OpenOptions): Promise<IncomingMessage> {
+    const { body, signal, timeout_ms = answer_timeout_ms } = options;
+    const url = new URL(origin + path);
+    const bytes = body instanceof Uint8Array ? body : Buffer.from(JSON.stringify(body) ?? '');
+    const slow = new AbortController();
+    const limit = (ms: number): NodeJS.Timeout =>
+      setTimeout(() => slow.abort(`no answer within ${ms / 1000} s`), ms);
+    let timer = limit(connect_timeout_ms);
+    let is_connected = false;
+    try {
+      const response = await sendRequest(url, {
+        ...{ method, body: bytes, pool: this.#pool, ...trustOf(this.settings) },
+        headers: {
+          'content-type': bytes === body ? 'application/octet-stream' : 'application/json',
+          'content-length': String(bytes.length),
+          ...credentialHeaders(this.settings),
+          ...options.headers,
+        },
+        signal: signal ? AbortSignal.any([slow.signal, signal]) : slow.signal,
+        onConnected() {
+          is_connected = true;
+          clearTimeout(timer);
+          timer = limit(timeout_ms);
+        },
+      });
+      if (response.statusCode === 200) return response;
+      throw this.#refusalOf(url, response.statusCode ?? 0, await readJson(response).catch(() => null));
+    } catch (error) {
+      if (error instanceof ApiCallError) throw error;
+      const reason = `${url.host}: ${slow.signal.reason ?? (error as Error).message}`;
+      throw is_connected ? connectionLost(reason) : new ApiCallError('unavailable', reason, '');
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  #refusalOf({ host, pathname }: URL, status: number, answer: unknown): ApiCallError {
+    const body = Object(answer) as Refusal['body'];
+    // A proxy may have passed the request on before it failed.
+    if (body['code'] !== status || status === 504) return connectionLost(`${host}: HTTP status ${status}`);
+    if (status === 404 && pathname.startsWith('/skein/v1/calls/'))
+      return new ApiCallError(
+        'unavailable',
+        `${host}: its version of Skein is too old for remote commands`,
+        '',
+      );
+    const { name, token, session } = this.settings;
+    const message = unescapeHtml(String(body['message'])).replace(/^Forbidden: /, 'permission denied: ');
+    if (status !== 401)
+      return new Refusal(
+        status,
+        body,
+        status >= 500 ? `${host}: ${message}` : message,
+        status === 403 ? 'skein remote info to see your rights' : '',
+      );
+    const why = token
+      ? 'the token is wrong, expired or revoked'
+      : session
+        ? 'your login has ended'
+        : message.replace(/^Unauthorized$/, 'you are not logged in');
+    return new Refusal(status, body, why, name ? `skein remote login ${name}` : 'other credentials');
+  }
+
+  /** Without a pinned CA, nothing would prove that an address belongs to this cluster. */
+  #learn(origin: string, advertised: string | undefined): void {
+    const { ca, endpoints, remember } = this.settings;
+    const nodes = (advertised ?? '').split(',').flatMap((node) => URL.parse(`https://${node}`)?.origin ?? []);
+    const others =
+      ca && nodes.length > 0
+        ? [...endpoints.map((endpoint) => endpointUrl(endpoint).origin), ...nodes.slice(0, max_learned_nodes)]
+        : this.#origins;
+    this.#origins = [...new Set([origin, ...others])];
+    remember?.(this.#origins);
+  }
+}
+
+export const connectionLost = (reason: string): ApiCallError =>
+  new ApiCallError(
+    'unknown-outcome',
+    `the connection was lost (${reason})`,
+    'check whether the command took effect before you repeat it',
+  );
+
+export async function readJson(response: IncomingMessage): Promise<unknown> {
+  const timer = setTimeout(() => response.destroy(), answer_timeout_ms);
+  try {
+    return JSON.parse(await decodeStream(response, input_limits.cluster_file));
+  } catch {
+    throw connectionLost('the answer is incomplete, or is not from Skein');
+  } finally {
+    clearTimeout(timer);
+  }
+}

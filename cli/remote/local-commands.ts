@@ -1,0 +1,31 @@
+/** The commands that cannot use a remote, each with the reason. A group stands for all of its commands. */
+
+const as_root = 'it gives the rights of root on the hosts';
+const own_host = 'it acts on the host on which it runs';
+const ends_api = 'it interrupts the remote API';
+
+export const local_commands: Readonly<Record<string, string>> = {
+  'cluster burnin': 'it prepares files on its host, and can disconnect nodes',
+  'cluster command': as_root,
+  'cluster copyfile': as_root,
+  'cluster destroy': ends_api,
+  'cluster init': own_host,
+  'cluster recover': 'it works without a quorum, when no credentials can be checked',
+  'cluster renew-crypto': 'it replaces the keys that remote clients trust',
+  'cluster renumber': ends_api,
+  'cluster shutdown': ends_api,
+  'host check': own_host,
+  import: 'it takes over files and volumes of the hosts',
+  'instance export': 'it packs files that are on a host',
+  'instance import': 'it unpacks files for a host to read',
+  join: own_host,
+  'node leave': own_host,
+  'node prepare-shutdown': own_host,
+  'node restricted-command': as_root,
+};
+
+/** @param called the program and the words of its command */
+export function whyLocal(called: readonly string[]): string | undefined {
+  const line = `${called.join(' ').replace(/^(skein |gnt-)/, '')} `;
+  return Object.entries(local_commands).find(([words]) => line.startsWith(`${words} `))?.[1];
+}

@@ -1,0 +1,17 @@
+export interface RemoteSettings {
+  /** The name of a stored remote. */
+  readonly name?: string | undefined;
+  /** Each is `HOST`, `HOST:PORT` or a URL without a path. */
+  readonly endpoints: readonly string[];
+  /** The origins of the nodes that were learned earlier, beginning with the one that answered last. */
+  readonly known?: readonly string[];
+  readonly remember?: (known: readonly string[]) => void;
+  readonly token?: string | undefined;
+  readonly session?: { readonly cookie: string; readonly csrf_token: string } | undefined;
+  /** The name that each node's certificate must have. The default is the host of its endpoint. */
+  readonly server_name?: string | undefined;
+  /** PEM certificates to trust instead of the workstation's CAs. */
+  readonly ca?: string | undefined;
+  /** How long a request is repeated while no node can answer it. */
+  readonly timeout_ms?: number;
+}

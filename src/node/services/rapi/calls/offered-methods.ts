@@ -1,0 +1,37 @@
+/** Which methods a remote client may call by name, and with which parameters. Pure. */
+import * as z from 'zod';
+import { ApiFailure } from '../../../base/api/api-server.ts';
+import { HttpError, shortened } from '../../../base/api/http-error.ts';
+import { api_methods } from '../../api/api-methods.ts';
+import type { ApiMethods } from '../../api/api-types.ts';
+import type { Dict } from '../request.ts';
+
+export type MethodName = keyof ApiMethods;
+
+/** Access rules and routes tell their methods who is calling with these parameters, so no client may set them. */
+export const reserved_params: readonly string[] = [
+  ...['reader', 'readable', 'projects', 'own_only', 'as_member', 'filter_redacted'],
+  ...['owner', 'maker', 'not_after', 'is_remote'],
+];
+
+/** They transfer files, and have routes of their own. */
+const with_own_route: readonly string[] = ['upload.append', 'backup.extract'];
+
+/** @throws HttpError 403, 501 */
+export function offeredMethod(name: string): MethodName {
+  if (!Object.hasOwn(api_methods, name))
+    throw new HttpError(501, `the node's version of Skein has no method ${shortened(name)}`);
+  if (api_methods[name as MethodName].access === 'root' || with_own_route.includes(name))
+    throw new HttpError(403, `Forbidden: ${name} is available only to root on a host of the cluster`);
+  return name as MethodName;
+}
+
+/** Access rules rely on the types of their parameters, so this must come first. @throws HttpError, ApiFailure */
+export function checkParams(method: MethodName, params: Dict): void {
+  const reserved = reserved_params.find((name) => Object.hasOwn(params, name));
+  if (reserved) throw new HttpError(403, `Forbidden: the parameter ${reserved} is internal`);
+  const { params: schema, help } = api_methods[method];
+  const { error } = schema.safeParse(params);
+  if (error)
+    throw new ApiFailure('invalid', `${method}: ${z.prettifyError(error).replaceAll('\n', ' ')}`, help);
+}
