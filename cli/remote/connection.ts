@@ -5,7 +5,14 @@ import { sendRequest } from '../../src/drivers/outbound/request.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { decodeStream } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
-import { credentialHeaders, endpointUrl, originsOf, type RemoteSettings, trustOf } from './settings.ts';
+import {
+  credentialHeaders,
+  endpointUrl,
+  isLoopback,
+  originsOf,
+  type RemoteSettings,
+  trustOf,
+} from './settings.ts';
 import { unescapeHtml } from './unescape.ts';
 
 export interface OpenOptions {
@@ -165,7 +172,11 @@ export class RemoteConnection {
   /** Without a pinned CA, nothing would prove that an address belongs to this cluster. */
   #learn(origin: string, advertised: string | undefined): void {
     const { ca, endpoints, remember } = this.settings;
-    const nodes = (advertised ?? '').split(',').flatMap((node) => URL.parse(`https://${node}`)?.origin ?? []);
+    const nodes = (advertised ?? '')
+      .split(',')
+      .flatMap((node) => URL.parse(`https://${node}`)?.origin ?? [])
+      // Behind a tunnel, the addresses of the nodes belong to another network.
+      .filter((node) => isLoopback(node) === isLoopback(origin));
     const others =
       ca && nodes.length > 0
         ? [...endpoints.map((endpoint) => endpointUrl(endpoint).origin), ...nodes.slice(0, max_learned_nodes)]

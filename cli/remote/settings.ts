@@ -12,6 +12,9 @@ export type { RemoteSettings };
 
 const default_port = 5080;
 
+export const isLoopback = (origin: string): boolean =>
+  /^(localhost|127(\.\d+){3}|\[::1\])$/.test(new URL(origin).hostname);
+
 /** @throws Error */
 export function endpointUrl(endpoint: string): URL {
   const host = isIPv6(endpoint) ? `[${endpoint}]` : endpoint;
@@ -20,7 +23,7 @@ export function endpointUrl(endpoint: string): URL {
   // The text is not repeated, because a URL may contain a password.
   if (url === null || !/^https?:$/.test(url.protocol) || url.href !== `${url.origin}/`)
     throw new Error('an endpoint is invalid: expected HOST, HOST:PORT or https://HOST:PORT');
-  if (url.protocol === 'http:' && !/^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname))
+  if (url.protocol === 'http:' && !isLoopback(url.origin))
     throw new Error(`the endpoint ${url.origin} would get the token unencrypted: use https`);
   return url;
 }
