@@ -139,7 +139,7 @@ export const groups: readonly Group[] = [
   },
   {
     name: 'storage',
-    summary: 'show the external storage providers',
+    summary: 'show storage pools and external storage providers',
     load: async () => (await import('./commands/storage/storage.ts')).register,
   },
   {

@@ -22,6 +22,7 @@ const exceptions: Readonly<Record<string, readonly [verbs: string, reason: strin
   image: ['modify', 'An image never changes.'],
   job: ['add remove modify', 'Other commands submit jobs, which are then canceled or archived.'],
   os: ['add remove', 'OS definitions are installed on the hosts.'],
+  remote: ['modify', 'Another address or CA must be confirmed again, by `remote add`.'],
   snapshot: ['modify', 'A snapshot never changes.'],
   storage: ['add remove modify', 'Providers are installed on the hosts.'],
   tag: ['info modify', 'A tag is only a name.'],

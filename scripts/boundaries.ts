@@ -128,6 +128,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/node\/services\/audit\/trail-files\.ts$/,
   /^src\/node\/services\/monitor\/(history-file|mond\/server)\.ts$/,
   /^src\/node\/services\/rapi\/(answer|tls\/(acme-certificate|certificates|member-authority)|server|web-ui)\.ts$/,
+  /^src\/node\/services\/rapi\/routes\/data\/backup-file\.ts$/,
   /^src\/node\/cluster\/leader\/placement-(worker|thread)\.ts$/,
   /^src\/node\/cluster\/lease\/(release-check|who-server)\.ts$/,
   /^src\/node\/local\/(guests\/console|hooks\/ssconf-files)\.ts$/,

@@ -41,7 +41,7 @@ export async function confirmFailover(run: Run, routes: readonly Route[], node: 
     throw new CliError(error.message, '');
   });
   const loss = `This will disconnect ${node} from the cluster for a little longer than the failover timeout. The cluster treats that as a real failure: it raises alerts, and it may reset or power off the host if fencing is set up that way.`;
-  await confirm(session.terminal, loss, settings.force === true);
+  await confirm(session, loss, settings.force === true);
 }
 
 /** Notes each record that the guest reports until its console breaks. Resolves with the time of its last answer. */

@@ -94,7 +94,7 @@ async function cleanUp(run: Run): Promise<ExitStatus> {
   const leftovers = ops[0]!.result as readonly string[];
   if (leftovers.length > 0)
     await confirm(
-      session.terminal,
+      session,
       `This will remove, with their data: ${leftovers.join(', ')}.`,
       settings.force === true,
     );

@@ -90,7 +90,7 @@ async function epo(session: Session, names: readonly string[], options: EpoOptio
     instances.filter((row) => row.admin_state === 'up' && off.includes(String(row.pnode))),
   );
   await confirm(
-    session.terminal,
+    session,
     `This will shut down ${running.length === 0 ? 'no instances' : running.join(', ')}, and power off ${off.join(', ')}.`,
     options.force === true,
   );

@@ -17,7 +17,7 @@ async function failover(session: Session, name: string, options: FailoverOptions
     return exit_status.ok;
   }
   await confirm(
-    session.terminal,
+    session,
     `This will stop the instances of node ${node.name} and start them on other nodes: ${names.join(', ')}.`,
     options.force === true,
   );

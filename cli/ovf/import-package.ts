@@ -4,14 +4,15 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { hasDisks, template_names } from '../../src/config/disk-templates.ts';
 import type { Params } from '../../src/config/model.ts';
 import { TextError } from '../../src/text/decode.ts';
 import { bytes_per_mib } from '../../src/text/quantities.ts';
 import { type InstanceAddOptions, instanceCreateOp } from '../commands/instance/instance-add.ts';
-import { imageAddOp } from '../commands/storage/image.ts';
+import { addImage } from '../commands/storage/image.ts';
 import { withOverrides } from '../options/guest-presets.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
@@ -25,11 +26,14 @@ export interface ImportOptions extends InstanceAddOptions {
   readonly vm?: string;
   readonly deploymentOption?: string;
   readonly keepDevices?: boolean;
-  readonly tempDir: string;
+  readonly tempDir?: string;
 }
 
 /** The longest description that an instance can have. */
 const description_chars = 4_096;
+
+/** /tmp is often in memory. */
+const largeTempDir = (): string => (existsSync('/var/tmp') ? '/var/tmp' : tmpdir());
 
 interface Planned {
   readonly name: string;
@@ -152,11 +156,17 @@ async function importMachine(
   const quietly = (ops: Parameters<typeof submitJobs>[1][number]) =>
     ops.length === 0 ? exit_status.ok : submitJobs(session, [ops], { ...options, quiet: true });
   try {
-    const adds = files.flatMap((file, at) =>
-      file === null ? [] : imageAddOp(session, images[at]!, file, { copies: '1' }),
-    );
-    const status = await quietly(await Promise.all(adds));
-    if (status !== exit_status.ok) return status;
+    const { project } = options;
+    // The members of a project cannot choose the number of copies.
+    const how = {
+      quiet: true,
+      ...(project !== undefined && { project }),
+      ...(!session.remote && { copies: '1' }),
+    };
+    for (const [at, file] of files.entries()) {
+      const status = file === null ? exit_status.ok : await addImage(session, images[at]!, file, how);
+      if (status !== exit_status.ok) return status;
+    }
     const added = await catalog();
     const disks = op.disks.map(({ size }, at) => ({
       size: Math.max(size, Number(added.find(({ name }) => name === images[at])?.disk_size ?? 0)),
@@ -182,7 +192,9 @@ async function importAll(
     { dryRun: true, quiet: true },
   );
   if (status !== exit_status.ok) return status;
-  const scratch = mkdtempSync(join(resolve(session.terminal.cwd, options.tempDir), 'skein-ovf-'));
+  const scratch = mkdtempSync(
+    join(resolve(session.terminal.cwd, options.tempDir ?? largeTempDir()), 'skein-ovf-'),
+  );
   try {
     const descriptor = (await isArchive(path)) ? await unpackArchive(path, scratch) : path;
     if (!(await verifyManifest(descriptor)))

@@ -17,7 +17,6 @@ export const local_commands: Readonly<Record<string, string>> = {
   'host check': own_host,
   import: 'it takes over files and volumes of the hosts',
   'instance export': 'it packs files that are on a host',
-  'instance import': 'it unpacks files for a host to read',
   join: own_host,
   'node leave': own_host,
   'node prepare-shutdown': own_host,

@@ -3,11 +3,12 @@
 import { connect, type Socket } from 'node:net';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { CallOptions } from '../../../src/node/services/api/api-client.ts';
+import { ApiCallError, type CallOptions } from '../../../src/node/services/api/api-client.ts';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { counted } from '../../../src/text/quantities.ts';
 import { formatTime } from '../../output/fields.ts';
 import { type Column, formatTable } from '../../output/table.ts';
+import type { RemoteConnection } from '../../remote/connection.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
@@ -64,6 +65,17 @@ function following(session: Session, onSocket?: (path: string) => void): CallOpt
   };
 }
 
+/** Only one other node is tried, because each must copy the whole backup first. */
+async function onceMoreIfLost<T>(session: Session, read: () => Promise<T>): Promise<T> {
+  try {
+    return await read();
+  } catch (error) {
+    if (!session.remote || !(error instanceof ApiCallError) || error.code !== 'unknown-outcome') throw error;
+    session.terminal.err(`skein: ${error.message}; starting again\n`);
+    return read();
+  }
+}
+
 async function browse(
   session: Session,
   name: string,
@@ -73,7 +85,9 @@ async function browse(
 ): Promise<ExitStatus> {
   const [id, path] = idAndPath(first, second);
   const params = { ...(await locate(session, name, id, options)), path };
-  const entries = await session.call('backup.browse', params, following(session));
+  const entries = await onceMoreIfLost(session, () =>
+    session.call('backup.browse', params, following(session)),
+  );
   const rows = entries.map(({ type, size_bytes, mtime, name }) => [
     type,
     String(size_bytes ?? '-'),
@@ -85,7 +99,31 @@ async function browse(
   return exit_status.ok;
 }
 
+async function receiveRemotely(
+  session: Session,
+  remote: RemoteConnection,
+  params: Params,
+  write: Write,
+): Promise<Extracted> {
+  const { download } = await import('./download.ts');
+  const stop = new AbortController();
+  const restore = session.terminal.onInterrupt(() => {
+    stop.abort(new CliError('the extraction was interrupted', 'the same command again'));
+    void session.end();
+  });
+  try {
+    // This shows the progress while the node copies the backup, which a download cannot.
+    await session.call('backup.browse', { ...params, path: '/' }, following(session));
+    return await download(remote, session.terminal, params, write, stop.signal);
+  } catch (error) {
+    throw stop.signal.reason ?? error;
+  } finally {
+    restore();
+  }
+}
+
 async function receive(session: Session, params: Params, write: Write): Promise<Extracted> {
+  if (session.remote) return receiveRemotely(session, session.remote, params, write);
   const received = Promise.withResolvers<number>();
   let socket: Socket | undefined;
   async function read(path: string): Promise<number> {
@@ -130,8 +168,8 @@ async function extract(
     return exit_status.ok;
   }
   const output = resolve(terminal.cwd, options.output);
-  const result = await withOutputFile(output, options.force === true, (write) =>
-    receive(session, params, write),
+  const result = await onceMoreIfLost(session, () =>
+    withOutputFile(output, options.force === true, (write) => receive(session, params, write)),
   );
   const what = `${result.format === 'tar' ? 'a tar archive of ' : ''}${counted(result.size_bytes, 'byte')}`;
   if (session.globals.json) session.printJson({ id: params.id, output, ...result });

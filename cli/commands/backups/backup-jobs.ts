@@ -175,7 +175,7 @@ async function restore(
     );
   tellOwners(session, [backup]);
   const loss = `This will overwrite the disks of instance ${instance} with ${other_instance ? "another instance's" : 'its'} backup of ${formatTime(time)} UTC.`;
-  await confirm(session.terminal, loss, options.force === true || new_name !== undefined);
+  await confirm(session, loss, options.force === true || new_name !== undefined);
   const more = defined({
     new_name,
     project: options.project,
@@ -196,7 +196,7 @@ async function remove(
   // This form is Ganeti's, whose `remove` does not ask.
   if (ids.length === 0 && !all && target === undefined) {
     const loss = `This will delete the exports of ${name} from all nodes. Its backups in targets are kept; to delete those, give their IDs or --all.`;
-    await confirm(session.terminal, loss, options.force === true || session.called.at(-1) === 'remove');
+    await confirm(session, loss, options.force === true || session.called.at(-1) === 'remove');
     return submitJobs(session, [[{ OP_ID: 'OP_BACKUP_REMOVE', instance_name: name }]], options);
   }
   if (all === ids.length > 0)
@@ -211,7 +211,7 @@ async function remove(
     );
   tellOwners(session, found);
   await confirm(
-    session.terminal,
+    session,
     `This will delete ${counted(found.length, 'backup')} of ${instance}.`,
     options.force === true,
   );

@@ -97,7 +97,7 @@ async function takeOver(
   options: SubmitOptions & { readonly force?: boolean },
 ): Promise<ExitStatus> {
   const loss = `The cluster that owns target ${target} can then no longer back up to it, and this cluster's retention applies to the backups there.`;
-  await confirm(session.terminal, loss, options.force === true);
+  await confirm(session, loss, options.force === true);
   return submitJobs(session, [[{ OP_ID: 'OP_BACKUP_TARGET_TAKE_OVER', target }]], options);
 }
 

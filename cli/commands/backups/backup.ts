@@ -64,7 +64,7 @@ async function exportInstance(session: Session, name: string, options: ExportOpt
       : `This will stop instance ${instance} while its disks are copied to node ${options.node}.`;
     // Ganeti restarts a guest without asking, but wants permission to keep it down.
     const is_allowed = admin_state !== 'up' || (ganeti === true && is_brief);
-    await confirm(session.terminal, text, is_allowed, ganeti ? '--long-sleep' : '--force');
+    await confirm(session, text, is_allowed, ganeti ? '--long-sleep' : '--force');
   }
   return submitJobs(session, [[exportOp(name, { ...options, shutdown: !options.noshutdown })]], options);
 }

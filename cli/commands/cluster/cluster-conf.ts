@@ -16,7 +16,7 @@ interface RenameOptions extends SubmitOptions {
 
 async function rename(session: Session, name: string, options: RenameOptions): Promise<unknown> {
   const loss = `This will rename the cluster to ${name}. Clients that use the old name will no longer find it.`;
-  await confirm(session.terminal, loss, options.force === true);
+  await confirm(session, loss, options.force === true);
   const ip = options.masterIp === undefined ? {} : { master_ip: options.masterIp };
   return submitJobs(session, [[{ OP_ID: 'OP_CLUSTER_RENAME', name, ...ip }]], options);
 }

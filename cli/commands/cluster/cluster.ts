@@ -152,7 +152,7 @@ async function verify(session: Session, options: VerifyOptions): Promise<ExitSta
 async function destroy(session: Session, sure: boolean, options: SubmitOptions): Promise<ExitStatus> {
   const [row] = await session.query('cluster', [], false);
   const name = String(row?.cluster_name ?? row?.name ?? 'this cluster');
-  await confirm(session.terminal, `This will destroy cluster ${name} and its whole configuration.`, sure);
+  await confirm(session, `This will destroy cluster ${name} and its whole configuration.`, sure);
   try {
     return await submitJobs(session, [[{ OP_ID: 'OP_CLUSTER_DESTROY' }]], options);
   } catch (error) {

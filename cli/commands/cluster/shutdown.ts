@@ -50,7 +50,7 @@ async function shutDownCluster(session: Session, options: ShutdownOptions): Prom
   // A UPS runs this without a terminal, and a refusal would then cost the guests their shutdown.
   const is_unattended = options.force === true || !terminal.stdin_is_tty;
   await confirm(
-    terminal,
+    session,
     'This shuts down all instances, and switches off all hosts of the cluster.',
     is_unattended,
   );

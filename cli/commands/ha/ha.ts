@@ -67,7 +67,7 @@ export const register: Register = (program, wrap) => {
       wrap(async (session, options: DisarmOptions) => {
         const for_s = parseDuration(options.for, '--for');
         const loss = `For ${periodText(for_s)}, instances of a failed node will not fail over, unless the node is known to be powered off.`;
-        await confirm(session.terminal, loss, options.force === true);
+        await confirm(session, loss, options.force === true);
         await session.call('ha.disarm', { for_s: Math.min(for_s, longest_s + 1) });
         if (!session.globals.json)
           session.print(
@@ -83,7 +83,7 @@ export const register: Register = (program, wrap) => {
       wrap(async (session, options: { readonly force?: boolean }) => {
         const loss =
           'This will restart the instances of all unreachable nodes (see skein ha status) on other nodes. If only the network is down, waiting lets them resume where they were paused.';
-        await confirm(session.terminal, loss, options.force === true);
+        await confirm(session, loss, options.force === true);
         const { lost } = await session.call('ha.lift-brake', {});
         if (session.globals.json) session.printJson({ lost });
         else if (lost === null) session.print('Mass-failure protection is not active.');

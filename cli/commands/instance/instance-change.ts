@@ -296,7 +296,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
         if (!options.cleanup && !options.force) {
           const route = await routeOf(session, name, options.targetNode);
           const restart = options.allowFailover ? ', or restart it there' : '';
-          await confirm(session.terminal, `This will move instance ${route} while it runs${restart}.`, false);
+          await confirm(session, `This will move instance ${route} while it runs${restart}.`, false);
         }
         return submitJobs(session, [[op]], options);
       }),
@@ -330,11 +330,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
             ? ' Writes that its secondary replica lacks will be lost permanently.'
             : '';
           const older = options.fromKeptReplica ? ' Its disks go back to the state of the kept replica.' : '';
-          await confirm(
-            session.terminal,
-            `This will stop and restart instance ${route}.${loss}${older}`,
-            false,
-          );
+          await confirm(session, `This will stop and restart instance ${route}.${loss}${older}`, false);
         }
         return submitJobs(session, [[op]], options);
       }),
@@ -351,7 +347,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .action(
       wrap(async (session, name: string, options: RemoveOptions) => {
         const op = removeOp(name, options);
-        if (!options.force) await confirm(session.terminal, await lossOfInstance(session, name), false);
+        if (!options.force) await confirm(session, await lossOfInstance(session, name), false);
         return submitJobs(session, [[op]], options);
       }),
     );

@@ -41,7 +41,8 @@ export function registerInstanceImport(parent: Command, wrap: Wrap): void {
     .option('--no-conflicts-check', 'do not check for IP address conflicts')
     .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
     .option('--tags <tags>', 'tags, separated by commas')
-    .option('--temp-dir <dir>', 'where an OVA is unpacked', '/var/tmp');
+    .option('--project <name>', 'the project that will own it')
+    .option('--temp-dir <dir>', 'where an OVA is unpacked (default: /var/tmp, if it exists)');
   addCloudInitOptions(command).action(
     wrap(async (session, file: string, name: string | undefined, options: ImportOptions) =>
       (await import('../../ovf/import-package.ts')).importPackage(session, file, name, options),

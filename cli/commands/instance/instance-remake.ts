@@ -105,7 +105,7 @@ export function registerInstanceRemake(parent: Command, wrap: Wrap): void {
         ) {
           const { name } = await session.queryOne('instance', first);
           const loss = `This will reinstall instance ${name}: all data on its disks will be lost.`;
-          await confirm(session.terminal, loss, false);
+          await confirm(session, loss, false);
         }
         return runOnAll(session, 'reinstall', names, options, (name) => reinstallOp(name, options));
       }),
@@ -152,7 +152,7 @@ export function registerInstanceRemake(parent: Command, wrap: Wrap): void {
         if (!options.force) {
           const { name: instance } = await session.queryOne('instance', name);
           const loss = `This will stop instance ${instance} while its disks are copied to node ${options.node}.`;
-          await confirm(session.terminal, loss, false);
+          await confirm(session, loss, false);
         }
         return submitJobs(session, [[op]], options);
       }),

@@ -95,7 +95,7 @@ async function selectInstances(
   if (chosen.length === 0 || (selector === 'instance' && chosen.length === 1)) return chosen;
   const many = `${chosen.length} instance${chosen.length === 1 ? '' : 's'}`;
   const loss = `This will ${spoken[verb] ?? verb} ${many}: ${chosen.join(', ')}.${verb === 'reinstall' ? ' All data on their disks will be lost.' : ''}`;
-  await confirm(session.terminal, loss, options.forceMultiple === true, '--force-multiple');
+  await confirm(session, loss, options.forceMultiple === true, '--force-multiple');
   return chosen;
 }
 

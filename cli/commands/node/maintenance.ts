@@ -175,7 +175,7 @@ export const register: Register = (program, wrap) => {
         if (nodes.length === 0 && options.nodeGroup === undefined && !options.force && !options.dryRun) {
           const all = (await session.query('node', [], false, ['name'])).map(({ name }) => name);
           const loss = `This will reboot all ${all.length} nodes in turn: ${all.join(', ')}.`;
-          await confirm(session.terminal, loss, false);
+          await confirm(session, loss, false);
         }
         return submitJobs(session, [[op]], options);
       }),

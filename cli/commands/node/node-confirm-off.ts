@@ -55,7 +55,7 @@ export async function confirmOffCommand(
   options: ConfirmOffOptions,
 ): Promise<ExitStatus> {
   const preview = await session.call('node.vouch-look', { node });
-  await confirm(session.terminal, lossOf(preview), options.yes === true || options.force === true);
+  await confirm(session, lossOf(preview), options.yes === true || options.force === true);
   const by = options.by ?? typist(session.terminal);
   const { horizon_ms } = await session.call('node.vouch', {
     node: preview.name,

@@ -110,7 +110,7 @@ export async function proposeEvacuation(
   if (!options.force) {
     const { plan, refused } = await askPlan(session, name, options);
     if (refused !== null) throw refusalError(refused, name);
-    await confirm(session.terminal, `${lossOf(plan)}${localText(plan)}`, stepCount(plan) === 0);
+    await confirm(session, `${lossOf(plan)}${localText(plan)}`, stepCount(plan) === 0);
   }
   return String(node);
 }

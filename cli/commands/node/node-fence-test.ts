@@ -23,6 +23,6 @@ export async function fenceTestCommand(
 ): Promise<ExitStatus> {
   const { name } = await session.queryOne('node', node);
   const loss = `This will hard-reset ${name} through its watchdog. Everything that runs on the host stops without warning.`;
-  await confirm(session.terminal, loss, options.force === true);
+  await confirm(session, loss, options.force === true);
   return submitJobs(session, [[{ OP_ID: 'OP_NODE_FENCE_TEST', node_name: name }]], options);
 }

@@ -35,7 +35,7 @@ export async function nodeMigrateCommand(
     const rows = await session.query('instance', [], false, ['name', 'pnode', 'admin_state']);
     const up = rows.filter((row) => row.pnode === node && row.admin_state === 'up').map((row) => row.name);
     await confirm(
-      session.terminal,
+      session,
       `This will migrate ${up.length === 1 ? '1 instance' : `${up.length} instances`} off node ${node}: ${up.join(', ')}.`,
       up.length === 0,
     );

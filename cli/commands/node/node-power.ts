@@ -81,8 +81,7 @@ export async function powerCommand(
     ...(options.ignoreStatus ? { ignore_status: true } : {}),
     ...(options.powerDelay === undefined ? {} : { power_delay: parseDelay(options.powerDelay) }),
   };
-  if (ends && !options.force)
-    await confirm(session.terminal, await lossOf(session, `power ${word}`, nodes), false);
+  if (ends && !options.force) await confirm(session, await lossOf(session, `power ${word}`, nodes), false);
   const cellOf = (payload: unknown): readonly string[] => {
     if (word !== 'status') return ['invoked'];
     return [(payload as { readonly powered: boolean }).powered ? 'powered' : 'unpowered'];
@@ -119,8 +118,7 @@ export async function powercycleCommand(
   node: string,
   options: PowercycleOptions,
 ): Promise<ExitStatus> {
-  if (!options.yes)
-    await confirm(session.terminal, await lossOf(session, 'power cycle', [node]), false, '--yes');
+  if (!options.yes) await confirm(session, await lossOf(session, 'power cycle', [node]), false, '--yes');
   const op = { OP_ID: 'OP_NODE_POWERCYCLE', node_name: node, force: options.force === true };
   return submitJobs(session, [[op]], options);
 }

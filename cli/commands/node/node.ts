@@ -303,7 +303,7 @@ export const register: Register = (program, wrap) => {
         const { guests, name } = await session.call('status', {});
         const names = guests.map((guest) => guest.name).join(', ') || 'none';
         const loss = `This will stop the guests on this host (${names}), and ${name} will leave the cluster.`;
-        await confirm(session.terminal, loss, options.force === true || guests.length === 0);
+        await confirm(session, loss, options.force === true || guests.length === 0);
         const left = await session.call('cluster.leave', { force: options.force === true });
         if (session.globals.json) session.printJson(left);
         else session.print(`This host has left cluster ${left.cluster_name}. Next: skein join TOKEN`);
@@ -320,7 +320,7 @@ export const register: Register = (program, wrap) => {
           const row = await session.queryOne('node', name);
           checkRemovable(row);
           const loss = `This will remove node ${row.name} from the cluster. To rejoin, it needs a new join token.`;
-          await confirm(session.terminal, loss, false);
+          await confirm(session, loss, false);
         }
         return submitJobs(session, [[{ OP_ID: 'OP_NODE_REMOVE', node_name: name }]], options);
       }),

@@ -99,7 +99,7 @@ async function copy(session: Session, site: Comparison, options: Options): Promi
     return exit_status.ok;
   }
   await confirm(
-    session.terminal,
+    session,
     `This copies ${objects} from site ${name}. The changes also apply to this site's own instances.`,
     options.force === true,
   );

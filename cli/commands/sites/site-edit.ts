@@ -58,7 +58,7 @@ async function remove(
   { force = false }: { readonly force?: boolean },
 ): Promise<void> {
   await confirm(
-    session.terminal,
+    session,
     `This ends all replication with site ${name}, and removes its replication rules.`,
     force,
   );

@@ -54,7 +54,7 @@ async function confirmAndSubmit(
     const status = await submitJobs(session, [[{ ...op, dry_run: true }]], {});
     if (status !== exit_status.ok) return status;
   }
-  await confirm(session.terminal, effect, !asks);
+  await confirm(session, effect, !asks);
   return submitJobs(session, [[op]], options);
 }
 

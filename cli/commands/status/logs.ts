@@ -16,8 +16,11 @@ interface LogsOptions {
 
 const poll_interval_ms = 500;
 
-async function showLog(session: Session, node: string | undefined, options: LogsOptions): Promise<void> {
+async function showLog(session: Session, given: string | undefined, options: LogsOptions): Promise<void> {
   const lines = parseWhole(options.lines, '--lines', 0);
+  // Another node may answer later, and a cursor is valid for only one log.
+  const node =
+    given ?? (session.remote && options.follow ? (await session.call('status', {})).name : undefined);
   let request: ApiMethods['node.log']['params'] = { lines, ...(node === undefined ? {} : { node }) };
   for (;;) {
     // While following, an agent that restarts is asked again.

@@ -29,11 +29,7 @@ export const register: Register = (program, wrap) => {
     .action(
       wrap(async (session, disk: string, options: SubmitOptions & { readonly force?: boolean }) => {
         if (!options.force)
-          await confirm(
-            session.terminal,
-            `This will remove the detached disk ${disk}; its data will be lost.`,
-            false,
-          );
+          await confirm(session, `This will remove the detached disk ${disk}; its data will be lost.`, false);
         return submitJobs(session, [[{ OP_ID: 'OP_DISK_REMOVE', disk }]], options);
       }),
     );

@@ -9,7 +9,7 @@ import { readTextFileSync } from '../../../src/text/read-file.ts';
 import { addInfo } from '../../output/info-command.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../../output/list.ts';
 import { addExamples } from '../../runtime/examples.ts';
-import { usageError } from '../../runtime/exit-status.ts';
+import { type ExitStatus, usageError } from '../../runtime/exit-status.ts';
 import type { Register } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
@@ -37,27 +37,48 @@ function readChecksum(given: string, source: string, cwd: string): string {
   }
 }
 
-/** A file is read on this host, unless `--node` names another. */
-export async function imageAddOp(
+/** A file is on the machine where the command runs, unless `--node` names a host. */
+export async function addImage(
   session: Session,
   name: string,
   given: string,
-  options: AddOptions,
-): Promise<OpInput> {
-  const { checksum, copies, project } = options;
+  options: AddOptions & SubmitOptions,
+): Promise<ExitStatus> {
+  const { remote, terminal } = session;
+  const { checksum, copies, project, node } = options;
   if (copies !== undefined && !/^\d+$/.test(copies))
     throw usageError(`--copies: invalid number "${copies}"`, '--copies 3');
-  const is_url = /^[a-z]+:\/\//i.test(given);
-  const node_name = options.node ?? (await session.call('status', {})).name;
-  return {
-    OP_ID: 'OP_IMAGE_ADD',
-    image_name: name,
-    source: is_url ? given : resolve(session.terminal.cwd, given),
-    node_name,
-    ...(checksum !== undefined && { checksum: readChecksum(checksum, given, session.terminal.cwd) }),
-    ...(copies !== undefined && { copies: Number(copies) }),
+  const settings = {
+    ...(checksum !== undefined && { checksum: readChecksum(checksum, given, terminal.cwd) }),
     ...(project !== undefined && { project }),
   };
+  const submit = (source: string, node_name: string | undefined): Promise<ExitStatus> => {
+    const op: OpInput = {
+      ...{ OP_ID: 'OP_IMAGE_ADD', image_name: name, source, ...settings },
+      ...(node_name !== undefined && { node_name }),
+      ...(copies !== undefined && { copies: Number(copies) }),
+    };
+    return submitJobs(session, [[op]], options);
+  };
+  const is_url = /^[a-z]+:\/\//i.test(given);
+  const path = resolve(terminal.cwd, given);
+  if (remote === null) return submit(is_url ? given : path, node ?? (await session.call('status', {})).name);
+  if (is_url || (node !== undefined && given.startsWith('/'))) return submit(given, node);
+  if (node !== undefined)
+    throw usageError(
+      `with --node, ${given} must be an absolute path on node ${node}`,
+      'the same command without --node, to upload a file of this machine',
+    );
+  const { uploadImage } = await import('./upload.ts');
+  const image = { name, ...settings };
+  return uploadImage({
+    remote,
+    terminal,
+    path,
+    image,
+    options,
+    add: (upload) => submit(upload.path, upload.node),
+  });
 }
 
 export const register: Register = (program, wrap) => {
@@ -66,21 +87,20 @@ export const register: Register = (program, wrap) => {
     addExamples(
       parent.command('add').alias('create'),
       'skein image add debian13 https://images.example.org/debian-13.qcow2',
-      { note: 'Add a file of this host', line: 'skein image add installer ./installer.iso' },
+      { note: 'Add a file of this machine', line: 'skein image add installer ./installer.iso' },
     ),
   )
     .description('download or copy an image, check it and add it to the catalog')
     .argument('<new-name>')
     .argument('<url-or-file>')
     .option('--checksum <checksum>', 'the published checksum, or a file such as SHA256SUMS')
-    .option('-n, --node <node>', 'node that downloads the URL or has the file (default: this one)')
+    .option(
+      '-n, --node <node>',
+      'node that downloads the URL or has the file (default: a file is on this machine)',
+    )
     .option('--copies <count>', 'number of nodes that store it from the start (default: 2)')
     .option('--project <name>', 'the project that will own it (default: all projects may use it)')
-    .action(
-      wrap(async (session, name: string, source: string, options: AddOptions & SubmitOptions) =>
-        submitJobs(session, [[await imageAddOp(session, name, source, options)]], options),
-      ),
-    );
+    .action(wrap(addImage));
   addListOptions(addExamples(parent.command('list'), 'skein image list -o +source'))
     .description('list images')
     .argument('[images...]')

@@ -100,7 +100,7 @@ function registerRollback(parent: Command, wrap: Wrap): void {
     .action(
       wrap(async (session, instance_name: string, snapshot_name: string, options: ForceOptions) => {
         const loss = `This will roll instance ${instance_name} back to snapshot ${snapshot_name}: all later changes on its disks will be lost.`;
-        await confirm(session.terminal, loss, options.force === true);
+        await confirm(session, loss, options.force === true);
         return submitJobs(
           session,
           [[{ OP_ID: 'OP_SNAPSHOT_ROLLBACK', instance_name, snapshot_name }]],
@@ -121,7 +121,7 @@ function registerRemove(parent: Command, wrap: Wrap): void {
     .action(
       wrap(async (session, instance_name: string, names: string[], options: ForceOptions) => {
         const loss = `This will delete ${names.length > 1 ? 'snapshots' : 'snapshot'} ${names.join(', ')} of instance ${instance_name}.`;
-        await confirm(session.terminal, loss, options.force === true);
+        await confirm(session, loss, options.force === true);
         const ops = names.map((snapshot_name) => ({
           OP_ID: 'OP_SNAPSHOT_REMOVE',
           instance_name,

@@ -69,9 +69,9 @@ export function createBackupFilesDriver(options: FilesDriverOptions): BackupFile
 
   return {
     list: (request) => use(request, (files) => files.list(request.path)),
-    extract: (request, offer) =>
+    extract: (request, offer, announce) =>
       use(request, (files, signal) =>
-        withDataSocket(socket_dir, signal, offer, (sink) => files.extract(request.path, sink)),
+        withDataSocket(socket_dir, signal, offer, (sink) => files.extract(request.path, sink, announce)),
       ),
   };
 }

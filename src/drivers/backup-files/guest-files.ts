@@ -4,7 +4,7 @@ import { constants } from 'node:fs';
 import { DriverError } from '../types.ts';
 import { escapeName, unescapeName } from './guest-names.ts';
 import { CommandFailed, type Guestfish, type Sink } from './guestfish.ts';
-import type { Extracted, FileEntry } from './types.ts';
+import type { Announced, Extracted, FileEntry } from './types.ts';
 
 interface FileSystem {
   readonly name: string;
@@ -74,7 +74,7 @@ export class GuestFiles {
     return entries;
   }
 
-  async extract(path: string, sink: Sink): Promise<Extracted> {
+  async extract(path: string, sink: Sink, announce?: (what: Announced) => void): Promise<Extracted> {
     const real = await this.#resolve(path);
     const entry = await this.#stat(real);
     let size_bytes = 0;
@@ -84,12 +84,14 @@ export class GuestFiles {
     };
     const failed = explain(`cannot read ${path}`);
     if (entry.type === 'directory') {
+      announce?.({ format: 'tar', size_bytes: null });
       const options = ['numericowner:true', 'xattrs:true', 'acls:true'];
       await this.#fish.stream(['tar-out', real, '-', ...options], counting).catch(failed);
       return { format: 'tar', size_bytes };
     }
     if (entry.type !== 'file')
       throw new DriverError('invalid', `${path} is not a readable regular file or directory`);
+    announce?.({ format: 'file', size_bytes: entry.size_bytes });
     await this.#fish.stream(['download', real, '-'], counting).catch(failed);
     if (size_bytes === entry.size_bytes) return { format: 'file', size_bytes };
     throw new DriverError('failed', `${path} has ${entry.size_bytes} bytes, but ${size_bytes} were read`);

@@ -14,6 +14,12 @@ export interface Extracted {
   readonly size_bytes: number;
 }
 
+/** What is known before the first byte. The size of an archive is not. */
+export interface Announced {
+  readonly format: Extracted['format'];
+  readonly size_bytes: number | null;
+}
+
 export interface BackupDisk {
   /** Its position in the instance. */
   readonly index: number;
@@ -38,5 +44,9 @@ export interface FileRequest {
 export interface BackupFilesDriver {
   list(request: FileRequest): Promise<readonly FileEntry[]>;
   /** @param offer gets the path of a Unix socket, whose first client receives the data */
-  extract(request: FileRequest, offer: (socket: string) => void): Promise<Extracted>;
+  extract(
+    request: FileRequest,
+    offer: (socket: string) => void,
+    announce?: (what: Announced) => void,
+  ): Promise<Extracted>;
 }

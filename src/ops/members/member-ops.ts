@@ -95,6 +95,9 @@ const table: Readonly<Record<string, MemberOp>> = {
       ...all(['hypervisor', 'no_install', 'start']),
       mode: among('create'),
       disks: each(settings.newDisk),
+      skein_disk_images: each((image, ...rest) =>
+        image === '' ? image : objects.usableImage(image, ...rest),
+      ),
       nics: each(settings.newNic),
       tags: each(settings.tag),
       group_name: objects.usableNodeGroup,

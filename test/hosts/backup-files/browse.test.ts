@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
@@ -13,6 +14,7 @@ import { findProgram } from '../../../src/drivers/process/program-path.ts';
 import { cli, cliOk, killAgent, type Lab, waitUntil, withLab } from '../../cluster/support.ts';
 import { imagesOf } from '../../long/add-record-guest.ts';
 import { skein } from '../support/record-backups.ts';
+import { onHost, onWorkstation, type Run } from '../workstation/support.ts';
 import { disk_mib, large_file, makeGuestDisks, odd_names } from './guest-disk.ts';
 
 const skip = (await findProgram('guestfish')) === null && 'needs guestfish and libguestfs-xfs';
@@ -122,6 +124,24 @@ test('single files from a backup', { skip }, async (t: TestContext) => {
     await assertFails(lab, 'extract web /disk0p1/outside -o out -f', /No such file/);
     await assertFails(lab, 'extract web /disk0p1/fifo -o out -f', /not a readable regular file/);
     assert.equal(fs.readFileSync(join(lab.dir, 'out'), 'utf8'), 'mine');
+  });
+
+  await t.test('a workstation gets the same files and errors, if it has the rights', async () => {
+    const run = await onWorkstation(lab, 'admin', 'admin');
+    for (const path of ['/disk0p1/large', '/disk0p1/versión', '/disk0p1/odd', '/disk0p1/fifo']) {
+      const line = `backup extract web ${path} -f -o out`;
+      const outcome = async (way: Run) => {
+        fs.writeFileSync(join(lab.dir, 'out'), 'mine');
+        return { ...(await way(line)), data: hash('sha256', fs.readFileSync(join(lab.dir, 'out'))) };
+      };
+      assert.deepEqual(await outcome(run), await outcome(onHost(lab)));
+    }
+    assert.deepEqual(
+      await run('backup browse web /disk0p1'),
+      await onHost(lab)('backup browse web /disk0p1'),
+    );
+    const reader = await onWorkstation(lab, 'reader', 'read-only');
+    assert.match((await reader('backup extract web /disk0p1/large -o -')).err, /permission denied/);
   });
 
   await t.test('the parser has no privileges, no network and no keys', () => {

@@ -45,6 +45,7 @@ const expectations = {
     GET,POST /2/filters ~/users ~/realms ~/join-tokens ~/alert-targets ~/backup-targets ~/backup-schedules
     PUT,DELETE ~/users/{user} ~/realms/{name} ~/alert-targets/{name}
     POST ~/realms/{name}/grant ~/realms/{name}/revoke ~/alert-targets/{name}/test
+    GET ~/backup-file
     GET ~/sites ~/sites/{name}
     POST ~/sites/{name}/rehearse ~/sites/{name}/switch ~/sites/{name}/promote ~/sites/{name}/release
     POST ~/backup-targets/{name}/take-over ~/backup-schedules/{name}/run`,

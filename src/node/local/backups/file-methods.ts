@@ -88,6 +88,10 @@ export const backup_file_methods = {
   'backup.browse': fileMethod((driver, request) => driver.list(request)),
   /** The caller reads the data from the Unix socket that a `{ socket }` event names. Only the result says that it is whole. */
   'backup.extract': fileMethod((driver, request, ctx) =>
-    driver.extract(request, (socket) => ctx.event({ socket })),
+    driver.extract(
+      request,
+      (socket) => ctx.event({ socket }),
+      (begins) => ctx.event({ begins }),
+    ),
   ),
 };

@@ -4,6 +4,7 @@ import { backup_target_kinds } from '../../../../config/backups/backups.ts';
 import type { ApiMethods } from '../../api/api-types.ts';
 import { having, listOf, text } from '../answer-schema.ts';
 import { get, type Resource } from '../resource.ts';
+import { backup_file_resource } from './data/backup-file.ts';
 import { schedule_resources } from './data/backup-schedules.ts';
 import { target_resources } from './data/backup-targets.ts';
 
@@ -57,6 +58,7 @@ export const backup_resources: readonly Resource[] = [
       result: () => having({ backups: listOf(having(backup)), targets: listOf(having(target)) }),
     },
   ),
+  backup_file_resource,
   ...target_resources,
   ...schedule_resources,
 ];

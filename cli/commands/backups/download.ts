@@ -1,0 +1,65 @@
+/** Fetches a file of a backup through the remote API. */
+
+import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
+import { transferProgress } from '../../output/transfer-progress.ts';
+import { Refusal, type RemoteConnection } from '../../remote/connection.ts';
+import { CliError } from '../../runtime/exit-status.ts';
+import type { Terminal } from '../../runtime/terminal.ts';
+import type { Write } from './output-file.ts';
+
+type Extract = ApiMethods['backup.extract'];
+
+/** The node may first have to finish another request for the same backup. */
+const start_timeout_ms = 300_000;
+const silence_ms = 60_000;
+
+/** Asks the node that answered last, which must have opened the backup. @throws ApiCallError `unknown-outcome` if it is lost */
+export async function download(
+  remote: RemoteConnection,
+  terminal: Terminal,
+  params: Extract['params'],
+  write: Write,
+  signal: AbortSignal,
+): Promise<Extract['result']> {
+  const { origin } = remote;
+  const response = await remote
+    .open('GET', `/skein/v1/backup-file?${new URLSearchParams(params)}`, {
+      origin,
+      signal,
+      timeout_ms: start_timeout_ms,
+    })
+    .catch((error: unknown) => {
+      throw error instanceof Refusal && error.status === 409
+        ? new CliError(error.message, 'skein backup browse --help')
+        : error;
+    });
+  using progress = transferProgress(terminal, 'Downloading', Number(response.headers['content-length'] ?? 0));
+  const timer = setTimeout(() => response.destroy(new Error('timeout')), silence_ms);
+  let size_bytes = 0;
+  // Errors of `write` do not pass through this.
+  async function* chunks(): AsyncGenerator<Buffer> {
+    try {
+      yield* response;
+    } catch {
+      signal.throwIfAborted();
+      remote.avoid(origin);
+      throw new ApiCallError(
+        'unknown-outcome',
+        `the download from ${new URL(origin).host} broke off after ${size_bytes} bytes`,
+        'the same command again; on a host, it also says why a file cannot be read',
+      );
+    }
+  }
+  try {
+    for await (const bytes of chunks()) {
+      write(bytes);
+      timer.refresh();
+      size_bytes += bytes.length;
+      progress.show(size_bytes);
+    }
+  } finally {
+    clearTimeout(timer);
+  }
+  return { format: response.headers['content-type'] === 'application/x-tar' ? 'tar' : 'file', size_bytes };
+}
