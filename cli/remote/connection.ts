@@ -70,6 +70,7 @@ export class RemoteConnection {
   /** Moves a node that has failed to the end of the list. */
   avoid(origin: string): void {
     this.#origins = [...this.#origins.filter((other) => other !== origin), origin];
+    this.settings.remember?.(this.#origins);
   }
 
   /** Resolves when a successful answer begins. The caller must read or destroy it. @throws ApiCallError */
