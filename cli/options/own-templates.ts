@@ -2,8 +2,8 @@
 import { type DrbdSetting, fromGanetiTemplate } from '../../src/config/disk-templates.ts';
 import { mayUseAlias, withOwnTemplates } from '../../src/config/disks/template-aliases.ts';
 import type { OpInput } from '../../src/config/model.ts';
-import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { usageError } from '../runtime/exit-status.ts';
+import { readableRows } from '../runtime/readable-rows.ts';
 import type { Session } from '../runtime/session.ts';
 
 type Jobs = readonly (readonly OpInput[])[];
@@ -11,10 +11,7 @@ type Jobs = readonly (readonly OpInput[])[];
 /** The `gnt-*` programs and files of instances may use Ganeti's name. Users of `skein -t` are told ours. */
 export async function jobsWithOwnTemplates(session: Session, jobs: Jobs): Promise<Jobs> {
   if (!jobs.flat().some(mayUseAlias)) return jobs;
-  const [row] = await session.query('cluster', [], false).catch((error: unknown) => {
-    if (error instanceof ApiCallError && error.code === 'refused') return [];
-    throw error;
-  });
+  const [row] = await readableRows(session.query('cluster', [], false));
   // A caller who may not read the cluster's settings learns from the job whether the template is enabled.
   if (row === undefined && session.remote) return jobs;
   const cluster: DrbdSetting = { drbd_enabled: row?.['drbd_enabled'] === true };

@@ -10,6 +10,7 @@ import { addListOptions, type ListOptions, parseUnit, printList } from '../../ou
 import { type Column, formatTable } from '../../output/table.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
+import { forbidden, readableRows } from '../../runtime/readable-rows.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 
@@ -94,8 +95,10 @@ async function list(
     ...(target !== undefined && { target }),
   };
   const listing = await session.call('backup.list', params, { timeout_ms: 600_000 }).catch(withoutTargets);
-  if (listing.targets.length === 0 && !is_narrowed) return listExports();
-  const exports = is_narrowed ? [] : await session.query('export', [], stale);
+  const only_exports = listing.targets.length === 0 && !is_narrowed;
+  if (only_exports && !session.remote) return listExports();
+  const exports = is_narrowed ? [] : await readableRows(session.query('export', [], stale));
+  if (only_exports && exports !== forbidden) return listExports();
   if (session.globals.json) {
     session.printJson([...listing.backups, ...exports]);
     return warn(session, listing);

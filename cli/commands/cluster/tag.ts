@@ -8,6 +8,7 @@ import type { Row } from '../../output/fields.ts';
 import { formatTable } from '../../output/table.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
+import { readableRows } from '../../runtime/readable-rows.ts';
 import type { Register, Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
@@ -88,7 +89,7 @@ export async function searchTags(session: Session, pattern: string): Promise<Exi
   }
   const found: [string, string][] = [];
   for (const resource of ['cluster', 'group', 'node', 'instance', 'network'] as const) {
-    for (const row of await session.query(resource, [], false)) {
+    for (const row of await readableRows(session.query(resource, [], false))) {
       const path =
         resource === 'cluster'
           ? '/cluster'
