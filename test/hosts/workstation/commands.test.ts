@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import { oobProgram } from '../../../cli/lab/reboot-program.ts';
+import { oobProgram } from '../../../cli/lab/layout.ts';
 import { suiteLab } from '../../cluster/support.ts';
 import { fixtures, member_work, paragraphs, type Step, stepsOf } from './command-cases.ts';
 import { all_commands } from './command-tree.ts';
