@@ -17,7 +17,11 @@ test('disarming asks first, and takes a time as people write it', async () => {
   assert.equal(refused.status, 13);
   assert.match(refused.err, /For 30 min, instances of a failed node will not fail over/);
   assert.match((await runCli(agent.socket, ['ha', 'disarm', '--for', '30'])).err, /For 30 s, /);
-  assert.equal(agent.requests.length, 0);
+  // Each question has only asked for the name of the cluster.
+  assert.deepEqual(
+    agent.requests.splice(0).map(({ method }) => method),
+    ['query', 'query'],
+  );
   assert.equal((await runCli(agent.socket, ['ha', 'disarm', '--for', '30m', '-f'])).status, 0);
   assert.deepEqual(
     agent.requests.map(({ params }) => params),

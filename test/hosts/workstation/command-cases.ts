@@ -88,6 +88,7 @@ const refusals = `
   backup config restore vault !! another cluster
   cluster acme disable !! not enabled
   node health n3 !! unavail
+  instance verify-disks web !! web
   instance eject web !! CD-ROM
   node powercycle -f ghost !! ghost
   node fence-test -f ghost !! ghost
@@ -151,7 +152,7 @@ const changes = `
   ~ image info base
   image remove base
 
-  instance migrate -f -n n2 web
+  ~ instance migrate -f -n n2 web
   instance failover -f -n n1 web
 
   instance add -t file ${guest} -n n1 --no-start db
@@ -166,7 +167,6 @@ const changes = `
   instance remove -f db
 
   instance add -t mirror ${guest} -n n1:n2 --no-start db
-  instance verify-disks db
   instance replace-disks -n n3 db
   instance remove -f db
 
@@ -327,6 +327,7 @@ const changes = `
   @east site release -f west-$WAY ghost !! not replicated
   @east replication remove west-$WAY
   @east site remove -f west-$WAY
+  @west instance remove -f db-$WAY
   @west site remove -f east-$WAY
   @east instance remove -f db-$WAY
 

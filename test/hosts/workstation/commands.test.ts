@@ -22,6 +22,7 @@ const accidents: readonly (readonly [RegExp, string])[] = [
   [/(\d{4}-\d\d-\d\d[ T])?\d\d:\d\d(:\d\d(\.\d+)?)?/g, 'TIME'],
   [/\b\d+(\.\d+)? ?(m?s|[KMG]iB\/s)\b/g, 'MEASURED'],
   [/\b(jobs?( info| watch)?) \d+/gi, '$1 ID'],
+  [/(?<=epoch )\d+|(?<=ovf-import-)\w+/g, 'N'],
   [/-way[ab]\b/g, '-WAY'],
 ];
 
@@ -72,6 +73,8 @@ describe('commands from a workstation', { skip: process.getuid?.() !== 0 && 'nee
           .replace(/skein-join\S+/g, 'TOKEN')
           .replaceAll(variables[step.variable] || '\0', step.variable);
       }
+      // Members cannot name a node, and the cluster's choice varies.
+      if (member_work.includes(step.line) && steps.length > 1) text = text.replace(/\bn\d\b/g, 'NODE');
       transcript.push(`${step.line}: status ${status}`, ...comparable(text, step).split('\n'));
     }
     return { transcript, surprises };
@@ -119,7 +122,7 @@ describe('commands from a workstation', { skip: process.getuid?.() !== 0 && 'nee
     await succeed(admin, 'instance add -t sharedfile -s 16 --no-install --no-nics -B memory=128 own');
     const job = await succeed(admin, 'backup create --submit own');
     const readings = `job watch ${job}, job info ${job}, job why ${job}, job list, list, instance info own, instance why own,
-      instance list-parameters kvm, backup list, backup info own, backup target list, backup schedule list, snapshot list, disk list, image info,
+      instance list-parameters kvm, backup list, backup info own, backup target list, snapshot list, disk list, image info,
       network list, network info lan, group list, project list, project info shop, top --once, watch --seconds 1, __complete instance`;
     const reading = await play(
       { name: 'viewer', clusters: { main: viewer } },

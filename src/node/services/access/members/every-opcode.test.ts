@@ -120,7 +120,8 @@ for (const [index, [own, ...prepare]] of member_cases.entries())
       let has_changed = false;
       for (const word of foreign_words) {
         const op = withWord(word) as OpInput;
-        const uses_shared = shared_words.includes(word) && /(os-i\w+|\.firewall|(allow|drop)\.0)$/.test(path);
+        const uses_shared =
+          shared_words.includes(word) && /(os-i\w+|\.firewall|(allow|drop|disk_images)\.0)$/.test(path);
         if (uses_shared || !parses(op)) continue;
         const first_call = full.calls.length;
         const answer = await asMember(full, op);

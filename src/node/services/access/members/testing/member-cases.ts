@@ -77,6 +77,7 @@ export const member_cases: readonly (readonly [OpInput, ...OpInput[]])[] = [
       wait_for_sync: true,
     }),
   ],
+  [{ ...new_instance, no_install: true, skein_disk_images: ['own-image'] }],
   [onOwn('INSTANCE_RENAME', { new_name: 'new' })],
   [onOwn('INSTANCE_REINSTALL', os)],
   [running],
