@@ -2,11 +2,14 @@
 
 import type { ComponentType } from 'preact';
 import type { Role } from '../src/config/projects/project-schemas.ts';
-import { hasRights, isMember, type Right, read_all, session } from './api/session.ts';
+import { hasRights, isMember, type Right, read_all, read_backup_files, session } from './api/session.ts';
 import type { IconName } from './components/icon.tsx';
 import type { PageProps } from './shell/router.ts';
 
 export type { PageProps };
+
+/** The sections of the side bar, in order. The first one has no heading. */
+export const nav_groups = ['', 'Guests', 'Infrastructure', 'Protection', 'Operations'] as const;
 
 export interface PageEntry {
   /** Below `/ui`. `:name` matches one segment, and `:name?` matches an optional last segment. */
@@ -14,6 +17,7 @@ export interface PageEntry {
   readonly title: string;
   /** The icon of the page in the side bar. Pages without one are not listed there. */
   readonly nav?: IconName;
+  readonly group?: (typeof nav_groups)[number];
   /** A user who lacks one of these does not see the page. */
   readonly rights: readonly Right[];
   /** This role in any project opens the page without the rights. */
@@ -37,6 +41,7 @@ export const pages: readonly PageEntry[] = [
     role: 'viewer',
     rights: ['instance:read'],
     nav: 'instance',
+    group: 'Guests',
     load: () => import('./instances/list-page.tsx').then((m) => m.InstanceListPage),
   },
   {
@@ -45,6 +50,7 @@ export const pages: readonly PageEntry[] = [
     role: 'viewer',
     rights: read_all,
     nav: 'project',
+    group: 'Guests',
     load: () => import('./projects/list-page.tsx').then((m) => m.ProjectListPage),
   },
   {
@@ -59,6 +65,7 @@ export const pages: readonly PageEntry[] = [
     title: 'Nodes',
     rights: ['node:read'],
     nav: 'node',
+    group: 'Infrastructure',
     load: () => import('./nodes/list-page.tsx').then((m) => m.NodeListPage),
   },
   {
@@ -72,6 +79,7 @@ export const pages: readonly PageEntry[] = [
     title: 'Storage',
     rights: ['cluster:read', 'node:read:*', 'instance:read'],
     nav: 'storage',
+    group: 'Infrastructure',
     load: () => import('./storage/storage-page.tsx').then((m) => m.StoragePage),
   },
   {
@@ -79,7 +87,14 @@ export const pages: readonly PageEntry[] = [
     title: 'Networks',
     rights: ['network:read'],
     nav: 'network',
+    group: 'Infrastructure',
     load: () => import('./networks/networks-page.tsx').then((m) => m.NetworksPage),
+  },
+  {
+    path: '/networks/:name',
+    title: 'Network',
+    rights: ['network:read'],
+    load: () => import('./networks/network-page.tsx').then((m) => m.NetworkPage),
   },
   {
     path: '/security-groups',
@@ -87,6 +102,7 @@ export const pages: readonly PageEntry[] = [
     role: 'viewer',
     rights: read_all,
     nav: 'shield',
+    group: 'Guests',
     load: () => import('./firewall/firewall-page.tsx').then((m) => m.FirewallPage),
   },
   {
@@ -102,6 +118,7 @@ export const pages: readonly PageEntry[] = [
     role: 'viewer',
     rights: ['cluster:read'],
     nav: 'image',
+    group: 'Guests',
     load: () => import('./images/images-page.tsx').then((m) => m.ImagesPage),
   },
   {
@@ -110,6 +127,7 @@ export const pages: readonly PageEntry[] = [
     role: 'viewer',
     rights: ['instance:read:*'],
     nav: 'backup',
+    group: 'Protection',
     load: () => import('./backups/backups-page.tsx').then((m) => m.BackupsPage),
   },
   {
@@ -120,10 +138,17 @@ export const pages: readonly PageEntry[] = [
     load: () => import('./backups/backups-page.tsx').then((m) => m.BackupsPage),
   },
   {
+    path: '/backups/files/:target/:instance/:id',
+    title: 'Files',
+    rights: read_backup_files,
+    load: () => import('./backups/files-page.tsx').then((m) => m.FilesPage),
+  },
+  {
     path: '/sites',
     title: 'Sites',
     rights: ['cluster:read', ...read_plans],
     nav: 'site',
+    group: 'Protection',
     load: () => import('./sites/sites-page.tsx').then((m) => m.SitesPage),
   },
   {
@@ -131,6 +156,7 @@ export const pages: readonly PageEntry[] = [
     title: 'Jobs',
     rights: [],
     nav: 'job',
+    group: 'Operations',
     load: () => import('./jobs/list-page.tsx').then((m) => m.JobListPage),
   },
   {
@@ -144,6 +170,7 @@ export const pages: readonly PageEntry[] = [
     title: 'Maintenance',
     rights: read_plans,
     nav: 'plan',
+    group: 'Operations',
     load: () => import('./maintenance/maintenance-page.tsx').then((m) => m.MaintenancePage),
   },
   {
@@ -163,6 +190,7 @@ export const pages: readonly PageEntry[] = [
     title: 'Failovers',
     rights: read_plans,
     nav: 'clock',
+    group: 'Protection',
     load: () => import('./failovers/failovers-page.tsx').then((m) => m.FailoversPage),
   },
   {
@@ -170,6 +198,7 @@ export const pages: readonly PageEntry[] = [
     title: 'Settings',
     rights: ['cluster:read'],
     nav: 'settings',
+    group: 'Operations',
     load: () => import('./settings/settings-page.tsx').then((m) => m.SettingsPage),
   },
   {

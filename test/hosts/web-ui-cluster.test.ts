@@ -174,6 +174,7 @@ describe('the cluster pages', { skip: no_browser }, () => {
     await page.getByLabel('Connect it to a node group').uncheck();
     await confirm(page, 'Add');
     await sees('244 free of 256');
+    await page.getByRole('link', { name: 'lan', exact: true }).click();
     await button('Actions').click();
     await button('Connect…').click();
     await confirm(page, 'Connect');

@@ -44,6 +44,12 @@ describe('security groups and private networks', { skip: no_browser }, () => {
     await button(item).click();
   }
 
+  async function actOnNetwork(name: string, item: string): Promise<void> {
+    await page.getByRole('link', { name, exact: true }).click();
+    await button('Actions').click();
+    await button(item).click();
+  }
+
   async function assertRefused(verb: string, label: string, error: RegExp): Promise<void> {
     await button(verb).click();
     assert.match(
@@ -115,7 +121,7 @@ describe('security groups and private networks', { skip: no_browser }, () => {
     await fill({ 'Upstream DNS servers': '' });
     await checkPage('private');
     await confirm(page, 'Add');
-    await act('shop', 'Edit…');
+    await actOnNetwork('shop', 'Edit…');
     await run('network modify --dns-servers 10.10.0.53 shop');
     await fill({ MTU: '1400' });
     await confirm(page, 'Save');
@@ -136,6 +142,7 @@ describe('security groups and private networks', { skip: no_browser }, () => {
     await button('OS definition').click();
     await field('OS definition').selectOption('noop');
     await field('Storage').selectOption('file');
+    await page.getByText('Advanced').click();
     await fill({ Name: 'web1', Memory: '0.125', Disk: '0.125', 'Extra sources': '10.10.0.99' });
     await field('web').check();
     await field('Source check').selectOption('no');
@@ -168,7 +175,7 @@ describe('security groups and private networks', { skip: no_browser }, () => {
   test('adds and removes a port forward', async (t) => {
     if (!theLab().master_ip) return t.skip('needs network namespaces');
     await open('networks');
-    await act('shop', 'Forward a port…');
+    await actOnNetwork('shop', 'Forward a port…');
     await fill({ 'Port of the master IP': '22', Target: 'web1', 'Target port': '80' });
     await assertRefused('Add', 'Port of the master IP', /SSH/);
     await fill({ 'Port of the master IP': '8080' });
@@ -241,7 +248,7 @@ describe('security groups and private networks', { skip: no_browser }, () => {
     await confirm(page, 'Remove');
     await card('web').waitFor({ state: 'detached' });
     await open('networks');
-    await act('shop', 'Remove…');
+    await actOnNetwork('shop', 'Remove…');
     await confirm(page, 'Remove');
     await sees('There are no networks');
     assert.deepEqual(

@@ -230,6 +230,7 @@ describe('forms and limited users', { skip: no_browser }, () => {
     await run('cluster modify --enabled-hypervisors kvm,fake');
     await visitAs('alice');
     await beginCreating('app', 'sharedfile', 'Cloud image');
+    await page.getByText('Advanced').click();
     await field('Password').fill('guest-secret');
     await field('User data').fill('#cloud-config\npackages: [git\n');
     await page.getByText(/Line \d is not valid YAML/).waitFor();

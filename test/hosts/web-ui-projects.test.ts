@@ -145,6 +145,7 @@ describe('projects in the web interface', { skip: no_browser }, () => {
     await open('create');
     await field('Storage').selectOption('file');
     await fill({ Name: 'web1', Memory: '0.5', Disk: '0.0625' });
+    await page.getByText('Advanced').click();
     await field('web').check();
     await checkPage('create');
     await press('Create instance', 'Create');

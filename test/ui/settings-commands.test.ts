@@ -2,10 +2,14 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { startFakeAgent } from '../../cli/testing/fake-agent.ts';
+import { default_ipolicy } from '../../src/config/cluster/ipolicy.ts';
 import { opcodes } from '../../src/ops/opcodes/registry.ts';
 import { cluster_sections, ha_sections, timing_section } from '../../ui/cluster/sections.ts';
 import { changeSettings, currentValue, fieldText, readField } from '../../ui/cluster/setting.ts';
 import * as groups from '../../ui/groups/actions.ts';
+import { convertAction, growDiskAction } from '../../ui/instances/hardware-actions.ts';
+import { changePolicy, inheritPolicy } from '../../ui/policy/actions.ts';
+import { ignoringPolicy } from '../../ui/policy/ignore.ts';
 import { assertEquivalent } from './equivalence.ts';
 
 const agent = await startFakeAgent();
@@ -21,6 +25,9 @@ const retyped = (setting) => [
   readField(setting, fieldText(setting, currentValue(setting, cluster))).value,
 ];
 
+const policy = { ...default_ipolicy, 'disk-templates': ['file'] };
+const ranges = policy.minmax.map(({ min, max }) => ({ min: { ...min, 'cpu-count': 2 }, max }));
+
 for (const action of [
   ...[...cluster_sections, ...ha_sections].map(({ title, settings }) =>
     changeSettings(title, settings.map(retyped)),
@@ -30,6 +37,11 @@ for (const action of [
   groups.setGroupPolicy('rack2', 'unallocable'),
   groups.assignNodes('rack2', ['n1', 'n2']),
   groups.removeGroup('rack2'),
+  changePolicy(null, policy, ranges, ['file']),
+  changePolicy('rack2', policy, [...ranges, ...ranges], ['file', 'mirror']),
+  inheritPolicy('rack2'),
+  ignoringPolicy(growDiskAction('web', 0, 2048)),
+  ignoringPolicy(convertAction('web', 'mirror', 'n2')),
 ])
   test(action.title, () => assertEquivalent(agent, action, (op) => opcodes.get(op.OP_ID).parse(op)));
 

@@ -17,6 +17,8 @@ import { JobProgress } from '../components/job-progress.tsx';
 import { Notice } from '../components/states.tsx';
 import { toastOutcome, Warnings } from '../components/warnings.tsx';
 import { plural } from '../format.ts';
+import { canIgnorePolicy, ignoringPolicy, isPolicyRefusal } from '../policy/ignore.ts';
+import { IgnorePolicyField } from '../policy/ignore-field.tsx';
 import type { Action } from './action.ts';
 import { refusalText } from './refusal.ts';
 import { createRun, type Run } from './run.ts';
@@ -85,7 +87,7 @@ function showResult(title: string, content: ComponentChildren): void {
 }
 
 export function ActionDialog<Answer>({
-  action,
+  action: asked,
   incomplete = false,
   onSuccess,
   result,
@@ -95,6 +97,8 @@ export function ActionDialog<Answer>({
   const run = useRef(createRun()).current;
   const errors = useRef(createFormErrors(run.error)).current;
   const typed = useSignal('');
+  const [breaks_policy, ignores_policy] = [useSignal(false), useSignal(false)];
+  const action = ignores_policy.value ? ignoringPolicy(asked) : asked;
   const open = useRef(true);
   useEffect(
     () => () => {
@@ -107,11 +111,14 @@ export function ActionDialog<Answer>({
     const [job] = run.ids.value;
     const is_alone = action.jobs.length === 1 && !action.requests;
     const message = job === undefined ? run.error.value : is_alone && (await jobRefusal(job));
-    const form = page_errors ?? errors;
-    if (!message || !open.current || !hasFieldFor(form, message)) return;
+    if (!message || !open.current) return;
+    const is_policy = isPolicyRefusal(message) && canIgnorePolicy(asked);
+    breaks_policy.value ||= is_policy;
+    const form = is_policy ? errors : (page_errors ?? errors);
+    if (!is_policy && !hasFieldFor(form, message)) return;
     run.reset();
     form.message.value = message;
-    if (page_errors) closeDialog();
+    if (form === page_errors) closeDialog();
   }
 
   async function start(): Promise<void> {
@@ -140,7 +147,7 @@ export function ActionDialog<Answer>({
     );
   }
   const unconfirmed = action.confirm !== undefined && action.confirm !== typed.value.trim();
-  const blocked = incomplete || run.busy.value || unconfirmed;
+  const blocked = incomplete || run.busy.value || unconfirmed || Boolean(action.obstacle);
   const footer = (
     <>
       <Button onClick={closeDialog}>{run.busy.value ? 'Close' : 'Cancel'}</Button>
@@ -153,12 +160,16 @@ export function ActionDialog<Answer>({
     <Dialog title={action.title} footer={footer} onSubmit={() => blocked || void start()}>
       {action.text && <p>{action.text}</p>}
       <FormErrorsContext.Provider value={errors}>{children}</FormErrorsContext.Provider>
-      {action.loses && <Losses loses={action.loses} />}
-      {action.confirm && <TextField label={`Type ${action.confirm} to confirm`} value={typed} />}
-      {!incomplete && <Command commands={action.commands} />}
+      {action.obstacle && <Notice tone="warn">{action.obstacle}</Notice>}
+      {action.loses && !action.obstacle && <Losses loses={action.loses} />}
+      {action.confirm && !action.obstacle && (
+        <TextField label={`Type ${action.confirm} to confirm`} value={typed} />
+      )}
+      {!incomplete && !action.obstacle && <Command commands={action.commands} />}
       {run.error.value && errors.fields.value === 0 && (
         <Notice tone="bad">{refusalText(run.error.value)}</Notice>
       )}
+      {breaks_policy.value && <IgnorePolicyField value={ignores_policy} />}
     </Dialog>
   );
 }

@@ -1,4 +1,5 @@
 /** What a button does to the cluster, as data: its jobs or requests, and the equivalent commands. */
+import type { ApiMethods } from '../api/call-types.ts';
 
 export interface Op {
   readonly OP_ID: string;
@@ -12,6 +13,10 @@ export interface ApiRequest {
   /** The answer is the ID of the action's only job, which the dialog follows. */
   readonly starts_job?: true;
 }
+
+export type ApiCall = {
+  [M in keyof ApiMethods]: { readonly method: M; readonly params: ApiMethods[M]['params'] };
+}[keyof ApiMethods];
 
 export interface Action {
   /** For example "Shut down web1". */
@@ -29,6 +34,10 @@ export interface Action {
   readonly jobs: readonly (readonly Op[])[];
   /** Requests that take effect without a job. They are sent in order, before the jobs, and are never repeated. */
   readonly requests?: readonly ApiRequest[];
+  /** Like a request, for a method without a route of its own. */
+  readonly call?: ApiCall;
+  /** Why the action cannot succeed now, and what to do first. The dialog then does not submit it. */
+  readonly obstacle?: string | false | null;
 }
 
 const quote = (word: string) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`);
@@ -48,3 +57,11 @@ export const keyValues = (values: Readonly<Record<string, string | number>>): st
 
 export const sizeArgument = (size_mib: number): string =>
   size_mib % 1024 ? `${size_mib}m` : `${size_mib / 1024}g`;
+
+/** An edit sends only these, so that it does not undo what somebody else has changed meanwhile. */
+export const changesOf = <T extends object>(before: T, wanted: T): Partial<T> =>
+  Object.fromEntries(
+    Object.entries(wanted).filter(
+      ([key, value]) => JSON.stringify(value) !== JSON.stringify(before[key as keyof T]),
+    ),
+  ) as Partial<T>;

@@ -19,6 +19,7 @@ const asSentence = (text: string): string =>
 export const refusalText = (message: string): string =>
   message
     .replace(/^Invalid body parameters: /, '')
+    .replace(' (use --ignore-ipolicy to override)', '')
     .replace(/^[\w.-]+: (?=✖)/, '')
     .replace(/✖ (.*?) +→ at (\S+)/g, '$2: $1');
 

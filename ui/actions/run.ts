@@ -1,18 +1,18 @@
 /** Sends the requests of an action, submits its jobs and waits for them. The run continues when its dialog is closed. */
 import { signal } from '@preact/signals';
+import { call } from '../api/calls.ts';
 import { ApiError, send } from '../api/client.ts';
 import { resync } from '../api/events.ts';
 import type { JobWarning } from '../api/job-warnings.ts';
 import { submitJobs, waitForJobs } from '../api/jobs.ts';
-import type { Action, ApiRequest } from './action.ts';
+import type { Action } from './action.ts';
 
 export type Run = ReturnType<typeof createRun>;
 
-function sendOnce({ method, url, body }: ApiRequest): Promise<unknown> {
-  return send(method, url, body).catch((error: Error) => {
-    if (!(error instanceof ApiError) || ![0, 504].includes(error.status)) throw error;
-    throw new Error(`${error.message} (Check whether the change was made before you try again.)`);
-  });
+/** A change whose answer was lost may have been made. */
+function warnIfUnanswered(error: Error): never {
+  if (!(error instanceof ApiError) || ![0, 504].includes(error.status)) throw error;
+  throw new Error(`${error.message} (Check whether the change was made before you try again.)`);
 }
 
 export function createRun() {
@@ -33,9 +33,10 @@ export function createRun() {
     error.value = null;
   }
 
-  async function submit({ requests = [], jobs }: Action): Promise<void> {
+  async function submit({ requests = [], call: wanted, jobs }: Action): Promise<void> {
+    if (wanted) answer.value = await call(wanted.method, wanted.params).catch(warnIfUnanswered);
     for (const request of requests) {
-      answer.value = await sendOnce(request);
+      answer.value = await send(request.method, request.url, request.body).catch(warnIfUnanswered);
       if (request.starts_job) ids.value = [answer.value as number];
     }
     await submitJobs(jobs, (accepted) => (ids.value = accepted));

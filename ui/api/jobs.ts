@@ -2,6 +2,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { failureText } from '../../src/text/terms.ts';
 import type { Op } from '../actions/action.ts';
+import { call } from './calls.ts';
 import { ApiError, get, query, send, sleep } from './client.ts';
 import { onEvent } from './events.ts';
 import { type JobWarning, type LogLine, lineText, warningsOf } from './job-warnings.ts';
@@ -62,11 +63,14 @@ export const jobWarnings = ({ id, ops }: Job): readonly JobWarning[] =>
 
 /** Retries while there is no leader. The idempotency key makes sure that the job is created only once. */
 async function submitJob(ops: readonly Op[]): Promise<number> {
-  const headers = { 'idempotency-key': crypto.randomUUID() };
+  const request_id = crypto.randomUUID();
   const deadline = Date.now() + submit_limit_ms;
   for (;;) {
     try {
-      return await send<number>('POST', '/skein/v1/jobs', { ops }, headers);
+      // The route of jobs does not accept this opcode.
+      if (ops[0]?.OP_ID === 'OP_BACKUP_CONFIG')
+        return (await call('submit', { request_id, jobs: [{ ops: [...ops] }] })).jobs[0]!;
+      return await send<number>('POST', '/skein/v1/jobs', { ops }, { 'idempotency-key': request_id });
     } catch (error) {
       if (!(error instanceof ApiError) || !error.temporary) throw error;
       if (Date.now() > deadline)

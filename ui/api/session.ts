@@ -136,3 +136,9 @@ export const mayCreateBeside = ({ project }: Owned): boolean =>
 /** Whether the user may set the firmware and the security groups of the project's instances, and restore new ones. */
 export const operates = (project: Owned['project']): boolean =>
   may('cluster', 'modify') || hasRole(project, 'operator');
+
+/** The route of calls refuses the users of the users file. */
+export const mayCall = (...rights: readonly Right[]): boolean =>
+  session.value?.kind !== 'file' && hasRights(rights);
+
+export const read_backup_files: readonly Right[] = ['cluster:modify', 'instance:export:*'];

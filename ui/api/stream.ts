@@ -13,16 +13,17 @@ export interface StreamHandlers<T> {
 }
 
 /** Resolves when the server ends the stream. Rejects if the stream fails, falls silent or is aborted. */
-export async function readStream<T>(
+export async function readLines(
   url: string,
-  signal: AbortSignal,
-  handlers: StreamHandlers<T>,
+  init: RequestInit,
+  handlers: StreamHandlers<string>,
 ): Promise<void> {
   const silent = new AbortController();
   const watch = () => setTimeout(() => silent.abort(), silence_limit_ms);
   let timer = watch();
   try {
-    const response = await request(url, { method: 'GET', signal: AbortSignal.any([signal, silent.signal]) });
+    const signal = init.signal ? AbortSignal.any([init.signal, silent.signal]) : silent.signal;
+    const response = await request(url, { ...init, signal });
     handlers.onOpen?.();
     const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
     let rest = '';
@@ -31,10 +32,17 @@ export async function readStream<T>(
       timer = watch();
       const lines = (rest + part.value).split('\n');
       rest = lines.pop()!;
-      for (const line of lines) if (line.startsWith('data: ')) handlers.onData(JSON.parse(line.slice(6)));
+      for (const line of lines) handlers.onData(line);
     }
   } finally {
     clearTimeout(timer);
     silent.abort();
   }
+}
+
+export function readStream<T>(url: string, signal: AbortSignal, handlers: StreamHandlers<T>): Promise<void> {
+  function onData(line: string): void {
+    if (line.startsWith('data: ')) handlers.onData(JSON.parse(line.slice(6)));
+  }
+  return readLines(url, { method: 'GET', signal }, { ...handlers, onData });
 }

@@ -2,9 +2,9 @@
 
 import type { Action } from '../actions/action.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
-import { may, mayInstance, operates } from '../api/session.ts';
+import { may, mayCall, mayInstance, operates, read_backup_files } from '../api/session.ts';
 import { Badge } from '../components/badge.tsx';
-import { Button } from '../components/button.tsx';
+import { Button, LinkButton } from '../components/button.tsx';
 import { DateTime } from '../components/date-time.tsx';
 import { openDialog } from '../components/dialog.tsx';
 import { Empty, Notice } from '../components/states.tsx';
@@ -63,6 +63,14 @@ function Buttons({ backup }: { readonly backup: Backup }) {
           Restore
         </Button>
       )}
+      {mayCall(...read_backup_files) && !backup.problem && (
+        <LinkButton
+          small
+          href={href('backups', 'files', backup.target, backup.former_name ?? backup.instance, backup.id)}
+        >
+          Files
+        </LinkButton>
+      )}
       {mayInstance('export', owner) && (
         <Button small onClick={() => confirm('export', verifyBackupAction(backup))}>
           Verify
@@ -98,7 +106,7 @@ export function BackupList({
       wide: with_instance && !backups.some(({ problem, verified }) => problem ?? verified?.error),
       cell: (backup) => <Condition backup={backup} />,
     },
-    { title: '', width: '260px', cell: (backup) => <Buttons backup={backup} /> },
+    { title: '', width: '310px', cell: (backup) => <Buttons backup={backup} /> },
   ];
   const empty = (
     <Empty

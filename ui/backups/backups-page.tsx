@@ -1,11 +1,12 @@
 import { useSignal } from '@preact/signals';
-import { may } from '../api/session.ts';
+import { may, mayCall, read_all } from '../api/session.ts';
 import { Card, Page } from '../components/page.tsx';
 import { matchesSearch, SearchBox } from '../components/search-box.tsx';
 import { Loaded } from '../components/states.tsx';
 import { Tabs } from '../components/tabs.tsx';
 import { href, type PageProps } from '../shell/router.ts';
 import { BackupList } from './backup-list.tsx';
+import { ConfigBackups } from './config-backups.tsx';
 import { type Backup, maySeeSchedules, useBackups } from './data.ts';
 import { Schedules } from './schedules.tsx';
 import { Targets } from './targets.tsx';
@@ -31,6 +32,12 @@ export function BackupsPage({ params }: PageProps) {
     { id: 'all', label: 'All backups', Content: AllBackups, shown: true },
     { id: 'schedules', label: 'Schedules', Content: Schedules, shown: maySeeSchedules() },
     { id: 'targets', label: 'Targets', Content: Targets, shown: may('cluster', 'read') },
+    {
+      id: 'configuration',
+      label: 'Configuration',
+      Content: ConfigBackups,
+      shown: mayCall('cluster:modify', ...read_all),
+    },
   ].filter(({ shown }) => shown);
   const { id, Content } = tabs.find((tab) => tab.id === params['tab']) ?? tabs[0]!;
   return (

@@ -19,7 +19,11 @@ export interface Backup extends BackupRef {
 
 export interface Backups {
   readonly backups: readonly Backup[];
-  readonly targets: readonly { readonly name: string; readonly error: string | null }[];
+  readonly targets: readonly {
+    readonly name: string;
+    readonly error: string | null;
+    readonly reserved?: boolean;
+  }[];
 }
 
 export interface Schedule extends Readonly<Record<`keep_${keyof Retention}`, number>> {

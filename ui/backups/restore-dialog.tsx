@@ -5,7 +5,7 @@ import { useResource } from '../api/resource.ts';
 import { may, operates } from '../api/session.ts';
 import { CheckField, SelectField, TextField } from '../components/fields.tsx';
 import { type RestoreOptions, restoreBackupAction } from '../instances/backup-actions.ts';
-import { type Instance, isStopped } from '../instances/instance.ts';
+import { type Instance, isStopped, runsElsewhere } from '../instances/instance.ts';
 import { type Backup, byRole } from './data.ts';
 
 function useOptions() {
@@ -60,7 +60,7 @@ function useOptions() {
 
 export function RestoreDialog({ backup }: { readonly backup: Backup }) {
   const { instance, removed, other_instance } = backup;
-  const load = () => query<Instance>('instance', ['name', 'status'], ['==', 'name', instance]);
+  const load = () => query<Instance>('instance', ['name', 'status', 'site_role'], ['==', 'name', instance]);
   const present = useResource(`restore ${instance}`, load, { on: ['instance'] }).data?.find(
     ({ name }) => name === instance,
   );
@@ -71,10 +71,21 @@ export function RestoreDialog({ backup }: { readonly backup: Backup }) {
   const new_name = place.value === 'new' ? name.value.trim().toLowerCase() : null;
   const places = [
     ...(may_copy ? [['new', 'A new, stopped instance'] as const] : []),
-    ...(present ? [['same', `The disks of ${instance}`] as const] : []),
+    ...(present && !runsElsewhere(present) ? [['same', `The disks of ${instance}`] as const] : []),
   ];
   const blocked = new_name === null && !(present && isStopped(present));
-  const action = restoreBackupAction(backup, new_name, new_name === null ? {} : options);
+  const if_taken = useSignal('stop');
+  const is_recreation = new_name === instance && !present;
+  const addresses: RestoreOptions =
+    is_recreation && if_taken.value === 'replace' ? { new_addresses: true } : {};
+  const action = {
+    ...restoreBackupAction(backup, new_name, new_name === null ? {} : { ...options, ...addresses }),
+    obstacle:
+      new_name === null &&
+      present !== undefined &&
+      runsElsewhere(present) &&
+      `Another site runs ${instance}. Restore it there.`,
+  };
   const taken = new_name === present?.name;
   return (
     <ActionDialog
@@ -100,6 +111,23 @@ export function RestoreDialog({ backup }: { readonly backup: Backup }) {
               'Under its old name, the instance gets its MAC and IP addresses back.'
             }
           />
+          {is_recreation && (
+            <SelectField
+              label="If its IP address is taken"
+              value={if_taken}
+              options={[
+                ['stop', 'Do not restore'],
+                ['replace', 'Use a free address'],
+              ]}
+              param={{
+                pattern: /--new-addresses/,
+                text: 'Another instance has its address now. Choose “Use a free address”, or change the address of the other instance.',
+              }}
+              hint={
+                if_taken.value === 'replace' && 'If the address is set inside the guest, change it there too.'
+              }
+            />
+          )}
           {fields}
         </>
       )}

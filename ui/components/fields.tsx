@@ -75,10 +75,10 @@ export const PasswordField = (props: TextProps) => (
 );
 
 /** A number with a choice of units. Set its value with `sizeText`, and read it with `parseSize`. */
-export function SizeField(props: FieldProps<string>) {
+export function SizeField(props: FieldProps<string> & { readonly allows_zero?: boolean }) {
   const { value, label } = props;
   const [, amount = '', unit = 'GiB'] = /^(.*) (\w+)$/.exec(value.value) ?? [];
-  const invalid = amount !== '' && parseSize(value.value) === null;
+  const invalid = amount !== '' && !(props.allows_zero && amount === '0') && parseSize(value.value) === null;
   const error = invalid ? 'Enter a number above zero, such as 1.5 or 20.' : props.error;
   const { attributes, wrap } = useField({ ...props, error });
   return wrap(

@@ -7,7 +7,7 @@ interface Props {
   readonly label: string;
   /** The chosen names, sorted. */
   readonly value: Signal<readonly string[]>;
-  readonly offered: Resource<readonly { readonly name: string }[]>;
+  readonly offered: Omit<Resource<readonly { readonly name: string }[]>, 'reload'>;
   readonly hint: string;
 }
 

@@ -38,6 +38,7 @@ export interface NewInstance {
   /** Whether an installer gets a USB tablet, with which the guest's pointer follows the user's. */
   readonly tablet: boolean;
   readonly start: boolean;
+  readonly ignores_policy?: boolean;
 }
 
 /** The options of the command, and the parameters of the opcode that they stand for. */
@@ -115,6 +116,7 @@ export function createAction(form: NewInstance): Action {
     nodePart(form),
     description ? [['--description', description], { skein_description: description }] : nothing,
     tags.length > 0 ? [['--tags', tags.join(',')], { tags }] : nothing,
+    form.ignores_policy ? [['--ignore-ipolicy'], { ignore_ipolicy: true }] : nothing,
     [start ? [] : ['--no-start'], { start }],
   ];
   const op = { OP_ID: 'OP_INSTANCE_CREATE', mode: 'create', instance_name: name };

@@ -45,6 +45,7 @@ export const newForm = (kind: SourceKind, source: string, choices: InstanceChoic
   machine: newMachineForm(machineOf(choices.boot)),
   tags: signal(''),
   start: signal(true),
+  ignores_policy: signal(false),
 });
 
 /** These are parameters of KVM, and hypervisor parameters need `cluster:modify` or a role. */
@@ -90,5 +91,6 @@ export function readForm(props: SectionProps): NewInstance | null {
     tags: parseWords(form.tags.value),
     tablet: maySetMachine(props),
     start: form.start.value,
+    ignores_policy: form.ignores_policy.value,
   };
 }

@@ -14,6 +14,7 @@ import { DnsField, KeysField, SecretFields } from '../instances/settings/cloud-i
 import { FilterFields } from '../instances/settings/filter-fields.tsx';
 import { MachineFields } from '../instances/settings/machine-fields.tsx';
 import { NameField } from '../instances/settings/name-field.tsx';
+import { IgnorePolicyField } from '../policy/ignore-field.tsx';
 import { type ProjectChoice, useProjectChoice } from '../projects/fields.tsx';
 import { PresentUsage } from '../projects/usage.tsx';
 import { href, navigate, search_params } from '../shell/router.ts';
@@ -61,7 +62,7 @@ function Source({ form, choices, project }: SectionProps) {
     form.source.value = sources[chosen][0] ?? '';
   };
   return (
-    <Card title="Operating system">
+    <div class="source">
       <fieldset class="segments" aria-label="Install from">
         {offered.map(([id, label]) => (
           <button key={id} type="button" aria-pressed={id === kind} onClick={() => choose(id as SourceKind)}>
@@ -87,36 +88,11 @@ function Source({ form, choices, project }: SectionProps) {
           )}
         </Notice>
       )}
-    </Card>
+    </div>
   );
 }
 
-function Identity({ form, field }: SectionProps & ProjectChoice) {
-  return (
-    <Card>
-      <div class="field-row">
-        <NameField label="Name" value={form.name} />
-        {field}
-        {mayInstance('tag') && (
-          <TextField
-            label="Tags"
-            value={form.tags}
-            param={['tags', /\btag\b/]}
-            hint="Optional. Separate tags with spaces."
-          />
-        )}
-      </div>
-      <TextField
-        label="Description"
-        value={form.description}
-        param="skein_description"
-        placeholder="Optional"
-      />
-    </Card>
-  );
-}
-
-function MachineCard(props: SectionProps) {
+function Machine(props: SectionProps) {
   const { machine } = props.form;
   useLayoutEffect(() => {
     const { firmware, tpm } = defaultMachine(props);
@@ -124,19 +100,55 @@ function MachineCard(props: SectionProps) {
     machine.tpm.value = tpm;
   }, [machine.guest.value]);
   return (
-    <Card title="Machine">
+    <>
+      <h2>Machine</h2>
       <MachineFields form={machine} />
-    </Card>
+    </>
   );
 }
 
-const CloudInit = ({ form: { cloud_init } }: SectionProps) => (
-  <Card title="cloud-init">
-    <KeysField form={cloud_init} />
-    <DnsField form={cloud_init} />
-    <SecretFields form={cloud_init} />
-  </Card>
-);
+/** It opens by itself if the cluster refuses one of its fields. */
+function Advanced(props: SectionProps) {
+  const { form, project } = props;
+  return (
+    <details class="advanced">
+      <summary>Advanced</summary>
+      <div class="stack">
+        <div class="field-row">
+          <TextField
+            label="Description"
+            value={form.description}
+            param="skein_description"
+            placeholder="Optional"
+          />
+          {mayInstance('tag') && (
+            <TextField
+              label="Tags"
+              value={form.tags}
+              param={['tags', /\btag\b/]}
+              hint="Optional. Separate tags with spaces."
+            />
+          )}
+        </div>
+        {may('cluster', 'modify') && <IgnorePolicyField value={form.ignores_policy} />}
+        {form.kind.value === 'image' && (
+          <>
+            <h2>cloud-init</h2>
+            <SecretFields form={form.cloud_init} />
+            <DnsField form={form.cloud_init} />
+          </>
+        )}
+        {operates(project) && form.network.value !== no_network && (
+          <>
+            <h2>Firewall</h2>
+            <FilterFields form={form.filter} project={project} />
+          </>
+        )}
+        {maySetMachine(props) && <Machine {...props} />}
+      </div>
+    </details>
+  );
+}
 
 function CreateForm({ choices, project, field }: ProjectChoice & { readonly choices: InstanceChoices }) {
   // The image of a link may be missing from the cached choices, and arrive with the next load.
@@ -161,20 +173,18 @@ function CreateForm({ choices, project, field }: ProjectChoice & { readonly choi
   }
   return (
     <form class="create" onSubmit={submit}>
-      <div class="page">
+      <Card>
         <FormErrorsContext.Provider value={errors}>
-          <Identity {...props} field={field} />
+          <div class="field-row">
+            <NameField label="Name" value={form.name} />
+            {field}
+          </div>
           <Source {...props} />
           <Resources {...props} />
-          {operates(project) && form.network.value !== no_network && (
-            <Card title="Firewall">
-              <FilterFields form={form.filter} project={project} />
-            </Card>
-          )}
-          {form.kind.value === 'image' && <CloudInit {...props} />}
-          {maySetMachine(props) && <MachineCard {...props} />}
+          {form.kind.value === 'image' && <KeysField form={form.cloud_init} />}
+          <Advanced {...props} />
         </FormErrorsContext.Provider>
-      </div>
+      </Card>
       <Card title="Summary">
         {instance ? (
           <Command commands={createAction(instance).commands} />

@@ -1,20 +1,18 @@
 /** The size and the place of a new instance. The storage limits the nodes, and the node limits the networks. */
 import type { Signal } from '@preact/signals';
 import { useLayoutEffect } from 'preact/hooks';
-import { hasDisks, isReplicated, templateOf } from '../../src/config/disk-templates.ts';
+import { hasDisks, isReplicated } from '../../src/config/disk-templates.ts';
 import { SelectField, SizeField } from '../components/fields.tsx';
-import { Card } from '../components/page.tsx';
-import { type Choice, networkOptions, nodeOption, useUsableNodes } from '../instances/choices.ts';
+import {
+  type Choice,
+  networkOptions,
+  nodeOption,
+  templateOption,
+  useUsableNodes,
+} from '../instances/choices.ts';
 import { CountField } from '../instances/number-fields.tsx';
 import { AddressField } from '../instances/settings/nic-dialog.tsx';
 import { diskProblem, no_network, type SectionProps } from './create-form.ts';
-
-const localities = {
-  none: 'no disks',
-  local: 'on one node',
-  replicated: 'replicated to a second node',
-  shared: 'on shared storage',
-};
 
 interface ChoiceProps {
   readonly label: string;
@@ -59,28 +57,26 @@ function Placement({ form, choices, project }: SectionProps) {
   );
   return (
     <>
-      <ChoiceField
-        label="Storage"
-        value={form.template}
-        options={templates.map(({ name }) => [name, `${name} (${localities[templateOf(name).locality]})`])}
-      />
-      {(nodes.length > 0 || form.node.value) && (
-        <div class="field-row">
-          <ChoiceField
-            label="Node"
-            value={form.node}
-            options={[['', 'Chosen automatically'], ...nodes.map(nodeOption)]}
-          />
-          {primary && isReplicated(form.template.value) && (
+      <div class="field-row">
+        <ChoiceField label="Storage" value={form.template} options={templates.map(templateOption)} />
+        {(nodes.length > 0 || form.node.value) && (
+          <>
             <ChoiceField
-              label="Secondary node"
-              falls_back
-              value={form.secondary}
-              options={secondaries.map(nodeOption)}
+              label="Node"
+              value={form.node}
+              options={[['', 'Chosen automatically'], ...nodes.map(nodeOption)]}
             />
-          )}
-        </div>
-      )}
+            {primary && isReplicated(form.template.value) && (
+              <ChoiceField
+                label="Secondary node"
+                falls_back
+                value={form.secondary}
+                options={secondaries.map(nodeOption)}
+              />
+            )}
+          </>
+        )}
+      </div>
       <div class="field-row">
         <ChoiceField
           label="Network"
@@ -96,7 +92,7 @@ function Placement({ form, choices, project }: SectionProps) {
 export function Resources(props: SectionProps) {
   const { form } = props;
   return (
-    <Card title="Resources">
+    <>
       <div class="field-row">
         <CountField label="vCPUs" value={form.vcpus} param={/cpu-count|vcpus|quota.*vCPUs/} />
         <SizeField label="Memory" value={form.memory} param={/memory-size|maxmem|quota.*memory/} />
@@ -110,6 +106,6 @@ export function Resources(props: SectionProps) {
         )}
       </div>
       <Placement {...props} />
-    </Card>
+    </>
   );
 }

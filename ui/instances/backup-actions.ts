@@ -59,6 +59,7 @@ export const verifyBackupAction = ({
 export interface RestoreOptions {
   readonly disk_template?: string;
   readonly no_nics?: true;
+  readonly new_addresses?: true;
   readonly default_storage?: true;
   readonly trust_settings?: true;
 }

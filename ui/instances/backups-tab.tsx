@@ -27,7 +27,8 @@ function CreateDialog({ name, targets }: { readonly name: string; readonly targe
 export function BackupsTab({ instance }: { readonly instance: Instance }) {
   const resource = useBackups(instance.name);
   const project = useProjects().data?.find(({ name }) => name === instance.project);
-  const all_targets = resource.data?.targets.map(({ name }) => name) ?? [];
+  const all_targets =
+    resource.data?.targets.filter(({ reserved }) => !reserved).map(({ name }) => name) ?? [];
   const targets = may('instance', 'export', instance.name) ? all_targets : (project?.backup_targets ?? []);
   const create = mayInstance('export', instance) && targets.length > 0 && (
     <Button

@@ -1,12 +1,10 @@
-/** The buttons that act on the selected instances. Each one skips the instances that it does not apply to. */
-import { isLocal } from '../../src/config/disk-templates.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { mayInstance } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { openDialog } from '../components/dialog.tsx';
 import { powerAction, removeAction } from './actions.ts';
 import { MoveDialog, TagDialog } from './dialogs.tsx';
-import { type InstanceRow, isRunning, isStopped } from './instance.ts';
+import { canStart, type InstanceRow, isRunning, isStopped } from './instance.ts';
 
 type Rows = readonly InstanceRow[];
 
@@ -26,13 +24,13 @@ const power = (kind: Parameters<typeof powerAction>[0]) => (instances: Rows) =>
   );
 
 const bulk_actions: readonly BulkAction[] = [
-  { label: 'Start', right: 'power', applies: (each) => !isRunning(each), open: power('start') },
+  { label: 'Start', right: 'power', applies: canStart, open: power('start') },
   { label: 'Shut down', right: 'power', applies: (each) => !isStopped(each), open: power('shutdown') },
   { label: 'Reboot', right: 'power', applies: isRunning, open: power('reboot') },
   {
     label: 'Migrate',
     right: 'move',
-    applies: (each) => isRunning(each) && !isLocal(each.disk_template),
+    applies: (each) => isRunning(each) && each.can_migrate,
     open: (rows) => openDialog(<MoveDialog kind="migrate" instances={rows} />),
   },
   { label: 'Tag', right: 'tag', open: (rows) => openDialog(<TagDialog instances={rows} />) },

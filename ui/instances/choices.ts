@@ -1,5 +1,6 @@
 /** Loads the choices that forms offer. A list is empty until it has loaded, or if the user may not read it. */
 
+import { templateOf } from '../../src/config/disk-templates.ts';
 import type { InstanceChoices } from '../../src/node/services/api/choice-types.ts';
 import { get, path, query } from '../api/client.ts';
 import { type Resource, useResource } from '../api/resource.ts';
@@ -20,10 +21,17 @@ export type Choice = readonly [name: string, label: string];
 
 const node_fields = ['name', 'group', 'health', 'drained', 'offline', 'vm_capable', 'mfree'] as const;
 
+function useNodes(): readonly NodeRow[] | undefined {
+  const load = async () => (may('node', 'read') ? query<NodeRow>('node', node_fields) : []);
+  return useResource('node choices', load, { on: ['node'] }).data;
+}
+
+/** Whether an empty list of nodes means that there is none. */
+export const useKnowsAllNodes = (): boolean => useNodes() !== undefined && may('node', 'read', '*');
+
 /** The nodes that can take an instance. */
 export function useUsableNodes(): readonly NodeRow[] {
-  const load = async () => (may('node', 'read') ? query<NodeRow>('node', node_fields) : []);
-  return (useResource('node choices', load, { on: ['node'] }).data ?? []).filter(
+  return (useNodes() ?? []).filter(
     (node) => node.health === 'member' && node.vm_capable && !node.drained && !node.offline,
   );
 }
@@ -56,4 +64,16 @@ export const networkOptions = (
   ...networks
     .filter(({ groups }) => group === null || groups.includes(group))
     .map(({ name, subnet }): Choice => [name, `${name} (${subnet})`]),
+];
+
+const localities = {
+  none: 'no disks',
+  local: 'on one node',
+  replicated: 'replicated to a second node',
+  shared: 'on shared storage',
+};
+
+export const templateOption = ({ name }: { readonly name: string }): Choice => [
+  name,
+  `${name} (${localities[templateOf(name).locality]})`,
 ];

@@ -1,10 +1,11 @@
 /** The forms of the actions that move, tag and clone instances. */
 import { useSignal } from '@preact/signals';
+import { isLocal } from '../../src/config/disk-templates.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
 import { CheckField, SelectField, TextField } from '../components/fields.tsx';
 import { href, navigate } from '../shell/router.ts';
 import { cloneAction, type MoveKind, moveAction, tagAction } from './actions.ts';
-import { useNodeOptions } from './choices.ts';
+import { useKnowsAllNodes, useNodeOptions } from './choices.ts';
 import { parseWords } from './form-values.ts';
 import type { InstanceRow } from './instance.ts';
 import { NameField, nameProblem, readName } from './settings/name-field.tsx';
@@ -22,13 +23,23 @@ export function MoveDialog({ kind, instances, snodes = [] }: MoveProps) {
     .filter(([name]) => instances.every(({ pnode }) => pnode !== name))
     .filter(([name]) => snodes.length === 0 || snodes.includes(name));
   const names = instances.map(({ name }) => name);
+  const has_nowhere = useKnowsAllNodes() && nodes.length === 0 && instances.length === 1;
+  const copies = kind === 'migrate' && instances.some(({ disk_template }) => isLocal(disk_template));
   const automatic = kind === 'move' ? 'Choose a node' : 'Chosen automatically';
   return (
     <ActionDialog
-      action={moveAction(kind, names, target.value)}
+      action={{
+        ...moveAction(kind, names, target.value),
+        obstacle: has_nowhere && 'No other node can take it at the moment. See the page Nodes.',
+      }}
       incomplete={kind === 'move' && !target.value}
     >
-      <SelectField label="Target node" value={target} options={[['', automatic], ...nodes]} />
+      <SelectField
+        label="Target node"
+        value={target}
+        options={[['', automatic], ...nodes]}
+        hint={copies && 'Local disks are copied too, so the time depends on their size.'}
+      />
     </ActionDialog>
   );
 }

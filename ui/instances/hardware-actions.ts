@@ -97,3 +97,14 @@ export const ejectAction = (instance_name: string): Action => ({
   commands: [['instance', 'eject', instance_name]],
   jobs: [[{ OP_ID: 'OP_INSTANCE_EJECT', instance_name }]],
 });
+
+/** @param remote_node the secondary node of replicated disks, or empty if the cluster should choose */
+export const convertAction = (name: string, disk_template: string, remote_node: string): Action => ({
+  title: `Change the storage of ${name}`,
+  verb: 'Convert',
+  text: 'All disks are copied to the new storage, and then the old ones are removed. Unless either storage is replicated, the guest can keep running.',
+  ...modify(name, ['-t', disk_template, ...(remote_node ? ['-n', remote_node] : [])], {
+    disk_template,
+    ...(remote_node && { remote_node }),
+  }),
+});

@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact';
+import { hasDisks } from '../../src/config/disk-templates.ts';
 import { os_iso_params, usesCloudInit } from '../../src/config/instances/os-parameters.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { may, mayInstance, operates } from '../api/session.ts';
@@ -8,6 +9,7 @@ import { Card, type Fact, Facts, Grid } from '../components/page.tsx';
 import { Empty } from '../components/states.tsx';
 import { Table } from '../components/table.tsx';
 import { mib, unknown_value } from '../format.ts';
+import { ConvertDialog } from './convert-dialog.tsx';
 import { ejectAction, removeDiskAction, removeNicAction } from './hardware-actions.ts';
 import {
   AddDiskDialog,
@@ -17,6 +19,7 @@ import {
   ResizeDialog,
 } from './hardware-dialogs.tsx';
 import type { Instance } from './instance.ts';
+import { runsElsewhere } from './instance.ts';
 import { CloudInitCard } from './settings/cloud-init-card.tsx';
 import { bootOrderText, firmwares, guest_types, machineOf } from './settings/machine.ts';
 import { MachineDialog } from './settings/machine-fields.tsx';
@@ -114,8 +117,18 @@ function Disks({ instance, editable }: Props) {
       </Button>
     </div>
   );
+  // The disks of a standby follow those of its primary.
+  const resizable = editable && !runsElsewhere(instance);
+  const actions = editable && (
+    <>
+      {disks.length > 0 && opener('Change storage', <ConvertDialog instance={instance} />)}
+      {resizable &&
+        hasDisks(instance.disk_template) &&
+        opener('Add disk', <AddDiskDialog instance={instance} />)}
+    </>
+  );
   return (
-    <Card title="Disks" flush actions={editable && opener('Add disk', <AddDiskDialog instance={instance} />)}>
+    <Card title="Disks" flush actions={actions}>
       <Table
         label="Disks"
         rows={disks}
@@ -130,7 +143,7 @@ function Disks({ instance, editable }: Props) {
             wide: true,
             cell: ({ index }) => (instance['disk.modes'][index] === 'ro' ? 'Read-only' : 'Read and write'),
           },
-          { title: '', cell: (disk) => editable && buttons(disk) },
+          { title: '', cell: (disk) => resizable && buttons(disk) },
         ]}
       />
     </Card>

@@ -10,7 +10,7 @@ import { AssignDialog } from '../projects/dialogs.tsx';
 import { href, navigate } from '../shell/router.ts';
 import { type MoveKind, powerAction, removeAction } from './actions.ts';
 import { CloneDialog, MoveDialog, TagDialog } from './dialogs.tsx';
-import { type Instance, isRunning, isStopped, runsElsewhere } from './instance.ts';
+import { canStart, type Instance, isRunning, isStopped, runsElsewhere } from './instance.ts';
 import { DescriptionDialog, ReinstallDialog, startRename } from './settings/dialogs.tsx';
 
 export function InstanceButtons({ instance }: { readonly instance: Instance }) {
@@ -34,7 +34,7 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
           Fail over
         </Button>
       )}
-      {may_power && !running && !node_down && (
+      {may_power && canStart(instance) && !node_down && (
         <Button kind="primary" icon="play" onClick={power('start')}>
           Start
         </Button>
@@ -44,7 +44,7 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
           Shut down
         </Button>
       )}
-      {may_move && running && (
+      {mayInstance('move', instance) && running && instance.can_migrate && (
         <Button icon="plan" onClick={move('migrate')}>
           Migrate
         </Button>
@@ -54,7 +54,9 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
         items={[
           may_power && running && { label: 'Reboot', onClick: power('reboot') },
           may_move && !node_down && { label: 'Fail over', onClick: move('failover') },
-          local && may('cluster', 'modify') && { label: 'Move to another node', onClick: move('move') },
+          local &&
+            !node_down &&
+            may('cluster', 'modify') && { label: 'Move to another node', onClick: move('move') },
           may_assign && {
             label: 'Change project',
             onClick: () => openDialog(<AssignDialog instance={instance} />),
@@ -68,6 +70,7 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
             onClick: () => openDialog(<DescriptionDialog instance={instance} />),
           },
           may_rename &&
+            !runsElsewhere(instance) &&
             (may_power || isStopped(instance)) && { label: 'Rename', onClick: () => startRename(instance) },
           may_modify &&
             mayInstance('export', instance) &&

@@ -16,11 +16,20 @@ export interface InstanceRow {
   readonly 'be/maxmem': number;
   readonly 'disk.sizes': readonly number[];
   readonly disk_template: string;
+  readonly can_migrate: boolean;
 }
 
 export const row_fields = [
   ...(['name', 'uuid', 'status', 'pnode', 'pnode.group', 'os', 'tags', 'address', 'addresses'] as const),
-  ...(['be/vcpus', 'be/maxmem', 'disk.sizes', 'disk_template', 'project', 'site_role'] as const),
+  ...([
+    'be/vcpus',
+    'be/maxmem',
+    'disk.sizes',
+    'disk_template',
+    'project',
+    'site_role',
+    'can_migrate',
+  ] as const),
 ];
 
 type PerDevice = readonly (string | null)[];
@@ -87,6 +96,9 @@ export const isStopped = ({ status }: InstanceRow): boolean => status.startsWith
 
 /** It is a standby or has diverged, so it cannot start at this site. */
 export const runsElsewhere = ({ site_role }: InstanceRow): boolean => (site_role ?? 'primary') !== 'primary';
+
+export const canStart = (instance: InstanceRow): boolean =>
+  !isRunning(instance) && !runsElsewhere(instance) && instance.status !== 'ADMIN_offline';
 
 export const diskTotalMib = (instance: InstanceRow): number =>
   instance['disk.sizes'].reduce((sum, size) => sum + size, 0);

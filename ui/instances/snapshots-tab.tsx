@@ -13,7 +13,7 @@ import { Empty, Loaded } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { mib } from '../format.ts';
 import { CloneDialog } from './dialogs.tsx';
-import { type Instance, isStopped } from './instance.ts';
+import { type Instance, isStopped, runsElsewhere } from './instance.ts';
 import { createSnapshotAction, removeSnapshotAction, rollbackAction } from './snapshot-actions.ts';
 
 interface Snapshot {
@@ -56,7 +56,7 @@ function Buttons({
     <div class="row-actions">
       <Button
         small
-        disabled={!ready || !isStopped(instance)}
+        disabled={!ready || !isStopped(instance) || runsElsewhere(instance)}
         onClick={() => confirmAction(rollbackAction(instance.name, name, ctime))}
       >
         Roll back
@@ -104,7 +104,7 @@ export function SnapshotsTab({ instance }: { readonly instance: Instance }) {
     { title: 'Size', wide: true, numeric: true, cell: ({ size }) => mib(size) },
     { title: '', cell: (snapshot) => editable && <Buttons instance={instance} snapshot={snapshot} /> },
   ];
-  const actions = editable && (
+  const actions = editable && instance.site_role !== 'standby' && instance['disk.sizes'].length > 0 && (
     <>
       {!isStopped(instance) && Boolean(snapshots.data?.length) && (
         <span class="hint">To roll back, shut the instance down.</span>

@@ -53,7 +53,7 @@ function Details({ job, row }: { readonly job: Job; readonly row: JobRow | undef
             <InstanceLink name={row?.names.get(instance_name) ?? instance_name} />
           ),
         ],
-        ['Node', typeof node_name === 'string' && <NodeLink name={node_name} />],
+        ['Node', typeof node_name === 'string' && <NodeLink name={row?.names.get(node_name) ?? node_name} />],
         ['Submitted', dateTime(received_timestamp)],
         ['Finished', end_timestamp && dateTime(end_timestamp)],
         ['Duration', start_timestamp && end_timestamp && duration(end_timestamp - start_timestamp)],

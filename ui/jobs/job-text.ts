@@ -1,23 +1,29 @@
 /** Jobs in plain words. Pure. */
 import { op_titles } from './op-titles.ts';
 
+export const isUuid = (text: string): boolean => /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(text);
+
 interface TitleFacts {
   /** The names of instances by UUID. The jobs of a user with limited rights name an instance by its UUID. */
   readonly names?: ReadonlyMap<string, string>;
+  /** The object of each opcode. Many summaries lack it. */
+  readonly subjects?: readonly (string | null)[];
   /** A drain has the same opcode as an evacuation. */
   readonly is_drain?: boolean;
   readonly is_dry_run?: boolean;
 }
 
-/** Turns `INSTANCE_CREATE(web1)` into "Create instance: web1". A shutdown that only prepares another step is not the title. */
+/** Turns `INSTANCE_CREATE(web1)` into "Create instance: web1". A shutdown or a setting that only prepares another step is not the title. */
 export function jobTitle(
   summary: readonly string[],
-  { names, is_drain, is_dry_run }: TitleFacts = {},
+  { names, subjects, is_drain, is_dry_run }: TitleFacts = {},
 ): string {
-  const main = summary.find((op) => !op.startsWith('INSTANCE_SHUTDOWN')) ?? summary[0] ?? '';
-  const [, id = main, subject] = /^(\w+)\((.*)\)$/.exec(main) ?? [];
+  const main = summary.find((op) => !/^(INSTANCE_SHUTDOWN|CLUSTER_SET_PARAMS)/.test(op)) ?? summary[0] ?? '';
+  const [, id = main, in_summary] = /^(\w+)\((.*)\)$/.exec(main) ?? [];
   const action = `${is_drain ? 'Drain node' : (op_titles[id] ?? id)}${is_dry_run ? ' (dry run)' : ''}`;
-  const title = subject ? `${action}: ${names?.get(subject) ?? subject}` : action;
+  const subject = subjects?.[summary.indexOf(main)] ?? in_summary ?? '';
+  const name = names?.get(subject) ?? (isUuid(subject) ? '' : subject);
+  const title = name ? `${action}: ${name}` : action;
   return summary.length > 1 ? `${title} (and ${summary.length - 1} more)` : title;
 }
 

@@ -1,7 +1,9 @@
 import { useSignal } from '@preact/signals';
+import { useLayoutEffect } from 'preact/hooks';
 import { Card, Page } from '../components/page.tsx';
 import { matchesSearch, SearchBox } from '../components/search-box.tsx';
 import { Loaded } from '../components/states.tsx';
+import { search_params } from '../shell/router.ts';
 import { type JobRow, JobTable, useJobRows } from './job-table.tsx';
 import { submitterText } from './job-text.ts';
 
@@ -14,6 +16,9 @@ const views = {
 export function JobListPage() {
   const search = useSignal('');
   const view = useSignal<keyof typeof views>('All');
+  useLayoutEffect(() => {
+    view.value = search_params.value.has('active') ? 'Active' : 'All';
+  }, [search_params.value]);
   const matches = (job: JobRow) =>
     views[view.value](job) && matchesSearch(search.value, [job.id, job.title, submitterText(job.submitter)]);
   const controls = (

@@ -2,7 +2,7 @@
 import type { Op } from '../actions/action.ts';
 import { query } from '../api/client.ts';
 import { isMember, may } from '../api/session.ts';
-import { jobTitle } from './job-text.ts';
+import { isUuid, jobTitle } from './job-text.ts';
 
 /** Seconds and microseconds. */
 export type Timestamp = readonly [number, number] | null;
@@ -14,6 +14,8 @@ export interface JobRow {
   readonly names: ReadonlyMap<string, string>;
   readonly status: string;
   readonly summary: readonly string[];
+  readonly subjects: readonly (string | null)[];
+  readonly subject_names: Readonly<Record<string, string>>;
   readonly dry_run: boolean;
   readonly submitter: string | null;
   readonly received_ts: Timestamp;
@@ -27,6 +29,8 @@ const fields = [
   'id',
   'status',
   'summary',
+  'subjects',
+  'subject_names',
   'dry_run',
   'submitter',
   'received_ts',
@@ -41,7 +45,7 @@ const anyOf = (field: string, values: readonly unknown[]): readonly unknown[] | 
 
 async function instanceNames(jobs: readonly Untitled[]): Promise<ReadonlyMap<string, string>> {
   const uuids = new Set(
-    jobs.flatMap(({ summary }) => summary.join().match(/(?<=\()[\da-f-]{36}(?=\))/g) ?? []),
+    jobs.flatMap(({ subjects }) => subjects.filter((each) => each !== null && isUuid(each))),
   );
   if (uuids.size === 0 || !(may('instance', 'read') || isMember('viewer'))) return new Map();
   const rows = await query<{ uuid: string; name: string }>(
@@ -62,12 +66,17 @@ async function drainIds(jobs: readonly Untitled[]): Promise<readonly number[]> {
 /** Returns the newest job first. */
 export async function loadJobs(filter: readonly unknown[] | null = null): Promise<JobRow[]> {
   const jobs = await query<Untitled>('job', fields, filter);
-  const [names, drains] = await Promise.all([instanceNames(jobs), drainIds(jobs)]);
+  const [present, drains] = await Promise.all([instanceNames(jobs), drainIds(jobs)]);
   return jobs
-    .map((job) => ({
-      ...job,
-      names,
-      title: jobTitle(job.summary, { names, is_dry_run: job.dry_run, is_drain: drains.includes(job.id) }),
-    }))
+    .map((job) => {
+      const { id, summary, subjects, subject_names, dry_run } = job;
+      const names = new Map(Object.entries(subject_names));
+      for (const uuid of subjects) if (uuid && present.has(uuid)) names.set(uuid, present.get(uuid)!);
+      return {
+        ...job,
+        names,
+        title: jobTitle(summary, { names, subjects, is_dry_run: dry_run, is_drain: drains.includes(id) }),
+      };
+    })
     .sort((a, b) => b.id - a.id);
 }

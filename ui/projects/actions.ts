@@ -106,3 +106,10 @@ export const assignInstance = (instance_name: string, project: string): Action =
   commands: [['project', 'assign', project, instance_name]],
   jobs: [[{ OP_ID: 'OP_INSTANCE_SET_PROJECT', instance_name, project }]],
 });
+
+/** The cluster refuses a project while it answers clients without credentials. */
+export const requiringAuthentication = (action: Action): Action => ({
+  ...action,
+  commands: [['cluster', 'modify', '--require-authentication', 'yes'], ...action.commands],
+  jobs: [[{ OP_ID: 'OP_CLUSTER_SET_PARAMS', require_authentication: true }, ...action.jobs.flat()]],
+});

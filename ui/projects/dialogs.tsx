@@ -6,9 +6,11 @@ import { isBlankSize, parseSize, sizeText } from '../actions/sizes.ts';
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { useTargets } from '../backups/data.ts';
-import { SelectField, SizeField, TextField } from '../components/fields.tsx';
+import { CheckField, SelectField, SizeField, TextField } from '../components/fields.tsx';
 import { NamesField } from '../components/names-field.tsx';
+import { Notice } from '../components/states.tsx';
 import type { InstanceRow } from '../instances/instance.ts';
+import { useAllowsAnonymous } from '../settings/anonymous-notice.tsx';
 import { href, navigate } from '../shell/router.ts';
 import {
   addProject,
@@ -17,6 +19,7 @@ import {
   editProject,
   type ProjectSettings,
   quota_resources,
+  requiringAuthentication,
 } from './actions.ts';
 import { useProjectNames } from './data.ts';
 import { no_project } from './fields.tsx';
@@ -62,6 +65,7 @@ export function ProjectDialog({ project }: { readonly project?: ProjectSettings 
     useSignal(before.groups),
     useSignal(before.backup_targets),
   ];
+  const [allows_anonymous, agrees] = [useAllowsAnonymous(), useSignal(false)];
   const limits = useMemo(() => newLimits(before.quota), []);
   const wanted: ProjectSettings = {
     name: name.value.trim(),
@@ -75,10 +79,19 @@ export function ProjectDialog({ project }: { readonly project?: ProjectSettings 
   const incomplete = !wanted.name || action.jobs.length === 0 || limits.map(readLimit).includes(null);
   return (
     <ActionDialog
-      action={action}
-      incomplete={incomplete}
+      action={allows_anonymous ? requiringAuthentication(action) : action}
+      incomplete={incomplete || (allows_anonymous && !agrees.value)}
       onSuccess={() => navigate(href('projects', wanted.name))}
     >
+      {allows_anonymous && (
+        <Notice tone="warn">
+          <CheckField
+            label="Require authentication from now on"
+            value={agrees}
+            hint="Projects need this. API clients and monitoring that read without credentials will need a token."
+          />
+        </Notice>
+      )}
       {!project && (
         <TextField label="Name" value={name} param={['project_name', /already exists/]} required />
       )}

@@ -3,11 +3,15 @@ import { useResource } from '../api/resource.ts';
 import { Notice } from '../components/states.tsx';
 import { href } from '../shell/router.ts';
 
-/** Limited rights hide nothing while the API answers clients without credentials. */
-export function AnonymousNotice() {
+export function useAllowsAnonymous(): boolean {
   const load = () => query<{ require_authentication: boolean | null }>('cluster', ['require_authentication']);
   const cluster = useResource('require authentication', load, { on: ['job'] }).data?.[0];
-  if (!cluster || cluster.require_authentication) return null;
+  return cluster !== undefined && !cluster.require_authentication;
+}
+
+/** Limited rights hide nothing while the API answers clients without credentials. */
+export function AnonymousNotice() {
+  if (!useAllowsAnonymous()) return null;
   return (
     <Notice>
       The cluster lets API clients list nodes, instances and jobs without credentials. To prevent that, turn

@@ -2,6 +2,7 @@ import { may, session } from '../api/session.ts';
 import { ClusterSettings, HaSettings } from '../cluster/cluster-settings.tsx';
 import { Page } from '../components/page.tsx';
 import { Tabs } from '../components/tabs.tsx';
+import { PolicyTab } from '../policy/policy-tab.tsx';
 import { RealmsTab } from '../realms/realms-tab.tsx';
 import { href, type PageProps } from '../shell/router.ts';
 import { AlertsTab } from './alerts-tab.tsx';
@@ -13,6 +14,7 @@ import { UsersTab } from './users-tab.tsx';
 const all_tabs = [
   { id: 'cluster', label: 'Cluster', verb: 'read', Content: ClusterSettings },
   { id: 'ha', label: 'High availability', verb: 'read', Content: HaSettings },
+  { id: 'policy', label: 'Instance policy', verb: 'read', Content: PolicyTab },
   { id: 'users', label: 'Users', verb: 'modify', Content: UsersTab },
   { id: 'realms', label: 'Single sign-on', verb: 'modify', Content: RealmsTab },
   { id: 'tokens', label: 'API tokens', verb: 'modify', Content: TokensTab },

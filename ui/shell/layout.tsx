@@ -9,7 +9,9 @@ import { Button } from '../components/button.tsx';
 import { Icon, type IconName, Logo } from '../components/icon.tsx';
 import { Notice } from '../components/states.tsx';
 import { toast } from '../components/toast.tsx';
-import { mayOpen, pages } from '../pages.ts';
+import { mayOpen, nav_groups, pages } from '../pages.ts';
+import { SearchButton } from '../search/search-button.tsx';
+import { ActiveJobs } from './active-jobs.tsx';
 import { current_path, href } from './router.ts';
 import { SilentNode, useKnownNodes } from './silent-node.tsx';
 import { dark, theme_choice } from './theme.ts';
@@ -24,8 +26,22 @@ function NavLink({ path, icon, label }: { path: string; icon: IconName; label: s
   );
 }
 
+function NavGroup({ name }: { readonly name: string }) {
+  const listed = pages.filter((page) => page.nav && (page.group ?? '') === name && mayOpen(page));
+  if (listed.length === 0) return null;
+  return (
+    <div>
+      {name && <div class="nav-heading">{name}</div>}
+      {listed.map(({ path, nav, title }) => (
+        <NavLink key={path} path={path} icon={nav!} label={title} />
+      ))}
+    </div>
+  );
+}
+
 export function Layout({ children }: { readonly children: ComponentChildren }) {
   const menu_open = useSignal(false);
+  const is_full = !session.value?.overview_only;
   useKnownNodes();
   useEffect(() => {
     menu_open.value = false;
@@ -43,6 +59,7 @@ export function Layout({ children }: { readonly children: ComponentChildren }) {
               Skein<small>{session.value?.cluster_name}</small>
             </span>
           </a>
+          {is_full && <ActiveJobs />}
           <button
             type="button"
             class="button quiet menu-toggle"
@@ -53,12 +70,11 @@ export function Layout({ children }: { readonly children: ComponentChildren }) {
             <Icon name="menu" />
           </button>
         </div>
+        {is_full && <SearchButton />}
         <nav aria-label="Main">
-          {pages
-            .filter(mayOpen)
-            .map(
-              ({ path, nav, title }) => nav && <NavLink key={path} path={path} icon={nav} label={title} />,
-            )}
+          {nav_groups.map((name) => (
+            <NavGroup key={name} name={name} />
+          ))}
         </nav>
         <div class="sidebar-foot">
           <NavLink path="/account" icon="user" label={session.value?.name ?? ''} />

@@ -75,3 +75,11 @@ export const releaseAction = (site_name: string, instances: Names, uncompared: N
   commands: [['site', 'release', site_name, ...instances]],
   jobs: [[{ OP_ID: 'OP_SITE_RELEASE', site_name, instances }]],
 });
+
+export const replicateAction = (site_name: string, instances: Names): Action => ({
+  title: `Replicate ${subject(instances)} now`,
+  verb: 'Replicate',
+  text: `A new recovery point is sent to site ${site_name}.`,
+  commands: [['replication', 'run', '--to', site_name, ...instances]],
+  jobs: [[{ OP_ID: 'OP_REPLICATION_RUN', site_name, instances }]],
+});

@@ -5,7 +5,7 @@ import { Button } from '../components/button.tsx';
 import { openDialog } from '../components/dialog.tsx';
 import { CheckField, type Option, SelectField } from '../components/fields.tsx';
 import { dateTime } from '../format.ts';
-import { promoteAction, rehearseAction, releaseAction, switchAction } from './actions.ts';
+import { promoteAction, rehearseAction, releaseAction, replicateAction, switchAction } from './actions.ts';
 
 interface Props {
   readonly site: SiteStatus;
@@ -14,13 +14,19 @@ interface Props {
 
 const namesOf = (replicas: readonly ReplicaStatus[]): readonly string[] => replicas.map(({ name }) => name);
 
+/** A link that is reported as down may be back already, so it is worth a try. */
+const linkObstacle = ({ name, link }: SiteStatus): string | false =>
+  link === 'paused' && `Resume the link to ${name} first.`;
+
 function SwitchDialog({ site, replicas }: Props) {
   const accepts = useSignal(false);
   const warnings = replicas.flatMap(({ name, standby }) =>
     (standby?.warnings ?? []).map((text) => `${name}: ${text}`),
   );
   return (
-    <ActionDialog action={switchAction(site.name, namesOf(replicas), accepts.value)}>
+    <ActionDialog
+      action={{ ...switchAction(site.name, namesOf(replicas), accepts.value), obstacle: linkObstacle(site) }}
+    >
       {warnings.length > 0 && (
         <ul>
           {warnings.map((text) => (
@@ -78,6 +84,16 @@ export function SiteButtons({ site, replicas }: Props) {
       {standbys.length > 0 && (
         <Button small onClick={() => confirmAction(rehearseAction(site.name, namesOf(standbys)))}>
           Rehearse
+        </Button>
+      )}
+      {primaries.length > 0 && (
+        <Button
+          small
+          onClick={() =>
+            confirmAction({ ...replicateAction(site.name, namesOf(primaries)), obstacle: linkObstacle(site) })
+          }
+        >
+          Replicate now
         </Button>
       )}
       {primaries.length > 0 && (

@@ -1,14 +1,20 @@
 import { useSignal } from '@preact/signals';
 import type { ReplicaStatus, SiteStatus } from '../../src/node/local/sites/status/status-types.ts';
 import { get } from '../api/client.ts';
+import { ownsCluster } from '../api/owner.ts';
 import { useResource } from '../api/resource.ts';
-import { may } from '../api/session.ts';
+import { hasRights, may, mayCall, read_all } from '../api/session.ts';
+import { Button } from '../components/button.tsx';
+import { openDialog } from '../components/dialog.tsx';
 import { Card, Grid, Page, Stat } from '../components/page.tsx';
 import { Empty, Loaded, Notice } from '../components/states.tsx';
 import { Table } from '../components/table.tsx';
 import { sentence, unknown_value } from '../format.ts';
+import { AddSiteDialog, JoinSiteDialog } from './pair-dialogs.tsx';
 import { replicaColumns } from './replica-columns.tsx';
+import { Rules } from './rules.tsx';
 import { SiteButtons } from './site-buttons.tsx';
+import { SiteMenu } from './site-menu.tsx';
 
 const link_labels: Readonly<Record<SiteStatus['link'], string>> = {
   up: 'Up',
@@ -37,6 +43,10 @@ function SiteSection({ site }: { readonly site: SiteStatus }) {
   const title = `Instances replicated with ${name}`;
   return (
     <>
+      <div class="page-head">
+        <h2>Pairing with {name}</h2>
+        {mayCall('cluster:modify') && <SiteMenu site={site} />}
+      </div>
       <Grid narrow>
         <Stat
           label="This site"
@@ -81,11 +91,14 @@ function SiteSection({ site }: { readonly site: SiteStatus }) {
           initial_sort="Instance"
           empty={
             <Empty title="No instance is replicated">
-              Choose instances with <code>skein replication add</code> at the site that runs them.
+              {link === 'unpaired'
+                ? 'Enter the token at the other cluster first.'
+                : 'Add a rule at the site that runs the instances.'}
             </Empty>
           }
         />
       </Card>
+      {link !== 'unpaired' && hasRights(read_all) && <Rules site={name} />}
     </>
   );
 }
@@ -97,13 +110,21 @@ export function SitesPage() {
   const none = (
     <Card>
       <Empty title="There is no other site">
-        A second cluster can keep standby copies of instances. To pair one, run <code>skein site add dr</code>{' '}
-        on a node.
+        A second cluster can keep standby copies of instances. To pair two clusters, an administrator adds a
+        site on one, and joins it from the other.
       </Empty>
     </Card>
   );
+  const actions = ownsCluster() && (
+    <>
+      <Button onClick={() => openDialog(<JoinSiteDialog />)}>Join a site</Button>
+      <Button kind="primary" icon="plus" onClick={() => openDialog(<AddSiteDialog />)}>
+        Add a site
+      </Button>
+    </>
+  );
   return (
-    <Page title="Sites">
+    <Page title="Sites" actions={actions}>
       <Loaded resource={resource}>
         {(sites) =>
           sites.length === 0 ? none : sites.map((site) => <SiteSection key={site.name} site={site} />)

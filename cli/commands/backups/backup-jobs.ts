@@ -155,6 +155,7 @@ async function restore(
     readonly as?: string;
     readonly project?: string;
     readonly nics: boolean;
+    readonly newAddresses?: boolean;
     readonly ignoreIpolicy?: boolean;
   },
 ): Promise<ExitStatus> {
@@ -180,6 +181,7 @@ async function restore(
     new_name,
     project: options.project,
     no_nics: options.nics ? undefined : true,
+    new_addresses: options.newAddresses,
     ignore_ipolicy: options.ignoreIpolicy,
   });
   const op = { OP_ID: 'OP_BACKUP_RESTORE', ...seriesParams([backup], options), id };
@@ -289,6 +291,7 @@ export function addJobCommands(backup: Command, wrap: Wrap): void {
     .option('--as <new-name>', 'create a new, stopped instance with this name')
     .option('--project <name>', `the project of the new instance, or '' for none (default: the original's)`)
     .option('--no-nics', 'give the new instance no NICs')
+    .option('--new-addresses', 'give a NIC a free IP address if another instance has taken its own')
     .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
     .option('-f, --force', 'do not ask for confirmation')
     .action(wrap(restore));

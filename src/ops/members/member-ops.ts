@@ -142,7 +142,7 @@ const table: Readonly<Record<string, MemberOp>> = {
       instance_name: restorable,
       new_name: objects.newInstanceName,
       ...copy_settings,
-      ...all(['id', 'no_nics']),
+      ...all(['id', 'no_nics', 'new_addresses']),
     }),
     creates: restoresAsNew,
   },

@@ -26,6 +26,7 @@ export const KeysField = ({ form }: Props) => (
   <TextArea
     label="SSH public keys"
     value={form.ssh_keys}
+    rows={2}
     placeholder="ssh-ed25519 AAAA…"
     param={/cloud-init-ssh-keys/}
     hint="Enter one key on each line. cloud-init installs them for the default user of the image."

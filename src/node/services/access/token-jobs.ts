@@ -7,6 +7,7 @@ import type { Role } from '../../../config/projects/project-schemas.ts';
 import { projectByUuid } from '../../../ops/members/scope.ts';
 import { type Bearer, hasRole, needAll } from '../../base/api/bearer.ts';
 import { HttpError } from '../../base/api/http-error.ts';
+import { nameEntry } from '../../base/api/job-subjects.ts';
 import { permitByRole } from './members/member-jobs.ts';
 import { permitOp } from './token-ops.ts';
 
@@ -53,7 +54,12 @@ export function permitJobs<P extends { jobs: readonly NewJob[] }>(who: Bearer, p
     if (priority < 0) needAll(who, 'cluster', 'modify', `the priority ${priority}`);
     for (const other of depends) needJob(who, 'read', other.job);
     const mark = [sourceOf(who), markOf(who), reason.at(-1)?.[2] ?? 0] as const;
-    return { ...job, ...permitOps(who, job.ops), reason: [...reason, mark] };
+    const permitted = permitOps(who, job.ops);
+    return {
+      ...job,
+      ...permitted,
+      reason: [...reason, ...nameEntry(who.state, permitted.ops[0], mark[2]), mark],
+    };
   });
   return { ...params, jobs };
 }

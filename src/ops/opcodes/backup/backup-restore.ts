@@ -37,6 +37,8 @@ const parse = parser({
   project: nullable(text),
   ...copy_params,
   no_nics: optional(flag, false),
+  /** A NIC whose address is taken gets a free one from its network. */
+  new_addresses: optional(flag, false),
   ignore_ipolicy: optional(flag, false),
 });
 
@@ -117,7 +119,7 @@ export const backupRestore: Opcode<RestoreParams> = {
       return { ...given, request: { ...request, project } };
     }
     const stray = (
-      ['pnode', 'snode', 'disk_template', 'no_nics', 'default_storage', 'project'] as const
+      ['pnode', 'snode', 'disk_template', 'no_nics', 'new_addresses', 'default_storage', 'project'] as const
     ).find((key) => given[key]);
     if (stray)
       throw wrongInput(
@@ -132,7 +134,7 @@ export const backupRestore: Opcode<RestoreParams> = {
   async run(ctx: RunContext, given) {
     const located = await locateBackup(ctx, given);
     if (given.request === null) await restoreInPlace(ctx, located, given);
-    else await createFromBackup(ctx, located, given.request, given);
+    else await createFromBackup(ctx, located, given.request, given, given.new_addresses);
     return located.backup.id;
   },
 };

@@ -24,6 +24,7 @@ import {
 } from '../instance/create/create-params.ts';
 import type { FillTarget } from '../instance/create/data-source.ts';
 import { createInstance, instanceCreate, withBackupDefaults } from '../instance/create/instance-create.ts';
+import { withFreeAddresses } from './restore-addresses.ts';
 import { hostSettings } from './restore-checks.ts';
 import { withoutLocalVnc } from './restore-console.ts';
 import { recreatedTags, unscheduledWarning } from './restore-coverage.ts';
@@ -139,6 +140,7 @@ function planRestore(
   located: LocatedBackup,
   request: CreateParams,
   trust: Trust,
+  new_addresses: boolean,
 ): CreateSettings {
   const { state } = ctx;
   const { backup, node, owner, same_cluster } = located;
@@ -164,10 +166,11 @@ function planRestore(
   };
   const inherits =
     is_recreation && levelHas(clusterOf(state).feature_level, 'the original UUID of an instance');
+  const as_saved = withBackupDefaults(ctx, { ...request, disks }, { node, backup: saved });
   return memberCopy(
     ctx,
     {
-      ...recordedSettings(withBackupDefaults(ctx, { ...request, disks }, { node, backup: saved })),
+      ...recordedSettings(withFreeAddresses(state, as_saved, new_addresses)),
       ...(project && { project }),
       ...(inherits && owner !== undefined && { original_uuid: owner }),
     },
@@ -181,11 +184,16 @@ export async function createFromBackup(
   located: LocatedBackup,
   request: CreateParams,
   trust: Trust,
+  new_addresses = false,
 ): Promise<string> {
   const { backup, settings, same_cluster } = located;
   const { osparams_private = {} } = settings;
   const given = await ctx.learn('settings', () =>
-    asLostInstance(ctx, located, continuingReplica(ctx, planRestore(ctx, located, request, trust), settings)),
+    asLostInstance(
+      ctx,
+      located,
+      continuingReplica(ctx, planRestore(ctx, located, request, trust, new_addresses), settings),
+    ),
   );
   for (const group of given.nics.flatMap(missingGroups))
     await ctx.log(

@@ -10,6 +10,7 @@ import { attachmentOf, preferredAddress } from '../../../../config/networks/way-
 import { fillOsParams, fillPrivateOsParams, paramsOfDisk } from '../../../../config/params.ts';
 import { normalizeName } from '../../../../config/validate.ts';
 import { findNamedInstance } from '../../../../ops/engine/full-names.ts';
+import { canMigrate } from '../../../../ops/planning/can-migrate.ts';
 import { replicationStateOf } from '../../../local/sites/status/replication-state.ts';
 import { silentSince } from '../condition.ts';
 import { alias, type Field, field, itemFields } from '../field.ts';
@@ -311,6 +312,13 @@ const skeins_own: readonly Field<InstanceRow>[] = [
         path: volumePath(dev_type, logical_id, instance.primary_node),
         in_use: rolesInUse(instance.hvparams).includes(role!),
       })),
+  ),
+  field(
+    'can_migrate',
+    'CanMigrate',
+    'bool',
+    'Whether its hypervisor and its settings allow a live migration',
+    ({ context, instance }) => canMigrate(context.cluster, instance),
   ),
   field(
     'site_role',

@@ -7,6 +7,7 @@ import { jobKey } from '../../../../config/keys.ts';
 import type { Job, JobOp, OpInput } from '../../../../config/model.ts';
 import { projectByUuid } from '../../../../ops/members/scope.ts';
 import { redactUrls } from '../../../../text/redact.ts';
+import { recordedNames, subjectOf } from '../../../base/api/job-subjects.ts';
 import { opSummary } from '../../../base/api/job-summary.ts';
 import { type Field, field } from '../field.ts';
 import { createResource, type Resource } from '../resource.ts';
@@ -145,6 +146,20 @@ export const job_fields: readonly Field<JobRow>[] = [
   ),
   field('dry_run', 'DryRun', 'bool', 'Whether the job only checks its request', ({ ops }) =>
     ops.every(({ input }) => input['dry_run'] === true),
+  ),
+  field(
+    'subjects',
+    'Subjects',
+    'other',
+    'Name or UUID of the object of each opcode',
+    ofOps(({ input }) => subjectOf(input)),
+  ),
+  field(
+    'subject_names',
+    'SubjectNames',
+    'other',
+    'Name that its object had at submission, if the job gives a UUID',
+    recordedNames,
   ),
   field('hold', 'Hold', 'text', 'Reason why the job is paused', ({ hold }) => hold ?? null),
   field('locks', 'Locks', 'other', 'Locks that the job holds while it runs', ({ locks }) => locks),
