@@ -1,14 +1,15 @@
 /** How long `skein instance list` takes on a node that does not lead, with a hundred instances: all of it, as typed. */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
-import { packageRoot } from '../cli/lab/host.ts';
-import type { LabNode } from '../cli/lab/lab.ts';
+import { hostArgv, packageRoot } from '../cli/lab/host.ts';
+import type { Lab, LabNode } from '../cli/lab/lab.ts';
 import { connectApi } from '../src/node/services/api/api-client.ts';
 import { nowMs } from './clock.ts';
 import type { BenchContext, Figure, Goal } from './figure.ts';
-import { measureSeries } from './measure.ts';
+import { emitRatio, measureSeries } from './measure.ts';
 import { settled, withLab } from './skein-lab.ts';
 
 const instances = 100;
@@ -77,8 +78,11 @@ interface Case {
   readonly goal: Goal | null;
 }
 
-async function measure(context: BenchContext, socket: string): Promise<void> {
+async function measure(context: BenchContext, lab: Lab, node: LabNode): Promise<void> {
   const skein = join(packageRoot(), 'bin', 'skein');
+  // Both commands enter the network namespace of the client, so that neither has a head start.
+  const onClient = (...words: string[]): readonly string[] =>
+    lab.client ? hostArgv(lab.client, [skein, ...words]) : [skein, ...words];
   const cases: readonly Case[] = [
     {
       name: 'list/skein instance list',
@@ -86,12 +90,34 @@ async function measure(context: BenchContext, socket: string): Promise<void> {
       lines: instances + 1,
       goal: { kind: 'below', value: 100 },
     },
+    { name: 'list/through the socket', argv: onClient('instance', 'list'), lines: instances + 1, goal: null },
+    {
+      name: 'list/through a remote',
+      argv: onClient('--remote', 'lab', 'instance', 'list'),
+      lines: instances + 1,
+      goal: null,
+    },
     { name: 'list/skein node list', argv: [skein, 'node', 'list'], lines: 4, goal: null },
     { name: 'list/node -e 0', argv: [process.execPath, '-e', '0'], lines: 0, goal: null },
     { name: 'list/python3 -c 0', argv: ['python3', '-c', '0'], lines: 0, goal: null },
   ];
   // Not the environment of this process: what it was started with is no part of the figure.
-  const env = { PATH: process.env.PATH, HOME: process.env.HOME, SKEIN_SOCKET: socket };
+  const env = {
+    PATH: process.env.PATH,
+    HOME: process.env.HOME,
+    SKEIN_SOCKET: node.socket,
+    SKEIN_CONFIG_DIR: lab.dir,
+  };
+  const token_file = join(lab.dir, 'token');
+  writeFileSync(
+    token_file,
+    (await node.call('api-token.add', { name: 'bench', rights: ['operator'] })).token,
+  );
+  const [, fingerprint] = await timed(onClient('remote', 'fingerprint'), env);
+  await timed(
+    onClient('remote', 'add', 'lab', node.address, '--fingerprint', fingerprint, '--token-file', token_file),
+    env,
+  );
   const runs = cases.map((one) => ({ one, times: measureSeries(context, one.name, 'ms', one.goal) }));
   for (const { one } of runs) for (let warm = 0; warm < 3; warm++) await timed(one.argv, env);
   // Side by side, one of each in turn, so that a busy moment hits all alike.
@@ -104,7 +130,10 @@ async function measure(context: BenchContext, socket: string): Promise<void> {
       times.add(time_ms);
     }
   }
-  for (const { times } of runs) times.emit('wall time, process start included');
+  const [, local_ms = 0, remote_ms = 0] = runs.map(({ times }) =>
+    times.emit('wall time, process start included'),
+  );
+  emitRatio(context, 'list/remote ÷ local', remote_ms / local_ms, { kind: 'below', value: 1.5 });
 }
 
 export const list: Figure = {
@@ -120,6 +149,6 @@ export const list: Figure = {
       context.say(`${instances} instances added in ${((nowMs() - begun_ms) / 1000).toFixed(1)} s`);
       const [follower] = followers;
       if (!follower) throw new Error('a lab without followers');
-      await measure(context, follower.socket);
+      await measure(context, lab, follower);
     }),
 };

@@ -211,6 +211,32 @@ describe('single sign-on', { skip }, () => {
     assert.doesNotMatch(trail, new RegExp(`user alice|${provider_secret}`));
   });
 
+  test('the command line logs in through the provider and through the directory', async () => {
+    const client = (line: string) =>
+      promisify(execFile)(join(import.meta.dirname, '../../bin/skein'), line.split(' '), {
+        env: { PATH: process.env['PATH'], SKEIN_CONFIG_DIR: dir },
+        timeout: 90_000,
+      });
+    const fingerprint = (await skein('remote fingerprint')).trim();
+    const adding = client(`remote add prod ${first} --fingerprint ${fingerprint} --realm corp`);
+    let asked = '';
+    adding.child.stderr!.on('data', (text) => (asked += text));
+    provider.subject = 'one';
+    const { page } = await newVisit(browser);
+    await page.goto(await waitUntil(() => /^(https:.*)\n/m.exec(asked)?.[1], 'the login page'));
+    await page.getByRole('button', { name: 'Allow' }).click();
+    await page.getByText('paste it into skein remote').waitFor();
+    adding.child.stdin!.end(`${page.url()}\n`);
+    await page.context().close();
+    assert.match((await adding).stderr, /as user corp:alice/);
+    assert.match((await client('--remote prod node list')).stdout, /^n2 /m);
+
+    const again = client('remote login --realm staff --user alice');
+    again.child.stdin!.end(`${password}\n`);
+    assert.match((await again).stderr, /as user staff:alice/);
+    assert.match((await client('--remote prod node list')).stdout, /^n2 /m);
+  });
+
   test('checks the certificate of the directory, also with StartTLS', async () => {
     for (const url of [directory.ldaps, directory.starttls]) {
       await skein(`realm modify staff --url ${url} --ca-file /dev/null`);

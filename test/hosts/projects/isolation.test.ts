@@ -17,6 +17,7 @@ import type { Resource } from '../../../src/node/services/rapi/resource.ts';
 import { resources } from '../../../src/node/services/rapi/resources.ts';
 import { Browser } from '../../../src/node/services/rapi/testing/browser.ts';
 import { rowOf, rows, suiteLab, waitUntil } from '../../cluster/support.ts';
+import { paramsFor } from './call-cases.ts';
 import { keyOf, method_routes, refused_methods, requestFor, route_cases } from './route-cases.ts';
 import {
   addUser,
@@ -180,6 +181,32 @@ describe('the admin of a project', () => {
       assert.equal((await world.member.console('web', kind).closed).code, 4409);
     }
     assert.match(await ask('DELETE /skein/v1/firewalls/shared'), /^403 /);
+    assert.deepEqual(await foreignObjects(), at_first);
+  });
+
+  test('no method of the remote command line shows or changes what others own', async () => {
+    async function call(
+      method: string,
+      params: object,
+      { instance, name, upload, job }: Owner,
+    ): Promise<string> {
+      const response = await world.member.open(`POST /skein/v1/calls/${method}`, params);
+      const text = (await response.toArray()).join('').trim();
+      assertClean(text, text.includes('{"result"') ? method : `${method} ${JSON.stringify(params)}`);
+      const said = text.replace(new RegExp(`\\b(${instance}|${name}|${upload}|${job})\\b`, 'g'), 'X');
+      return text.includes('{"result"') ? 'success' : said;
+    }
+    for (const method of Object.keys(api_methods).filter((name) => name !== 'events'))
+      for (const [at, params] of paramsFor(method, missing).entries()) {
+        const expected = await call(method, params, missing);
+        for (const other of world.others)
+          assert.equal(
+            await call(method, paramsFor(method, other)[at]!, other),
+            expected,
+            `${method} ${JSON.stringify(params)}`,
+          );
+      }
+    assert.match(await ask('POST /skein/v1/calls/query', { resource: 'instance' }), /^200 .*web.alpha/s);
     assert.deepEqual(await foreignObjects(), at_first);
   });
 
