@@ -271,7 +271,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/mirror-comparison.test.ts': { seconds: 240, covers: ['mirror'] },
   'test/cluster/mirror-copies.test.ts': { seconds: 150, covers: ['mirror'] },
   'test/cluster/mirror-dead-primary.test.ts': { seconds: 70, covers: ['mirror', 'disks'] },
-  'test/cluster/workstation.test.ts': { seconds: 170, covers: ['api'] },
+  'test/cluster/workstation.test.ts': { seconds: 110, covers: ['api'] },
   'test/cluster/mirror-lost-caches.test.ts': { seconds: 240, covers: ['mirror'], needs: ['fuse'] },
   'test/cluster/mirror-lost-caches-upgrade.test.ts': { seconds: 240, covers: ['mirror'], needs: ['fuse'] },
   'test/cluster/mirror-migration.test.ts': { seconds: 120, covers: ['mirror', 'moves'] },

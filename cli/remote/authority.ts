@@ -16,7 +16,7 @@ const max_chain_length = 10;
  * accepts any node under any address, and never gets the ACME certificate.
  */
 const any_node = 'localhost';
-const own_subject = /^CN=Remote.?API.?of/;
+const own_subject = /^CN=Remote_API_of_/;
 
 async function lastCertificate(url: URL, servername: string): Promise<X509Certificate> {
   const tls = { servername, rejectUnauthorized: false };

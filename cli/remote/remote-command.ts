@@ -267,5 +267,5 @@ export const register: Register = (program, plainWrap) => {
 
 async function ownAddress(session: Session): Promise<string> {
   const { name } = await session.call('status', {});
-  return String((await session.queryOne('node', name, true))['pip']);
+  return String((await session.queryOne('node', name))['pip']);
 }

@@ -17,7 +17,8 @@ export const isLoopback = (origin: string): boolean =>
 
 /** @throws Error */
 export function endpointUrl(endpoint: string): URL {
-  const host = isIPv6(endpoint) ? `[${endpoint}]` : endpoint;
+  // The pattern behind isIPv6 takes a tenth of a command's time to compile.
+  const host = !endpoint.includes('/') && isIPv6(endpoint) ? `[${endpoint}]` : endpoint;
   const port = /:\d+$/.test(host) ? '' : `:${default_port}`;
   const url = URL.parse(host.includes('://') ? host : `https://${host}${port}`);
   // The text is not repeated, because a URL may contain a password.

@@ -1,6 +1,5 @@
 /** The CAs that this host trusts, and the variables that a child process needs to reach a server outside the cluster. */
 
-import { readFile } from 'node:fs/promises';
 import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
 import { cleanPem, decodeText } from '../../text/decode.ts';
 
@@ -30,6 +29,8 @@ let parsed: { readonly bundle: string; readonly context: SecureContext } | undef
 /** Trusts the host's CAs as well as those of Node.js, on which earlier releases relied. */
 export async function hostTrust(): Promise<SecureContext> {
   const path = caVariables()['SSL_CERT_FILE'] ?? system_bundle;
+  // A remote command has its own CA, and should not spend time on loading this module.
+  const { readFile } = process.getBuiltinModule('node:fs/promises');
   const bundle = await readFile(path)
     .then((bytes) => cleanPem(decodeText(bytes, { lenient: true })))
     .catch((error: NodeJS.ErrnoException) => {

@@ -13,6 +13,7 @@ import { makeAccountKey } from '../../../drivers/acme/account-key.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
 import { modifiesCluster, readsCluster } from '../../base/api/bearer.ts';
 import { propose } from '../../base/api/member-calls.ts';
+import { HttpError } from '../../base/api/http-error.ts';
 import { clusterMethod, no_params } from '../../base/api/method.ts';
 import { readState } from '../../base/api/read-state.ts';
 import type { Member } from '../../base/member-types.ts';
@@ -65,7 +66,11 @@ export const acme_methods = {
   'acme.enable': clusterMethod({
     params: z.object({ settings, binding, agree_tos: z.literal(true) }),
     help: 'skein cluster acme enable --help',
-    access: modifiesCluster,
+    access: (who, params, pass) =>
+      modifiesCluster(who, params, () => {
+        if (params.settings.challenge.type === 'http-01') return pass(params);
+        throw new HttpError(403, 'Forbidden: a DNS script runs as root, so only root on a host can set it');
+      }),
     async run(member, { settings, binding }) {
       await readState(member, false);
       const taken = settings.domains.find((name) => isNodeName(member, name));

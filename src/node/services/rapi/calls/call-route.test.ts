@@ -51,6 +51,24 @@ test('a reader can call no method that the audit trail records, and submit no op
     await refuses('submit', jobOf({ ...stop, OP_ID, instances: [stop] }));
 });
 
+test('a token cannot set a DNS script, and cannot pair sites if it expires', async (t) => {
+  const { state } = await sessionServer(t);
+  const call = (expires, name, params = {}) =>
+    tokenGuard(() => ({
+      state,
+      token: { name: 'a', uuid: 'a', rights: ['*:*', 'instance:console'], expires },
+    }))(name, params, async () => null);
+  await call(null, 'acme.enable', { settings: { challenge: { type: 'http-01' } } });
+  await assert.rejects(
+    call(null, 'acme.enable', { settings: { challenge: { type: 'dns-01' } } }),
+    /runs as root/,
+  );
+  for (const name of ['site.add', 'site.join', 'config-backup.restore']) {
+    await call(null, name);
+    await assert.rejects(call(1, name), /lasting access/);
+  }
+});
+
 test('a client can set neither who it is nor what only the cluster may say', async (t) => {
   const { user, browser, world } = await sessionServer(t);
   const alice = await user('alice', 'operator');
