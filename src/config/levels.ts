@@ -55,6 +55,7 @@ const since = {
   'filtering the traffic of a NIC': 4,
   'a network with filters, DHCP, an MTU or an overlay': 4,
   'a burn-in': 5,
+  'a rule with an ICMP type': 5,
   'the order of snapshots': 5,
   'a private network without a default route': 5,
   'an expiry for the points of removed instances': 5,

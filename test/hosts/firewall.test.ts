@@ -31,7 +31,7 @@ function randomConfigurations() {
   );
   const service = fc.oneof(
     with_ports.map((words) => words.join(' ')),
-    fc.constantFrom('any', 'icmp', 'gre', '17'),
+    fc.constantFrom('any', 'icmp', 'gre', '17', 'icmp ping', 'icmp 8,13', 'icmpv6 128,1', 'icmp timestamp'),
   );
   const rule = fc
     .tuple(fc.constantFrom('in', 'in', 'out'), service, peers)

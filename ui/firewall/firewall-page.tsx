@@ -8,16 +8,21 @@ import { ConnectionCheck } from './connection-check.tsx';
 import { Enforcement } from './enforcement.tsx';
 import { GroupDialog } from './group-dialog.tsx';
 import { GroupList } from './group-list.tsx';
+import { Traffic } from './traffic.tsx';
 
-const tabs = [
+const member_tabs = [
   { id: 'groups', label: 'Groups', Content: GroupList },
+  { id: 'traffic', label: 'Dropped packets', Content: Traffic },
+];
+const all_tabs = [
+  ...member_tabs,
   { id: 'check', label: 'Check a connection', Content: ConnectionCheck },
   { id: 'status', label: 'Status', Content: Enforcement },
 ];
 
 export function FirewallPage({ params }: PageProps) {
-  const sees_all = hasRights(read_all);
-  const { id, Content } = tabs.find((tab) => sees_all && tab.id === params['tab']) ?? tabs[0]!;
+  const tabs = hasRights(read_all) ? all_tabs : member_tabs;
+  const { id, Content } = tabs.find((tab) => tab.id === params['tab']) ?? tabs[0]!;
   const add = managesAny() && (
     <Button kind="primary" icon="plus" onClick={() => openDialog(<GroupDialog />)}>
       Add a security group
@@ -25,13 +30,11 @@ export function FirewallPage({ params }: PageProps) {
   );
   return (
     <Page title="Security groups" actions={add}>
-      {sees_all && (
-        <Tabs
-          label="Security groups"
-          current={id}
-          tabs={tabs.map((tab) => ({ ...tab, href: href('security-groups', tab.id) }))}
-        />
-      )}
+      <Tabs
+        label="Security groups"
+        current={id}
+        tabs={tabs.map((tab) => ({ ...tab, href: href('security-groups', tab.id) }))}
+      />
       <Content />
     </Page>
   );

@@ -34,7 +34,7 @@ export function GroupDialog({ group }: { readonly group?: GroupSettings }) {
       {!group && field}
       <TextField label="Description" value={description} param="description" placeholder="Optional" />
       <p class="hint">
-        Write one rule on each line, such as <code>in tcp 80,443</code>,{' '}
+        Write one rule on each line, such as <code>in tcp 80,443</code>, <code>in icmp echo-request</code>,{' '}
         <code>in tcp 22 from group:admin</code> or <code>out any to 10.0.0.0/8</code>.
       </p>
       <TextArea

@@ -2,7 +2,6 @@
 
 import type { Command } from 'commander';
 import { addExamples } from '../../runtime/examples.ts';
-import { usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 
@@ -16,13 +15,12 @@ async function check(
   protocol: string,
   port: string | undefined,
 ): Promise<void> {
-  if (port !== undefined && !/^\d{1,5}$/.test(port))
-    throw usageError(`invalid port "${port}"`, 'one number from 1 to 65535');
+  const is_number = /^\d{1,5}$/.test(port ?? '') && !/icmp|^(1|58)$/i.test(protocol);
   const answer = await session.call('firewall.check', {
     from,
     to,
     protocol,
-    ...(port && { port: Number(port) }),
+    ...(port && (is_number ? { port: Number(port) } : { service: port })),
   });
   if (session.globals.json) return session.printJson(answer);
   for (const path of answer.paths) {
@@ -42,6 +40,6 @@ export function registerCheck(firewall: Command, wrap: Wrap): void {
     .argument('<from>', 'an instance, INSTANCE:NIC or an IP address')
     .argument('<to>', 'an instance, INSTANCE:NIC or an IP address')
     .argument('<protocol>', 'such as tcp, udp or icmp')
-    .argument('[port]', 'the destination port of tcp or udp')
+    .argument('[port]', 'the destination port of tcp or udp, or an ICMP type (default: echo-request)')
     .action(wrap(check));
 }

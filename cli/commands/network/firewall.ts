@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';
+import { totalTexts } from '../../../src/text/firewall-text.ts';
 import { collect } from '../../options/collect.ts';
 import type { Row } from '../../output/fields.ts';
 import { printInfo } from '../../output/info.ts';
@@ -9,8 +10,10 @@ import { addListFields, addListOptions, type ListOptions, printList } from '../.
 import { addExamples } from '../../runtime/examples.ts';
 import { usageError } from '../../runtime/exit-status.ts';
 import type { Register, Wrap } from '../../runtime/register.ts';
+import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 import { registerCheck } from './firewall-check.ts';
+import { printWarnings, registerReports } from './firewall-reports.ts';
 import { registerStatus } from './firewall-status.ts';
 
 interface GroupOptions extends SubmitOptions {
@@ -45,10 +48,13 @@ function modifyOp(firewall_name: string, options: GroupOptions): OpInput {
   return { OP_ID: 'OP_FIREWALL_SET_PARAMS', firewall_name, ...changes };
 }
 
-function infoLines(row: Row): readonly string[] {
+function infoLines(row: Row, totalOf: ReturnType<typeof totalTexts> | null): readonly string[] {
   const list = (field: string): readonly string[] => row[field] as readonly string[];
   const rules = ['drop', 'allow'].flatMap((action) =>
-    list(action).map((rule) => `    ${action.padEnd(5)} ${rule}`),
+    list(action).map((rule) => {
+      const total = totalOf ? `  (${totalOf(String(row.name), action, rule)})` : '';
+      return `    ${action.padEnd(5)} ${rule}${total}`;
+    }),
   );
   return [
     `Security group ${row.name}`,
@@ -61,11 +67,24 @@ function infoLines(row: Row): readonly string[] {
   ];
 }
 
+/** The rules are shown even if their counters cannot be read. */
+async function showInfo(session: Session, groups: readonly string[], stale: boolean): Promise<void> {
+  const totals =
+    stale || session.globals.json
+      ? null
+      : await session
+          .call('firewall.totals', { groups })
+          .catch(({ message }: Error) => ({ counters: null, warnings: [message] }));
+  const totalOf = totals?.counters ? totalTexts(totals.counters) : null;
+  await printInfo(session, 'firewall', groups, true, stale, (row) => infoLines(row, totalOf));
+  printWarnings(session, totals?.warnings.map((warning) => `the counters are incomplete: ${warning}`) ?? []);
+}
+
 function addRuleOptions(command: Command): Command {
   return addSubmitOptions(command)
     .option(
       '--allow <rule>',
-      'add a rule that allows connections: `in PROTOCOL [PORTS] [from PEERS]` or `out PROTOCOL [PORTS] [to PEERS]`, where a peer is an address, a prefix or group:NAME; can be repeated',
+      'add a rule that allows connections: `in PROTOCOL [PORTS] [from PEERS]` or `out PROTOCOL [PORTS] [to PEERS]`, where icmp takes types in place of ports, and a peer is an address, a prefix or group:NAME; can be repeated',
       collect,
     )
     .option(
@@ -116,6 +135,7 @@ export const register: Register = (program, wrap) => {
   const firewall = program.command('firewall').description('manage the security groups of instances');
   registerChanges(firewall, wrap);
   registerCheck(firewall, wrap);
+  registerReports(firewall, wrap);
   registerStatus(firewall, wrap);
   addListOptions(addExamples(firewall.command('list'), 'skein firewall list'))
     .description('list security groups')
@@ -127,12 +147,12 @@ export const register: Register = (program, wrap) => {
     );
   addListFields(firewall, wrap, 'firewall');
   addExamples(firewall.command('info').alias('show'), 'skein firewall info web')
-    .description('show the rules and members of security groups')
+    .description('show the rules, counters and members of security groups')
     .argument('[firewalls...]')
     .option('--stale', 'use this node’s local data, which may be out of date')
     .action(
       wrap((session, names: string[], options: { readonly stale?: boolean }) =>
-        printInfo(session, 'firewall', names, true, options.stale === true, infoLines),
+        showInfo(session, names, options.stale === true),
       ),
     );
 };

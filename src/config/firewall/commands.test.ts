@@ -108,3 +108,12 @@ test('Xen gets no filter, and filters and the mode overlay are never defaults', 
     for (const command of [clusterSet({ nicparams }), connect('lan', nicparams)])
       refuses(state, command, 'invalid', /cannot be (a default|set)/);
 });
+
+test('a rule with an ICMP type needs feature level 5, and prevents a downgrade', () => {
+  const state = level4With(groupAdd('plain', ['in icmp']));
+  const typed = groupAdd('web', ['in icmp echo-request']);
+  refuses(state, typed, 'invalid', /ICMP type needs feature level 5/);
+  accept(state, clusterSet({ feature_level: 5 }));
+  accept(state, typed);
+  assert.match(JSON.stringify(state.foresee(clusterSet({ feature_level: 4 }))), /ICMP types.*group web/);
+});

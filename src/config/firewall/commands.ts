@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
+import { checkLevel } from '../levels.ts';
 import { heldNics } from '../networks/pool.ts';
 import { command, type Obstacle } from '../store/declare-command.ts';
 import { born, type Draft, touched } from '../store/draft.ts';
@@ -67,9 +68,14 @@ function existing(draft: Draft, name: string): SecurityGroup {
   );
 }
 
+const namesIcmpTypes = ({ allow, drop }: SecurityGroup): boolean =>
+  [...allow, ...drop].some((rule) => rule.includes('icmp') && parseRule(rule).icmp_types !== undefined);
+
 function put(draft: Draft, group: SecurityGroup): void {
   const allow = refuseRangeError(() => storedRules(group.allow));
   const drop = refuseRangeError(() => storedRules(group.drop));
+  if (namesIcmpTypes({ ...group, allow, drop }))
+    checkLevel('a rule with an ICMP type', draft.cluster().feature_level);
   // It is written first, because a group may name itself.
   draft.put('security_groups', group.name, { ...group, allow, drop });
   for (const rule of [...allow, ...drop]) needSecurityGroups(draft, parseRule(rule).groups);
@@ -82,6 +88,9 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
         7,
         `a NIC whose security group is missing; create the groups of instance ${instance.name} first`,
       ];
+  for (const group of level < 5 ? draft.values('security_groups') : [])
+    if (namesIcmpTypes(group))
+      yield [7, `rules with ICMP types; remove them from security group ${group.name} first`];
   if (level >= 4) return;
   for (const instance of draft.values('instances'))
     if (heldNics(instance).some(({ nicparams }) => namesFilters(nicparams)))

@@ -5,6 +5,7 @@ import { contains, parseRange } from '../networks/addresses.ts';
 import { forwardText } from '../networks/forwards.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { addressEndpoint, type Endpoint } from './endpoints.ts';
+import { icmp4, icmp6, icmpTypeNumber, isIcmp } from './icmp-types.ts';
 import { isBlocked, nicFilter } from './nic-filter.ts';
 import { addressScope, type Connection, type Decision, decide, policyOf } from './policy.ts';
 import { type Direction, protocolNumbers } from './rule.ts';
@@ -34,6 +35,7 @@ export interface Probe {
   /** As `parseProtocol` spells it, but not `any`. */
   readonly protocol: string;
   readonly port: number;
+  readonly icmp_type?: string | undefined;
 }
 
 type Addresses = Pick<CheckedPath, 'family' | 'source' | 'destination'>;
@@ -153,6 +155,7 @@ function stepsOf(
     peer: destination,
     protocol,
     port: probe.port,
+    icmp_type: probe.icmp_type,
   });
   if (way?.step.allowed === false) return [...sent, way.step];
   const arriving = {
@@ -160,8 +163,15 @@ function stepsOf(
     peer: way?.source ?? source,
     protocol,
     port: way?.port ?? probe.port,
+    icmp_type: probe.icmp_type,
   } as const;
   return [...sent, ...(way ? [way.step] : []), ...filterSteps(state, way?.to ?? probe.to, arriving)];
+}
+
+/** Each version of ICMP, and some of its types, exist in only one family. */
+function existsIn(family: Family, { protocol, icmp_type = 'echo-request' }: Probe): boolean {
+  const [numbers, own] = [protocolNumbers(protocol), family === 'IPv4' ? icmp4 : icmp6];
+  return !numbers.some(isIcmp) || (numbers.includes(own) && icmpTypeNumber(own, icmp_type) !== null);
 }
 
 /**
@@ -177,7 +187,7 @@ export function explainConnection(
     const [source, destination] = [probe.from, probe.to].map(({ addresses }) =>
       addresses.length === 0 ? null : addresses.find((address) => familyOf(address) === family),
     );
-    if (source === undefined || destination === undefined) return [];
+    if (source === undefined || destination === undefined || !existsIn(family, probe)) return [];
     const steps = stepsOf(state, probe, { family, source, destination }, name_servers);
     const allowed = steps.every((step) => step.allowed);
     return { family, from: probe.from.label, to: probe.to.label, source, destination, allowed, steps };

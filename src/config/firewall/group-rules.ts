@@ -36,8 +36,8 @@ export const max_entries = 1_536;
 
 /** Counts the peers and ports of a group. A host lists a rule's ports once for its addresses, and once for each `group:NAME`. */
 export function entryCount({ allow, drop }: Pick<SecurityGroup, 'allow' | 'drop'>): number {
-  return [...allow, ...drop].map(parseRule).reduce((sum, { addresses, groups, ports }) => {
+  return [...allow, ...drop].map(parseRule).reduce((sum, { addresses, groups, ports, icmp_types = [] }) => {
     const lists = Math.max(1, groups.length + Math.min(1, addresses.length));
-    return sum + addresses.length + groups.length + lists * ports.length;
+    return sum + addresses.length + groups.length + lists * (ports.length + 2 * icmp_types.length);
   }, 0);
 }

@@ -4,11 +4,19 @@ import type { Network, Nic } from '../model.ts';
 import { addressValue, contains, parseRange } from '../networks/addresses.ts';
 import { addressesOf, heldNics } from '../networks/pool.ts';
 import type { TableReader } from '../store/table-reader.ts';
+import { icmpTypeNumber, opensConnection } from './icmp-types.ts';
 import { memberInstances } from './members.ts';
 import { nicFilter } from './nic-filter.ts';
 import { type Direction, type PortRange, parseRule, protocolNumbers, type Rule } from './rule.ts';
 
 type Reader = Pick<TableReader, 'get' | 'list' | 'find'>;
+
+export interface IcmpType {
+  readonly protocol: number;
+  readonly type: number;
+  /** Whether it opens a connection. Messages of other types are judged one by one. */
+  readonly opens: boolean;
+}
 
 export interface ResolvedRule {
   readonly group: string;
@@ -17,6 +25,8 @@ export interface ResolvedRule {
   /** An empty list means all, as it does for `ports`. */
   readonly protocols: readonly number[];
   readonly ports: readonly PortRange[];
+  /** If absent, all types match. */
+  readonly icmp_types?: readonly IcmpType[];
   /** Addresses, ranges and prefixes; null for every peer. */
   readonly peers: readonly string[] | null;
 }
@@ -55,6 +65,14 @@ export function memberAddresses(state: Reader, group: string, scope: string): re
   );
 }
 
+function resolveTypes({ protocol: name, icmp_types = [] }: Rule): readonly IcmpType[] {
+  return protocolNumbers(name).flatMap((protocol) =>
+    icmp_types
+      .flatMap((type) => icmpTypeNumber(protocol, type) ?? [])
+      .map((type) => ({ protocol, type, opens: opensConnection(protocol, type) })),
+  );
+}
+
 const parsed_lists = new WeakMap<readonly string[], ReadonlyMap<string, Rule>>();
 
 /** A stored list never changes, and its rules are needed for every NIC at every update. */
@@ -83,7 +101,14 @@ export function policyOf(
         const { direction, protocol, ports, addresses, groups: peers } = parsed;
         const lists = peers.map((peer) => members(state, peer, addressScope(network)));
         if (addresses.length > 0) lists.unshift(addresses);
-        const rule = { group, text, allows: action === 'allow', protocols: protocolNumbers(protocol), ports };
+        const rule = {
+          group,
+          text,
+          allows: action === 'allow',
+          protocols: protocolNumbers(protocol),
+          ports,
+          ...(parsed.icmp_types && { icmp_types: resolveTypes(parsed) }),
+        };
         // The lists stay apart, so that a host loads the members of a group once, however many rules name it.
         for (const list of lists.length === 0 ? [null] : lists)
           rules[direction].push({ ...rule, peers: list });
@@ -103,6 +128,8 @@ export interface Connection {
   readonly protocol: number;
   /** The destination port; 0 if the protocol has none. */
   readonly port: number;
+  /** The stored spelling of its ICMP type. The default is that of a ping. */
+  readonly icmp_type?: string | undefined;
 }
 
 export interface Decision {
@@ -115,11 +142,18 @@ export interface Decision {
 const covers = (range: string, address: string): boolean =>
   range.includes(':') === address.includes(':') && contains(parseRange(range), parseRange(address)!);
 
-export function decide(policy: Policy | null, { direction, peer, protocol, port }: Connection): Decision {
+export function decide(
+  policy: Policy | null,
+  { direction, peer, protocol, port, icmp_type = 'echo-request' }: Connection,
+): Decision {
   if (policy === null) return { allowed: true, rule: null };
   const { rules, allows_by_default } = policy[direction];
   const match = rules.find(
-    ({ protocols, ports, peers }) =>
+    ({ protocols, ports, icmp_types, peers }) =>
+      (icmp_types?.some(
+        (each) => each.protocol === protocol && each.type === icmpTypeNumber(protocol, icmp_type),
+      ) ??
+        true) &&
       (protocols.length === 0 || protocols.includes(protocol)) &&
       (ports.length === 0 || ports.some(([first, last]) => first <= port && port <= last)) &&
       (peers === null || (peer !== null && peers.some((range) => covers(range, peer)))),

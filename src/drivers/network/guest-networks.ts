@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { DriverError } from '../types.ts';
 import { addConnections, readConnections } from './filter/connections.ts';
+import { FilterReports } from './filter/filter-reports.ts';
 import { FilteredNics } from './filter/filtered-nics.ts';
 import type { AttachedNic, FilterPlan } from './filter/types.ts';
 import { OverlayHostService } from './overlay/host-service.ts';
@@ -50,6 +51,7 @@ export class GuestNetworks {
   /** The drivers that hypervisors use, by NIC mode. */
   readonly modes: ReadonlyMap<string, NetworkDriver>;
   readonly problems: NetworkProblems;
+  readonly reports: FilterReports;
   readonly #host: HostSetup;
   readonly #sites: NetworkSites;
   readonly #nics: FilteredNics;
@@ -80,6 +82,7 @@ export class GuestNetworks {
       problems,
       planOf: (attached) => this.#plans.filter(attached),
     });
+    this.reports = new FilterReports(this.#nics);
     this.modes = new Map([...unfiltered].map(([mode, driver]) => [mode, this.#nics.wrap(driver)]));
   }
 

@@ -59,6 +59,10 @@ export function vlansOf({ vlan = '' }: NicLink): Vlans {
   return vlans;
 }
 
+/** The alias of a NIC's tap, with which those of its other devices begin. */
+export const nicLabel = (instance_name: string, { index }: NicSpec): string =>
+  `skein ${instance_name} nic ${index}`;
+
 export async function makeTap(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }> {
   const tap = tapName(nic.uuid);
   const queues = nic.queues === undefined ? [] : ['multi_queue'];
@@ -66,7 +70,7 @@ export async function makeTap(instance_name: string, nic: NicSpec): Promise<{ re
   const owner = ['group', String(nic.group ?? 0)];
   if (!(await interfaceExists(tap)))
     await run('ip', 'tuntap', 'add', 'dev', tap, 'mode', 'tap', ...owner, ...queues);
-  const alias = `skein ${instance_name} nic ${nic.index}`;
+  const alias = nicLabel(instance_name, nic);
   await run('ip', 'link', 'set', 'dev', tap, 'address', tapMac(nic.uuid), 'alias', alias);
   // A guest on a switch must not reach the host through a link-local address on the tap.
   if (nic.mode !== 'routed') await run('ip', 'link', 'set', 'dev', tap, ...noLinkLocal());

@@ -44,6 +44,7 @@ const debian_packages: Readonly<Record<string, string>> = {
   taskset: 'util-linux',
   unzip: 'unzip',
   tc: 'iproute2',
+  tcpdump: 'tcpdump',
   unshare: 'util-linux',
   xz: 'xz-utils',
   zstd: 'zstd',

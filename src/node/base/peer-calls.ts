@@ -12,6 +12,7 @@ import type { FilePart } from '../../drivers/commands/types.ts';
 import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
 import type { GuestDetails, MigrationEndpoint, SpiceEndpoint } from '../../drivers/hypervisor/types.ts';
 import type { MirrorPeer } from '../../drivers/mirror/types.ts';
+import type { CounterReport, DropReport } from '../../drivers/network/filter/types.ts';
 import type { Bridges, EnforcedNic } from '../../drivers/network/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
@@ -131,6 +132,8 @@ export interface PeerMethods {
   'migration.listen': { params: OfInstance; result: number };
 
   // Requests that the local API forwards to another node.
+  'firewall.counters': { params: { nics: readonly string[]; skip_zeros: boolean }; result: CounterReport };
+  'firewall.drops': { params: { nics: readonly string[]; cursor: string }; result: DropReport };
   'firewall.enforced': {
     params: { index: number };
     result: { nics: readonly EnforcedNic[]; problems: readonly string[] };

@@ -19,6 +19,7 @@ import { serveFollow } from '../local/mirror/follow.ts';
 import { serveStoppedCopies } from '../local/mirror/stopped-copy.ts';
 import { serveConnections } from '../local/networks/migrate-connections.ts';
 import type { NetworkLoop } from '../local/networks/network-loop.ts';
+import { serveFilterReports } from '../local/networks/report-server.ts';
 import { serveSnapshotReads } from '../local/snapshots/transfer.ts';
 import { catch_up_timeout_ms, type StepServer } from '../local/steps/step-server.ts';
 import { readOwnLog } from '../services/api/methods/log-methods.ts';
@@ -77,5 +78,6 @@ export function serveNodeMethods({
   serveImageReads(node);
   serveStoppedCopies({ ...node, volumes: world.volumes }, serveFollow(node));
   serveMigrationEndpoints(node);
+  serveFilterReports(world, mesh);
   serveConnections(world, mesh);
 }

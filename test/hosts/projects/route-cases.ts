@@ -7,6 +7,7 @@ const expectations = {
   /** It succeeds, and says nothing about any object. */
   general: `
     GET / /2 /version /2/features /2/nodes /2/query/{name}/fields ~/openapi.json ~/session/realms ~/health
+    GET ~/firewall/counters
     POST ~/session/totp`,
   /** It succeeds, and shows the member's own objects. */
   list: `
@@ -22,6 +23,7 @@ const expectations = {
     PUT /2/instances/{name}/startup /2/instances/{name}/shutdown /2/instances/{name}/rename /2/instances/{name}/modify
     GET,PUT,DELETE /2/instances/{name}/tags ~/firewalls/{name} ~/uploads/{id}
     POST ~/uploads/{id}/finish ~/calls/{method}
+    GET ~/instances/{name}/firewall/counters ~/instances/{name}/firewall/log
     GET /2/instances/{name}/console ~/instances/{name}/history ~/instances/{name}/console ~/instances/{name}/why
     GET /2/jobs/{#id}/wait ~/jobs/{#id}/events ~/jobs/{#id}/why ~/instance-choices ~/firewall-check`,
   /** It is refused for every object, in the same words. */
@@ -156,6 +158,9 @@ export const method_routes: Readonly<Record<string, string>> = {
   'instance.consoles': 'GET ~/instances/{name}/console',
   'instance.choices': 'GET ~/instance-choices',
   'instance.why': 'GET ~/instances/{name}/why',
+  'firewall.counters': 'GET ~/instances/{name}/firewall/counters',
+  'firewall.log': 'GET ~/instances/{name}/firewall/log',
+  'firewall.totals': 'GET ~/firewall/counters',
   'firewall.check': 'GET ~/firewall-check',
   events: 'GET ~/events',
   usage: 'GET ~/usage',

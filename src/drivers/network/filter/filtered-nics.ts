@@ -11,7 +11,7 @@ import { type NetworkNamespace, namespacesIn } from '../namespace.ts';
 import type { NetworkProblems } from '../problems.ts';
 import { limitInterface } from '../rate-limit.ts';
 import type { NetworkSites } from '../services/sites.ts';
-import { makeTap, tapName } from '../tap.ts';
+import { makeTap, nicLabel, tapName } from '../tap.ts';
 import type { NetworkDriver, NicRates, NicSpec } from '../types.ts';
 import { checkCanFilter } from './kernel-support.ts';
 import { NicFilter } from './nic-filter.ts';
@@ -172,7 +172,10 @@ export class FilteredNics {
     if (!is_connected) await this.#connectFilter(attached, plan, filter);
     const is_served = hasServicePort(plan);
     if (is_served !== filter.has('served') || (is_served && !is_connected))
-      await filter.serveFrom(is_served ? await this.#networkOf(nic) : null);
+      await filter.serveFrom(
+        is_served ? await this.#networkOf(nic) : null,
+        nicLabel(attached.instance_name, nic),
+      );
     await filter.record('connected', true);
   }
 
@@ -181,13 +184,14 @@ export class FilteredNics {
     const mode = this.#modeOf(nic);
     const network = overlay ? await this.#networkOf(nic) : null;
     await makeTap(instance_name, nic);
-    await filter.takeTap();
+    const label = nicLabel(instance_name, nic);
+    await filter.takeTap(label);
     await mode.disconnect?.(filter.tap);
     await filter.limit(nic.rates);
     if (incoming && mode.prepare) return;
-    if (network !== null) await filter.openToPrivateNetwork(network);
+    if (network !== null) await filter.openToPrivateNetwork(network, label);
     else {
-      await filter.openToHost(`skein ${instance_name} nic ${nic.index} filtered`);
+      await filter.openToHost(label);
       const { rates: _in_the_filter, ...unlimited } = nic;
       await mode.connect?.(filter.port, instance_name, unlimited, tags);
     }

@@ -7,6 +7,7 @@
  */
 import type { ResolvedRule, RuleList } from '../../../config/firewall/policy.ts';
 import { type Chains, setOf } from './nft-text.ts';
+import { built_in, causeOf, type Verdict } from './verdicts.ts';
 
 /** In each direction, this many of the longest lists become sets. */
 const cheap_sets = 128;
@@ -22,22 +23,25 @@ interface Match {
 
 type Line = string | Match;
 
-const verdictOf = (allows: boolean): string => (allows ? 'goto allowed' : 'drop');
+type Side = 'saddr' | 'daddr';
+
 const familyOf = (address: string): string => (address.includes(':') ? 'ip6' : 'ip');
 
-/** Matches the protocols and ports of any of these rules. */
-function serviceLines(rules: readonly ResolvedRule[], verdict: string): readonly Line[] {
-  if (rules.some(({ protocols }) => protocols.length === 0)) return [verdict];
-  const services = rules.flatMap(({ protocols, ports }) =>
-    protocols.map((protocol) => ({ protocol, ports })),
+/** Matches the connections that have the rule's protocols, and its ports or ICMP types. */
+function serviceLines({ protocols, ports, icmp_types }: ResolvedRule, verdict: string): readonly Line[] {
+  const portOf = (protocol: number): string => `meta l4proto ${protocol} ct original proto-dst`;
+  // The kernel keeps the type and the code of an ICMP request in the two bytes of the port.
+  if (icmp_types)
+    return icmp_types
+      .filter(({ opens }) => opens)
+      .map(({ protocol, type }) => `${portOf(protocol)} ${type * 256}-${type * 256 + 255} ${verdict}`);
+  if (protocols.length === 0) return [verdict];
+  const values = ports.map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`));
+  return protocols.map((protocol) =>
+    values.length === 0
+      ? `meta l4proto ${protocol} ${verdict}`
+      : { field: portOf(protocol), values, verdict },
   );
-  return [...Map.groupBy(services, ({ protocol }) => protocol)].map(([protocol, some]) => {
-    if (some.some(({ ports }) => ports.length === 0)) return `meta l4proto ${protocol} ${verdict}`;
-    const ranges = some.flatMap(({ ports }) =>
-      ports.map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`)),
-    );
-    return { field: `meta l4proto ${protocol} ct original proto-dst`, values: [...new Set(ranges)], verdict };
-  });
 }
 
 /** Collects the rules that have the same peers. Those that name one group share an array, whose text is made only once. */
@@ -61,16 +65,23 @@ function render(chains: ReadonlyMap<string, readonly Line[]>): Chains {
   return Object.fromEntries([...chains].map(([name, lines]) => [name, lines.flatMap(rulesOf)]));
 }
 
-/** Returns the chain `name`, which ends in `drop` or `goto allowed`, and the chains that it needs. */
-export function groupChains(name: string, list: RuleList, side: 'saddr' | 'daddr'): Chains {
+interface ChainSpec {
+  /** The order among the rules of one stage has no meaning. */
+  readonly stages: readonly (readonly ResolvedRule[])[];
+  readonly last: string;
+  peerField(ip: string): string;
+  linesOf(rule: ResolvedRule): readonly Line[];
+}
+
+function buildChains(name: string, { stages, last, peerField, linesOf }: ChainSpec): Chains {
   const chains = new Map<string, readonly Line[]>();
-  const fieldOf = (ip: string): string => `meta protocol ${ip} ct original ${ip} ${side}`;
+  const fieldOf = (ip: string): string => `meta protocol ${ip} ${peerField(ip)}`;
   const main: Line[] = [];
-  // Rules that drop win, and the order among rules with the same verdict has no meaning.
-  for (const allows of [false, true]) {
-    for (const rules of byPeers(list.rules.filter((rule) => rule.allows === allows))) {
+  for (const stage of stages) {
+    for (const rules of byPeers(stage)) {
       const { peers } = rules[0]!;
-      const services = serviceLines(rules, verdictOf(allows));
+      const services = rules.flatMap(linesOf);
+      if (services.length === 0) continue;
       if (peers === null) main.push(...services);
       else if (peers.length === 1)
         main.push(
@@ -84,5 +95,39 @@ export function groupChains(name: string, list: RuleList, side: 'saddr' | 'daddr
       }
     }
   }
-  return render(chains.set(name, [...main, verdictOf(list.allows_by_default)]));
+  return render(chains.set(name, [...main, last]));
+}
+
+/** Returns the chain `name`, which drops a connection or goes to `allowed`, and the chains that it needs. */
+export function groupChains(name: string, list: RuleList, side: Side, verdict: Verdict): Chains {
+  const unmatched = side === 'saddr' ? built_in.unmatched_in : built_in.unmatched_out;
+  return buildChains(name, {
+    stages: [false, true].map((allows) => list.rules.filter((rule) => rule.allows === allows)),
+    last: verdict(list.allows_by_default ? built_in.unrestricted : unmatched),
+    peerField: (ip) => `ct original ${ip} ${side}`,
+    linesOf: (rule) => serviceLines(rule, verdict(causeOf(rule))),
+  });
+}
+
+/** The same for the ICMP types that open no connection. A message whose type no rule names goes to `exemptions`. */
+export function messageChains(name: string, { rules }: RuleList, side: Side, verdict: Verdict): Chains {
+  const last = 'goto exemptions';
+  const typed = rules.filter(({ icmp_types }) => icmp_types?.some(({ opens }) => !opens));
+  const allowing = typed.filter(({ allows }) => allows);
+  // A broader rule that drops must win too, but it spares the replies and errors of allowed connections.
+  const broader = rules.filter(
+    ({ allows, icmp_types, ports }) => !allows && !icmp_types && ports.length === 0,
+  );
+  return buildChains(name, {
+    stages: [typed.filter(({ allows }) => !allows), allowing.length > 0 ? broader : [], allowing],
+    last,
+    peerField: (ip) => `${ip} ${side}`,
+    linesOf: (rule) =>
+      rule.icmp_types
+        ?.filter(({ opens }) => !opens)
+        .map(
+          ({ protocol, type }) =>
+            `meta l4proto ${protocol} @th,0,8 ${type} ${verdict(causeOf(rule), 'accept')}`,
+        ) ?? serviceLines(rule, last),
+  });
 }

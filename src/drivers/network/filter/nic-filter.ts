@@ -7,7 +7,7 @@
  */
 
 import { existsSync } from 'node:fs';
-import { rm, writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { listed, removeInterface, run } from '../host-commands.ts';
 import { noLinkLocal } from '../ipv6.ts';
@@ -17,17 +17,16 @@ import { lan_bridge, service_mac } from '../services/types.ts';
 import { tapMac, tapName } from '../tap.ts';
 import type { NicRates } from '../types.ts';
 import { trackingFamily } from './kernel-support.ts';
-import { filterScript, type TrackingFamily } from './ruleset.ts';
-import { type FilterPlan, filter_ports } from './types.ts';
+import { counterCleanup, counterLines, filterScript, type TrackingFamily } from './ruleset.ts';
+import { type FilterPlan, filter_ports, port_indexes } from './types.ts';
+import { type Reporting, reporting_levels } from './verdicts.ts';
 
 const { guest, outside, service } = filter_ports;
 const bridge = 'filter';
 /** Only the link limits the size of frames. */
 const largest_mtu = '65535';
-/** If both ends of a veth pair have the same index, the kernel takes up to a second to notice its carrier. */
-const indexes = { guest: '2000000001', outside: '2000000002', service: '2000000003' };
 
-type Stage = TrackingFamily | 'built' | 'connected' | 'served';
+type Stage = TrackingFamily | Reporting | 'built' | 'connected' | 'served';
 
 export class NicFilter {
   readonly namespace: NetworkNamespace;
@@ -65,12 +64,11 @@ export class NicFilter {
   /** Creates the namespace if necessary, and replaces its rules. If that fails, the former rules stay. */
   async load(plan: FilterPlan): Promise<void> {
     const family = await trackingFamily();
-    const script = filterScript(plan, family);
     if (this.has('built') && this.has(family) && (await this.namespace.exists()))
-      return this.namespace.nft(script);
+      return this.#loadRules(plan, family);
     await this.remove();
     await this.namespace.create();
-    await this.namespace.nft(script);
+    await this.#loadRules(plan, family);
     const calls_inet = Number(family === 'inet');
     await this.namespace.sysctl({
       'net/ipv6/conf/default/disable_ipv6': 1,
@@ -87,8 +85,32 @@ export class NicFilter {
     await this.record('built', true);
   }
 
-  /** Takes the tap off whatever it was connected to, and leads its traffic through the filter. */
-  async takeTap(): Promise<void> {
+  reporting(): Reporting {
+    return reporting_levels.find((level) => this.has(level)) ?? 'silent';
+  }
+
+  /** A kernel that cannot log or count must still filter, so a refused script is tried again with less. */
+  async #loadRules(plan: FilterPlan, family: TrackingFamily): Promise<void> {
+    const path = join(this.#dir, 'counters');
+    const former = existsSync(path) ? counterLines(await readFile(path, 'utf8')) : [];
+    for (const reporting of reporting_levels) {
+      const script = filterScript(plan, family, reporting);
+      const counters = counterLines(script);
+      const is_last = reporting === 'silent';
+      try {
+        await this.namespace.nft(is_last ? script : script + counterCleanup(former, counters));
+      } catch (error) {
+        if (is_last) throw error;
+        continue;
+      }
+      await writeFile(path, counters.join('\n'));
+      for (const level of reporting_levels) await this.record(level, level === reporting);
+      return;
+    }
+  }
+
+  /** Takes the tap off whatever it was connected to, and leads its traffic through the filter. @param label begins the aliases of devices */
+  async takeTap(label: string): Promise<void> {
     const { tap } = this;
     await this.releaseTap();
     await host_network.batch('tc', [
@@ -97,6 +119,7 @@ export class NicFilter {
       ...redirect(this.#relay, tap),
       ...redirect(tap, this.#relay),
     ]);
+    await run('ip', 'link', 'set', 'dev', this.#relay, 'alias', `${label} guest side of filter`);
     await host_network.batch('ip', [this.#relay, tap].flatMap(silentAndUp));
   }
 
@@ -118,18 +141,28 @@ export class NicFilter {
   }
 
   /** Creates {@link port} in the host's namespace, where it is still down. */
-  async openToHost(alias: string): Promise<void> {
+  async openToHost(label: string): Promise<void> {
     await this.#addPort(outside, [this.port, 'address', tapMac(this.#uuid)]);
-    await run('ip', 'link', 'set', 'dev', this.port, ...noLinkLocal(), 'alias', alias);
+    await run(
+      'ip',
+      'link',
+      'set',
+      'dev',
+      this.port,
+      ...noLinkLocal(),
+      'alias',
+      `${label} network side of filter`,
+    );
   }
 
-  async openToPrivateNetwork(network: NetworkNamespace): Promise<void> {
+  async openToPrivateNetwork(network: NetworkNamespace, label: string): Promise<void> {
     await this.#addPort(outside, [this.port, 'mtu', largest_mtu, 'netns', network.path]);
-    await network.batch('ip', [`link set dev ${this.port} master ${lan_bridge} up`]);
+    const alias = `${label} network side of filter`;
+    await network.run(['ip', 'link', 'set', 'dev', this.port, 'alias', alias, 'master', lan_bridge, 'up']);
   }
 
   /** Connects the guest to the DHCP and DNS server in a network's namespace, or with null to none. */
-  async serveFrom(network: NetworkNamespace | null): Promise<void> {
+  async serveFrom(network: NetworkNamespace | null, label: string): Promise<void> {
     await this.record('served', false);
     await this.#removePort(service);
     if (network === null) return;
@@ -142,8 +175,8 @@ export class NicFilter {
     await network.batch('ip', [
       `link set dev ${far_end} master ${lan_bridge}`,
       `link set dev ${far_end} type bridge_slave isolated on`,
-      `link set dev ${far_end} up`,
     ]);
+    await network.run(['ip', 'link', 'set', 'dev', far_end, 'alias', `${label} DHCP and DNS`, 'up']);
     await this.record('served', true);
   }
 
@@ -160,7 +193,7 @@ export class NicFilter {
   }
 
   async #addPort(name: keyof typeof filter_ports, peer: readonly string[]): Promise<void> {
-    const own = [name, 'index', indexes[name], 'mtu', largest_mtu, 'netns', this.namespace.path];
+    const own = [name, 'index', String(port_indexes[name]), 'mtu', largest_mtu, 'netns', this.namespace.path];
     await run('ip', 'link', 'add', 'name', ...own, 'type', 'veth', 'peer', 'name', ...peer);
     await this.namespace.batch('ip', [
       `link set dev ${name} master ${bridge}`,

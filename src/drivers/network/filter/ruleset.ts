@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { Policy } from '../../../config/firewall/policy.ts';
 import { service_ipv4, service_mac } from '../services/types.ts';
-import { groupChains } from './group-chains.ts';
+import { groupChains, messageChains } from './group-chains.ts';
 import {
   byFamily,
   type Chains,
@@ -16,6 +16,7 @@ import {
 } from './nft-text.ts';
 import { sourceChains } from './source-rules.ts';
 import { type FilterPlan, filter_ports, hasServicePort } from './types.ts';
+import { built_in, countersIn, log_chains, type Reporting, type Verdict, verdictFor } from './verdicts.ts';
 
 /** The family that tracks connections: `bridge` with nf_conntrack_bridge, `inet` with br_netfilter. */
 export type TrackingFamily = 'bridge' | 'inet';
@@ -29,12 +30,12 @@ const connections_per_list = 256;
 const hook = (name: string, priority: number): string => `type filter hook ${name} priority ${priority};`;
 
 /** Keeps the guest's DHCP and DNS traffic on this host, and everyone else away from the server. */
-function serviceRules({ dhcp }: FilterPlan): readonly string[] {
+function serviceRules({ dhcp }: FilterPlan, verdict: Verdict): readonly string[] {
   const request = `iifname "${guest}" oifname "${service}"`;
   const served = (asks: string, answers: string): readonly string[] => [
     `${request} ${asks} accept`,
     `iifname "${guest}" ${asks} drop`,
-    `iifname "${outside}" ${answers} drop`,
+    `iifname "${outside}" oifname "${guest}" ${answers} ${verdict(built_in.foreign_dhcp)}`,
   ];
   return [
     `iifname "${service}" oifname "${guest}" accept`,
@@ -47,7 +48,7 @@ function serviceRules({ dhcp }: FilterPlan): readonly string[] {
 }
 
 /** Accepts what a guest needs in order to have an address at all, and marks the rest for the security groups. */
-function exemptions({ dhcp }: FilterPlan): readonly string[] {
+function exemptions({ dhcp }: FilterPlan, verdict: Verdict): readonly string[] {
   const servers = dhcp?.servers ?? [];
   const sent = [
     `${dhcp4_request} ip daddr 255.255.255.255`,
@@ -55,10 +56,8 @@ function exemptions({ dhcp }: FilterPlan): readonly string[] {
     ...byFamily(servers, (ip, set) => `${ip} daddr ${set} udp dport { 67, 547 }`),
   ];
   return [
-    // Most packets need not pass the exemptions.
-    'meta l4proto tcp goto mark_direction',
     `meta protocol { arp, ${rarp} } accept`,
-    'meta protocol != { ip, ip6 } drop',
+    `meta protocol != { ip, ip6 } ${verdict(built_in.not_ip)}`,
     `${neighbor_discovery} accept`,
     'meta protocol ip6 ip6 daddr ff00::/8 icmpv6 type { 130-132, 143 } accept',
     'meta protocol ip ip daddr 224.0.0.0/4 meta l4proto 2 accept',
@@ -69,7 +68,7 @@ function exemptions({ dhcp }: FilterPlan): readonly string[] {
   ];
 }
 
-function bridgeChains(plan: FilterPlan): Chains {
+function bridgeChains(plan: FilterPlan, verdict: Verdict): Chains {
   const { sources, policy, dhcp } = plan;
   // A guest may send these packets to its default gateway.
   const steering = byFamily(
@@ -77,30 +76,42 @@ function bridgeChains(plan: FilterPlan): Chains {
     (ip, set) => `iifname "${guest}" ${ip} daddr ${set} ether daddr set ${service_mac}`,
   );
   return {
-    ...(sources && sourceChains(sources)),
+    ...(sources && sourceChains(sources, verdict(built_in.source_check))),
     entry: [
       hook('prerouting', -300),
-      ...only(plan.blocked, 'drop'),
+      ...only(plan.blocked, verdict(built_in.blocked)),
       ...only(sources !== null, `iifname "${guest}" jump sources`),
       ...only(hasServicePort(plan), ...steering),
     ],
     mark_direction: [
       `iifname "${guest}" meta mark set ${marks.from_guest} accept`,
-      `meta mark set ${marks.to_guest}`,
+      `meta mark set ${marks.to_guest} accept`,
     ],
+    ...(policy && {
+      exemptions: exemptions(plan, verdict),
+      ...messageChains('messages_in', policy.in, 'saddr', verdict),
+      ...messageChains('messages_out', policy.out, 'daddr', verdict),
+    }),
     classify: [
       hook('forward', -200),
-      ...only(hasServicePort(plan), ...serviceRules(plan)),
+      ...only(hasServicePort(plan), ...serviceRules(plan, verdict)),
       `iifname "${service}" drop`,
       `oifname "${service}" drop`,
-      ...only(policy !== null, ...exemptions(plan)),
+      ...only(
+        policy !== null,
+        // Most packets need not pass the exemptions.
+        'meta l4proto tcp goto mark_direction',
+        `meta l4proto { 1, 58 } iifname "${guest}" goto messages_out`,
+        'meta l4proto { 1, 58 } goto messages_in',
+        'goto exemptions',
+      ),
     ],
     // Without this, unloading br_netfilter would let everything through.
     unchecked: [hook('postrouting', 0), 'meta mark != 0 drop'],
   };
 }
 
-function trackingChains(policy: Policy, { dhcp, max_connections }: FilterPlan): Chains {
+function trackingChains(policy: Policy, { dhcp, max_connections }: FilterPlan, verdict: Verdict): Chains {
   const lookups = [6, 17].flatMap((protocol) =>
     byFamily(
       dhcp?.servers ?? [],
@@ -109,8 +120,8 @@ function trackingChains(policy: Policy, { dhcp, max_connections }: FilterPlan): 
     ),
   );
   const judging: Chains = {
-    ...groupChains('incoming', policy.in, 'saddr'),
-    ...groupChains('sent', policy.out, 'daddr'),
+    ...groupChains('incoming', policy.in, 'saddr', verdict),
+    ...groupChains('sent', policy.out, 'daddr', verdict),
     outgoing: [...lookups, 'goto sent'],
   };
   // A connection remembers which rules allowed it, and is judged again when they change.
@@ -120,7 +131,7 @@ function trackingChains(policy: Policy, { dhcp, max_connections }: FilterPlan): 
   const pass = 'meta mark set 0 accept';
   return {
     allowed: [
-      `ct status & confirmed == 0 meta mark set numgen inc mod ${lists} ${count} drop`,
+      `ct status & confirmed == 0 meta mark set numgen inc mod ${lists} ${count} ${verdict(built_in.too_many)}`,
       `ct mark set ${version} ${pass}`,
     ],
     ...judging,
@@ -128,7 +139,7 @@ function trackingChains(policy: Policy, { dhcp, max_connections }: FilterPlan): 
       hook('forward', 0),
       'meta mark 0 accept',
       `ct mark ${version} ${pass}`,
-      'ct state invalid,untracked drop',
+      `ct state invalid,untracked ${verdict(built_in.invalid)}`,
       `ct state related meta l4proto { 1, 58 } ${pass}`,
       `meta mark ${marks.from_guest} ct direction original goto outgoing`,
       `meta mark ${marks.to_guest} ct direction reply goto outgoing`,
@@ -139,24 +150,37 @@ function trackingChains(policy: Policy, { dhcp, max_connections }: FilterPlan): 
 
 function table(family: TrackingFamily, chains: Chains): readonly string[] {
   const lines = Object.entries(chains).flatMap(([name, rules]) => [`chain ${name} {`, ...rules, '}']);
-  return [`table ${family} skein {`, ...lines, '}'];
+  const counters = [...countersIn(lines.join('\n'))].map((name) => `add counter ${family} skein ${name}`);
+  return [...counters, `table ${family} skein {`, ...lines, '}'];
 }
 
-export function filterScript(plan: FilterPlan, family: TrackingFamily): string {
+export function filterScript(plan: FilterPlan, family: TrackingFamily, reporting: Reporting): string {
+  const verdict = verdictFor(reporting);
+  const families = [...new Set(['bridge', family] as const)];
   const { policy, max_connections } = plan;
   return [
-    // Flushing keeps the hooks, so that no packet slips between two versions. It also keeps the count of connections.
-    ...[...new Set(['bridge', family])].flatMap((each) => [
+    // Flushing keeps the hooks, so that no packet slips between two versions. It also keeps the counters and the count of connections.
+    ...families.flatMap((each) => [
       `add table ${each} skein`,
       `flush table ${each} skein`,
+      ...only(reporting === 'logs', ...table(each, log_chains)),
     ]),
-    ...table('bridge', bridgeChains(plan)),
+    ...table('bridge', bridgeChains(plan, verdict)),
     ...(policy === null
       ? []
       : [
           `add set ${family} skein connections_${max_connections} { type mark; flags dynamic; size 4096; }`,
-          ...table(family, trackingChains(policy, plan)),
+          ...table(family, trackingChains(policy, plan, verdict)),
         ]),
     '',
   ].join('\n');
+}
+
+/** The lines of a script that declare its counters. */
+export const counterLines = (script: string): readonly string[] => script.match(/^add counter .*/gm) ?? [];
+
+/** Deletes the counters that only the former script has. Adding each first makes that safe to repeat. */
+export function counterCleanup(former: readonly string[], present: readonly string[]): string {
+  const unused = new Set(former).difference(new Set(present));
+  return [...unused].map((line) => `${line}\n${line.replace('add', 'delete')}\n`).join('');
 }

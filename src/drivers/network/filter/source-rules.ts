@@ -15,7 +15,11 @@ const hex = (value: bigint): string => `0x${value.toString(16)}`;
  * Returns from the chain if the IPv6 address at bit 64 of a header is the guest's. That is the source in the network
  * header, and the target in a neighbor advertisement, for which nftables 1.0.6 has no name.
  */
-function ownAddress6(header: '@nh' | '@th', { macs, addresses, gateway6 }: Sources): readonly string[] {
+function ownAddress6(
+  header: '@nh' | '@th',
+  { macs, addresses, gateway6 }: Sources,
+  drop: string,
+): readonly string[] {
   const field = (offset: number, bits: number): string => `${header},${64 + offset},${bits}`;
   const whole = field(0, 128);
   const own = [...addresses.filter((address) => address.includes(':')), ...macs.map(linkLocalOf)];
@@ -23,39 +27,39 @@ function ownAddress6(header: '@nh' | '@th', { macs, addresses, gateway6 }: Sourc
     ...own
       .map((text) => parseRange(text)!)
       .map(({ first, last }) => `${whole} ${hex(first)}-${hex(last)} return`),
-    ...(gateway6 === null ? [] : [`${whole} ${hex(addressValue(gateway6)!)} drop`]),
+    ...(gateway6 === null ? [] : [`${whole} ${hex(addressValue(gateway6)!)} ${drop}`]),
     // Windows and NetworkManager choose a random link-local address. Routers derive theirs from a MAC, or use a short one.
     `${field(0, 64)} 0xfe80000000000000 ${field(64, 32)} != 0 ${field(88, 16)} != 0xfffe return`,
-    'drop',
+    drop,
   ];
 }
 
-/** The chain `sources` returns for the frames that the guest may send. */
-export function sourceChains(sources: Sources): Chains {
+/** The chain `sources` returns for the frames that the guest may send. @param drop the statement for the others */
+export function sourceChains(sources: Sources, drop: string): Chains {
   const macs = setOf(sources.macs);
   const ipv4 = sources.addresses.filter((address) => !address.includes(':'));
   return {
-    own_source6: ownAddress6('@nh', sources),
-    own_target6: ownAddress6('@th', sources),
+    own_source6: ownAddress6('@nh', sources, drop),
+    own_target6: ownAddress6('@th', sources, drop),
     sources6: [
-      'icmpv6 type { nd-router-advert, nd-redirect } drop',
-      'udp dport 546 drop',
-      'udp sport 547 drop',
+      `icmpv6 type { nd-router-advert, nd-redirect } ${drop}`,
+      `udp dport 546 ${drop}`,
+      `udp sport 547 ${drop}`,
       'ip6 saddr :: icmpv6 type { nd-router-solicit, nd-neighbor-solicit, mld-listener-report, mld2-listener-report } return',
       'icmpv6 type nd-neighbor-advert jump own_target6',
       'jump own_source6',
     ].map((rule) => `meta protocol ip6 ${rule}`),
     sources: [
-      `ether saddr != ${macs} drop`,
-      ...only(!sources.tagged, 'ether type { 0x8100, 0x88a8 } drop'),
+      `ether saddr != ${macs} ${drop}`,
+      ...only(!sources.tagged, `ether type { 0x8100, 0x88a8 } ${drop}`),
       'meta protocol ip6 goto sources6',
-      'meta protocol ip udp sport 67 drop',
-      'meta protocol ip udp dport 68 drop',
+      `meta protocol ip udp sport 67 ${drop}`,
+      `meta protocol ip udp dport 68 ${drop}`,
       ...byFamily(ipv4, (_ip, own) => `ip saddr ${own} return`),
       `${dhcp4_request} ip saddr 0.0.0.0 return`,
       `meta protocol arp arp hlen 6 arp plen 4 arp saddr ether ${macs} arp saddr ip ${setOf(['0.0.0.0', ...ipv4])} return`,
       `meta protocol ${rarp} return`,
-      'drop',
+      drop,
     ],
   };
 }

@@ -48,3 +48,48 @@ export const filter_ports = { guest: 'guest', outside: 'outside', service: 'serv
 
 /** On a private network, the services are behind the `outside` port instead. */
 export const hasServicePort = ({ dhcp, overlay }: FilterPlan): boolean => dhcp !== undefined && !overlay;
+
+/** If both ends of a veth pair have the same index, the kernel takes up to a second to notice its carrier. */
+export const port_indexes = { guest: 2_000_000_001, outside: 2_000_000_002, service: 2_000_000_003 } as const;
+
+/** Why a filter allows or drops a packet. */
+export interface Cause {
+  /** null if the rule is built in. Its text is then a description. */
+  readonly group: string | null;
+  readonly action: 'allow' | 'drop';
+  readonly rule: string;
+}
+
+export interface RuleCounter extends Cause {
+  readonly nic: number;
+  readonly count: number;
+}
+
+export interface CounterReport {
+  readonly counters: readonly RuleCounter[];
+  readonly warnings: readonly string[];
+}
+
+/** A field is null if the packet does not have it. */
+export interface PacketHeaders {
+  readonly time: number;
+  readonly direction: 'in' | 'out';
+  readonly ether_type: number;
+  readonly source_mac: string | null;
+  readonly source: string | null;
+  readonly destination: string | null;
+  readonly ip_protocol: number | null;
+  readonly source_port: number | null;
+  readonly destination_port: number | null;
+  readonly icmp_type: number | null;
+}
+
+export interface DroppedPacket extends PacketHeaders, Pick<RuleCounter, 'nic' | 'group' | 'rule'> {}
+
+export interface DropReport {
+  readonly packets: readonly DroppedPacket[];
+  readonly cursor: string;
+  /** Whether at least one NIC is being watched. */
+  readonly watching: boolean;
+  readonly warnings: readonly string[];
+}

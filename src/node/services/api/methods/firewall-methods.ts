@@ -11,6 +11,7 @@ import { asBearer, isMember, reader_schema, readerOf } from '../../access/member
 import { visibleState } from '../../access/members/visible-state.ts';
 import { checkConnection } from '../firewall-check.ts';
 import type { FirewallCheck, FirewallStatus } from '../firewall-types.ts';
+import { firewall_report_methods } from './firewall-report-methods.ts';
 
 const word = z.string().max(512);
 const ask_timeout_ms = 5_000;
@@ -30,6 +31,7 @@ async function statusOf({ mesh, state }: Member, { name, member }: Node): Promis
 }
 
 export const firewall_methods = {
+  ...firewall_report_methods,
   'firewall.status': clusterMethod({
     params: no_params,
     access: needs('*', 'read', 'the status of security groups'),
@@ -48,6 +50,7 @@ export const firewall_methods = {
       to: word,
       protocol: word,
       port: z.int().optional(),
+      service: word.optional(),
       reader: reader_schema.optional(),
     }),
     access(who, params, pass) {

@@ -1,5 +1,11 @@
 /** Routes for security groups. */
-import { firewall_check, firewall_status } from '../../api/firewall-types.ts';
+import {
+  firewall_check,
+  firewall_counters,
+  firewall_log,
+  firewall_status,
+  firewall_totals,
+} from '../../api/firewall-types.ts';
 import { firewall_fields } from '../../query/fields/firewall-fields.ts';
 import { listOf, rowOf } from '../answer-schema.ts';
 import type { RapiRequest } from '../request.ts';
@@ -11,7 +17,7 @@ const base = '/skein/v1/firewalls';
 const fields = firewall_fields.map(({ name }) => name);
 const row = () => rowOf('firewall', fields);
 const named = { query: ['dry-run'], fixed: ({ path }: RapiRequest) => ({ firewall_name: path['name'] }) };
-const check_args = ['from', 'to', 'protocol', 'port'];
+const check_args = ['from', 'to', 'protocol', 'port', 'service'];
 
 export const firewall_resources: readonly Resource[] = [
   get(base, 'Lists the security groups', (request, cluster) => cluster.rows(request, 'firewall', fields), {
@@ -44,6 +50,26 @@ export const firewall_resources: readonly Resource[] = [
     about: 'Removes a security group that is not in use',
   }),
   typedRoute(
+    'GET /skein/v1/firewall/counters',
+    'Returns how often the rules have matched, over all running instances',
+    { result: firewall_totals },
+    ({ signal }, _body, cluster) => cluster.call('firewall.totals', {}, signal),
+  ),
+  typedRoute(
+    'GET /skein/v1/instances/{name}/firewall/counters',
+    'Returns how often each rule of an instance has matched',
+    { result: firewall_counters },
+    ({ path, signal }, _body, cluster) =>
+      cluster.call('firewall.counters', { instance: path['name']! }, signal),
+  ),
+  typedRoute(
+    'GET /skein/v1/instances/{name}/firewall/log',
+    'Watches an instance, and returns the packets that were dropped since the cursor',
+    { query: ['cursor'], result: firewall_log },
+    ({ path, query, signal }, _body, cluster) =>
+      cluster.call('firewall.log', { instance: path['name']!, cursor: query.text('cursor') ?? '' }, signal),
+  ),
+  typedRoute(
     'GET /skein/v1/firewall/status',
     'Returns the filters that each node enforces',
     { result: firewall_status },
@@ -54,10 +80,10 @@ export const firewall_resources: readonly Resource[] = [
     'Explains whether a connection is allowed, and by which rule',
     { query: check_args, result: firewall_check },
     ({ query, signal }, _body, cluster) => {
-      const [from = '', to = '', protocol = '', port] = check_args.map((name) => query.all(name)[0]);
+      const [from = '', to = '', protocol = '', port, service] = check_args.map((name) => query.all(name)[0]);
       return cluster.call(
         'firewall.check',
-        { from, to, protocol, ...(port && { port: Number(port) }) },
+        { from, to, protocol, ...(port && { port: Number(port) }), ...(service && { service }) },
         signal,
       );
     },
