@@ -121,6 +121,21 @@ describe('the audit trail', () => {
       assert.match((await cli(theLab(), 'n2', line.split(' '))).stderr, /invalid|expected/i);
   });
 
+  test('jobs and other changes have their old and new values, whichever node takes them', async () => {
+    await skein('instance modify -B maxmem=256 --ignore-ipolicy --no-hotplug --description SECRET web1');
+    await theLab()
+      .node('n3')
+      .call('user.set', { name: 'bob', password, rights: ['instance:read'] });
+    await recorded(/INSTANCE_SET_PARAMS web1 success/);
+    const text = await skein('audit --sentences');
+    assert.match(
+      text,
+      /changed instance web1\.\n +description: \(none\) → <redacted>\n +beparams.maxmem: 128 → 256\n/,
+    );
+    assert.match(text, /changed user bob\.\n +rights: \S+ → instance:read\n +password: changed/);
+    assert.doesNotMatch(text, /asked to/);
+  });
+
   test('survives the loss of the host that took a request, and records the failover', async () => {
     const alice = await clientOf('n1', 'alice');
     assert.equal(await alice.status('DELETE /skein/v1/tokens/ci'), 200);
@@ -146,14 +161,23 @@ describe('the audit trail', () => {
     const { page, problems } = await newVisit(browser);
     const row = (name: RegExp) => page.getByRole('row', { name }).first();
     await logIn(page, `${urls['n2']}/ui/settings/audit`, 'alice', password);
-    await row(/user alice.*via n2 login/).waitFor();
+    await row(/User alice logged in.*via n2/).waitFor();
     await page.getByRole('button', { name: 'Older' }).click();
-    await row(/user.remove bob/).waitFor();
+    await row(/removed user bob/).waitFor();
     assert.deepEqual(await axeFindings(page), []);
     await page.getByLabel('User or token').fill('ci');
     await page.getByRole('button', { name: 'Search', exact: true }).click();
-    await row(/user.remove bob/).waitFor({ state: 'detached' });
-    await row(/token ci.*TAGS_SET/).waitFor();
+    await row(/removed user bob/).waitFor({ state: 'detached' });
+    await row(/Token ci added tag a to the instance web1\. tags: \(none\) → a 127\S+ via n1/).waitFor();
+    assert.equal(await page.getByRole('row', { name: /tag a/ }).count(), 1);
+    const [download] = await Promise.all([
+      page.waitForEvent('download'),
+      page.getByRole('button', { name: 'Export as CSV' }).click(),
+    ]);
+    assert.equal(
+      readFileSync(await download.path(), 'utf8').trim(),
+      (await skein('audit --user ci --csv')).trim(),
+    );
     await page.getByLabel('Last day').fill('2001-01-01');
     await page.getByRole('button', { name: 'Search', exact: true }).click();
     await page.getByText('No record matches').waitFor();

@@ -224,6 +224,28 @@ describe('security groups and private networks', { skip: no_browser }, () => {
     await checkPage('status');
   });
 
+  test('shows counters and dropped packets', async () => {
+    await open('security-groups/traffic');
+    await field('Instance').selectOption('web1');
+    await sees('only a running guest has one');
+    const cause = { nic: 0, group: 'web', rule: 'out tcp 25' };
+    const ends = { source: 'fd00::1', source_port: 999, destination: 'fd00::2', destination_port: 25 };
+    const packet = { ...cause, ...ends, time: 1, direction: 'out', protocol: 'tcp', icmp_type: null };
+    const json = { counters: [{ ...cause, action: 'drop', count: 1200 }], warnings: [] };
+    await page.route('**/firewall/counters', (route) => route.fulfill({ json }));
+    await page.route('**/firewall/log*', (route) => {
+      const packets = route.request().url().endsWith('=next') ? [] : [packet];
+      return route.fulfill({ json: { packets, cursor: 'next', watching: true, warnings: [] } });
+    });
+    await page.getByRole('row', { name: 'web Drop out tcp 25 1,200 packets' }).waitFor();
+    await page
+      .getByRole('row', { name: 'Outgoing tcp from [fd00::1]:999 to [fd00::2]:25 rule "out tcp 25" of web' })
+      .waitFor();
+    await checkPage('traffic');
+    await open('security-groups');
+    await sees('out tcp 25 (1,200 packets)');
+  });
+
   test('offers other users only what their rights allow', async () => {
     await visitAs('reader');
     await open('security-groups');

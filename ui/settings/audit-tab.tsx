@@ -1,16 +1,18 @@
-/** The audit trail, one page at a time. */
+/** The audit trail, with its filters and its export. */
 import { useSignal } from '@preact/signals';
-import type { AuditPage, AuditRecord } from '../../src/node/services/audit/record.ts';
+import type { AuditPage } from '../../src/node/services/audit/record.ts';
+import { actionsOf } from '../../src/text/audit/actions.ts';
+import { csvLines, readTrail, type TrailPage } from '../../src/text/audit/export.ts';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { Badge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
-import { DateTime } from '../components/date-time.tsx';
 import { SelectField, TextField } from '../components/fields.tsx';
 import { Card } from '../components/page.tsx';
 import { Empty, Loaded } from '../components/states.tsx';
-import { type Column, Table } from '../components/table.tsx';
+import { toast } from '../components/toast.tsx';
 import { useProjectNames } from '../projects/data.ts';
+import { AuditActions } from './audit-actions.tsx';
 import './settings.css';
 
 const kinds = [
@@ -22,22 +24,35 @@ const kinds = [
   ['refusal', 'Refusals and failed logins'],
 ] as const;
 
-const columns: readonly Column<AuditRecord>[] = [
-  { title: 'Time', cell: ({ time }) => <DateTime time={time} /> },
-  { title: 'User', cell: ({ user }) => user || 'unknown' },
-  { title: 'From', cell: ({ address, node }) => address && `${address} via ${node}` },
-  { title: 'Action', cell: ({ action, job }) => (job === null ? action : `${action} (job ${job})`) },
-  { title: 'Objects', cell: ({ objects }) => objects.join(', ') },
-  { title: 'Result', cell: ({ result, count }) => (count > 1 ? `${result} (${count} times)` : result) },
-  {
-    title: 'Details',
-    wide: true,
-    cell: ({ details }) =>
-      Object.entries(details)
-        .map((entry) => entry.join(': '))
-        .join('; '),
-  },
-];
+const records_per_step = 50;
+
+const read = (query: string, most?: number): Promise<TrailPage> =>
+  readTrail(
+    (limit, cursor = '') => get<AuditPage>(`/skein/v1/audit?limit=${limit}&cursor=${cursor}&${query}`),
+    most,
+  );
+
+function ExportButton({ query }: { readonly query: string }) {
+  const is_busy = useSignal(false);
+  async function save(): Promise<void> {
+    is_busy.value = true;
+    try {
+      const { records, warnings } = await read(query);
+      const href = URL.createObjectURL(new Blob([...csvLines(records)], { type: 'text/csv' }));
+      Object.assign(document.createElement('a'), { href, download: 'skein-audit.csv' }).click();
+      setTimeout(() => URL.revokeObjectURL(href), 60_000);
+      if (warnings.length > 0) toast(`The export may be incomplete: ${warnings.join('; ')}`, 'bad');
+    } catch (error) {
+      toast(`The export failed: ${(error as Error).message}`, 'bad');
+    }
+    is_busy.value = false;
+  }
+  return (
+    <Button disabled={is_busy.value} onClick={save}>
+      {is_busy.value ? 'Exporting…' : 'Export as CSV'}
+    </Button>
+  );
+}
 
 /** Seconds since 1970 for a day in the browser's time zone, or an empty text for no day. */
 const secondsOf = (day: string, clock: string): string => day && String(Date.parse(`${day}T${clock}`) / 1000);
@@ -83,30 +98,20 @@ export function AuditTab({ project }: { readonly project?: string }) {
   const projects = useProjectNames();
   const scope = project ? `&project=${project}` : '';
   const search = useSignal({ query: '', serial: 0 });
-  /** The cursors of the pages that led to this one. */
-  const cursors = useSignal<readonly string[]>([]);
-  const url = `/skein/v1/audit?cursor=${cursors.value.at(-1) ?? ''}&${search.value.query}${scope}`;
-  const page = useResource(`${url} ${search.value.serial}`, () => get<AuditPage>(url), {});
-  const older = page.data?.cursor;
+  // The list grows, because the two records of a job could be on different pages.
+  const wanted = useSignal(records_per_step);
+  const query = search.value.query + scope;
+  const page = useResource(`audit ${query} ${search.value.serial}`, () => read(query, wanted.value), {});
   function onSearch(query: string): void {
-    cursors.value = [];
+    wanted.value = records_per_step;
     search.value = { query, serial: search.value.serial + 1 };
   }
-  const paging = (
-    <>
-      <Button
-        disabled={cursors.value.length === 0}
-        onClick={() => (cursors.value = cursors.value.slice(0, -1))}
-      >
-        Newer
-      </Button>
-      <Button disabled={!older} onClick={() => (cursors.value = [...cursors.value, older ?? ''])}>
-        Older
-      </Button>
-    </>
-  );
+  function showOlder(): void {
+    wanted.value += 2 * records_per_step;
+    page.reload();
+  }
   return (
-    <Card title="Audit trail" actions={paging}>
+    <Card title="Audit trail" actions={<ExportButton query={query} />}>
       <Filters projects={project ? [] : projects} onSearch={onSearch} />
       {page.data?.warnings.map((warning) => (
         <p key={warning}>
@@ -114,16 +119,19 @@ export function AuditTab({ project }: { readonly project?: string }) {
         </p>
       ))}
       <Loaded resource={page}>
-        {({ records }) => (
-          <Table
-            label="Audit records"
-            rows={records}
-            columns={columns}
-            rowKey={({ id }) => id}
-            empty={<Empty title="No record matches" />}
-          />
-        )}
+        {({ records }) =>
+          records.length > 0 ? (
+            <AuditActions actions={actionsOf(records)} />
+          ) : (
+            <Empty title="No record matches" />
+          )
+        }
       </Loaded>
+      {page.data?.cursor && (
+        <div class="row">
+          <Button onClick={showOlder}>Show older actions</Button>
+        </div>
+      )}
     </Card>
   );
 }

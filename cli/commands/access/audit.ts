@@ -1,5 +1,8 @@
 /** `skein audit`: who did what, when, from where and with what result. */
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
+import { type Action, actionsOf } from '../../../src/text/audit/actions.ts';
+import { csvLines, readTrail, type TrailPage } from '../../../src/text/audit/export.ts';
+import { changeText, sentenceOf } from '../../../src/text/audit/sentences.ts';
 import { parseWhole } from '../../options/key-values.ts';
 import { parseDuration } from '../../options/sizes.ts';
 import { formatTable } from '../../output/table.ts';
@@ -14,7 +17,9 @@ interface AuditOptions extends Pick<Method['params'], 'object' | 'user' | 'proje
   readonly job?: string;
   readonly since?: string;
   readonly until?: string;
-  readonly limit: string;
+  readonly limit?: string;
+  readonly csv?: boolean;
+  readonly sentences?: boolean;
   readonly details?: boolean;
 }
 
@@ -31,10 +36,12 @@ function parseTime(text: string | undefined, flag: string, now_ms: number): numb
   );
 }
 
-function cellsOf(record: Method['result']['records'][number]): readonly string[] {
+const timeText = (time: number): string => new Date(time * 1000).toISOString().slice(0, 19).replace('T', ' ');
+
+function cellsOf(record: Action): readonly string[] {
   const { time, user, address, node, action, objects, job, result, count, details } = record;
   return [
-    new Date(time * 1000).toISOString().slice(0, 19).replace('T', ' '),
+    timeText(time),
     user,
     address,
     node,
@@ -42,22 +49,21 @@ function cellsOf(record: Method['result']['records'][number]): readonly string[]
     objects.join(','),
     String(job ?? ''),
     count > 1 ? `${result} (${count} times)` : result,
-    Object.entries(details)
+    Object.entries({
+      ...details,
+      ...(record.changes && { changes: record.changes.map(changeText).join('; ') }),
+    })
       .map(([name, value]) => `${name}=${JSON.stringify(value)}`)
       .join(' '),
   ].map((cell) => cell || '-');
 }
 
-async function list(session: Session, { details, ...options }: AuditOptions): Promise<void> {
-  const now_ms = session.terminal.now_ms();
-  const page = await session.call('audit.list', {
-    ...options,
-    job: options.job === undefined ? undefined : parseWhole(options.job, '--job', 1),
-    since: parseTime(options.since, '--since', now_ms),
-    until: parseTime(options.until, '--until', now_ms),
-    limit: parseWhole(options.limit, '--limit', 1),
-  });
-  if (session.globals.json) return session.printJson(page);
+function sentenceLines(action: Action): readonly string[] {
+  const changes = action.changes?.map((change) => `    ${changeText(change)}`) ?? [];
+  return [`${timeText(action.time)} ${sentenceOf(action)}`, ...changes];
+}
+
+function printTable(session: Session, page: TrailPage, details: boolean): void {
   const titles = [
     'Time',
     'User',
@@ -72,6 +78,29 @@ async function list(session: Session, { details, ...options }: AuditOptions): Pr
   const columns = titles.map((title) => ({ title, align: 'left' as const }));
   const rows = page.records.map((record) => cellsOf(record).slice(0, titles.length));
   for (const line of formatTable(columns, rows, { headers: true, separator: null })) session.print(line);
+}
+
+async function list(
+  session: Session,
+  { details = false, csv, sentences, ...options }: AuditOptions,
+): Promise<void> {
+  if ([csv, sentences, session.globals.json].filter(Boolean).length > 1)
+    throw usageError('more than one output format was given', 'one of --csv, --sentences and --json');
+  const now_ms = session.terminal.now_ms();
+  const filter = {
+    ...options,
+    job: options.job === undefined ? undefined : parseWhole(options.job, '--job', 1),
+    since: parseTime(options.since, '--since', now_ms),
+    until: parseTime(options.until, '--until', now_ms),
+  };
+  const page = await readTrail(
+    (limit, cursor = options.cursor) => session.call('audit.list', { ...filter, limit, cursor }),
+    csv && options.limit === undefined ? Infinity : parseWhole(options.limit ?? '50', '--limit', 1),
+  );
+  if (session.globals.json) return session.printJson(page);
+  if (csv) for (const line of csvLines(page.records)) session.terminal.out(line);
+  else if (sentences) session.printLines(actionsOf(page.records).flatMap(sentenceLines));
+  else printTable(session, page, details);
   for (const warning of page.warnings) session.terminal.err(`Warning: ${warning}\n`);
   if (page.cursor) session.terminal.err(`For older records, add --cursor ${page.cursor}\n`);
 }
@@ -89,8 +118,10 @@ export const register: Register = (program, wrap) => {
     .option('--job <id>', 'only records about this job')
     .option('--since <time>', 'an age such as 7d, or a time in UTC such as 2026-01-31T12:00')
     .option('--until <time>', 'only records before this age or time')
-    .option('-n, --limit <count>', 'how many records to show, up to 1000', '50')
+    .option('-n, --limit <count>', 'how many records to read (default: 50, or all with --csv)')
     .option('--cursor <cursor>', 'continue after an earlier page')
-    .option('--details', 'also show the recorded parameters')
+    .option('--details', 'also show the recorded parameters, and old and new values')
+    .option('--sentences', 'show one sentence for each action, with its old and new values')
+    .option('--csv', 'export one line for each action, for a spreadsheet')
     .action(wrap(list));
 };

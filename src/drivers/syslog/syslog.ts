@@ -26,7 +26,13 @@ const asciiJson = (value: object): string =>
 export function syslogLine(host: string, record: Loggable): string {
   let message = asciiJson(record);
   if (message.length > max_message_chars)
-    message = asciiJson({ ...record, objects: [], details: { truncated: 'true' } });
+    message = asciiJson({
+      ...record,
+      objects: [],
+      summary: undefined,
+      changes: undefined,
+      details: { truncated: 'true' },
+    });
   return `<${priority}>1 ${new Date(record.time * 1000).toISOString()} ${host} skein - ${record.kind} - ${message}`;
 }
 

@@ -192,7 +192,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   else await removeSsconf(options.run_dir);
   const server = await startApiServer(
     join(options.run_dir, 'api.sock'),
-    auditedMethods(current, record),
+    auditedMethods(current, record, () => member?.state),
     env,
     () => (member ? haNotice(member) : ''),
   );

@@ -33,7 +33,7 @@ export type MachineEnv = Pick<ReplicaEnv, 'log' | 'fatal'> & {
   readonly readSnapshot?: typeof readSnapshot;
 };
 
-export type ChangesHandler = (index: number, changes: readonly Change[]) => void;
+export type ChangesHandler = (index: number, changes: readonly Change[], is_snapshot?: boolean) => void;
 
 export interface Machine extends StateMachine {
   readonly state: State;
@@ -179,7 +179,7 @@ class ImageMachine implements Machine {
       this.#dirty = new Map();
     });
     // The image has these already.
-    this.#tell(this.state.takeChanges());
+    this.#tell(this.state.takeChanges(), true);
   }
 
   onChanges(handler: ChangesHandler): () => void {
@@ -240,14 +240,14 @@ class ImageMachine implements Machine {
   #publish(): void {
     const changes = this.state.takeChanges();
     for (const change of changes) this.#dirty.set(dirtyKey(change), change);
-    this.#tell(changes);
+    this.#tell(changes, false);
   }
 
-  #tell(changes: readonly Change[]): void {
+  #tell(changes: readonly Change[], is_snapshot: boolean): void {
     if (changes.length === 0) return;
     for (const handler of this.#handlers) {
       try {
-        handler(this.state.index, changes);
+        handler(this.state.index, changes, is_snapshot);
       } catch (error) {
         // The state is right, but a part of this agent did not follow it: only a restart makes it whole.
         const at = this.state.index;

@@ -11,9 +11,14 @@ import { type AuditPage, cursorOf, filter_schema, newest } from './record.ts';
 
 const timeout_ms = 20_000;
 
-/** The warnings name nodes and their faults, which members do not see. */
+/** The warnings and the moves of instances name nodes, which members do not see. */
 function withoutNodes(page: AuditPage): AuditPage {
-  return { ...page, warnings: page.warnings.length > 0 ? ['some records may be missing'] : [] };
+  const records = page.records.map((record) =>
+    record.changes
+      ? { ...record, changes: record.changes.filter(({ name }) => !/(^| )node$/.test(name)) }
+      : record,
+  );
+  return { ...page, records, warnings: page.warnings.length > 0 ? ['some records may be missing'] : [] };
 }
 
 export const audit_methods = {

@@ -65,7 +65,9 @@ export class Audit {
       return { records: await this.#files.read(filter, signal), problems: recent.map(({ text }) => text) };
     });
     this.#unwatch = [
-      member.onChanges((_index, changes) => this.#guarded(() => this.#follow(changes))),
+      member.onChanges((_index, changes, is_snapshot = false) =>
+        this.#guarded(() => this.#follow(changes, is_snapshot)),
+      ),
       mesh.onPeer((peer, up) => {
         if (up && (this.#is_holder || mesh.isStanding(peer))) this.#copies.get(peer)?.compareIn();
       }),
@@ -172,7 +174,7 @@ export class Audit {
       .catch((error: Error) => this.#warn('cannot delete old audit records', error));
   }
 
-  #follow(changes: readonly Change[]): void {
+  #follow(changes: readonly Change[], is_snapshot: boolean): void {
     const { state, replica } = this.#member;
     if (changes.some(({ table }) => table === 'nodes')) this.#chooseHolders();
     this.#recordLostTokens(changes);
@@ -180,6 +182,7 @@ export class Audit {
       if (table !== 'jobs') continue;
       const job = state.get('jobs', key);
       const facts = job && jobFacts(state, job, this.#open_jobs.get(key));
+      if (facts) facts.changes.follow(state, job, is_snapshot);
       if (facts && job.end_timestamp === null) this.#open_jobs.set(key, facts);
       else this.#open_jobs.delete(key);
       if (!facts || job.end_timestamp === null) continue;

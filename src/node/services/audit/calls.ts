@@ -1,7 +1,10 @@
 /** Records the calls of API methods, whether they come through the socket or through a route. */
+
+import type { StateView } from '../../../config/api.ts';
 import { local_source } from '../../../config/jobs/reason-trail.ts';
 import { type ApiHandler, toApiError } from '../../base/api/api-server.ts';
 import { HttpError } from '../../base/api/http-error.ts';
+import { watchChanges } from './changes.ts';
 import { describeCall, fieldOf, listOf } from './describe.ts';
 import { recorded_methods, unrecorded_methods } from './method-rules.ts';
 import type { Actor, Recorder } from './record.ts';
@@ -19,12 +22,14 @@ const refusals = new Set([...Object.values(results_by_status), 'exists', 'refuse
 export const resultOf = (error: unknown): string =>
   error instanceof HttpError ? (results_by_status[error.status] ?? 'refused') : toApiError(error).code;
 
+/** @param state without it, old and new values are not recorded */
 export async function recordCall(
   record: Recorder,
   actor: Actor,
   method: string,
   params: object,
   run: () => Promise<unknown>,
+  state?: StateView,
 ): Promise<unknown> {
   if (unrecorded_methods.has(method)) return run();
   const { kind = 'change', ends_agent } = recorded_methods[method] ?? {};
@@ -32,6 +37,7 @@ export async function recordCall(
     method === 'submit' ? listOf(fieldOf(listOf(fieldOf(params, 'jobs'))[job], 'ops')) : [params];
   if (ends_agent)
     await record({ ...actor, ...describeCall(method, params, null)[0]!, kind, result: 'requested' });
+  const findChanges = state && watchChanges(state, method, params);
   const answer = await run().catch(async (error: unknown) => {
     const result = resultOf(error);
     const [subject = { action: method }] = describeCall(method, params, null);
@@ -51,7 +57,7 @@ export async function recordCall(
   const result = kind === 'job' ? 'submitted' : outcome;
   await Promise.all(
     describeCall(method, params, answer).map((subject, job) =>
-      record({ ...actor, ...subject, sources: sourcesOf(job), kind, result }),
+      record({ ...actor, ...subject, changes: findChanges?.(), sources: sourcesOf(job), kind, result }),
     ),
   );
   return answer;
@@ -69,14 +75,18 @@ function localActor(params: object): Actor {
 type Methods = Pick<ReadonlyMap<string, ApiHandler>, 'get'>;
 
 /** The same methods, for the local socket. */
-export function auditedMethods(methods: Methods, record: Recorder): Methods {
+export function auditedMethods(
+  methods: Methods,
+  record: Recorder,
+  stateOf?: () => StateView | undefined,
+): Methods {
   return {
     get(name: string): ApiHandler | undefined {
       const handler = methods.get(name);
       return (
         handler &&
         ((params, context) =>
-          recordCall(record, localActor(params), name, params, () => handler(params, context)))
+          recordCall(record, localActor(params), name, params, () => handler(params, context), stateOf?.()))
       );
     },
   };

@@ -1,8 +1,13 @@
 /** Turns calls and jobs into events. Messages of errors are left out, because they may quote any input. */
 import { submitterOf } from '../../../config/jobs/reason-trail.ts';
 import type { Job } from '../../../config/model.ts';
+import { fillPhrase, objectParams, phraseOf } from '../../../text/audit/fill-phrase.ts';
+import { redactSecrets } from '../../../text/redact.ts';
 import { type MethodRule, opcode_rule, recorded_methods } from './method-rules.ts';
 import { type AuditEvent, type AuditRecord, makeRecord, type Subject } from './record.ts';
+
+/** More than a record keeps. It bounds the search for secrets. */
+const max_value_chars = 1_024;
 
 /** The parameters of a refused call were never validated, so they may have any shape. */
 export const fieldOf = (value: unknown, name: string): unknown =>
@@ -10,8 +15,22 @@ export const fieldOf = (value: unknown, name: string): unknown =>
 
 export const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
 
-function valuesOf(sources: readonly unknown[], name: string): readonly string[] {
-  const values = sources.flatMap((source) => fieldOf(source, name));
+export function actionOf(op: unknown): string {
+  return /^OP_([A-Z\d_]+)$/.exec(valuesOf([op], 'OP_ID')[0] ?? '')?.[1] ?? 'UNKNOWN';
+}
+
+/** `a.b` is a field of a parameter. An instance or a node may be given by its UUID alone. */
+export function valuesOf(sources: readonly unknown[], name: string): readonly string[] {
+  const values = name
+    .split('.')
+    .reduce(
+      (outer, key) =>
+        outer.flatMap(
+          (source) =>
+            fieldOf(source, key) ?? fieldOf(source, key.replace(/^(instance|node)_name$/, '$1_uuid')),
+        ),
+      sources,
+    );
   const plain = values.filter((value) => ['string', 'number', 'boolean'].includes(typeof value));
   return [...new Set(plain.map(String))];
 }
@@ -33,9 +52,33 @@ function allowedBy(rule: MethodRule, sources: readonly unknown[]): Pick<AuditRec
   };
 }
 
+/** Adds the words for each action, and the objects that they name. */
+function described(
+  rule: MethodRule,
+  sources: readonly unknown[],
+  nameOf: (source: unknown) => string,
+): Omit<Subject, 'action'> {
+  const phrased = sources.flatMap((source) => {
+    const phrase = phraseOf(nameOf(source), (name) => fieldOf(source, name));
+    return phrase === undefined ? [] : { source, phrase };
+  });
+  const { objects, details } = allowedBy(rule, sources);
+  const safeValues = (source: unknown, name: string): readonly string[] =>
+    redactSecrets(valuesOf([source], name).flatMap((value) => value.slice(0, max_value_chars) || []));
+  const named = phrased.flatMap(({ source, phrase }) =>
+    objectParams(phrase).flatMap((name) => safeValues(source, name)),
+  );
+  const summary = phrased.map(({ source, phrase }) => fillPhrase(phrase, (name) => safeValues(source, name)));
+  return {
+    objects: [...new Set([...objects, ...named])],
+    details,
+    ...(summary.length > 0 && { summary: [...new Set(summary)] }),
+  };
+}
+
 function describeOps(ops: readonly unknown[]): Subject {
-  const names = valuesOf(ops, 'OP_ID').map((id) => /^OP_([A-Z\d_]+)$/.exec(id)?.[1] ?? 'UNKNOWN');
-  return { action: names.join(',') || 'submit', ...allowedBy(opcode_rule, ops) };
+  const names = valuesOf(ops, 'OP_ID').map((OP_ID) => actionOf({ OP_ID }));
+  return { action: names.join(',') || 'submit', ...described(opcode_rule, ops, actionOf) };
 }
 
 /** Returns one subject for each job of a submission, and one for any other call. */
@@ -43,7 +86,7 @@ export function describeCall(method: string, params: unknown, result: unknown): 
   const numberOf = (value: unknown): number | null => (Number.isSafeInteger(value) ? Number(value) : null);
   if (method !== 'submit') {
     const job = numberOf(fieldOf(params, 'job'));
-    return [{ action: method, job, ...allowedBy(recorded_methods[method] ?? {}, [params]) }];
+    return [{ action: method, job, ...described(recorded_methods[method] ?? {}, [params], () => method) }];
   }
   return listOf(fieldOf(params, 'jobs')).map((job, index) => ({
     ...describeOps(listOf(fieldOf(job, 'ops'))),
@@ -52,12 +95,16 @@ export function describeCall(method: string, params: unknown, result: unknown): 
 }
 
 /** Its ID depends only on the job, so the records of all nodes count as one. */
-export function endOfJob(job: Job, project: AuditEvent['project']): AuditRecord {
+export function endOfJob(
+  job: Job,
+  project: AuditEvent['project'],
+  changes: AuditEvent['changes'] = [],
+): AuditRecord {
   const subject = describeOps(job.ops.map(({ input }) => input));
   const duty = job.reason.find(([source]) => /^skein(:|$)/.test(source))?.[0];
   const user = submitterOf(job.reason) || (duty ?? '').replace('skein', 'cluster').replace(':', ' ');
   return makeRecord(
-    { ...subject, project, kind: 'job', user, address: '', job: job.id, result: job.status },
+    { ...subject, project, changes, kind: 'job', user, address: '', job: job.id, result: job.status },
     // A recovered cluster may use a job's number again.
     `job ${job.id} ${job.request_id} ${job.end_timestamp}`,
     job.end_timestamp ?? job.received_timestamp,

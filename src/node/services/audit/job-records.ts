@@ -3,12 +3,16 @@ import type { StateView } from '../../../config/api.ts';
 import type { Job, OpInput, Project } from '../../../config/model.ts';
 import { findNamedInstance } from '../../../ops/engine/full-names.ts';
 import { jobProject } from './attribution.ts';
-import { endOfJob } from './describe.ts';
+import { endOfJob, valuesOf } from './describe.ts';
+import { JobChanges } from './job-changes.ts';
 import { type AuditRecord, shortHash } from './record.ts';
 
 /** What is noted while a job is open, because the job may remove, rename or move its instances. */
 export interface JobFacts {
   readonly project: Project | undefined;
+  readonly changes: JobChanges;
+  /** For each opcode, the names of the other objects that it refers to by UUID. */
+  readonly names: readonly Readonly<Record<string, string>>[];
   /** One for each opcode. */
   readonly instances: readonly (
     | { readonly name: string; readonly project: Project | undefined }
@@ -18,9 +22,18 @@ export interface JobFacts {
 
 const instanceParam = (input: OpInput): string => (input['kind'] === 'instance' ? 'name' : 'instance_name');
 
+function namesOf(state: StateView, input: OpInput): Readonly<Record<string, string>> {
+  const named = ['name', 'node_name', 'group_name', 'network_name', 'target_node'].flatMap((param) => {
+    const [uuid = ''] = valuesOf([input], param);
+    const found = state.get('nodes', uuid) ?? state.get('groups', uuid) ?? state.get('networks', uuid);
+    return found ? [[param, found.name]] : [];
+  });
+  return Object.fromEntries(named);
+}
+
 export function jobFacts(state: StateView, job: Job, known?: JobFacts): JobFacts {
   const instanceOf = (input: OpInput): JobFacts['instances'][number] => {
-    const ref = input[instanceParam(input)];
+    const ref = input[instanceParam(input)] ?? input['instance_uuid'];
     const found = typeof ref === 'string' ? findNamedInstance(state, ref) : undefined;
     if (found === undefined) return undefined;
     // A member's job refers to its instance by UUID, but people search the trail by name.
@@ -29,22 +42,30 @@ export function jobFacts(state: StateView, job: Job, known?: JobFacts): JobFacts
   };
   return {
     project: known?.project ?? jobProject(state, job),
+    changes: known?.changes ?? new JobChanges(),
+    names: known?.names ?? job.ops.map(({ input }) => namesOf(state, input)),
     instances: known?.instances ?? job.ops.map(({ input }) => instanceOf(input)),
   };
 }
 
 /** A project that has lost an instance gets a record of its own, which does not name the new project. */
-export function jobRecords(job: Job, { project, instances }: JobFacts): readonly AuditRecord[] {
+export function jobRecords(
+  job: Job,
+  { project, instances, names, changes }: JobFacts,
+): readonly AuditRecord[] {
   const ops = job.ops.map((op, at) => {
     const name = instances[at]?.name;
-    return name === undefined ? op : { ...op, input: { ...op.input, [instanceParam(op.input)]: name } };
+    return { ...op, input: { ...op.input, ...names[at], ...(name && { [instanceParam(op.input)]: name }) } };
   });
   const departures = ops.flatMap((op, at) => {
     const former = instances[at]?.project;
     const has_moved = op.input.OP_ID === 'OP_INSTANCE_SET_PROJECT' && op.status === 'success';
     if (!has_moved || former === undefined || former.uuid === project?.uuid) return [];
-    const record = endOfJob({ ...job, status: 'success', ops: [op] }, former);
+    const record = endOfJob(
+      { ...job, status: 'success', ops: [{ ...op, input: { ...op.input, project: null } }] },
+      former,
+    );
     return { ...record, id: shortHash(`${record.id} ${at}`) };
   });
-  return [endOfJob({ ...job, ops }, project), ...departures];
+  return [endOfJob({ ...job, ops }, project, changes.found), ...departures];
 }

@@ -1,5 +1,6 @@
 /**
- * What the audit trail records of each API method. Only the values of the parameters that are named here are stored.
+ * What the audit trail records of each API method. Only the values of the parameters that are named here,
+ * or in the method's phrase in src/text/audit/phrases.ts, are stored.
  * A method that is in neither list is recorded as a change, and a test fails until it is listed.
  */
 

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import { oneLine, printable } from '../../../text/escape.ts';
+import { redacted } from '../../../text/redact.ts';
 
 const kind = z.enum(['job', 'change', 'login', 'console', 'refusal']);
 
@@ -19,6 +20,18 @@ export const record_schema = z.object({
   project: z.string().optional().describe('The name of the project that the objects belong to.'),
   project_uuid: z.string().optional(),
   details: z.record(z.string(), z.string()),
+  summary: z
+    .array(z.string())
+    .readonly()
+    .optional()
+    .describe('What was requested, in words such as "remove instance web1".'),
+  changes: z
+    .array(z.object({ name: z.string(), old: z.string().nullable(), new: z.string().nullable() }))
+    .readonly()
+    .optional()
+    .describe(
+      'The settings that have changed. A value is null if it is not set, and "<redacted>" if it may be secret.',
+    ),
   result: z.string(),
   job: z.number().nullable(),
   count: z.number().describe('How many refusals the record stands for; otherwise 1.'),
@@ -29,7 +42,8 @@ export interface Actor extends Pick<AuditRecord, 'user' | 'address'> {
   /** Set for a caller without rights: the names of the projects in which they have a role. */
   readonly member_of?: readonly string[];
 }
-export interface Subject extends Partial<Pick<AuditRecord, 'objects' | 'details' | 'job'>> {
+export interface Subject
+  extends Partial<Pick<AuditRecord, 'objects' | 'details' | 'job' | 'summary' | 'changes'>> {
   readonly action: string;
 }
 export interface AuditEvent extends Actor, Subject, Pick<AuditRecord, 'kind' | 'result'> {
@@ -43,6 +57,8 @@ export type Recorder = (event: AuditEvent) => Promise<void>;
 
 const max_text_chars = 255;
 const max_objects = 100;
+const max_changes = 40;
+const max_phrases = 4;
 
 export const filter_schema = z.object({
   object: z.string().max(max_text_chars).optional(),
@@ -73,6 +89,25 @@ export const shortHash = (text: string): string =>
 
 const clean = (text: string): string => printable(oneLine(text.slice(0, max_text_chars)));
 
+function shortened(text: string): string {
+  const safe = clean(text);
+  return Math.max(text.length, safe.length) > max_text_chars ? `${safe.slice(0, max_text_chars - 1)}…` : safe;
+}
+
+function wordsOf({ summary = [], changes = [] }: AuditEvent): Pick<AuditRecord, 'summary' | 'changes'> {
+  const phrases = summary.slice(0, max_phrases).map(shortened);
+  if (summary.length > max_phrases)
+    phrases[max_phrases - 1] = `run ${summary.length - max_phrases + 1} more operations`;
+  const kept = changes.slice(0, max_changes).map(({ name, old, new: value }) => ({
+    name: shortened(name),
+    old: old && shortened(old),
+    new: value && shortened(value),
+  }));
+  if (changes.length > max_changes)
+    kept.push({ name: `${changes.length - max_changes} more settings`, old: redacted, new: redacted });
+  return { ...(phrases.length > 0 && { summary: phrases }), ...(kept.length > 0 && { changes: kept }) };
+}
+
 /** @param key identifies the event, so that nodes which record the same event make only one record */
 export function makeRecord(event: AuditEvent, key: string, time_s: number, node: string): AuditRecord {
   const { kind, project, objects = [], details = {}, job = null, count = 1 } = event;
@@ -87,6 +122,7 @@ export function makeRecord(event: AuditEvent, key: string, time_s: number, node:
     objects: [...new Set(objects)].slice(0, max_objects).map(clean),
     ...(project && { project: project.name, project_uuid: project.uuid }),
     details: Object.fromEntries(Object.entries(details).map(([name, value]) => [name, clean(value)])),
+    ...wordsOf(event),
     result: event.result,
     job,
     count,
@@ -97,9 +133,14 @@ export function makeRecord(event: AuditEvent, key: string, time_s: number, node:
 export const cursorOf = ({ time, id }: AuditRecord): string =>
   `${String(Math.round(time * 1000)).padStart(14, '0')}-${id}`;
 
+/** A node that was away, or that has an earlier release, knows less about the end of a job. */
+const knowledgeOf = ({ summary, changes = [] }: AuditRecord): number => (summary ? 1 : 0) + changes.length;
+
 /** The newest distinct records, with the newest first. */
 export function newest(records: readonly AuditRecord[], limit: number): AuditRecord[] {
-  const distinct = new Map(records.map((record) => [record.id, record]));
+  const distinct = new Map(
+    records.toSorted((a, b) => knowledgeOf(a) - knowledgeOf(b)).map((record) => [record.id, record]),
+  );
   return [...distinct.values()].sort((a, b) => b.time - a.time || (a.id < b.id ? 1 : -1)).slice(0, limit);
 }
 

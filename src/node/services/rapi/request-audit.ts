@@ -56,10 +56,17 @@ export class RequestAudit {
     };
     return cluster.observed((method, params, pass) => {
       this.#called = true;
-      return recordCall(record, this.#actor(), method, params, async () => {
-        if (!unrecorded_methods.has(method)) this.#needAllowance();
-        return pass(params);
-      });
+      return recordCall(
+        record,
+        this.#actor(),
+        method,
+        params,
+        async () => {
+          if (!unrecorded_methods.has(method)) this.#needAllowance();
+          return pass(params);
+        },
+        this.#deps.sessions?.deps.state,
+      );
     });
   }
 

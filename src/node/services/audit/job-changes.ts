@@ -1,0 +1,38 @@
+/** Collects the old and new values of a job. An opcode holds the lock of its object, so what changes while it runs is its work. */
+import type { StateView } from '../../../config/api.ts';
+import type { Job } from '../../../config/model.ts';
+import type { ValueChange } from '../../../text/audit/actions.ts';
+import { subjectOf, watchChanges } from './changes.ts';
+import { actionOf, valuesOf } from './describe.ts';
+
+export class JobChanges {
+  readonly found: ValueChange[] = [];
+  /** An agent that has missed the start of an opcode does not know its old values. */
+  #seen: Job | undefined;
+  #running: { readonly at: number; readonly finish: () => readonly ValueChange[] } | undefined;
+
+  /** Call it after each entry that changes the job. A snapshot may also contain the work of later jobs. */
+  follow(state: StateView, job: Job, is_snapshot: boolean): void {
+    if (is_snapshot) [this.#seen, this.#running] = [undefined, undefined];
+    if (this.#running && job.ops[this.#running.at]?.end_timestamp !== null) {
+      const prefix = prefixOf(job, this.#running.at);
+      this.found.push(...this.#running.finish().map((change) => ({ ...change, name: prefix + change.name })));
+      this.#running = undefined;
+    }
+    const at = job.ops.findIndex((op) => op.start_timestamp !== null && op.end_timestamp === null);
+    if (this.#seen?.ops[at]?.start_timestamp === null) {
+      const { input } = job.ops[at]!;
+      this.#running = { at, finish: watchChanges(state, actionOf(input), input) };
+    }
+    this.#seen = job;
+  }
+}
+
+/** If a job changes several objects, each value says whose it is. */
+function prefixOf({ ops }: Job, at: number): string {
+  const names = ops.map(({ input }) => {
+    const subject = subjectOf(actionOf(input), input);
+    return subject && (valuesOf([input], subject[1])[0] ?? 'cluster');
+  });
+  return new Set(names.filter(Boolean)).size > 1 ? `${names[at]} ` : '';
+}

@@ -1,0 +1,54 @@
+/** Joins the records of the audit trail into actions. */
+
+export interface ValueChange {
+  readonly name: string;
+  readonly old: string | null;
+  readonly new: string | null;
+}
+
+/** The fields of a record that its readers need. Earlier releases write neither `summary` nor `changes`. */
+export interface Action
+  extends Readonly<Record<'id' | 'kind' | 'user' | 'address' | 'node' | 'action' | 'result', string>> {
+  readonly time: number;
+  readonly objects: readonly string[];
+  readonly project?: string | undefined;
+  readonly details: Readonly<Record<string, string>>;
+  readonly job: number | null;
+  readonly count: number;
+  readonly summary?: readonly string[] | undefined;
+  readonly changes?: readonly ValueChange[] | undefined;
+}
+
+/** A short job may seem to end before its submission, which another clock has dated. */
+const clock_slack_s = 600;
+
+const isSubmission = ({ result }: Action): boolean => result === 'submitted';
+const sizeOf = ({ action, summary }: Action): number => `${action}${summary}`.length;
+
+/** A recovered cluster may use a number again, so these can be the records of several jobs. */
+function joinJob(records: readonly Action[]): readonly Action[] {
+  // A project that has lost an instance gets a shorter record of the same end.
+  const ended = records
+    .filter((record) => !isSubmission(record))
+    .sort((a, b) => a.time - b.time || sizeOf(a) - sizeOf(b));
+  const ends = new Map(ended.map((record) => [record.time, record]));
+  const open = new Map<string, Action>();
+  for (const submission of records.filter(isSubmission)) {
+    const { user, address, node, action, time } = submission;
+    const end = [...ends.values()].find(
+      (each) => each.action === action && each.time > time - clock_slack_s && [user, ''].includes(each.user),
+    );
+    const summary = end?.summary ?? submission.summary;
+    if (end) ends.set(end.time, { ...end, user, address, node, summary });
+    else open.set(`${user} ${action} ${submission.objects}`, submission);
+  }
+  return [...ends.values(), ...open.values()];
+}
+
+/** A job has the time and the result of its end, and the client of its submission. The newest action comes first. */
+export function actionsOf(records: readonly Action[]): readonly Action[] {
+  const groups = Map.groupBy(records, ({ kind, job }) => (kind === 'job' ? job : null));
+  return [...groups]
+    .flatMap(([job, some]) => (job === null ? some : joinJob(some)))
+    .sort((a, b) => b.time - a.time);
+}
