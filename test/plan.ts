@@ -361,6 +361,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/exports.test.ts': { seconds: 100, covers: ['exports', 'capture'] },
   'test/hosts/external-storage.test.ts': { seconds: 200, covers: ['ext'] },
   'test/hosts/firewall.test.ts': { seconds: 20, covers: ['networks'], needs: ['socat'] },
+  'test/hosts/firewall-log.test.ts': { seconds: 30, covers: ['networks', 'api'] },
   'test/hosts/firewall-reports.test.ts': { seconds: 40, covers: ['networks'], needs: ['socat'] },
   'test/hosts/firewall-bridge-tracking.test.ts': { seconds: 110, covers: ['networks'], needs: ['uml'], alone: true },
   'test/hosts/firmware.test.ts': { seconds: 240, covers: ['kvm'], needs: ['uefi'], alone: true },

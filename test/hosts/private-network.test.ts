@@ -127,15 +127,6 @@ describe('guests on a private network', { skip, timeout: 600_000 }, () => {
     await assertProbeIsDropped();
   });
 
-  test('another node shows the dropped pings, and the counters of the rules', async () => {
-    assert.match(
-      await skein('firewall log --duration 2s web'),
-      /NIC 0 in +icmp echo-request from 10.10.0.2 to 10.10.0.3 \(incoming, and no rule allows it\)/,
-    );
-    assert.match(await skein('firewall counters web'), /web +allow +in tcp 80 +[1-9]\d* connection/);
-    assert.match(await skein('firewall info web'), /allow in tcp 80 +\([1-9]\d* connection/);
-  });
-
   test('NAT and the port forward work, and the hosts are out of reach', async () => {
     await assertNatAndForward();
     for (const address of [lab().node('n3').address, lab().node('n2').address, lab().master_ip]) {

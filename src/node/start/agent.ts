@@ -33,7 +33,7 @@ import { log_methods } from '../services/api/methods/log-methods.ts';
 import { membershipMethods } from '../services/api/methods/membership-methods.ts';
 import { Audit } from '../services/audit/audit.ts';
 import { auditedMethods } from '../services/audit/calls.ts';
-import type { Recorder } from '../services/audit/record.ts';
+import type { ChangeWatcher, Recorder } from '../services/audit/record.ts';
 import { type Monitor, startMonitor } from '../services/monitor/monitor.ts';
 import { type Rapi, runRapi } from '../services/rapi/rapi.ts';
 import { keepAuthority } from '../services/rapi/tls/member-authority.ts';
@@ -67,6 +67,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   let monitor: Monitor | null = null;
   let audit: Audit | null = null;
   const record: Recorder = async (event) => audit?.record(event);
+  const watchChanges: ChangeWatcher = async (method, params) => audit?.watchCall(method, params);
   let stopAcme: () => void = () => undefined;
   let endConfirming: () => void = () => undefined;
   let endSsconf: () => void = () => undefined;
@@ -150,6 +151,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     if (options.rapi)
       rapi = runRapi(member, options.rapi, current, deps.version, {
         audit: record,
+        watchChanges,
         hasUsedAllowance: (actor) => audit?.hasUsedAllowance(actor) ?? false,
       });
     return member;
@@ -192,7 +194,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   else await removeSsconf(options.run_dir);
   const server = await startApiServer(
     join(options.run_dir, 'api.sock'),
-    auditedMethods(current, record, () => member?.state),
+    auditedMethods(current, record, watchChanges),
     env,
     () => (member ? haNotice(member) : ''),
   );

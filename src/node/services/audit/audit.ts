@@ -13,17 +13,19 @@ import type { Member } from '../../base/member-types.ts';
 import { countFileAges, type FileAges } from '../../base/store/file-ages.ts';
 import { Allowances, accountOf, type Spent } from './allowance.ts';
 import { eventProject } from './attribution.ts';
+import { subjectOf, watchChanges } from './changes.ts';
 import { holdersOf, RemoteCopy } from './copies.ts';
 import { endOfJob } from './describe.ts';
 import { type JobFacts, jobFacts, jobRecords } from './job-records.ts';
 import { Outbox } from './outbox.ts';
-import { type Actor, type AuditEvent, type AuditRecord, makeRecord } from './record.ts';
+import { type Actor, type AuditEvent, type AuditRecord, type ChangeWatcher, makeRecord } from './record.ts';
 import { aggregateRefusals, type Refusals } from './refusals.ts';
 import type { Retention } from './retention.ts';
 import { TrailFiles } from './trail-files.ts';
 
 /** How long an answer waits for its record to be stored. */
 const store_wait_ms = 500;
+const catch_up_ms = 2_000;
 const problem_ms = 3_600_000;
 const prune_every_ms = 6 * 3_600_000;
 const prune_every_records = 1_000;
@@ -85,6 +87,19 @@ export class Audit {
     const stored = this.#briefly(this.#publish(event));
     // The holders learn of a job from the Raft log, even if this host dies now.
     if (event.kind !== 'job') await stored;
+  }
+
+  /** A method may answer before this node has applied its change. If the node cannot catch up, no values are recorded. */
+  async watchCall(method: string, params: object): ReturnType<ChangeWatcher> {
+    const { state, readBarrier } = this.#member;
+    const isCurrent = (): Promise<boolean> =>
+      readBarrier(catch_up_ms, false).then(
+        () => true,
+        () => false,
+      );
+    if (subjectOf(method, params) === undefined || !(await isCurrent())) return undefined;
+    const finish = watchChanges(state, method, params);
+    return async () => ((await isCurrent()) ? finish() : undefined);
   }
 
   hasUsedAllowance({ user, member_of }: Actor): boolean {

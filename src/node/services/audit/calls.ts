@@ -1,13 +1,11 @@
 /** Records the calls of API methods, whether they come through the socket or through a route. */
 
-import type { StateView } from '../../../config/api.ts';
 import { local_source } from '../../../config/jobs/reason-trail.ts';
 import { type ApiHandler, toApiError } from '../../base/api/api-server.ts';
 import { HttpError } from '../../base/api/http-error.ts';
-import { watchChanges } from './changes.ts';
 import { describeCall, fieldOf, listOf } from './describe.ts';
 import { recorded_methods, unrecorded_methods } from './method-rules.ts';
-import type { Actor, Recorder } from './record.ts';
+import type { Actor, ChangeWatcher, Recorder } from './record.ts';
 
 const results_by_status: Readonly<Record<number, string>> = {
   400: 'invalid',
@@ -22,14 +20,14 @@ const refusals = new Set([...Object.values(results_by_status), 'exists', 'refuse
 export const resultOf = (error: unknown): string =>
   error instanceof HttpError ? (results_by_status[error.status] ?? 'refused') : toApiError(error).code;
 
-/** @param state without it, old and new values are not recorded */
+/** @param watch without it, old and new values are not recorded */
 export async function recordCall(
   record: Recorder,
   actor: Actor,
   method: string,
   params: object,
   run: () => Promise<unknown>,
-  state?: StateView,
+  watch?: ChangeWatcher,
 ): Promise<unknown> {
   if (unrecorded_methods.has(method)) return run();
   const { kind = 'change', ends_agent } = recorded_methods[method] ?? {};
@@ -37,7 +35,7 @@ export async function recordCall(
     method === 'submit' ? listOf(fieldOf(listOf(fieldOf(params, 'jobs'))[job], 'ops')) : [params];
   if (ends_agent)
     await record({ ...actor, ...describeCall(method, params, null)[0]!, kind, result: 'requested' });
-  const findChanges = state && watchChanges(state, method, params);
+  const findChanges = watch && (await watch(method, params));
   const answer = await run().catch(async (error: unknown) => {
     const result = resultOf(error);
     const [subject = { action: method }] = describeCall(method, params, null);
@@ -53,11 +51,12 @@ export async function recordCall(
     throw error;
   });
   if (ends_agent) return answer;
+  const changes = await findChanges?.();
   const outcome = fieldOf(answer, 'canceled') === false ? 'no-effect' : 'success';
   const result = kind === 'job' ? 'submitted' : outcome;
   await Promise.all(
     describeCall(method, params, answer).map((subject, job) =>
-      record({ ...actor, ...subject, changes: findChanges?.(), sources: sourcesOf(job), kind, result }),
+      record({ ...actor, ...subject, changes, sources: sourcesOf(job), kind, result }),
     ),
   );
   return answer;
@@ -75,18 +74,14 @@ function localActor(params: object): Actor {
 type Methods = Pick<ReadonlyMap<string, ApiHandler>, 'get'>;
 
 /** The same methods, for the local socket. */
-export function auditedMethods(
-  methods: Methods,
-  record: Recorder,
-  stateOf?: () => StateView | undefined,
-): Methods {
+export function auditedMethods(methods: Methods, record: Recorder, watch?: ChangeWatcher): Methods {
   return {
     get(name: string): ApiHandler | undefined {
       const handler = methods.get(name);
       return (
         handler &&
         ((params, context) =>
-          recordCall(record, localActor(params), name, params, () => handler(params, context), stateOf?.()))
+          recordCall(record, localActor(params), name, params, () => handler(params, context), watch))
       );
     },
   };

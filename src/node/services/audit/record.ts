@@ -54,6 +54,11 @@ export interface AuditEvent extends Actor, Subject, Pick<AuditRecord, 'kind' | '
 }
 /** Resolves when the event is stored, or after a short time. Never rejects. */
 export type Recorder = (event: AuditEvent) => Promise<void>;
+/** It is called before a method, and its result afterwards. */
+export type ChangeWatcher = (
+  method: string,
+  params: object,
+) => Promise<(() => Promise<AuditRecord['changes']>) | undefined>;
 
 const max_text_chars = 255;
 const max_objects = 100;

@@ -37,7 +37,7 @@ export function runRapi(
   options: RapiOptions,
   methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'>,
   version: string,
-  audit: Pick<AuditDeps, 'audit' | 'hasUsedAllowance'>,
+  audit: Pick<AuditDeps, 'audit' | 'watchChanges' | 'hasUsedAllowance'>,
 ): Rapi {
   const { env } = member;
   const { host, port, ssl, users, certificate, require_authentication } = options;

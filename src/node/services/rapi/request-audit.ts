@@ -7,7 +7,7 @@ import { HttpError } from '../../base/api/http-error.ts';
 import { recordCall, resultOf } from '../audit/calls.ts';
 import { fieldOf } from '../audit/describe.ts';
 import { unrecorded_methods } from '../audit/method-rules.ts';
-import type { Actor, AuditEvent, Recorder } from '../audit/record.ts';
+import type { Actor, AuditEvent, ChangeWatcher, Recorder } from '../audit/record.ts';
 import type { AuthorizeDeps, Client } from './authorize.ts';
 import { sessionSecretOf } from './browser-guards.ts';
 import type { ClusterApi } from './cluster-api.ts';
@@ -16,6 +16,7 @@ import type { Resource } from './resource.ts';
 export interface AuditDeps extends Pick<AuthorizeDeps, 'sessions' | 'users'> {
   /** Without it nothing is recorded. */
   readonly audit?: Recorder;
+  readonly watchChanges?: ChangeWatcher;
   readonly hasUsedAllowance?: (actor: Actor) => boolean;
 }
 
@@ -65,7 +66,7 @@ export class RequestAudit {
           if (!unrecorded_methods.has(method)) this.#needAllowance();
           return pass(params);
         },
-        this.#deps.sessions?.deps.state,
+        this.#deps.watchChanges,
       );
     });
   }
