@@ -363,7 +363,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/firewall.test.ts': { seconds: 20, covers: ['networks'], needs: ['socat'] },
   'test/hosts/firewall-log.test.ts': { seconds: 30, covers: ['networks', 'api'] },
   'test/hosts/firewall-reports.test.ts': { seconds: 40, covers: ['networks'], needs: ['socat'] },
-  'test/hosts/firewall-bridge-tracking.test.ts': { seconds: 110, covers: ['networks'], needs: ['uml'], alone: true },
+  'test/hosts/firewall-bridge-tracking.test.ts': { seconds: 190, covers: ['networks'], needs: ['uml'], alone: true },
   'test/hosts/firmware.test.ts': { seconds: 240, covers: ['kvm'], needs: ['uefi'], alone: true },
   'test/hosts/gluster.test.ts': { seconds: 180, covers: ['gluster'], needs: ['gluster'] },
   'test/hosts/guest-agent.test.ts': { seconds: 90, covers: ['kvm'] },

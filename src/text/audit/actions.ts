@@ -36,7 +36,10 @@ function joinJob(records: readonly Action[]): readonly Action[] {
   for (const submission of records.filter(isSubmission)) {
     const { user, address, node, action, time } = submission;
     const end = [...ends.values()].find(
-      (each) => each.action === action && each.time > time - clock_slack_s && [user, ''].includes(each.user),
+      (each) =>
+        each.action === action &&
+        each.time > time - clock_slack_s &&
+        (each.user === user || /^(cluster|$)/.test(each.user)),
     );
     const summary = end?.summary ?? submission.summary;
     if (end) ends.set(end.time, { ...end, user, address, node, summary });
