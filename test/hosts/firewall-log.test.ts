@@ -30,10 +30,13 @@ describe('the dropped packets of a guest', { skip }, () => {
 
   before(async () => {
     await skein('cluster modify --require-authentication yes');
-    for (const name of ['shop', 'bank']) await skein(`project add ${name}`);
+    await skein('network add --network 10.77.0.208/28 --source-check lan');
+    await skein('network connect --nic-parameters mode=bridged,link=br0 lan');
+    await skein('project add --networks lan shop');
+    await skein('project add bank');
     await skein("firewall add web --allow 'in tcp http,8000:8100' --drop 'in icmp ping'");
     await skein(
-      `instance add --project shop -t diskless -o noop --no-install --no-start --ignore-ipolicy -B memory=128 --net 0:ip=${ip},mac=${mac},firewall=web -n n2 web1`,
+      `instance add --project shop -t diskless -o noop --no-install --no-start --ignore-ipolicy -B memory=128 --net 0:network=lan,ip=${ip},mac=${mac},firewall=web -n n2 web1`,
     );
     // The guest has no system that could answer ARP.
     await onN1(`ip neighbor add ${ip} lladdr ${mac} dev br0`);

@@ -31,7 +31,7 @@ export function groupsNaming(groups: Iterable<SecurityGroup>, name: string): rea
     .map((group) => group.name);
 }
 
-/** A host loads the rules of a NIC with 16 groups of this size within two seconds. Stored groups may be larger. */
+/** A host loads the rules of a NIC with 16 groups of this size within three seconds. Stored groups may be larger. */
 export const max_entries = 1_536;
 
 /** Counts the peers and ports of a group. A host lists a rule's ports once for its addresses, and once for each `group:NAME`. */
