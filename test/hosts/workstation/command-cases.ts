@@ -112,6 +112,8 @@ export const member_work = `
   firewall check 192.0.2.1 app tcp 22
   firewall list
   ~ firewall info ssh
+  firewall counters app !! reports no filter
+  firewall log app !! reports no filter
   tag add instance app blue
   tag list instance app
   tag search blue
