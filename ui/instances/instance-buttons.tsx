@@ -34,7 +34,7 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
           Fail over
         </Button>
       )}
-      {may_power && canStart(instance) && !node_down && (
+      {may_power && canStart(instance) && (!node_down || (isStopped(instance) && !local)) && (
         <Button kind="primary" icon="play" onClick={power('start')}>
           Start
         </Button>

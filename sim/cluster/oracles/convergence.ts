@@ -168,7 +168,7 @@ export function leftOver(cluster: SimCluster): string | null {
         .map(
           ({ name, files }) =>
             differ(name, files, own.get(name) ?? new Set(), (path) => cluster.orphans.has(name, path)) ??
-            cluster.drbd.leftOn(state, name),
+            cluster.drbd.leftOn(state, name, (disk) => cluster.orphans.has(name, disk)),
         )
         .find((found) => found !== null) ??
       null);

@@ -150,8 +150,9 @@ export class DrbdOracle implements DrbdObserver {
   }
 
   /** O12: a volume on this host that the configuration does not have there. */
-  leftOn(state: StateView, name: string): string | null {
+  leftOn(state: StateView, name: string, isReported: (disk: string) => boolean): string | null {
     for (const disk of this.#hostOf(name)?.volumes.keys() ?? []) {
+      if (isReported(disk)) continue;
       const { nodes = [], kept = [] } = state.get('disks', disk)?.mirror ?? {};
       if (
         ![...nodes, ...kept.map(({ node }) => node)].some((uuid) => state.get('nodes', uuid)?.name === name)

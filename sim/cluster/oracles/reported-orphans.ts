@@ -1,5 +1,5 @@
 /**
- * A conversion or a disk removal does not wait for a node that is down. It warns that the old disks remain there, and leaves
+ * A conversion or a removal does not wait for a node that is down. It warns that the old disks remain there, and leaves
  * them to the administrator (src/ops/opcodes/disk/former-disks.ts). O12 accepts exactly those files on that node.
  */
 import type { StateView } from '../../../src/config/api.ts';
@@ -13,10 +13,12 @@ export class ReportedOrphans {
     for (const { status, verb, name, node, args } of state.list('steps')) {
       if (status !== 'node-lost' || verb !== 'disk.discard' || !name.includes('announce-')) continue;
       for (const { spec } of (args as NodeVerbs['disk.discard']['args']).disks)
-        this.#files.add(`${state.get('nodes', node)?.name} ${spec.logical_id[1]}`);
+        for (const key of [spec.logical_id[1], spec.uuid])
+          this.#files.add(`${state.get('nodes', node)?.name} ${key}`);
     }
   }
 
+  /** @param path of a file, or the UUID of a DRBD disk */
   has(host: string, path: string): boolean {
     return this.#files.has(`${host} ${path}`);
   }

@@ -199,13 +199,7 @@ export const instance_commands = {
     apply(draft, command): Owner {
       const before = draft.instance(command.uuid);
       checkEpoch(before, command.if_epoch);
-      refuseUnseen(draft, before.owner.node, command.evidence);
-      if (command.evidence.kind === 'horizon' && !before.guarded) {
-        refuse(
-          'invalid',
-          `instance ${before.name} is not HA-managed and may still be running on its unreachable node; the node must be fenced before a failover`,
-        );
-      }
+      checkEvidence(draft, before, command.evidence, 'a failover');
       const node = ownerNode(draft, command.node, command.boot, before);
       const { kind } = command.evidence;
       // After the source of a post-copy migration has paused, the guest can continue only on the target.
@@ -309,10 +303,19 @@ export const instance_commands = {
   /** Removes the instance and its disks. */
   'instance-remove': command({
     level: 1,
-    fields: { uuid: is.id, if_epoch: z.nullable(is.ordinal) },
+    fields: {
+      uuid: is.id,
+      if_epoch: z.nullable(is.ordinal),
+      /** Its host is dead, and the removal is refused unless a failover would accept this evidence. */
+      evidence: z.exactOptional(schemas.evidence),
+    },
     apply(draft, command): void {
       const instance = draft.instance(command.uuid);
       checkEpoch(instance, command.if_epoch);
+      if (command.evidence) {
+        checkLevel('starting or removing an instance whose host is dead', draft.cluster().feature_level);
+        checkEvidence(draft, instance, command.evidence, 'a removal');
+      }
       removeSnapshotsOf(draft, instance);
       for (const disk of instance.disks) draft.delete('disks', disk);
       // Only where its node is lost are there any left: the log keeps track of their files.
@@ -324,6 +327,21 @@ export const instance_commands = {
     },
   }),
 };
+
+function checkEvidence(
+  draft: Draft,
+  instance: Instance,
+  evidence: OwnerChange['evidence'],
+  act: string,
+): void {
+  refuseUnseen(draft, instance.owner.node, evidence);
+  if (evidence.kind === 'horizon' && !instance.guarded) {
+    refuse(
+      'invalid',
+      `instance ${instance.name} is not HA-managed and may still be running on its unreachable node; the node must be fenced before ${act}`,
+    );
+  }
+}
 
 /** From here on the instance is that node's, under an epoch of its own, and no migration is under way. */
 export function giveTo(

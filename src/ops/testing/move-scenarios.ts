@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { instanceAdd } from '../../config/testing/fixtures.ts';
 import { type FakeWorld, node_uuid } from './fake-world.ts';
-import { loseNode1, runsOn, type Scenario, web, withWeb } from './scenario.ts';
+import { loseNode1, runsOn, type Scenario, strandWeb, web, withWeb } from './scenario.ts';
 
 /** With node 3 in it. */
 const otherGroup = (world: FakeWorld) => {
@@ -125,6 +125,22 @@ export const move_scenarios: readonly Scenario[] = [
       assert.equal(web(w)?.owner.epoch, 2);
     },
   },
+  {
+    name: 'start on a dead host',
+    op: { OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'web' },
+    prepare: strandWeb,
+    check: (w) => assert.deepEqual([runsOn(w), web(w)?.owner.epoch], [[web(w)?.owner.node], 2]),
+  },
+  ...['sharedfile', 'file'].map(
+    (template): Scenario => ({
+      name: `removal of a ${template} instance on a dead host`,
+      op: { OP_ID: 'OP_INSTANCE_REMOVE', instance_name: 'web' },
+      prepare: (w) => strandWeb(w, template),
+      // The local disk has died with its host.
+      ...(template === 'file' && { mends: true }),
+      check: (w) => assert.equal(web(w), undefined),
+    }),
+  ),
   {
     name: 'a forthcoming instance is moved',
     op: { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'web', target_node: 'n3' },

@@ -50,3 +50,17 @@ export const create: OpInput = {
   nics: [{}],
   pnode: 'n2',
 };
+
+/** The stopped instance `web` on n1, which is dead. */
+export function strandWeb(
+  world: FakeWorld,
+  template = 'sharedfile',
+  kind: 'horizon' | 'power' = 'power',
+): void {
+  const uuid = node_uuid(1);
+  world.addInstance('web', { template, up: false });
+  if (template === 'sharedfile') for (const { disks } of world.nodes.values()) disks.add('disk-web');
+  else world.nodes.get(uuid)!.disks.clear();
+  world.evidence.set(uuid, { kind, text: 'gone' });
+  world.apply({ type: 'node-health', time: 1, uuid, health: 'lost', reason: 'silent', if_boot: 1 });
+}

@@ -8,7 +8,8 @@ import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, oneOf, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
-import { guardWouldChange, instance_ref, instanceFacts, instanceLocks, refOf } from '../common/lookup.ts';
+import { guardWouldChange, instance_ref, instanceFacts, refOf } from '../common/lookup.ts';
+import { locksToLeave } from '../move/dead-host.ts';
 import { checkRestart } from '../move/target-check.ts';
 import { instanceStartup } from './instance-startup.ts';
 import { ownForStart, startGuest, stopGuest } from './instance-steps.ts';
@@ -46,7 +47,7 @@ export const instanceReboot: Opcode<RebootParams> = {
     return { instance: refOf('instance_name', instance_name, instance_uuid), shutdown_timeout, reboot_type };
   },
   summary: (given) => summary('OP_INSTANCE_REBOOT', given.instance),
-  locks: (given, state) => instanceLocks(state, given.instance),
+  locks: (given, state) => locksToLeave(state, given.instance),
   async run(ctx: RunContext, given) {
     const facts = await ctx.learn('facts', () => {
       const found = instanceFacts(ctx.state, given.instance);

@@ -4,6 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { isLocal } from '../../../config/disk-templates.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -11,14 +12,10 @@ import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
-import {
-  factsOfAny,
-  type InstanceFacts,
-  instance_ref,
-  instanceLocks,
-  isLost,
-  refOf,
-} from '../common/lookup.ts';
+import { factsOfAny, type InstanceFacts, instance_ref, isLost, refOf } from '../common/lookup.ts';
+import { announceRemoval } from '../disk/former-disks.ts';
+import { failOverIfStranded, handlesDeadHosts, locksToLeave } from '../move/dead-host.ts';
+import { commitOnLoss } from '../move/instance-failover.ts';
 import { removeSnapshots } from '../snapshot/snapshot-remove.ts';
 import { commitAdminState } from './instance-steps.ts';
 import { releaseRetired } from './retired-devices.ts';
@@ -52,9 +49,10 @@ export const instanceRemove: Opcode<RemoveParams> = {
     };
   },
   summary: (given) => summary('OP_INSTANCE_REMOVE', given.instance),
-  locks: (given, state) => instanceLocks(state, given.instance),
+  locks: (given, state) => locksToLeave(state, given.instance),
   effectOnGuest: () => 'ownership',
   async run(ctx: RunContext, given) {
+    if (!given.ignore_failures) await failOverIfStranded(ctx, given.instance, 'removal');
     const facts = await ctx.learn('facts', () => factsOfAny(ctx.state, given.instance));
     if (facts.forthcoming) {
       await removeFromConfig(ctx, facts);
@@ -68,6 +66,7 @@ export const instanceRemove: Opcode<RemoveParams> = {
     const stop = { ...guest, timeout_ms: given.shutdown_timeout * 1000, cleanup: true };
     const stopped = await ctx.step('stop', owner.node, 'instance.stop', stop, { tolerate_lost: true });
     if (stopped === null) {
+      if (!given.ignore_failures && mayAbandonDisks(ctx, facts)) return abandonDisks(ctx, facts);
       const text = `node ${facts.node_name} is down, so nothing was removed from it`;
       if (!given.ignore_failures) {
         throw new OpError(
@@ -88,6 +87,27 @@ export const instanceRemove: Opcode<RemoveParams> = {
     return null;
   },
 };
+
+const mayAbandonDisks = ({ state }: RunContext, { admin_state, disks }: InstanceFacts): boolean =>
+  admin_state !== 'up' &&
+  disks.length > 0 &&
+  disks.every(({ template }) => isLocal(template)) &&
+  handlesDeadHosts(state);
+
+/** Removes a stopped instance whose disks only its dead host could delete. */
+async function abandonDisks(ctx: RunContext, facts: InstanceFacts): Promise<null> {
+  const { uuid, owner } = facts;
+  await commitOnLoss(ctx, owner.node, facts, (evidence) => ({
+    type: 'instance-remove',
+    time: ctx.wall(),
+    uuid,
+    if_epoch: owner.epoch,
+    evidence,
+  }));
+  ctx.pointOfNoReturn();
+  await announceRemoval(ctx, facts.disks, [owner.node]);
+  return null;
+}
 
 async function removeFromConfig(ctx: RunContext, { uuid, owner }: InstanceFacts): Promise<void> {
   await ctx.commit('remove', [{ type: 'instance-remove', time: ctx.wall(), uuid, if_epoch: owner.epoch }]);
@@ -151,9 +171,11 @@ async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts, skip_lo
   ]);
   const left = () =>
     facts.disks.flatMap(({ spec }) => ctx.state.get('disks', spec.uuid)?.mirror?.stale ?? []);
-  await ctx.learn('second-gone', async () => {
+  const dead = await ctx.learn('second-gone', async () => {
+    const leaves_dead = !skip_lost && handlesDeadHosts(ctx.state);
     const isSkipped = (node_uuid: string): boolean => {
       const node = ctx.state.get('nodes', node_uuid);
+      if (leaves_dead && ctx.ports.evidence(node_uuid) !== null) return true;
       return skip_lost && node !== undefined && isLost(node);
     };
     await ctx.until(
@@ -163,6 +185,7 @@ async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts, skip_lo
     );
     if (left().length === 0) return null;
     const names = [...new Set(left())].map((node) => ctx.state.get('nodes', node)?.name ?? node);
+    if (leaves_dead && left().every(isSkipped)) return [...new Set(left())];
     const outcome = skip_lost
       ? 'remain there; skein cluster verify lists them when the node is back'
       : `are not removed yet and will be when the node is reachable; to remove the instance anyway: skein instance remove --ignore-failures ${name}`;
@@ -172,6 +195,7 @@ async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts, skip_lo
       'environment_error',
     );
   });
+  await announceRemoval(ctx, facts.disks, dead ?? []);
 }
 
 /** Nodes that are asked instead of one that is lost. */

@@ -1,4 +1,4 @@
-/** Starts an instance on the node that owns it. Running already: fine. */
+/** Starts an instance on the node that owns it, or on another if that one is dead. It may be running already. */
 
 import { halfWritten } from '../../../config/disks/overwrite.ts';
 import { jobKey } from '../../../config/keys.ts';
@@ -16,13 +16,13 @@ import {
   guardWouldChange,
   instance_ref,
   instanceFacts,
-  instanceLocks,
   isLost,
   needInstance,
   needNode,
   refOf,
 } from '../common/lookup.ts';
 import { checkBeParams, checkCpuMask, checkHvConflicts, checkHvParams } from '../common/param-check.ts';
+import { failOverIfStranded, locksToLeave } from '../move/dead-host.ts';
 import { commitAdminState, ownForStart, startGuest } from './instance-steps.ts';
 import { checkDryStart } from './start-check.ts';
 
@@ -63,8 +63,10 @@ export const instanceStartup: Opcode<StartupParams> = {
     };
   },
   summary: (given) => summary('OP_INSTANCE_STARTUP', given.instance),
-  locks: (given, state) => instanceLocks(state, given.instance),
+  locks: (given, state) => locksToLeave(state, given.instance),
   async run(ctx: RunContext, given) {
+    if (!given.ignore_offline_nodes && !bringsBack(ctx))
+      await failOverIfStranded(ctx, given.instance, 'start');
     const facts = await ctx.learn('facts', async () => {
       const found = instanceFacts(ctx.state, given.instance);
       if (found.admin_state === 'offline') {

@@ -82,9 +82,11 @@ export interface FailoverParams {
   readonly skein_repair: boolean;
   /** false: refused for an instance that is to run, which would be stopped and started elsewhere. */
   readonly allow_restart: boolean;
+  /** The target of an instance that is about to be removed, which needs no room there. */
+  readonly heir?: Node;
 }
 
-interface Plan {
+export interface Plan {
   readonly facts: InstanceFacts;
   readonly target: { readonly uuid: string; readonly name: string; readonly boot: number };
   readonly source: 'rebooted' | 'lost' | 'ask';
@@ -157,7 +159,7 @@ export const instanceFailover: Opcode<FailoverParams> = {
   },
 };
 
-async function makePlan(ctx: RunContext, given: FailoverParams, passed: PassedOver): Promise<Plan> {
+export async function makePlan(ctx: RunContext, given: FailoverParams, passed: PassedOver): Promise<Plan> {
   const { state } = ctx;
   const facts = instanceFacts(state, given.instance);
   if (!given.allow_restart && facts.admin_state === 'up') {
@@ -216,10 +218,11 @@ async function makePlan(ctx: RunContext, given: FailoverParams, passed: PassedOv
 async function chooseTarget(
   ctx: RunContext,
   instance: Instance,
-  { target, skein_repair }: FailoverParams,
+  { target, skein_repair, heir }: FailoverParams,
   rebooted: boolean,
   passed: PassedOver,
 ): Promise<Picked> {
+  if (heir) return { node: heir, warning: '' };
   const { state, ports } = ctx;
   const named = target === null ? null : needNode(state, target).uuid;
   const is_down = ports.evidence(instance.owner.node, instance.uuid) !== null;
@@ -282,7 +285,7 @@ export function policyOfMove(
   return obeyPolicy(facts.name, violations, ignore);
 }
 
-async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverParams): Promise<Owner> {
+export async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverParams): Promise<Owner> {
   const { facts, target } = plan;
   const source = facts.owner.node;
   const change = (evidence: Evidence): Command => ({

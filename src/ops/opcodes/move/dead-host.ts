@@ -1,0 +1,91 @@
+/**
+ * Takes a stopped instance off a dead host, as the first part of its start or its removal. The plan and the change of owner
+ * are those of a failover without options, so they need the same evidence and never use a replica that is out of sync.
+ */
+
+import type { StateView } from '../../../config/api.ts';
+import { nodesInSync, outlivesItsHost } from '../../../config/ha/protected.ts';
+import { levelHas } from '../../../config/levels.ts';
+import type { Instance, LockRequest, Node } from '../../../config/model.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { nodesNotHeld } from '../../planning/opportunistic.ts';
+import { whyUnusable } from '../../planning/pick-node.ts';
+import {
+  clusterOf,
+  findInstance,
+  instanceLocks,
+  isLost,
+  moveLocks,
+  needInstance,
+  needNode,
+} from '../common/lookup.ts';
+import { changeOwner, instanceFailover, makePlan, type Plan } from './instance-failover.ts';
+import { firstAble, needsOn, type PassedOver, problemsOn } from './target-check.ts';
+
+const step = 'leave-host';
+
+/** A leader of an earlier release could not resume a job that has these steps. */
+export const handlesDeadHosts = (state: StateView): boolean =>
+  levelHas(clusterOf(state).feature_level, 'starting or removing an instance whose host is dead');
+
+const disksOf = (state: StateView, { disks }: Instance) =>
+  disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+
+/** The instance, if it is stopped, if its host may be dead, and if its disks are not local. Repair looks after running ones. */
+function findStranded(state: StateView, ref: string): Instance | undefined {
+  const instance = findInstance(state, ref);
+  const node = instance && state.get('nodes', instance.owner.node);
+  if (!node || !(isLost(node) || node.offline) || instance.forthcoming || instance.admin_state === 'up')
+    return undefined;
+  return handlesDeadHosts(state) && outlivesItsHost(instance, disksOf(state, instance))
+    ? instance
+    : undefined;
+}
+
+export const locksToLeave = (state: StateView, ref: string): readonly LockRequest[] =>
+  findStranded(state, ref) ? moveLocks(state, ref, null) : instanceLocks(state, ref);
+
+/** A node that can delete its disks, however full it is. */
+function heirOf(state: StateView, instance: Instance): Node | undefined {
+  const holders = nodesInSync(disksOf(state, instance));
+  const { group } = needNode(state, instance.owner.node);
+  return state
+    .list('nodes')
+    .find((node) => whyUnusable(node).length === 0 && (holders?.has(node.uuid) ?? node.group === group));
+}
+
+type Purpose = 'start' | 'removal';
+
+function mustLeave({ state, ports, job }: RunContext, ref: string, purpose: Purpose): boolean {
+  const instance = findStranded(state, ref);
+  // A job that asked for its locks before the host died does not have those of the other nodes.
+  if (instance === undefined || nodesNotHeld(state, job).length > 0) return false;
+  const { node } = instance.owner;
+  if (!isLost(needNode(state, node)) && ports.evidence(node, instance.uuid) === null) return false;
+  return purpose === 'start' ? instance.admin_state === 'down' : heirOf(state, instance) !== undefined;
+}
+
+/** It records no step for any other instance. If the rest of the opcode fails, the instance stays stopped on its new node. */
+export async function failOverIfStranded(ctx: RunContext, ref: string, purpose: Purpose): Promise<void> {
+  const { state } = ctx;
+  if (ctx.upcoming() === null ? !mustLeave(ctx, ref, purpose) : ctx.upcoming() !== step) return;
+  const given = instanceFailover.parse({ OP_ID: instanceFailover.id, instance_name: ref });
+  async function choose(passed: PassedOver): Promise<Plan> {
+    const heir = purpose === 'removal' && heirOf(state, needInstance(state, ref));
+    const plan = await makePlan(ctx, { ...given, ...(heir && { heir }) }, passed);
+    return purpose === 'start' ? { ...plan, needs: needsOn(state, plan.facts.uuid, plan.target.uuid) } : plan;
+  }
+  const { plan } = await firstAble(
+    ctx,
+    await ctx.learn(step, () => choose([])),
+    async ({ target, needs }, check) => (needs ? problemsOn(ctx, check, target.uuid, needs) : []),
+    choose,
+  );
+  const { facts, target, warning } = plan;
+  ctx.foretell({ target: target.uuid });
+  if (warning) await ctx.log(warning, 'warning');
+  await changeOwner(ctx, plan, given);
+  await ctx.log(
+    `node ${facts.node_name} is down, so instance ${facts.name} now belongs to node ${target.name}`,
+  );
+}
