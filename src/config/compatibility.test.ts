@@ -149,6 +149,16 @@ test('each obstacle to a downgrade keeps its level and its place in the order of
   }
 });
 
+test('the backup schedules and backup limits of projects block a downgrade', () => {
+  refuses(
+    stateOf([[5, 'backup_schedules', { project: 'shop' }]]),
+    toLevel(4),
+    'in-use',
+    /schedules of projects/,
+  );
+  refuses(stateOf([[5, 'projects', { backup_limits: {} }]]), toLevel(4), 'in-use', /limits on backups/);
+});
+
 const forgotten: readonly Row[] = [
   [5, 'snapshots', { log_index: 7 }],
   [4, 'snapshots', { one_instant: true }],

@@ -108,6 +108,7 @@ describe('projects in the web interface', { skip: no_browser }, () => {
     await press('Add a project');
     await fill({ Name: 'shop', vCPUs: '4', Memory: '0.25' });
     for (const name of ['lan', 'vault']) await field(name).check();
+    await fill({ 'Keep at most': '20' });
     await checkPage('form');
     await confirm(page, 'Add');
     await press('Add a member');
@@ -169,6 +170,27 @@ describe('projects in the web interface', { skip: no_browser }, () => {
     assert.equal(await page.getByText('ledger').count(), 0);
   });
 
+  test('a member schedules and prunes backups within the limits of the project', async () => {
+    await open('backups/schedules');
+    await press('Add a schedule');
+    await fill({ Name: 'nightly', 'Keep newest': '30' });
+    await checkPage('schedule-form');
+    await assert.rejects(confirm(page, 'Add'), /allows at most 20/);
+    await open('backups/schedules');
+    await submit('Add a schedule', 'Add', { Name: 'nightly', 'Keep newest': '3' });
+    await submit('Run nightly', 'Run');
+    await sees('1 instance of shop');
+    await checkPage('schedules');
+    const count = async () => (await theLab().node('n1').call('backup.list', {})).backups.length;
+    assert.equal(await count(), 2);
+    await open('instances/web1/backups');
+    await press('Prune');
+    await fill({ 'Keep newest': '1', 'Keep daily': '0', 'Keep weekly': '0' });
+    await checkPage('prune');
+    await confirm(page, 'Prune');
+    assert.equal(await count(), 1);
+  });
+
   test('a member has no buttons in a project that they only view', async () => {
     await run('project grant bank user:bob viewer');
     for (const tab of tabs) {
@@ -199,5 +221,14 @@ describe('projects in the web interface', { skip: no_browser }, () => {
     await assertFields(theLab(), 'instance', 'web1', { project: 'shop' });
     await open('jobs');
     await checkPage('jobs');
+  });
+
+  test('an operator creates a token', async () => {
+    await open('projects/bank/tokens');
+    await press('Create a token');
+    await fill({ Name: 'own' });
+    await press('Create', 'Done');
+    await sees('Operator in bank');
+    await checkPage('operator-tokens');
   });
 });

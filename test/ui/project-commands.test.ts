@@ -1,8 +1,10 @@
 /** The forms for projects do what the commands that they show do. */
+
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { startFakeAgent } from '../../cli/testing/fake-agent.ts';
 import type { Op } from '../../ui/actions/action.ts';
+import { addSchedule, pruneBackups } from '../../ui/backups/schedule-actions.ts';
 import { addSecurityGroup } from '../../ui/firewall/actions.ts';
 import { addImage } from '../../ui/images/actions.ts';
 import * as projects from '../../ui/projects/actions.ts';
@@ -19,6 +21,7 @@ const shop = {
   networks: ['dmz', 'lan'],
   groups: ['rack1'],
   backup_targets: ['vault'],
+  backup_limits: { schedules: 0, runs_per_day: 2, min_keep: 3, max_keep: 9 },
 };
 
 /** The CLI lets its own node download an image. */
@@ -33,6 +36,8 @@ for (const action of [
   projects.assignInstance('web1', 'shop'),
   projects.assignInstance('web1', ''),
   addSecurityGroup({ name: 'web', description: '', allow: [], drop: [] }, 'shop'),
+  addSchedule('nightly', { project: 'shop', target: 'vault', at: '02:30', timezone: 'UTC', all: true }),
+  pruneBackups('web1', { target: 'vault', timezone: 'UTC', keep_last: 2 }),
   addImage('base', 'https://images.example.org/base.qcow2', '', 'shop'),
 ])
   test(`skein ${action.commands[0]!.join(' ')}`, () => assertEquivalent(agent, action, withoutNode));

@@ -3,7 +3,7 @@ import type { Action } from '../actions/action.ts';
 import { get, path } from '../api/client.ts';
 import type { ClusterEvent } from '../api/events.ts';
 import { type Resource, useResource } from '../api/resource.ts';
-import { hasRights, read_all } from '../api/session.ts';
+import { hasRights, isMember, may, read_all } from '../api/session.ts';
 import type { BackupRef } from '../instances/backup-actions.ts';
 import type { Target } from './target-actions.ts';
 
@@ -29,6 +29,7 @@ export interface Backups {
 export interface Schedule extends Readonly<Record<`keep_${keyof Retention}`, number>> {
   readonly name: string;
   readonly target: string;
+  readonly project: string | null;
   /** Five cron fields. */
   readonly at: string;
   readonly when: string;
@@ -62,9 +63,16 @@ async function loadBackups(instance: string): Promise<Backups> {
 export const useBackups = (instance = ''): Resource<Backups> =>
   useResource(`backups of ${instance}`, () => loadBackups(instance), { on });
 export const useTargets = (): Resource<readonly Target[]> => useUrl('/skein/v1/backup-targets');
+/** A member cannot list the targets, and knows them from the project. */
+export const useTargetNames = (): readonly string[] =>
+  useResource(
+    'target names',
+    async () => (may('cluster', 'read') ? get<Target[]>('/skein/v1/backup-targets') : []),
+    { on },
+  ).data?.map(({ name }) => name) ?? [];
 export const useSchedules = (): Resource<readonly Schedule[]> => useUrl('/skein/v1/backup-schedules');
 
-export const maySeeSchedules = (): boolean => hasRights(read_all);
+export const maySeeSchedules = (): boolean => hasRights(read_all) || isMember('viewer');
 
 /** A member must name the project of a backup whose instance no longer exists. */
 export function byRole(action: Action, { removed, project }: Backup): Action {

@@ -19,6 +19,14 @@ export const modifySchedule = (schedule_name: string, params: ScheduleParams): A
   jobs: [[{ OP_ID: 'OP_BACKUP_SCHEDULE_SET_PARAMS', schedule_name, ...params }]],
 });
 
+export const pruneBackups = (instance_name: string, params: ScheduleParams): Action => ({
+  title: `Prune the backups of ${instance_name}`,
+  verb: 'Prune',
+  loses: [`The backups of ${instance_name} in ${params['target']} that none of these numbers keeps`],
+  commands: [['backup', 'prune', ...optionsOf(params), instance_name]],
+  jobs: [[{ OP_ID: 'OP_BACKUP_PRUNE', instance_name, preview: false, ...params }]],
+});
+
 const verbs = {
   Run: [
     'Its instances are backed up now. Then the backups that it does not keep are deleted.',

@@ -1,20 +1,15 @@
 import { signal } from '@preact/signals';
-import { useMemo } from 'preact/hooks';
+import { useEffect, useMemo } from 'preact/hooks';
+import { backupLimitsOf, backupLimitsText } from '../../src/config/projects/backup-limits.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
 import { CheckField, SelectField, TextField } from '../components/fields.tsx';
+import { useProjects } from '../projects/data.ts';
+import { useProjectChoice } from '../projects/fields.tsx';
+import { areValid, CountFields, countParams, retentionCounts } from './count-fields.tsx';
 import type { Schedule } from './data.ts';
 import { addSchedule, editableTime, modifySchedule, type ScheduleParams } from './schedule-actions.ts';
-import './backups.css';
-
-const counts = [
-  ['keep_last', 'Keep newest', 0],
-  ['keep_daily', 'Keep daily', 7],
-  ['keep_weekly', 'Keep weekly', 4],
-  ['keep_monthly', 'Keep monthly', 0],
-] as const;
 
 const words = (text: string): string[] => text.split(/[\s,]+/).filter(Boolean);
-const countError = (text: string): string | false => !/^\s*\d+\s*$/.test(text) && 'Enter a whole number.';
 
 function createForm(target: string, old: Schedule | undefined) {
   return {
@@ -25,11 +20,7 @@ function createForm(target: string, old: Schedule | undefined) {
     all: signal(!old?.tags.length && !old?.groups.length),
     tags: signal(old?.tags.join(' ') ?? ''),
     groups: signal(old?.groups.join(' ') ?? ''),
-    keep: counts.map(([param, label, count]) => ({
-      param,
-      label,
-      value: signal(String(old?.[param] ?? count)),
-    })),
+    keep: retentionCounts(old),
   };
 }
 
@@ -42,7 +33,7 @@ function paramsOf(form: ReturnType<typeof createForm>): ScheduleParams {
     ...(form.all.value
       ? { all: true }
       : { ...(tags.length > 0 && { tags }), ...(groups.length > 0 && { groups }) }),
-    ...Object.fromEntries(form.keep.map(({ param, value }) => [param, Number(value.value)])),
+    ...countParams(form.keep),
   };
 }
 
@@ -55,17 +46,26 @@ export function ScheduleDialog({
 }) {
   const form = useMemo(() => createForm(targets[0] ?? '', old), []);
   const name = form.name.value.trim();
-  const params = paramsOf(form);
+  const choice = useProjectChoice('admin');
+  const owner = old ? old.project : choice.project;
+  const project = useProjects().data?.find((each) => each.name === owner);
+  const offered = owner ? (project?.backup_targets ?? []) : targets;
+  const target = old || offered.includes(form.target.value) ? form.target.value : (offered[0] ?? '');
+  useEffect(() => {
+    form.target.value = target;
+  }, [target]);
+  const params: ScheduleParams = { ...paramsOf(form), ...(!old && owner && { project: owner }) };
   const chosen = params['all'] ?? params['tags'] ?? params['groups'];
   return (
     <ActionDialog
       action={(old ? modifySchedule : addSchedule)(name, params)}
-      incomplete={!name || !chosen || form.keep.some(({ value }) => countError(value.value))}
+      incomplete={!name || !chosen || !target || !areValid(form.keep)}
     >
       {!old && (
         <TextField label="Name" value={form.name} param="schedule_name" placeholder="nightly" required />
       )}
-      <SelectField label="Target" value={form.target} options={targets} />
+      {!old && choice.field}
+      <SelectField label="Target" value={form.target} options={offered} />
       <TextField
         label="When"
         value={form.at}
@@ -74,7 +74,7 @@ export function ScheduleDialog({
         hint={`${old ? `Now: ${old.when}. ` : ''}Examples: “02:30”, “mon-fri 18:00”, “hourly”, or five cron fields.`}
       />
       <TextField label="Time zone" value={form.timezone} param={/time ?zone/} required />
-      <CheckField label="Back up all instances" value={form.all} />
+      <CheckField label={`Back up all instances${owner ? ` of ${owner}` : ''}`} value={form.all} />
       {!form.all.value && (
         <>
           <TextField
@@ -91,14 +91,13 @@ export function ScheduleDialog({
           />
         </>
       )}
-      <div class="retention">
-        {form.keep.map((field) => (
-          <TextField key={field.param} {...field} type="number" error={countError(field.value.value)} />
-        ))}
-      </div>
+      <CountFields fields={form.keep} />
       <p class="hint">
         Each run deletes all other backups of its instances in the target,{' '}
-        <strong>including those made by hand</strong>. If all four numbers are 0, nothing is deleted.
+        <strong>including those made by hand</strong>.{' '}
+        {project
+          ? `Schedules of ${project.name}: ${backupLimitsText(backupLimitsOf(project))}.`
+          : 'If all four numbers are 0, nothing is deleted.'}
       </p>
     </ActionDialog>
   );

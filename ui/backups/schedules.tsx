@@ -1,5 +1,5 @@
 import { confirmAction } from '../actions/action-dialog.tsx';
-import { may } from '../api/session.ts';
+import { hasRights, manages, may, read_all } from '../api/session.ts';
 import { Badge, JobBadge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { DateTime } from '../components/date-time.tsx';
@@ -8,17 +8,21 @@ import { Card } from '../components/page.tsx';
 import { Empty, Loaded } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { plural } from '../format.ts';
+import { useProjects } from '../projects/data.ts';
 import { href } from '../shell/router.ts';
-import { type Schedule, useSchedules, useTargets } from './data.ts';
+import { type Schedule, useSchedules, useTargetNames } from './data.ts';
 import { scheduleAction } from './schedule-actions.ts';
 import { ScheduleDialog } from './schedule-dialog.tsx';
 
-function Covers({ tags, groups, instances }: Schedule) {
+function Covers({ tags, groups, instances, project }: Schedule) {
   const rules = [...tags.map((tag) => `Tag ${tag}`), ...groups.map((group) => `Group ${group}`)];
   return (
     <>
       {rules.join(', ') || 'All'}
-      <div class="hint">{plural(instances.length, 'instance')}</div>
+      <div class="hint">
+        {plural(instances.length, 'instance')}
+        {project && ` of ${project}`}
+      </div>
     </>
   );
 }
@@ -103,20 +107,28 @@ function Buttons({
 
 export function Schedules() {
   const schedules = useSchedules();
-  const targets = useTargets().data?.map(({ name }) => name) ?? [];
-  const editable = may('cluster', 'modify') && targets.length > 0;
+  const targets = useTargetNames();
+  const projects = useProjects().data ?? [];
+  const editable =
+    (may('cluster', 'modify') && targets.length > 0) ||
+    projects.some(({ name, backup_targets }) => manages(name) && backup_targets.length > 0);
   const buttons: Column<Schedule> = {
     title: '',
-    cell: (schedule) => editable && <Buttons schedule={schedule} targets={targets} />,
+    cell: (schedule) => manages(schedule.project) && <Buttons schedule={schedule} targets={targets} />,
   };
   const add = editable && (
     <Button small icon="plus" onClick={() => openDialog(<ScheduleDialog targets={targets} />)}>
       Add a schedule
     </Button>
   );
-  const empty = (
+  const empty = hasRights(read_all) ? (
     <Empty title="There are no schedules">
       A schedule backs instances up to a <a href={href('backups', 'targets')}>target</a> at fixed times.
+    </Empty>
+  ) : (
+    <Empty title="Your projects have no schedules">
+      A project's administrator can add one if the project has a backup target. The cluster's own schedules
+      are not shown.
     </Empty>
   );
   return (
@@ -147,7 +159,11 @@ export function InstanceSchedules({ instance }: { readonly instance: string }) {
             rows={rows.filter(({ instances }) => instances.includes(instance))}
             columns={columns}
             rowKey={({ name }) => name}
-            empty={<Empty title={`No schedule backs up ${instance}`} />}
+            empty={
+              <Empty
+                title={`No schedule ${hasRights(read_all) ? '' : 'of its project '}backs up ${instance}`}
+              />
+            }
           />
         )}
       </Loaded>

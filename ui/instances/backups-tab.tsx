@@ -1,8 +1,9 @@
 import { useSignal } from '@preact/signals';
 import { ActionDialog } from '../actions/action-dialog.tsx';
-import { may, mayInstance } from '../api/session.ts';
+import { hasRole, may, mayInstance } from '../api/session.ts';
 import { BackupList } from '../backups/backup-list.tsx';
 import { maySeeSchedules, useBackups } from '../backups/data.ts';
+import { PruneDialog } from '../backups/prune-dialog.tsx';
 import { InstanceSchedules } from '../backups/schedules.tsx';
 import { Button } from '../components/button.tsx';
 import { openDialog } from '../components/dialog.tsx';
@@ -39,9 +40,25 @@ export function BackupsTab({ instance }: { readonly instance: Instance }) {
       Back up now
     </Button>
   );
+  const used = [...new Set(resource.data?.backups.map(({ target }) => target))];
+  const may_prune = may('instance', 'remove', instance.name) || hasRole(instance.project, 'admin');
+  const prune = may_prune && used.length > 0 && (
+    <Button small onClick={() => openDialog(<PruneDialog name={instance.name} targets={used} />)}>
+      Prune
+    </Button>
+  );
   return (
     <>
-      <Card title="Backups" flush actions={create}>
+      <Card
+        title="Backups"
+        flush
+        actions={
+          <div class="row-actions">
+            {prune}
+            {create}
+          </div>
+        }
+      >
         <Loaded resource={resource}>{(data) => <BackupList {...data} />}</Loaded>
       </Card>
       {maySeeSchedules() && <InstanceSchedules instance={instance.name} />}

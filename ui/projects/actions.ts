@@ -1,4 +1,9 @@
 /** The actions on projects. Pure. */
+import {
+  type BackupLimits,
+  backupLimitsOf,
+  changedBackupLimits,
+} from '../../src/config/projects/backup-limits.ts';
 import type { Quota } from '../../src/config/projects/project-schemas.ts';
 import { type Action, keyValues, positional, sizeArgument } from '../actions/action.ts';
 import { optionsOf } from '../backups/command-options.ts';
@@ -17,6 +22,7 @@ export interface ProjectSettings extends Readonly<Record<(typeof lists)[number],
   readonly name: string;
   readonly description: string;
   readonly quota: Quota;
+  readonly backup_limits?: BackupLimits | null;
 }
 
 export const blank_project: ProjectSettings = {
@@ -35,6 +41,19 @@ function limitArgument(limit: number | undefined, is_size: boolean): string | nu
 
 /** Only the differences are sent, which keeps the other settings that somebody has changed meanwhile. */
 function differences(before: ProjectSettings, after: ProjectSettings): { options: string[]; params: object } {
+  const { options, params } = generalDifferences(before, after);
+  const backup_limits = changedBackupLimits(backupLimitsOf(before), backupLimitsOf(after));
+  if (Object.keys(backup_limits).length === 0) return { options, params };
+  return {
+    options: [...options, '--backup-limits', keyValues(backup_limits)],
+    params: { ...params, backup_limits },
+  };
+}
+
+function generalDifferences(
+  before: ProjectSettings,
+  after: ProjectSettings,
+): { options: string[]; params: object } {
   const keys = (['description', ...lists] as const).filter(
     (key) => String(before[key]) !== String(after[key]),
   );

@@ -25,6 +25,7 @@ const fields = [
   'networks',
   'groups',
   'backup_targets',
+  'backup_limits',
   'grants',
 ] as const;
 

@@ -1,10 +1,12 @@
 import { type Signal, signal, useSignal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
+import { type BackupLimits, backupLimitsOf } from '../../src/config/projects/backup-limits.ts';
 import type { Quota } from '../../src/config/projects/project-schemas.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
 import { isBlankSize, parseSize, sizeText } from '../actions/sizes.ts';
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
+import { areValid, CountFields, countParams } from '../backups/count-fields.tsx';
 import { useTargets } from '../backups/data.ts';
 import { CheckField, SelectField, SizeField, TextField } from '../components/fields.tsx';
 import { NamesField } from '../components/names-field.tsx';
@@ -53,6 +55,16 @@ function limitField(limit: Limit) {
   );
 }
 
+const backup_limits = [
+  ['schedules', 'Schedules'],
+  ['runs_per_day', 'Runs per day'],
+  ['min_keep', 'Keep at least'],
+  ['max_keep', 'Keep at most'],
+] as const;
+
+const backupCounts = (limits: BackupLimits) =>
+  backup_limits.map(([param, label]) => ({ param, label, value: signal(String(limits[param])) }));
+
 const useNames = (kind: string) =>
   useResource(`${kind} names`, () => query<{ name: string }>(kind, ['name']));
 
@@ -67,6 +79,7 @@ export function ProjectDialog({ project }: { readonly project?: ProjectSettings 
   ];
   const [allows_anonymous, agrees] = [useAllowsAnonymous(), useSignal(false)];
   const limits = useMemo(() => newLimits(before.quota), []);
+  const counts = useMemo(() => backupCounts(backupLimitsOf(before)), []);
   const wanted: ProjectSettings = {
     name: name.value.trim(),
     description: description.value,
@@ -74,9 +87,11 @@ export function ProjectDialog({ project }: { readonly project?: ProjectSettings 
     networks: networks.value,
     groups: groups.value,
     backup_targets: targets.value,
+    backup_limits: countParams(counts) as BackupLimits,
   };
   const action = project ? editProject(project, wanted) : addProject(wanted);
-  const incomplete = !wanted.name || action.jobs.length === 0 || limits.map(readLimit).includes(null);
+  const incomplete =
+    !wanted.name || action.jobs.length === 0 || limits.map(readLimit).includes(null) || !areValid(counts);
   return (
     <ActionDialog
       action={allows_anonymous ? requiringAuthentication(action) : action}
@@ -117,6 +132,12 @@ export function ProjectDialog({ project }: { readonly project?: ProjectSettings 
         offered={useTargets()}
         hint="Its members can back up only to these."
       />
+      {targets.value.length > 0 && (
+        <>
+          <CountFields fields={counts} />
+          <p class="hint">The project's administrators schedule and prune its backups within these limits.</p>
+        </>
+      )}
     </ActionDialog>
   );
 }

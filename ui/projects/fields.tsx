@@ -16,14 +16,21 @@ export const role_labels: Readonly<Record<Role, string>> = {
 const role_hints: Readonly<Record<string, string>> = {
   viewer: 'This role sees the project, and can change nothing.',
   operator: 'This role manages the instances of the project, with their consoles, snapshots and backups.',
-  admin: 'This role manages the instances, images, security groups, tokens and members of the project.',
+  admin:
+    'This role manages the instances, images, security groups, backup schedules, tokens and members of the project.',
 };
 
-export const RoleField = ({ value }: { readonly value: Signal<string> }) => (
+export const RoleField = ({
+  value,
+  with_admin = true,
+}: {
+  readonly value: Signal<string>;
+  readonly with_admin?: boolean;
+}) => (
   <SelectField
     label="Role"
     value={value}
-    options={Object.entries(role_labels)}
+    options={Object.entries(role_labels).filter(([role]) => with_admin || role !== 'admin')}
     hint={role_hints[value.value]}
   />
 );

@@ -1,3 +1,4 @@
+import { backupLimitsOf, backupLimitsText } from '../../src/config/projects/backup-limits.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { hasRole, manages, may, roleIn } from '../api/session.ts';
 import { Badge } from '../components/badge.tsx';
@@ -29,6 +30,7 @@ const summary = (project: Project) => (
             ['Networks', project.networks.join(', ') || 'None'],
             ['Node groups', project.groups.join(', ') || 'All'],
             ['Backup targets', project.backup_targets.join(', ') || 'None'],
+            ['Backup schedules', backupLimitsText(backupLimitsOf(project)).replace('at', 'At')],
           ]}
         />
       </Card>
@@ -74,7 +76,8 @@ function Buttons({ project }: { readonly project: Project }) {
 export function ProjectPage({ params: { name = '', tab } }: PageProps) {
   const projects = useProjects();
   const project = projects.data?.find((each) => each.name === name);
-  const { id, show } = tabs.find((each) => each.id === tab && manages(name)) ?? tabs[0];
+  const shown = tabs.filter((each) => manages(name) || (each.id !== 'audit' && hasRole(name, 'operator')));
+  const { id, show } = shown.find((each) => each.id === tab) ?? tabs[0];
   const role = roleIn(name);
   return (
     <Page
@@ -83,11 +86,11 @@ export function ProjectPage({ params: { name = '', tab } }: PageProps) {
       badge={role && <Badge>Your role: {role_labels[role]}</Badge>}
       actions={project && <Buttons project={project} />}
     >
-      {project && manages(name) && (
+      {project && shown.length > 0 && (
         <Tabs
           label="Project"
           current={id}
-          tabs={tabs.map((each) => ({ ...each, href: href('projects', name, each.id) }))}
+          tabs={shown.map((each) => ({ ...each, href: href('projects', name, each.id) }))}
         />
       )}
       <Loaded resource={projects}>

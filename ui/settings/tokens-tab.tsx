@@ -2,6 +2,7 @@ import { useSignal } from '@preact/signals';
 import { expandPresets, namesAllowed, namesConsole } from '../../src/config/access/api-token.ts';
 import type { ApiToken } from '../../src/config/model.ts';
 import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
+import { manages } from '../api/session.ts';
 import { Badge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { CheckField, type Option, SelectField, TextField } from '../components/fields.tsx';
@@ -62,7 +63,7 @@ function AddTokenDialog(props: Props) {
       <TextField label="Name" value={name} param={['name', /already exists/]} required />
       <SelectField label="Expires" value={days} options={lifetimes} />
       {!props.project && choice.field}
-      {project ? <RoleField value={role} /> : field}
+      {project ? <RoleField value={role} with_admin={manages(project)} /> : field}
       {!project && extra.length > 0 && <CheckField label="Also allow opening consoles" value={consoles} />}
     </ActionDialog>
   );
@@ -101,7 +102,7 @@ export function TokensTab({ project }: Props) {
         rowActions={rowActions}
         add={{ label: 'Create a token', dialog: <AddTokenDialog project={project} /> }}
         empty={
-          <Empty title="There are no API tokens">
+          <Empty title={manages(project) ? 'There are no API tokens' : 'You have no API tokens'}>
             A token gives a program such as Terraform, Ansible or Prometheus access to the cluster.
           </Empty>
         }

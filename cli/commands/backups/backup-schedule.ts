@@ -11,6 +11,7 @@ import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/
 
 interface Options extends SubmitOptions {
   readonly target?: string;
+  readonly project?: string;
   readonly at?: string;
   readonly timezone?: string;
   readonly all?: true;
@@ -54,9 +55,9 @@ function keepParams({ keepLast, keepDaily, keepWeekly, keepMonthly }: Options): 
 }
 
 function settingsOf(options: Options): Record<string, unknown> {
-  const { target, at, timezone, all, tags, groups, parallel } = options;
+  const { target, at, timezone, all, tags, groups, parallel, project } = options;
   const given = {
-    ...{ target, at, timezone, all, tags: tags?.split(','), groups: groups?.split(',') },
+    ...{ project, target, at, timezone, all, tags: tags?.split(','), groups: groups?.split(',') },
     parallel: parallel === undefined ? undefined : parseWhole(parallel, '--parallel', 1),
     ...keepParams(options),
   };
@@ -69,6 +70,10 @@ function registerEditing(parent: Command, wrap: Wrap): void {
   addSettings(addExamples(parent.command('add').alias('create'), add_example))
     .description('back up instances at fixed times, and delete their old backups')
     .argument('<new-name>')
+    .option(
+      '--project <project>',
+      'the project that owns the schedule; it then covers only instances of that project',
+    )
     .action(
       wrap((session, schedule_name: string, options: Options) => {
         const { target, at, all, tags, groups } = options;

@@ -12,6 +12,7 @@ export interface ProjectOptions extends SubmitOptions {
   readonly networks?: string;
   readonly groups?: string;
   readonly backupTargets?: string;
+  readonly backupLimits?: string;
 }
 
 const limit_parsers: ReadonlyMap<string, (text: string, what: string) => number> = new Map([
@@ -36,6 +37,16 @@ function parseQuota(text: string): Record<string, number | null> {
   return Object.fromEntries(given.map(([resource, value]) => [resource, parseLimit(resource, value)]));
 }
 
+function parseBackupLimits(text: string): Record<string, number> {
+  const given = Object.entries(parseKeyValues(text, '--backup-limits'));
+  return Object.fromEntries(
+    given.map(([key, value]) => [
+      key.replaceAll('-', '_'),
+      parseWhole(String(value), `--backup-limits ${key}`),
+    ]),
+  );
+}
+
 const names = (list: string): readonly string[] => (list === '' ? [] : list.split(','));
 
 export function projectParams({
@@ -44,6 +55,7 @@ export function projectParams({
   networks,
   groups,
   backupTargets,
+  backupLimits,
 }: ProjectOptions): object {
   return {
     ...(description !== undefined && { description }),
@@ -51,6 +63,7 @@ export function projectParams({
     ...(networks !== undefined && { networks: names(networks) }),
     ...(groups !== undefined && { groups: names(groups) }),
     ...(backupTargets !== undefined && { backup_targets: names(backupTargets) }),
+    ...(backupLimits !== undefined && { backup_limits: parseBackupLimits(backupLimits) }),
   };
 }
 
@@ -66,5 +79,9 @@ export function addProjectOptions(command: Command): Command {
       '--groups <names>',
       'all node groups that its instances may be placed in; an empty list allows every group',
     )
-    .option('--backup-targets <names>', 'all backup targets that its members may use');
+    .option('--backup-targets <names>', 'all backup targets that its members may use')
+    .option(
+      '--backup-limits <limits>',
+      'limits on its own backup schedules and pruning (default: schedules=4,runs_per_day=24,min_keep=1,max_keep=100)',
+    );
 }

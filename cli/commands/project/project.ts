@@ -24,6 +24,7 @@ function infoLines(row: Row): readonly string[] {
   const list = (field: string): string => (row[field] as readonly string[]).join(', ');
   const quota = row.quota as Record<string, number>;
   const usage = row.usage as Record<string, number>;
+  const backup_limits = Object.entries(row.backup_limits ?? {}).map((limit) => limit.join('='));
   const grants = row.grants as Project['grants'];
   return [
     `Project ${row.name}`,
@@ -33,6 +34,7 @@ function infoLines(row: Row): readonly string[] {
     `  Networks: ${list('networks') || 'none'}`,
     `  Node groups: ${list('groups') || 'all'}`,
     `  Backup targets: ${list('backup_targets') || 'none'}`,
+    ...(backup_limits.length > 0 ? [`  Backup limits: ${backup_limits.join(', ')}`] : []),
     grants.length === 0 ? '  Members: none' : '  Members:',
     ...grants.map(({ member, role }) => `    ${role.padEnd(10)} ${member}`),
   ];

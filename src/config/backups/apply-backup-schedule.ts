@@ -3,6 +3,9 @@
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { applyJobSubmit } from '../jobs/apply-job.ts';
+import { checkLevel } from '../levels.ts';
+import { backupLimitsOf } from '../projects/backup-limits.ts';
+import { needProject } from '../projects/lookup.ts';
 import { refuseReserved } from '../sites/site-target.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
@@ -15,6 +18,28 @@ function scheduleOf(draft: Draft, name: string): BackupSchedule {
   );
 }
 
+const max_of_cluster = 64;
+const max_of_all_projects = 256;
+
+function checkRoom(draft: Draft, project: string | undefined): void {
+  const all = [...draft.values('backup_schedules')];
+  const own = all.filter((each) => each.project === project).length;
+  if (project === undefined) {
+    if (own >= max_of_cluster)
+      refuse('full', `the limit of ${max_of_cluster} backup schedules is reached; remove some first`);
+    return;
+  }
+  checkLevel('a backup schedule of a project', draft.cluster().feature_level);
+  const { schedules } = backupLimitsOf(needProject(draft, project));
+  if (own >= schedules)
+    refuse(
+      'full',
+      `project ${project} has reached its limit of backup schedules (${schedules}); a cluster administrator can raise it`,
+    );
+  if (all.filter((each) => each.project !== undefined).length >= max_of_all_projects)
+    refuse('full', `all projects together can have at most ${max_of_all_projects} backup schedules`);
+}
+
 export const backup_schedule_commands = {
   /** Adds or replaces a schedule. */
   'backup-schedule-put': command({
@@ -22,7 +47,7 @@ export const backup_schedule_commands = {
     fields: { schedule: backupSchedule },
     apply(draft, { schedule, time }): void {
       const earlier = draft.get('backup_schedules', schedule.name);
-      if (earlier === undefined) draft.checkLimit('backup_schedules');
+      if (earlier === undefined) checkRoom(draft, schedule.project);
       refuseReserved(draft, schedule.target);
       if (draft.get('backup_targets', schedule.target) === undefined)
         refuse('not-found', `there is no backup target ${shown(schedule.target)}`);
@@ -51,11 +76,16 @@ export const backup_schedule_commands = {
       let { last_run } = schedule;
       if (run) {
         const ops = [{ OP_ID: 'OP_BACKUP_SCHEDULE_RUN', schedule_name: name }];
+        const owner = schedule.project !== undefined && {
+          project: needProject(draft, schedule.project).uuid,
+        };
         const [job] = applyJobSubmit(draft, {
           type: 'job-submit',
           time,
           request_id: `schedule-${draft.index}`,
-          jobs: [{ ops, priority: 0, depends: [], reason: [['skein', `backup schedule ${name}`, 0]] }],
+          jobs: [
+            { ops, priority: 0, depends: [], reason: [['skein', `backup schedule ${name}`, 0]], ...owner },
+          ],
         });
         last_run = { job: job!, time };
       }

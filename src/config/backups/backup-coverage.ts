@@ -4,12 +4,22 @@ import type { Instance } from '../model.ts';
 import { isRehearsalCopy, isStandby } from '../sites/standby.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { isDatedAhead } from './backup-dates.ts';
-import { type Retention, retention_rules, type ScheduleSettings } from './backup-schedule.ts';
+import {
+  type BackupSchedule,
+  type Retention,
+  retention_rules,
+  type ScheduleSettings,
+} from './backup-schedule.ts';
 import { backupStatusKey } from './backups.ts';
 
 type State = Pick<TableReader, 'get' | 'list'>;
 
-export function covers(state: State, { tags, groups }: ScheduleSettings, instance: Instance): boolean {
+export function covers(
+  state: State,
+  { tags, groups, project }: ScheduleSettings,
+  instance: Instance,
+): boolean {
+  if (project !== undefined && instance.project !== project) return false;
   if (instance.disks.length === 0 || instance.forthcoming || instance.burnin) return false;
   if (isStandby(state, instance.uuid) || isRehearsalCopy(instance)) return false;
   if (tags.length + groups.length === 0) return true;
@@ -25,10 +35,14 @@ export function retentionOf(state: State, instance: Instance, target: string): R
 }
 
 export const configRetention = (state: State, target: string): Retention | null =>
-  mostKept(schedulesOf(state, target));
+  mostKept(clusterSchedulesOf(state, target));
 
 export const schedulesOf = (state: State, target: string) =>
   state.list('backup_schedules').filter((schedule) => schedule.target === target);
+
+/** Those that belong to no project. Only they save the configuration. */
+export const clusterSchedulesOf = (state: State, target: string): readonly BackupSchedule[] =>
+  schedulesOf(state, target).filter(({ project }) => project === undefined);
 
 function mostKept(schedules: readonly ScheduleSettings[]): Retention | null {
   const all = schedules.map(({ keep }) => keep);

@@ -11,6 +11,8 @@ export type Retention = Readonly<Record<(typeof retention_rules)[number], number
 export const backupSchedule = z.strictObject({
   name: z.string().refine((name) => checkTargetName(name) === null),
   target: is.name,
+  /** It then covers only the instances of this project, and its jobs have only the rights of a member. */
+  project: z.exactOptional(is.name),
   /** Five fields, as in a crontab. */
   cron: is.name,
   timezone: is.name,

@@ -7,5 +7,6 @@ import type { BackupStatus, BackupTarget } from './backups.ts';
 export const backup_tables = {
   backup_targets: table<BackupTarget>({ level: 3, what: 'backup targets', limit: 64, order: 16 }),
   backup_status: table<BackupStatus>({ level: 3, disposable: true }),
-  backup_schedules: table<BackupSchedule>({ level: 3, what: 'backup schedules', limit: 64, order: 15 }),
+  /** `backup-schedule-put` limits those of the cluster and those of projects separately. */
+  backup_schedules: table<BackupSchedule>({ level: 3, what: 'backup schedules', order: 15 }),
 };

@@ -4,10 +4,12 @@ import * as z from 'zod';
 import { enforceRoles } from '../access/ownership.ts';
 import * as is from '../field-schemas.ts';
 import { opAt } from '../jobs/job-schemas.ts';
+import { checkLevel } from '../levels.ts';
 import { refuseReserved } from '../sites/site-target.ts';
-import { command } from '../store/declare-command.ts';
+import { command, type Obstacle } from '../store/declare-command.ts';
 import { born, type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
+import { type BackupLimits, changedBackupLimits, default_backup_limits } from './backup-limits.ts';
 import { checkBoundaries } from './boundaries.ts';
 import { instance_project } from './instance-project.ts';
 import { needProject, parseMember } from './lookup.ts';
@@ -40,7 +42,16 @@ export const commands = {
     level: 4,
     fields: {
       name: is.name,
-      changes: z.strictObject(is.optional({ description, quota, networks, groups, backup_targets })),
+      changes: z.strictObject(
+        is.optional({
+          description,
+          quota,
+          networks,
+          groups,
+          backup_targets,
+          backup_limits: schemas.backupLimits,
+        }),
+      ),
     },
     apply(draft, { name, changes, time }): void {
       put(draft, touched({ ...needProject(draft, name), ...changes }, time));
@@ -92,14 +103,36 @@ export const commands = {
   }),
 };
 
-function put(draft: Draft, project: Project): void {
+export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  if (level >= 5) return;
+  for (const { name, project } of draft.values('backup_schedules'))
+    if (project !== undefined) yield [15, `backup schedules of projects; remove ${name} first`];
+  for (const { name, backup_limits } of draft.values('projects'))
+    if (backup_limits) yield [15, `limits on backups; restore their defaults in project ${name} first`];
+}
+
+/** The defaults are not stored, so that they do not block a downgrade. */
+function storedLimits(draft: Draft, backup_limits: BackupLimits): Pick<Project, 'backup_limits'> {
+  checkLevel('a limit on the backups of a project', draft.cluster().feature_level);
+  const { min_keep, max_keep } = backup_limits;
+  if (min_keep > max_keep)
+    refuse('invalid', `min_keep is ${min_keep}: expected at most max_keep, which is ${max_keep}`);
+  return Object.keys(changedBackupLimits(default_backup_limits, backup_limits)).length > 0
+    ? { backup_limits }
+    : {};
+}
+
+function put(draft: Draft, { backup_limits, ...project }: Project): void {
   for (const uuid of project.networks) draft.network(uuid);
   for (const uuid of project.groups ?? []) draft.group(uuid);
   for (const name of project.backup_targets)
     if (draft.get('backup_targets', name) === undefined)
       refuse('not-found', `there is no backup target ${shown(name)}`);
   for (const name of project.backup_targets) refuseReserved(draft, name);
-  draft.put('projects', project.name, project);
+  draft.put('projects', project.name, {
+    ...project,
+    ...(backup_limits && storedLimits(draft, backup_limits)),
+  });
 }
 
 function needMember(draft: Draft, member: string): void {
@@ -120,6 +153,7 @@ function ownedBy(draft: Draft, project: string): readonly string[] {
     ...draft.find('disks', `project ${project}`).map(({ name, uuid }) => `disk ${name ?? uuid}`),
     ...named('image', draft.values('images')),
     ...named('security group', draft.values('security_groups')),
+    ...named('backup schedule', draft.values('backup_schedules')),
     ...named('token', draft.values('api_tokens')),
   ];
 }

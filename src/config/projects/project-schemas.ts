@@ -23,6 +23,13 @@ export const quota = z.strictObject({
 export type Quota = Infer<typeof quota>;
 export type Usage = Required<Quota>;
 
+export const backupLimits = z.strictObject({
+  schedules: is.count,
+  runs_per_day: is.ordinal,
+  min_keep: is.ordinal,
+  max_keep: is.ordinal,
+});
+
 export const max_grants = 256;
 
 export const grant = z.strictObject({
@@ -43,5 +50,7 @@ export const project = z.strictObject({
   groups: z.nullable(z.array(is.id).max(256)),
   /** The names of the backup targets that its members may use. */
   backup_targets: z.array(is.name).max(64),
+  /** Absent while it has the defaults (backup-limits.ts). */
+  backup_limits: z.exactOptional(backupLimits),
   grants: z.array(grant).max(max_grants),
 });

@@ -24,6 +24,7 @@ const most_inherited = 20;
  * none if that was so long ago that they are not known any more.
  * @param name unique within the op
  * @param at_a_time each job waits for the end of the one that is this many places before it
+ * @param project the UUID of the project that confines the jobs, as if a member had submitted them
  */
 export async function submitChildren(
   ctx: RunContext,
@@ -31,6 +32,7 @@ export async function submitChildren(
   ops: readonly (OpInput | readonly OpInput[])[],
   why: string,
   at_a_time: number = ops.length,
+  project?: string,
 ): Promise<readonly number[]> {
   const request_id = `job-${ctx.job}-${ctx.op}-${name}`;
   const parent = ctx.state.get('jobs', jobKey(ctx.job));
@@ -46,6 +48,7 @@ export async function submitChildren(
         priority: 0,
         depends: at < at_a_time ? [] : [{ job: -at_a_time, states: ['success', 'error', 'canceled'] }],
         reason,
+        ...(project !== undefined && { project }),
       })),
     },
   ]);

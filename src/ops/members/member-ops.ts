@@ -87,6 +87,21 @@ const uploadPath: Rule = (path) => {
 
 const rule_list = each(objects.firewallRule);
 
+const retention: Rules = all(['keep_last', 'keep_daily', 'keep_weekly', 'keep_monthly', 'timezone']);
+
+/** The opcodes themselves apply the project's limits on backups. */
+const schedule_settings: Rules = {
+  target: objects.usableTarget,
+  groups: each(objects.usableNodeGroup),
+  ...retention,
+  ...all(['at', 'all', 'tags', 'parallel', 'paused']),
+};
+
+const onSchedule = (params: Rules = {}): MemberOp => ({
+  role: 'admin',
+  params: { schedule_name: objects.ownSchedule, ...params },
+});
+
 const table: Readonly<Record<string, MemberOp>> = {
   OP_INSTANCE_CREATE: {
     ...onInstance({
@@ -146,6 +161,22 @@ const table: Readonly<Record<string, MemberOp>> = {
     }),
     creates: restoresAsNew,
   },
+  OP_BACKUP_PRUNE: {
+    role: 'admin',
+    params: {
+      instance_name: objects.backedUpInstance,
+      target: objects.usableTarget,
+      ...retention,
+      ...all(['preview']),
+    },
+  },
+  OP_BACKUP_SCHEDULE_ADD: {
+    ...onSchedule({ ...all(['schedule_name']), ...schedule_settings }),
+    creates: () => true,
+  },
+  OP_BACKUP_SCHEDULE_SET_PARAMS: onSchedule(schedule_settings),
+  OP_BACKUP_SCHEDULE_RUN: onSchedule(),
+  OP_BACKUP_SCHEDULE_REMOVE: onSchedule(),
   OP_IMAGE_ADD: {
     role: 'admin',
     params: { source: uploadPath, ...all(['image_name', 'node_name', 'checksum']) },

@@ -98,7 +98,11 @@ export const ownDisk: Rule = (ref, { state, project }, what) => {
   return disk.uuid;
 };
 
-function inCatalog(table: 'images' | 'security_groups', kind: string, allows_shared: boolean): Rule {
+function inCatalog(
+  table: 'images' | 'security_groups' | 'backup_schedules',
+  kind: string,
+  allows_shared: boolean,
+): Rule {
   return (name, { state, project }) => {
     const found = typeof name === 'string' ? state.get(table, name) : undefined;
     if (found && (found.project === project.name || (allows_shared && found.project === undefined)))
@@ -107,6 +111,7 @@ function inCatalog(table: 'images' | 'security_groups', kind: string, allows_sha
   };
 }
 
+export const ownSchedule = inCatalog('backup_schedules', 'backup schedule', false);
 export const ownImage = inCatalog('images', 'image', false);
 export const usableImage = inCatalog('images', 'image', true);
 export const ownSecurityGroup = inCatalog('security_groups', 'security group', false);

@@ -37,13 +37,12 @@ export function isPolicyTag(state: StateView, tag: string): boolean {
   return /^(skein|ganeti|htools):/i.test(tag) || prefixes.some((prefix) => tag.startsWith(prefix));
 }
 
-/** Whether placement, repair, ballooning, replication or a backup schedule acts on this tag of an instance. */
+/** Whether placement, repair, ballooning, replication or one of the cluster's own backup schedules acts on this tag of an instance. */
 export function isControlTag(state: StateView, tag: string): boolean {
+  const schedules = state.list('backup_schedules').filter(({ project }) => project === undefined);
   return (
     isPolicyTag(state, tag) ||
-    [...state.list('backup_schedules'), ...state.list('replication_rules')].some(({ tags }) =>
-      tags.includes(tag),
-    )
+    [...schedules, ...state.list('replication_rules')].some(({ tags }) => tags.includes(tag))
   );
 }
 

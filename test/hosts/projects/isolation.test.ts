@@ -34,6 +34,7 @@ import {
 const visible_kinds: readonly QueryKind[] = [
   'project',
   'instance',
+  'schedule',
   'disk',
   'snapshot',
   'job',
@@ -267,6 +268,30 @@ describe('the admin of a project', () => {
     assert.deepEqual((await rowOf(theLab(), 'n1', 'project', 'alpha'))['grants'], [
       { member: 'user:alpha', role: 'admin' },
     ]);
+  });
+
+  test('an operator makes tokens up to that role, and manages only those', async () => {
+    const erin = await addUser(theLab(), world.url, 'erin');
+    await run('project grant alpha user:erin operator');
+    const wanted = { name: 'erins', project: 'alpha', role: 'operator' };
+    const add = 'POST /skein/v1/tokens';
+    for (const more of [{ role: 'admin' }, { project: 'bravo' }, { rights: ['read-only'] }])
+      assert.equal(await erin.status(add, { ...wanted, ...more }), 403);
+    const { token } = await succeeds<{ token: string }>(erin, add, wanted);
+    const bearer = { authorization: `Bearer ${token}` };
+    assert.equal(await erin.status('GET /2/instances/web', undefined, bearer), 200);
+    assert.equal(await erin.status(add, { ...wanted, name: 'offspring' }, bearer), 403);
+    await succeeds(erin, add, { ...wanted, name: 'spare', role: 'viewer' });
+    await succeeds(erin, 'DELETE /skein/v1/tokens/spare');
+    assert.equal(await erin.status('DELETE /skein/v1/tokens/alpha'), 403);
+    const listed = await succeeds<{ name: string }[]>(erin, 'GET /skein/v1/tokens');
+    assert.deepEqual(
+      listed.map(({ name }) => name),
+      ['erins'],
+    );
+    await run('project grant alpha user:erin viewer');
+    assert.equal(await erin.status('GET /2/instances/web', undefined, bearer), 401);
+    assert.equal(await erin.status(add, { ...wanted, role: 'viewer' }), 403);
   });
 
   test('tokens, streams and jobs do not outlast the role', async () => {

@@ -13,6 +13,7 @@ const expectations = {
   list: `
     GET /2/groups /2/networks /2/instances /2/jobs
     GET,PUT /2/query/{name}
+    GET ~/backup-schedules
     GET ~/metrics ~/metrics/node ~/usage ~/session ~/tokens ~/events ~/firewalls ~/uploads ~/audit ~/backups`,
   /** It succeeds for an own object. Another's is refused exactly as a missing one is. */
   own: `
@@ -24,13 +25,15 @@ const expectations = {
     GET,PUT,DELETE /2/instances/{name}/tags ~/firewalls/{name} ~/uploads/{id}
     POST ~/uploads/{id}/finish ~/calls/{method}
     GET ~/instances/{name}/firewall/counters ~/instances/{name}/firewall/log
+    POST ~/backup-schedules ~/backup-schedules/{name}/run
+    GET,PUT,DELETE ~/backup-schedules/{name}
     GET /2/instances/{name}/console ~/instances/{name}/history ~/instances/{name}/console ~/instances/{name}/why
     GET /2/jobs/{#id}/wait ~/jobs/{#id}/events ~/jobs/{#id}/why ~/instance-choices ~/firewall-check`,
   /** It is refused for every object, in the same words. */
   refused: `
     GET /2/info /2/os ~/firewall/status ~/failovers ~/storage ~/plans/drain ~/plans/balance ~/plans/maintenance
     PUT /2/redistribute-config /2/modify
-    GET,PUT,DELETE /2/tags /2/nodes/{name}/tags /2/filters/{uuid} ~/backup-targets/{name} ~/backup-schedules/{name}
+    GET,PUT,DELETE /2/tags /2/nodes/{name}/tags /2/filters/{uuid} ~/backup-targets/{name}
     POST /2/groups /2/networks
     DELETE /2/groups/{name} /2/networks/{name} ~/join-tokens/{id}
     PUT /2/groups/{name}/modify /2/groups/{name}/rename /2/groups/{name}/assign-nodes
@@ -44,13 +47,13 @@ const expectations = {
     POST /2/instances/{name}/replace-disks /2/instances/{name}/recreate-disks
     PUT /2/instances/{name}/activate-disks /2/instances/{name}/deactivate-disks /2/instances/{name}/prepare-export
     PUT /2/instances/{name}/migrate /2/instances/{name}/failover
-    GET,POST /2/filters ~/users ~/realms ~/join-tokens ~/alert-targets ~/backup-targets ~/backup-schedules
+    GET,POST /2/filters ~/users ~/realms ~/join-tokens ~/alert-targets ~/backup-targets
     PUT,DELETE ~/users/{user} ~/realms/{name} ~/alert-targets/{name}
     POST ~/realms/{name}/grant ~/realms/{name}/revoke ~/alert-targets/{name}/test
     GET ~/backup-file
     GET ~/sites ~/sites/{name}
     POST ~/sites/{name}/rehearse ~/sites/{name}/switch ~/sites/{name}/promote ~/sites/{name}/release
-    POST ~/backup-targets/{name}/take-over ~/backup-schedules/{name}/run`,
+    POST ~/backup-targets/{name}/take-over`,
   /** It concerns only the caller's login, so it is called once, in a session of its own. */
   account: `
     POST,DELETE ~/session
@@ -98,6 +101,15 @@ function bodiesFor({ name, instance }: Owner): Readonly<Record<string, unknown>>
     'POST ~/firewalls': { name: 'new', project: name },
     'PUT ~/firewalls/{name}': { description: 'changed' },
     'POST ~/tokens': { name: 'new', project: name, role: 'viewer' },
+    'POST ~/backup-schedules': {
+      name: 'new',
+      project: name,
+      target: 'vault',
+      at: '02:30',
+      all: true,
+      keep_last: 1,
+    },
+    'PUT ~/backup-schedules/{name}': { paused: true },
     'POST ~/uploads': { name: 'new', project: name, size_bytes: 1 },
     'POST ~/users': { name: 'new', password, rights: [] },
     'PUT ~/users/{user}': { password },

@@ -50,7 +50,7 @@ export async function succeeds<T>(browser: Browser, ...request: Parameters<Brows
   return body as T;
 }
 
-async function finished(lab: Lab, submitted: Promise<number>): Promise<number> {
+export async function finished(lab: Lab, submitted: Promise<number>): Promise<number> {
   const { id, status, ops } = await waitForJob(lab, 'n1', await submitted);
   assert.equal(status, 'success', JSON.stringify(ops.map(({ result }) => result)));
   return id;
@@ -99,7 +99,8 @@ async function addSurroundings(lab: Lab, name: string, subnet: number): Promise<
   await skein(lab, `group add ${name}`);
   await skein(lab, `network add --network 10.${subnet}.0.0/24 ${name}`);
   await skein(lab, `backup target add ${name} ${join(lab.dir, `loose-${name}`)} --node n1`);
-  await skein(lab, `backup schedule add ${name} --target ${name} --at 02:30 --groups ${name}`);
+  const schedule = name === 'loose' ? name : `loose-${name}`;
+  await skein(lab, `backup schedule add ${schedule} --target ${name} --at 02:30 --groups ${name}`);
   await lab.node('n1').call('filter.set', { uuid: name });
 }
 
@@ -110,6 +111,10 @@ async function addProject(lab: Lab, url: string, name: string): Promise<readonly
   );
   const browser = await addUser(lab, url, name);
   await skein(lab, `project grant ${name} user:${name} admin`);
+  await skein(
+    lab,
+    `backup schedule add ${name} --project ${name} --target vault --at yearly --tags none --keep-last 1`,
+  );
   await skein(lab, `token create ${name} --project ${name} --role viewer`);
   return [browser, await addObjects(lab, browser, name, name)];
 }

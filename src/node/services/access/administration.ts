@@ -1,6 +1,7 @@
 /**
  * Who may manage users, API tokens and join tokens. The caller must be an administrator, and can neither create nor
- * change a credential that has more rights or roles than their own. The admin of a project manages only its tokens.
+ * change a credential that has more rights or roles than their own. The admin of a project manages only its tokens,
+ * and an operator only those that they have made.
  * What a token grants must expire no later than it does. Pure.
  */
 import { expandPresets } from '../../../config/access/api-token.ts';
@@ -103,6 +104,17 @@ function makerOf(who: Bearer, role: Role): string | undefined {
   return who.is_user ? who.token.name : who.state.get('api_tokens', who.token.name)?.maker;
 }
 
+/** An operator's token makes no others, or revoking a leaked one would not be enough. */
+const makesTokens = (who: Bearer, project: string | undefined): boolean =>
+  hasRole(who, project, who.is_user ? 'operator' : 'admin');
+
+function managesByRole(who: Bearer, name: string): boolean {
+  const token = who.state.get('api_tokens', name);
+  if (!token || !makesTokens(who, token.project)) return false;
+  if (hasRole(who, token.project, 'admin')) return true;
+  return who.token.owner === undefined ? token.maker === who.token.name : token.owner === who.token.owner;
+}
+
 /** The method checks the expiry, because it has the clock. */
 export function addsToken<P extends WantedToken>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> {
   const { rights = [], project, role = 'viewer' } = params;
@@ -113,19 +125,21 @@ export function addsToken<P extends WantedToken>(who: Bearer, params: P, pass: P
     needRole(who, project, role, 'create this token');
     return pass({ ...bound, maker: makerOf(who, role) });
   }
-  return hasRole(who, project, 'admin') ? add() : administers(who, params, add);
+  return makesTokens(who, project) ? add() : administers(who, params, add);
 }
 
 export function listsTokens<P>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> {
-  const projects = [...(who.roles?.keys() ?? [])].filter((project) => hasRole(who, project, 'admin'));
+  const projects = [...(who.roles?.keys() ?? [])].filter((project) => makesTokens(who, project));
   if (projects.length === 0 || mayAll(who, 'cluster', 'modify')) return administers(who, params, pass);
-  return pass({ ...params, projects });
+  return pass({ ...params, projects }).then((found) => ({
+    tokens: (found as { tokens: readonly Named[] }).tokens.filter(({ name }) => managesByRole(who, name)),
+  }));
 }
 
 export function removesToken<P extends Named>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> {
   const { name } = params;
   const token = who.state.get('api_tokens', name);
-  if (hasRole(who, token?.project, 'admin')) return pass(params);
+  if (managesByRole(who, name)) return pass(params);
   return administers(who, params, () => {
     if (!token) throw new HttpError(404, `there is no API token ${shortened(name)}`);
     needRightsOf(who, { rights: token.rights, is_token: true }, `revoke the token ${name}`);

@@ -1,6 +1,6 @@
 /** Backups that have failed or are overdue. Pure. */
 
-import { overdueAt, overdueBackups, schedulesOf } from '../../../config/backups/backup-coverage.ts';
+import { clusterSchedulesOf, overdueAt, overdueBackups } from '../../../config/backups/backup-coverage.ts';
 import { backupStatusKey, lastBackupFailed } from '../../../config/backups/backups.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import { type Facts, type Finding, sentence } from './facts.ts';
@@ -55,7 +55,7 @@ function ofConfiguration({ state, wall_s }: Facts): readonly Finding[] {
   return state.list('backup_targets').flatMap(({ name, config_backup }): Finding[] => {
     if (config_backup === undefined) return [];
     const { failure, since } = config_backup;
-    const active = schedulesOf(state, name).filter(({ paused }) => !paused);
+    const active = clusterSchedulesOf(state, name).filter(({ paused }) => !paused);
     const due = Math.min(...active.map(({ mtime, period_s }) => overdueAt([mtime, since], period_s, wall_s)));
     if (failure === null && wall_s <= due) return [];
     const is_undated = active.some(({ period_s }) => due === overdueAt([], period_s, wall_s));

@@ -22,7 +22,9 @@ export function recreatedTags(
 /** A schedule may also go by the node group, which a backup does not record. Null if there is nothing to warn of. */
 export function unscheduledWarning(state: StateView, uuid: string, target: string): string | null {
   const instance = state.get('instances', uuid);
-  const schedules = schedulesOf(state, target);
+  const schedules = schedulesOf(state, target).filter(
+    ({ project }) => project === undefined || project === instance?.project,
+  );
   if (instance === undefined || schedules.length === 0) return null;
   if (schedules.some((schedule) => covers(state, schedule, instance))) return null;
   return `no backup schedule of target ${target} covers ${instance.name}, so it is not backed up there automatically`;

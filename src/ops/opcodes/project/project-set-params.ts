@@ -29,7 +29,7 @@ export const projectSetParams: Opcode<ProjectParams> = {
   run: (ctx: RunContext, given) =>
     commitPlanned(ctx, (time) => {
       const name = given.project_name;
-      const changes = givenSettings(ctx.state, given, ctx.state.get('projects', name)?.quota ?? {});
+      const changes = givenSettings(ctx.state, given, ctx.state.get('projects', name) ?? {});
       return { type: 'project-set', time, name, changes };
     }),
 };

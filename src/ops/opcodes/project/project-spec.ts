@@ -3,7 +3,11 @@
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import type { LockRequest, Project } from '../../../config/model.ts';
-import type { Quota } from '../../../config/projects/project-schemas.ts';
+import {
+  type BackupLimits,
+  backup_limit_names,
+  backupLimitsOf,
+} from '../../../config/projects/backup-limits.ts';
 import { type QuotaResource, quota_resources } from '../../../config/projects/usage.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { integer, isObject, listOf, name, nullable, type Param, type Parsed } from '../../params.ts';
@@ -28,6 +32,25 @@ const quota: Param<QuotaChanges> = {
   read: (value) => (isObject(value) && Object.entries(value).every(isLimit) ? value : undefined),
 };
 
+const backup_ranges: ReadonlyMap<string, Param<number>> = new Map(
+  backup_limit_names.map((key) => [key, integer(key === 'schedules' ? 0 : 1, 10_000)]),
+);
+
+const backup_limits: Param<Partial<BackupLimits>> = {
+  expected: `an object with any of ${backup_limit_names.join(', ')}, each a whole number from 1 to 10000; schedules may also be 0`,
+  required: true,
+  schema: {
+    type: 'object',
+    properties: Object.fromEntries([...backup_ranges].map(([key, { schema }]) => [key, schema])),
+    additionalProperties: false,
+  },
+  read: (value) =>
+    isObject(value) &&
+    Object.entries(value).every(([key, count]) => backup_ranges.get(key)?.read(count) === count)
+      ? value
+      : undefined,
+};
+
 export const project_params = {
   project_name: name,
   description,
@@ -35,22 +58,31 @@ export const project_params = {
   networks: nullable(listOf(name, 256)),
   groups: nullable(listOf(name, 256)),
   backup_targets: nullable(listOf(name, 64)),
+  backup_limits: nullable(backup_limits),
 };
 export type ProjectParams = Parsed<typeof project_params>;
 
-type Settings = Pick<Project, 'description' | 'quota' | 'networks' | 'groups' | 'backup_targets'>;
+type Settings = Pick<
+  Project,
+  'description' | 'quota' | 'networks' | 'groups' | 'backup_targets' | 'backup_limits'
+>;
 
 const unique = (items: readonly string[]): readonly string[] => [...new Set(items)];
 
 /** The settings that the request names, as they are stored. The limits that it does not name stay as they are. */
-export function givenSettings(state: StateView, given: ProjectParams, present: Quota): Partial<Settings> {
-  const limits = Object.entries({ ...present, ...given.quota }).filter(([, value]) => value !== null);
+export function givenSettings(
+  state: StateView,
+  given: ProjectParams,
+  present: Partial<Settings>,
+): Partial<Settings> {
+  const limits = Object.entries({ ...present.quota, ...given.quota }).filter(([, value]) => value !== null);
   const groups = given.groups?.map((ref) => needGroup(state, ref).uuid);
   return {
     ...(given.description !== null && { description: given.description }),
     ...(given.quota && { quota: Object.fromEntries(limits) }),
     ...(given.networks && { networks: unique(given.networks.map((ref) => needNetwork(state, ref).uuid)) }),
     ...(groups && { groups: groups.length === 0 ? null : unique(groups) }),
+    ...(given.backup_limits && { backup_limits: { ...backupLimitsOf(present), ...given.backup_limits } }),
     ...(given.backup_targets && { backup_targets: unique(given.backup_targets) }),
   };
 }

@@ -8,6 +8,7 @@ import { duplicateWarning } from '../../../config/backups/backups.ts';
 import type { BackupEntry } from '../../../drivers/backup-store/types.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { projectOfJob } from '../../members/scope.ts';
 import { flag, integer, name, nullable, optional, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
@@ -15,6 +16,7 @@ import type { SeriesRef } from '../../verbs/backup-verbs.ts';
 import { duplicateTargets, mebibytes, placeSeries, seriesLocks } from '../backup/target-lookup.ts';
 import { findInstance } from '../common/lookup.ts';
 import { checkTimezone } from './calendar.ts';
+import { protectingRules } from './project-limits.ts';
 import { expiredBackups } from './retention.ts';
 
 const kept = optional(integer(0, 10_000), 0);
@@ -108,7 +110,13 @@ export const backupPrune: Opcode<Given> = {
     const all = mergeInOrder(folders.map(({ backups }) => backups));
     const [duplicate] = duplicateTargets(ctx.state, given.target);
     const ids = await ctx.learn('expired', () => {
-      const instance = findInstance(ctx.state, series.name);
+      const confined = projectOfJob(ctx);
+      const named = findInstance(ctx.state, series.name);
+      const instance = confined === undefined || named?.project === confined.name ? named : undefined;
+      const rules = [
+        { keep: retention(given), timezone: given.timezone },
+        ...(confined ? protectingRules(ctx.state, confined, given.target, instance) : []),
+      ];
       if (duplicate !== undefined || (given.if_instance !== null && instance?.uuid !== given.if_instance))
         return [];
       // The backups of an earlier instance with the same name may be all that is left of it.
@@ -127,10 +135,16 @@ export const backupPrune: Opcode<Given> = {
         }));
       // A project that the instance has left cannot use the newer backups.
       const by_project = Map.groupBy(own, ({ project }) => project);
-      return [...by_project.values()].flatMap((backups) =>
-        expiredBackups(backups, retention(given), given.timezone, ctx.wall()),
-      );
+      return [...by_project.values()].flatMap((backups) => [
+        ...rules
+          .map(({ keep, timezone }) => new Set(expiredBackups(backups, keep, timezone, ctx.wall())))
+          .reduce((common, expired) => common.intersection(expired)),
+      ]);
     });
+    if (series.project !== undefined)
+      await ctx.log(
+        "the backups that the project's min_keep or a schedule of the cluster keeps are not pruned",
+      );
     if (duplicate !== undefined && ids.length === 0) {
       await ctx.log(duplicateWarning(given.target, duplicate), 'warning');
       return ids;

@@ -64,3 +64,11 @@ export function cronOf(given: string): string {
   if (runs.length === 0) throw invalid('no date matches it');
   return cron;
 }
+
+/** Whether it runs more often than this on the days on which it runs. */
+export function exceedsRunsPerDay(cron: string, limit: number): boolean {
+  const daily = `${cron.split(' ', 2).join(' ')} * * *`;
+  if (limit >= 24 * 60) return false;
+  const runs = nextRuns({ cron: daily, timezone: 'UTC' }, 0, limit + 1);
+  return runs.at(-1)! - runs[0]! < 86_400;
+}

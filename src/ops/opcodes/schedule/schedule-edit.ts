@@ -12,13 +12,15 @@ import { flag, integer, listOf, name, nullable, parser, shorten, wrongInput } fr
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, needGroup } from '../common/lookup.ts';
+import { refuseEarly } from '../common/refusals.ts';
 import { checkTimezone, cronOf, longestGap, nextRun } from './calendar.ts';
 import { splitTimezone } from './calendar-event.ts';
+import { checkProjectSchedule } from './project-limits.ts';
 
 const kept = nullable(integer(0, 10_000));
 
 /** What is null stays as it is, or gets its default. */
-const parseSettings = parser({
+const settings_params = {
   schedule_name: name,
   target: nullable(name),
   at: nullable(name),
@@ -29,15 +31,17 @@ const parseSettings = parser({
   ...{ keep_last: kept, keep_daily: kept, keep_weekly: kept, keep_monthly: kept },
   parallel: nullable(integer(1, 16)),
   paused: nullable(flag),
-});
+};
+
+const parseSettings = parser(settings_params);
+const parseNew = parser({ ...settings_params, project: nullable(name) });
 
 type Given = ReturnType<typeof parseSettings>;
 type Settings = Omit<ScheduleSettings, 'due' | 'period_s'>;
 
 const selectsSome = ({ tags, groups }: Given): boolean => (tags?.length ?? 0) + (groups?.length ?? 0) > 0;
 
-const parse: typeof parseSettings = (input) => {
-  const given = parseSettings(input);
+function checked<T extends Given>(given: T): T {
   if (given.timezone !== null) checkTimezone(given.timezone);
   for (const tag of given.tags ?? []) {
     const wrong = checkTag(tag);
@@ -49,7 +53,7 @@ const parse: typeof parseSettings = (input) => {
   if (timezone !== null) checkTimezone(timezone);
   // Clients send their own time zone by default, so one that is part of the time comes first.
   return { ...given, at: cronOf(time), timezone: timezone ?? given.timezone };
-};
+}
 
 const locks = ({ schedule_name }: Pick<Given, 'schedule_name'>): readonly LockWish[] => [
   cluster_shared,
@@ -72,6 +76,7 @@ function merged(state: StateView, base: Settings, given: Given): Settings {
   const { keep } = base;
   return {
     name: base.name,
+    ...(base.project !== undefined && { project: base.project }),
     target: given.target ?? base.target,
     cron: given.at ?? base.cron,
     timezone: given.timezone ?? base.timezone,
@@ -99,6 +104,8 @@ async function store(ctx: RunContext, settingsOf: () => Settings): Promise<null>
       );
     const now_s = ctx.wall();
     const whole = { ...settings, due: nextRun(settings, now_s), period_s: longestGap(settings, now_s) };
+    checkProjectSchedule(ctx.state, whole);
+    refuseEarly(ctx, { type: 'backup-schedule-put', time: now_s, schedule: whole });
     const covered = ctx.state.list('instances').filter((instance) => covers(ctx.state, whole, instance));
     return { schedule: whole, instances: covered.length };
   });
@@ -112,12 +119,12 @@ async function store(ctx: RunContext, settingsOf: () => Settings): Promise<null>
   return null;
 }
 
-export const backupScheduleAdd: Opcode<Given> = {
+export const backupScheduleAdd: Opcode<ReturnType<typeof parseNew>> = {
   id: 'OP_BACKUP_SCHEDULE_ADD',
   version: 1,
   rights: 'cluster',
   parse(input) {
-    const given = parse(input);
+    const given = checked(parseNew(input));
     const wrong = checkTargetName(given.schedule_name);
     if (wrong !== null) throw wrongInput(wrong.replace('target', 'schedule'));
     if (given.target === null || given.at === null) throw wrongInput('a schedule needs a target and a time');
@@ -137,6 +144,7 @@ export const backupScheduleAdd: Opcode<Given> = {
         );
       const keep = { last: 0, daily: 0, weekly: 0, monthly: 0 };
       const defaults = {
+        ...(given.project !== null && { project: given.project }),
         target: '',
         cron: '',
         timezone: 'UTC',
@@ -153,7 +161,7 @@ export const backupScheduleSet: Opcode<Given> = {
   id: 'OP_BACKUP_SCHEDULE_SET_PARAMS',
   version: 1,
   rights: 'cluster',
-  parse,
+  parse: (input) => checked(parseSettings(input)),
   summary: ({ schedule_name }) => summary('OP_BACKUP_SCHEDULE_SET_PARAMS', schedule_name),
   locks,
   run: (ctx: RunContext, given) =>

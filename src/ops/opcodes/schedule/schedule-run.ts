@@ -20,6 +20,8 @@ const parse = parser({ schedule_name: name });
 
 /** So many jobs are in the queue at a time. */
 const batch_size = 100;
+/** A project's jobs have a limit, and its members need some of them. */
+const project_batch_size = 16;
 const failures_named = 10;
 
 /** Takes the nodes in turn, so that backups which run at the same time read from different hosts. */
@@ -33,18 +35,20 @@ function spreadOverNodes(instances: readonly Instance[]): readonly Instance[] {
 
 function jobOf(
   state: StateView,
-  { target, timezone }: BackupSchedule,
+  { target, timezone, project }: BackupSchedule,
   instance: Instance,
 ): readonly OpInput[] {
-  const about = { instance_name: instance.name, target };
+  // By the time that a project's job runs, the name may be that of another project's instance.
+  const about = { instance_name: project === undefined ? instance.name : instance.uuid, target };
   const create = { OP_ID: 'OP_BACKUP_CREATE', ...about };
   const keep = retentionOf(state, instance, target);
   if (keep === null) return [create];
   const rules = Object.fromEntries(Object.entries(keep).map(([rule, count]) => [`keep_${rule}`, count]));
   // The job may wait for hours, and another instance with other rules may have the name by then.
-  const same = levelHas(clusterOf(state).feature_level, 'the original UUID of an instance') && {
-    if_instance: instance.uuid,
-  };
+  const same = project === undefined &&
+    levelHas(clusterOf(state).feature_level, 'the original UUID of an instance') && {
+      if_instance: instance.uuid,
+    };
   return [create, { OP_ID: 'OP_BACKUP_PRUNE', ...about, ...rules, timezone, ...same }];
 }
 
@@ -58,6 +62,7 @@ async function runBatch(
   const jobs = await ctx.learn(`instances-${step}`, () =>
     uuids
       .flatMap((uuid) => ctx.state.get('instances', uuid) ?? [])
+      .filter(({ project }) => schedule.project === undefined || project === schedule.project)
       .map((one) => jobOf(ctx.state, schedule, one)),
   );
   return runJobs(ctx, step, schedule, jobs);
@@ -70,7 +75,18 @@ async function runJobs(
   jobs: readonly (readonly OpInput[])[],
 ): Promise<readonly string[]> {
   if (jobs.length === 0) return [];
-  const ids = await submitChildren(ctx, step, jobs, `backup schedule ${schedule.name}`, schedule.parallel);
+  const { project } = schedule;
+  const owner =
+    project && (await ctx.learn(`project-${step}`, () => ctx.state.get('projects', project)?.uuid ?? null));
+  if (owner === null) throw new OpError('OpExecError', `project ${project} has been removed`, 'wrong_state');
+  const ids = await submitChildren(
+    ctx,
+    step,
+    jobs,
+    `backup schedule ${schedule.name}`,
+    schedule.parallel,
+    owner,
+  );
   const allEnded = (): boolean => ids.every((id) => hasEnded(ctx, id));
   await ctx.until(
     () => allEnded() || cancelWanted(ctx),
@@ -89,7 +105,8 @@ async function runJobs(
   const failed: string[] = [];
   for (const [at, problem] of problems.entries()) {
     if (problem === null) continue;
-    const instance = String(jobs[at]![0]!['instance_name'] ?? 'the configuration');
+    const ref = String(jobs[at]![0]!['instance_name'] ?? 'the configuration');
+    const instance = (project && ctx.state.get('instances', ref)?.name) || ref;
     failed.push(instance);
     await ctx.log(`job ${ids[at]} for ${instance} failed: ${problem}`);
   }
@@ -111,7 +128,8 @@ export const backupScheduleRun: Opcode<ReturnType<typeof parse>> = {
       return {
         schedule: found,
         uuids: spreadOverNodes(covered).map(({ uuid }) => uuid),
-        ...(ctx.state.get('backup_targets', found.target)?.config_backup && { config: true }),
+        ...(found.project === undefined &&
+          ctx.state.get('backup_targets', found.target)?.config_backup && { config: true }),
       };
     });
     ctx.pointOfNoReturn();
@@ -119,8 +137,9 @@ export const backupScheduleRun: Opcode<ReturnType<typeof parse>> = {
     const failed: string[] = [];
     const save_config = { OP_ID: 'OP_BACKUP_CONFIG', target: schedule.target, schedule_name };
     if (config) failed.push(...(await runJobs(ctx, 'config', schedule, [[save_config]])));
-    for (let first = 0; first < uuids.length; first += batch_size)
-      failed.push(...(await runBatch(ctx, String(first), schedule, uuids.slice(first, first + batch_size))));
+    const size = schedule.project === undefined ? batch_size : project_batch_size;
+    for (let first = 0; first < uuids.length; first += size)
+      failed.push(...(await runBatch(ctx, String(first), schedule, uuids.slice(first, first + size))));
     if (failed.length === 0) return { instances: uuids.length };
     const names = `${failed.slice(0, failures_named).join(', ')}${failed.length > failures_named ? ', …' : ''}`;
     throw new OpError(

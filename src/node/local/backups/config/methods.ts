@@ -76,7 +76,7 @@ export const config_backup_methods = {
       await readState(member, false);
       const active = member.state
         .list('backup_schedules')
-        .filter((each) => each.target === target && !each.paused);
+        .filter((each) => each.target === target && !each.paused && each.project === undefined);
       return { schedules: active.map(({ name }) => name) };
     },
   }),

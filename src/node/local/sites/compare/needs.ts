@@ -85,6 +85,8 @@ export function needsOf(state: StateView, site: string): Needs {
     }),
     schedules: state
       .list('backup_schedules')
+      // The other site would take a project's schedule for one that covers all of its instances.
+      .filter(({ project }) => project === undefined)
       .filter((schedule) => instances.some((instance) => covers(state, schedule, instance)))
       .map((schedule) => describeSchedule(state, schedule)),
   };

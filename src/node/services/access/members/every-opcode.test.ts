@@ -22,6 +22,7 @@ const tables = [
   'networks',
   'groups',
   'backup_targets',
+  'backup_schedules',
   'projects',
 ] as const;
 const objectsOf = ({ state }: FakeWorld) =>
@@ -126,7 +127,7 @@ for (const [index, [own, ...prepare]] of member_cases.entries())
         const first_call = full.calls.length;
         const answer = await asMember(full, op);
         const is_new_name =
-          /(new_name|(CREATE|instances\.0)\.instance_name|ADD\.(image|firewall)_name)$/.test(path);
+          /(new_name|(CREATE|instances\.0)\.instance_name|ADD\.(image|firewall|schedule)_name)$/.test(path);
         if (!(is_new_name && /^409 |already exists/.test(answer)))
           assert.equal(answer, await asMember(alone, op), `${path}=${word}: ${answer}`);
         for (const { verb, args } of full.calls.slice(first_call)) {
@@ -145,7 +146,7 @@ for (const [index, [own, ...prepare]] of member_cases.entries())
       );
       if (has_changed) [full, alone] = await twins(prepare);
     }
-    const lower = /IMAGE|FIREWALL|PROJECT/.test(own.OP_ID) ? 'operator' : 'viewer';
+    const lower = /IMAGE|FIREWALL|PROJECT|SCHEDULE|PRUNE/.test(own.OP_ID) ? 'operator' : 'viewer';
     assert.match(await asMember(full, own, { shop: lower }), /^403 .*needs the role/);
     const answer = await asMember(full, own, { shop: lower === 'viewer' ? 'operator' : 'admin' });
     assert.match(answer, /^success/);

@@ -24,6 +24,7 @@ function ownerOfObject(who: Bearer, op: OpInput): string | undefined {
       ?.project,
     state.get('images', String(op['image_name'] ?? ''))?.project,
     state.get('security_groups', String(op['firewall_name'] ?? ''))?.project,
+    state.get('backup_schedules', String(op['schedule_name'] ?? ''))?.project,
     ...disks.map(({ detached }) => detached?.project),
   ].filter(isVisible);
   if (owners.length > 1) throw new HttpError(400, 'several objects have this name: expected a UUID');
@@ -60,6 +61,9 @@ function confineAll(who: Bearer, ops: readonly OpInput[]): MemberJob {
   const other = ops.find(({ OP_ID }) => !member_ops.has(OP_ID) || !opcodes.has(OP_ID));
   if (other !== undefined) throw reserved(shortened(other.OP_ID));
   if (ops.length > max_ops) throw reserved(`more than ${max_ops} opcodes in one job`);
+  // The other opcodes would escape the project's share of the job slots, and hold locks that the run waits for.
+  if (ops.length > 1 && ops.some(({ OP_ID }) => OP_ID === 'OP_BACKUP_SCHEDULE_RUN'))
+    throw reserved('OP_BACKUP_SCHEDULE_RUN together with other opcodes');
   const project = projectOf(who, ops[0]!);
   const confined = ops.map((op) => {
     const { role } = member_ops.get(op.OP_ID)!;

@@ -40,6 +40,7 @@ export const query_scopes: ReadonlyMap<QueryKind, Scope> = new Map<QueryKind, Sc
   ['instance', { tables: ['instances'] }],
   ['disk', { tables: ['disks'], hidden: () => (field) => field === 'logical_id' }],
   ['snapshot', { tables: ['snapshots'] }],
+  ['schedule', { tables: ['backup_schedules', 'instances'] }],
   ['job', { tables: ['jobs'] }],
   ['image', { tables: ['images'], hidden: allBut(image_fields) }],
   ['firewall', { tables: ['security_groups', 'instances', 'networks'] }],

@@ -49,6 +49,7 @@ function testsFor(who: Bearer): Tests {
     disks: ({ detached, instance }) => isOwned((detached ?? who.state.get('instances', instance))?.project),
     snapshots: ({ instance }) => isInstance(who.state.get('instances', instance)),
     jobs: seesJob(who),
+    backup_schedules: ({ project }) => isOwned(project),
     images: isUsable,
     security_groups: isUsable,
     networks: ({ name, uuid }) => isNetwork(name) || projects.some(({ networks }) => networks.includes(uuid)),

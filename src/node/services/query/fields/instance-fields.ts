@@ -11,6 +11,7 @@ import { fillOsParams, fillPrivateOsParams, paramsOfDisk } from '../../../../con
 import { normalizeName } from '../../../../config/validate.ts';
 import { findNamedInstance } from '../../../../ops/engine/full-names.ts';
 import { canMigrate } from '../../../../ops/planning/can-migrate.ts';
+import { isControlTag } from '../../../../ops/members/setting-rules.ts';
 import { replicationStateOf } from '../../../local/sites/status/replication-state.ts';
 import { silentSince } from '../condition.ts';
 import { alias, type Field, field, itemFields } from '../field.ts';
@@ -112,6 +113,14 @@ const identity: readonly Field<InstanceRow>[] = [
     live,
   ),
   projectField(({ instance }) => instance.project),
+  field(
+    'reserved_tags',
+    'ReservedTags',
+    'other',
+    'Its tags that the members of a project can neither add nor remove',
+    ({ instance, context }) => instance.tags.filter((tag) => isControlTag(context.state, tag)),
+    { part: true },
+  ),
   field('os', 'OS', 'text', 'Operating system', ({ instance }) => instance.os),
   field(
     'description',

@@ -2,6 +2,7 @@
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Project } from '../../../../config/model.ts';
+import { backupLimitsOf } from '../../../../config/projects/backup-limits.ts';
 import type { Usage } from '../../../../config/projects/project-schemas.ts';
 import {
   isSize,
@@ -74,6 +75,13 @@ const project_fields: readonly Field<ProjectRow>[] = [
     'other',
     'Backup targets that it may use',
     (row) => row.backup_targets,
+  ),
+  field(
+    'backup_limits',
+    'BackupLimits',
+    'other',
+    'The limits of its backup schedules and of its pruning',
+    (row) => backupLimitsOf(row),
   ),
   field('grants', 'Grants', 'other', 'Its members and their roles', ({ grants }) => grants),
 ];

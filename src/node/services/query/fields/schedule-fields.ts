@@ -1,4 +1,5 @@
 /** Fields of the schedules of backups. */
+
 import type { StateView } from '../../../../config/api.ts';
 import { covers } from '../../../../config/backups/backup-coverage.ts';
 import { type BackupSchedule, retention_rules } from '../../../../config/backups/backup-schedule.ts';
@@ -6,6 +7,7 @@ import { jobKey } from '../../../../config/keys.ts';
 import { calendarText } from '../../../../ops/opcodes/schedule/calendar-text.ts';
 import { type Field, field } from '../field.ts';
 import { createResource, type Resource } from '../resource.ts';
+import { projectField } from './project-fields.ts';
 
 export interface ScheduleRow extends BackupSchedule {
   readonly state: Pick<StateView, 'get' | 'list'>;
@@ -33,6 +35,7 @@ const lastStatus = ({ state, last_run }: ScheduleRow): string =>
 
 export const schedule_fields: readonly Field<ScheduleRow>[] = [
   field('name', 'Schedule', 'text', 'Name', ({ name }) => name),
+  projectField(({ project }) => project),
   field('target', 'Target', 'text', 'Backup target', ({ target }) => target),
   field('at', 'At', 'text', 'When it runs, as cron fields', ({ cron }) => cron),
   field('when', 'When', 'text', 'When it runs, in words and with its time zone', calendarText),

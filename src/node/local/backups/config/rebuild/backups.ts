@@ -3,7 +3,7 @@
 import type { BackupSchedule } from '../../../../../config/backups/backup-schedule.ts';
 import type { BackupTarget } from '../../../../../config/backups/backups.ts';
 import type { Command } from '../../../../../config/commands.ts';
-import { type Context, type Decision, groupOf, type Item, lacks, targetOf } from './item.ts';
+import { type Context, type Decision, groupOf, type Item, isRestored, lacks, targetOf } from './item.ts';
 
 function addTarget(context: Context, old: BackupTarget): Decision {
   const { saved, state, time } = context;
@@ -43,6 +43,8 @@ function addSchedule(
       ? {}
       : { note: 'it exists with other settings' };
   if (target === undefined) return lacks(`backup target ${old.target}`);
+  if (old.project !== undefined && !isRestored(context, 'projects', old.project))
+    return lacks(`project ${old.project}`);
   // An empty list would cover all instances, so an unknown group stays in it.
   const groups = old.groups.map((uuid) => groupOf(context, uuid)?.uuid ?? uuid);
   const schedule = { ...old, target, groups, paused: true };

@@ -23,6 +23,24 @@ const backup = { target: 'vault', former_name: null, other_instance: false };
 const copy = { ...backup, id, disk_template: 'file', default_storage: true };
 const rules = ['in tcp 22 from group:own-group'];
 const no_snapshot = onOwn('SNAPSHOT_REMOVE', { snapshot_name: 'own-snap' });
+const retention = {
+  target: 'vault',
+  keep_last: 1,
+  keep_daily: 1,
+  keep_weekly: 1,
+  keep_monthly: 1,
+  timezone: 'UTC',
+};
+const schedule = {
+  ...retention,
+  at: '02:30',
+  all: false,
+  tags: ['old'],
+  groups: ['default'],
+  parallel: 1,
+  paused: true,
+};
+const schedule_name = 'own-schedule';
 const running = onOwn('INSTANCE_STARTUP');
 
 /** An opcode, and what root does before it. */
@@ -133,12 +151,16 @@ export const member_cases: readonly (readonly [OpInput, ...OpInput[]])[] = [
   ],
   [{ OP_ID: 'OP_FIREWALL_REMOVE', firewall_name: 'own-group' }],
   [{ OP_ID: 'OP_PROJECT_GRANT', project_name: 'shop', member: 'user:bob', role: 'viewer' }],
+  [onOwn('BACKUP_PRUNE', { ...retention, preview: false })],
+  [{ OP_ID: 'OP_BACKUP_SCHEDULE_ADD', schedule_name: 'new', ...schedule, project: 'shop' }],
+  [{ OP_ID: 'OP_BACKUP_SCHEDULE_SET_PARAMS', schedule_name, ...schedule }],
+  [{ OP_ID: 'OP_BACKUP_SCHEDULE_RUN', schedule_name }],
+  [{ OP_ID: 'OP_BACKUP_SCHEDULE_REMOVE', schedule_name }],
 ];
 
 /** The opcodes that no role allows. A new opcode belongs either here or among the cases. */
 export const closed_opcodes: readonly string[] = `
-  BACKUP_CONFIG BACKUP_EXPORT BACKUP_PREPARE BACKUP_PRUNE BACKUP_REMOVE BACKUP_SCHEDULE_ADD BACKUP_SCHEDULE_REMOVE
-  BACKUP_SCHEDULE_RUN BACKUP_SCHEDULE_SET_PARAMS BACKUP_TARGET_ADD BACKUP_TARGET_REMOVE
+  BACKUP_CONFIG BACKUP_EXPORT BACKUP_PREPARE BACKUP_REMOVE BACKUP_TARGET_ADD BACKUP_TARGET_REMOVE
   BACKUP_TARGET_SET_PARAMS BACKUP_TARGET_TAKE_OVER BALANCE_RUN CLUSTER_ACTIVATE_MASTER_IP
   CLUSTER_CONFIG_QUERY CLUSTER_DEACTIVATE_MASTER_IP CLUSTER_DESTROY CLUSTER_IMPORT CLUSTER_POST_INIT
   CLUSTER_QUERY CLUSTER_REDIST_CONF CLUSTER_RENAME CLUSTER_RENEW_CRYPTO CLUSTER_REPAIR_DISK_SIZES

@@ -8,6 +8,7 @@ import { opcodes } from '../../../../../ops/opcodes/registry.ts';
 import { addVault } from '../../../../../ops/testing/backup-scenarios.ts';
 import { createFakeWorld, type FakeWorld } from '../../../../../ops/testing/fake-world.ts';
 import { ended, settle } from '../../../../../ops/testing/harness.ts';
+import { putSchedule } from '../../../../../ops/testing/schedule-scenarios.ts';
 import { HttpError } from '../../../../base/api/http-error.ts';
 import { permitJobs } from '../../token-jobs.ts';
 
@@ -125,6 +126,7 @@ export async function worldOfOneTenant(): Promise<FakeWorld> {
     ...network('lan', 0),
     ...objects('own', 'shop', 1),
   );
+  putSchedule(world, { name: 'own-schedule', project: 'shop', tags: ['old'] });
   return world;
 }
 
@@ -137,5 +139,7 @@ export async function addNeighbors(world: FakeWorld): Promise<FakeWorld> {
     { OP_ID: 'OP_GROUP_ADD', group_name: 'loose-nodes' },
     { OP_ID: 'OP_BACKUP_TARGET_ADD', target: 'loose-vault', kind: 'shared', location: '/srv/loose' },
   );
+  putSchedule(world, { name: 'other-schedule', project: 'other' });
+  putSchedule(world, { name: 'loose-schedule', target: 'loose-vault' });
   return world;
 }

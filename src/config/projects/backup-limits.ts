@@ -1,0 +1,27 @@
+/** The limits within which a project schedules and prunes its backups. Pure. */
+
+export const default_backup_limits = {
+  /** How many schedules it may have. */
+  schedules: 4,
+  /** How often one schedule may run in a day. */
+  runs_per_day: 24,
+  /** Its schedules and its pruning never delete this many of an instance's newest backups in a target. */
+  min_keep: 1,
+  /** The largest sum of one schedule's retention counts. */
+  max_keep: 100,
+};
+
+export type BackupLimits = Readonly<typeof default_backup_limits>;
+
+export const backup_limit_names = Object.keys(default_backup_limits) as readonly (keyof BackupLimits)[];
+
+export const backupLimitsOf = (project: { readonly backup_limits?: BackupLimits | null }): BackupLimits =>
+  project.backup_limits ?? default_backup_limits;
+
+export const changedBackupLimits = (before: BackupLimits, after: BackupLimits): Partial<BackupLimits> =>
+  Object.fromEntries(
+    backup_limit_names.filter((key) => before[key] !== after[key]).map((key) => [key, after[key]]),
+  );
+
+export const backupLimitsText = ({ schedules, runs_per_day, min_keep, max_keep }: BackupLimits): string =>
+  `at most ${schedules}; each runs at most ${runs_per_day === 1 ? 'once' : `${runs_per_day} times`} a day, and keeps ${min_keep} to ${max_keep} backups`;

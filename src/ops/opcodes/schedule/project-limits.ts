@@ -1,0 +1,56 @@
+/** Holds the schedules and the pruning of a project to the limits that the cluster's administrator has set. Pure. */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { StateView } from '../../../config/api.ts';
+import { clusterSchedulesOf, covers } from '../../../config/backups/backup-coverage.ts';
+import type { ScheduleSettings } from '../../../config/backups/backup-schedule.ts';
+import type { Instance, Project } from '../../../config/model.ts';
+import { backupLimitsOf } from '../../../config/projects/backup-limits.ts';
+import { counted } from '../../../text/quantities.ts';
+import { shorten, wrongInput } from '../../params.ts';
+import { exceedsRunsPerDay } from './calendar.ts';
+
+export type KeepRule = Pick<ScheduleSettings, 'keep' | 'timezone'>;
+
+/** A paused schedule does nothing, so a limit that was lowered never prevents a pause. @throws OpError */
+export function checkProjectSchedule(state: StateView, schedule: ScheduleSettings): void {
+  const { project: name, target, cron, keep, paused } = schedule;
+  if (name === undefined) return;
+  const project = state.get('projects', name);
+  if (project === undefined) throw wrongInput(`there is no project ${shorten(name)}`);
+  const earlier = state.get('backup_schedules', schedule.name);
+  // Its retention still counts while it is paused.
+  if (paused && earlier?.target === target && isDeepStrictEqual(earlier.keep, keep)) return;
+  if (!project.backup_targets.includes(target))
+    throw wrongInput(
+      `project ${name} may not use the backup target ${target}; see skein project info ${name}`,
+    );
+  const { runs_per_day, max_keep } = backupLimitsOf(project);
+  if (exceedsRunsPerDay(cron, runs_per_day))
+    throw wrongInput(
+      `the time "${cron}" is too frequent: project ${name} allows ${counted(runs_per_day, 'run')} a day`,
+    );
+  const kept = keep.last + keep.daily + keep.weekly + keep.monthly;
+  if (kept === 0 || kept > max_keep)
+    throw wrongInput(
+      `the schedule would keep ${kept || 'all'} backups of each instance, but project ${name} allows at most ${max_keep}; choose a retention whose counts add up to no more than that`,
+    );
+}
+
+/**
+ * A project's job prunes no backup that one of these rules keeps.
+ * @param instance undefined if it was removed, in which case any schedule of the target may have covered it
+ */
+export function protectingRules(
+  state: StateView,
+  project: Project,
+  target: string,
+  instance: Instance | undefined,
+): readonly KeepRule[] {
+  return [
+    { keep: { last: backupLimitsOf(project).min_keep, daily: 0, weekly: 0, monthly: 0 }, timezone: 'UTC' },
+    ...clusterSchedulesOf(state, target).filter(
+      (each) => instance === undefined || covers(state, each, instance),
+    ),
+  ];
+}
