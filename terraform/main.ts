@@ -4,7 +4,8 @@ import { serve } from './protocol/serve.ts';
 import { createProvider } from './provider.ts';
 
 function fail(message: string): never {
-  console.error(`terraform-provider-skein: ${message}`);
+  // Terraform shows the first line of the standard output, and hides the standard error.
+  console.log(`terraform-provider-skein: ${message}`);
   process.exit(1);
 }
 

@@ -4,6 +4,7 @@ import type { Context, Session } from './cluster/session.ts';
 import { applyChange } from './lifecycle/apply.ts';
 import { checkPlan, planChange, refuseIfInactive, refuseIfProtected } from './lifecycle/plan.ts';
 import { lookUp, memoOf, refresh, type Stored } from './lifecycle/read.ts';
+import { resolvingIds } from './lifecycle/references.ts';
 import { type Attributes, complete, hasUnknown, mapValues, validate } from './model/attributes.ts';
 import { decode, encode, schemaOf } from './protocol/encoding.ts';
 import { type Methods, type Request, severity } from './protocol/messages.ts';
@@ -44,7 +45,7 @@ const schemasOf = (attributesOf: (resource: Resource) => Attributes): object =>
 
 const handlers: Readonly<Record<string, Handler>> = {
   GetProviderSchema: () => ({
-    provider: schemaOf(provider_attributes, 'Manages a Skein cluster.'),
+    provider: schemaOf(provider_attributes, 'Manages a Skein cluster.', false),
     resources: schemasOf(({ attributes }) => attributes),
     data_sources: schemasOf(dataAttributes),
     capabilities: { plan_destroy: true, schema_optional: true },
@@ -75,7 +76,8 @@ const handlers: Readonly<Record<string, Handler>> = {
     return { imported: [{ type: request.type, ...answerOf(resource, { state, memo }) }] };
   },
   async PlanResourceChange(request, call) {
-    const [resource, prior, config] = [resourceOf(request), priorOf(request), decode(request.config)];
+    const [prior, config] = [priorOf(request), decode(request.config)];
+    const resource = await resolvingIds(call.session, resourceOf(request), prior?.state, config);
     const checks = call.session?.is_applying === false;
     if (config === null) {
       refuseIfInactive(prior?.memo.inactive);
@@ -89,9 +91,11 @@ const handlers: Readonly<Record<string, Handler>> = {
     return { state: encode(plan.planned), replace, memo: request.memo };
   },
   async ApplyResourceChange(request, call) {
-    const [resource, prior, context] = [resourceOf(request), priorOf(request), connected(call)];
+    const [prior, context] = [priorOf(request), connected(call)];
     const planned = decode(request.planned) as Named | null;
-    return answerOf(resource, await applyChange(context, resource, prior, planned));
+    const resource = await resolvingIds(call.session, resourceOf(request), prior?.state, planned);
+    const config = planned && decode(request.config);
+    return answerOf(resource, await applyChange(context, resource, prior, planned, config));
   },
 };
 

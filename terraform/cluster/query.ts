@@ -12,8 +12,8 @@ interface Answer {
 }
 
 const unknown_field = 1;
-/** A release without projects or sites does not know these, and none of its objects has them. */
-const later_fields: readonly string[] = ['project', 'site_role'];
+/** An earlier release does not know these, and the provider does without them. */
+const later_fields: readonly string[] = ['project', 'site_role', 'reserved_tags', 'backup_limits'];
 
 export async function queryRows<Row>(
   session: Session,

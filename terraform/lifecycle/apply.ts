@@ -3,10 +3,12 @@
 import { RemoteError } from '../../cli/remote/client.ts';
 import { despiteLostNode, JobFailed } from '../cluster/jobs.ts';
 import type { Context } from '../cluster/session.ts';
+import type { Values } from '../model/attributes.ts';
 import { changedKeys, fillUnknown, isSame } from '../model/compare.ts';
 import type { Named, Resource } from '../resources/resource.ts';
 import { refuseIfInactive, refuseIfProtected } from './plan.ts';
 import { lookUp, memoOf, refresh, type Stored } from './read.ts';
+import { isAdopted, namedPaths, withKeptEntries } from './unnamed.ts';
 
 function resultOf({ session }: Context, resource: Resource, planned: Named, found: Named): Stored {
   return {
@@ -48,7 +50,7 @@ async function update(context: Context, resource: Resource, prior: Stored, plann
   );
   if (outdated)
     throw new Error(`${outdated} of ${present.name} was changed after the plan was made; plan again`);
-  await resource.update(context, present, planned);
+  await resource.update(context, present, withKeptEntries(attributes, now, planned));
   return resultOf(context, resource, planned, await lookUp(context.session, resource, planned.name));
 }
 
@@ -66,11 +68,18 @@ export async function applyChange(
   resource: Resource,
   prior: Stored | null,
   planned: Named | null,
+  config: Values | null,
 ): Promise<Stored | null> {
   context.session.is_applying = true;
   await context.session.last_check;
   return despiteLostNode(async () => {
     if (planned === null) return prior && remove(context, resource, prior);
-    return prior ? update(context, resource, prior, planned) : create(context, resource, planned);
+    const { state, memo } = await (prior
+      ? update(context, resource, prior, planned)
+      : create(context, resource, planned));
+    if (memo.inactive) return { state, memo };
+    const adopted = prior !== null && isAdopted(prior.memo);
+    const named = namedPaths(resource.attributes, config ?? planned);
+    return { state, memo: { ...memo, named, ...(adopted && { adopted }) } };
   });
 }

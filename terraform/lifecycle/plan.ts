@@ -6,6 +6,7 @@ import { changedKeys, missingFrom, planValues } from '../model/compare.ts';
 import { awaitsProject, refuseLostProject } from '../resources/ownership.ts';
 import type { Named, Resource } from '../resources/resource.ts';
 import { refresh, type Stored } from './read.ts';
+import { refuseUnnamedBlocks, withKeptEntries, withUnnamed } from './unnamed.ts';
 
 export interface Plan {
   readonly planned: Values;
@@ -35,7 +36,11 @@ export function planChange(
   config: Values,
   warn: Context['warn'],
 ): Plan {
-  const planned = planValues(attributes, prior?.state ?? null, config);
+  const planned = planValues(
+    attributes,
+    prior?.state ?? null,
+    prior ? withUnnamed(attributes, prior, config, warn) : config,
+  );
   if (prior === null) return { planned, replace: [] };
   const { state, memo } = prior;
   const changed = changedKeys(attributes, state, planned);
@@ -44,6 +49,7 @@ export function planChange(
     warn(`${memo.inactive}, and is left as it is${recorded}`);
     return { planned, replace: [] };
   }
+  refuseUnnamedBlocks(attributes, prior, config);
   const replace = changed.filter(
     (key) => attributes[key]!.replaces && !(attributes[key]!.origin && memo.imported),
   );
@@ -98,6 +104,7 @@ export async function checkPlan(
   if (prior) resource.refuseLosses?.(prior.state, config, replace.length > 0);
   else await checkLosses(context, resource, config);
   session.pending.add(`${type}/${planned['name']}`);
+  if (prior) session.pending.add(`${type}/${prior.state.id}`);
   const unknown = Object.keys(attributes).filter((key) => hasUnknown(config[key]));
   const fallback = prior?.state ?? complete(attributes, {});
   const wanted = { ...planned, ...Object.fromEntries(unknown.map((key) => [key, fallback[key]])) } as Named;
@@ -114,5 +121,7 @@ export async function checkPlan(
   if (replace.length > 0) return resource.checkRemove(context, prior.state);
   const present = await refresh(session, resource, prior);
   if (present && !present.memo.inactive)
-    await resource.checkUpdate(context, present.state, wanted).catch(unlessAwaited);
+    await resource
+      .checkUpdate(context, present.state, withKeptEntries(attributes, present, wanted))
+      .catch(unlessAwaited);
 }

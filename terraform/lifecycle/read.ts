@@ -12,6 +12,10 @@ export interface Memo {
   readonly reported?: Named;
   /** The object was imported, and no apply has changed it since. */
   readonly imported?: true;
+  /** It was imported at some time, so it keeps the settings that are not named. */
+  readonly adopted?: true;
+  /** What the configuration set at the last apply (unnamed.ts). */
+  readonly named?: readonly string[];
   /** Why the object is left alone. Its state then follows the configuration, and not the cluster. */
   readonly inactive?: string;
   /** The state before the changes that were only recorded while the object was inactive. */
@@ -36,7 +40,7 @@ function confirmDeleted(session: Session, { filtered_by }: Resource, { state, me
     );
   const project = ownProject(session);
   // If it was only moved out of the project, its name is still taken, so no second one can be created.
-  if (project && state['project'] === project) return null;
+  if (project && (memo.reported ?? state)['project'] === project) return null;
   if (project)
     throw new Error(
       `${state.name} was not found, but the token ${name} sees only the project ${project}. ${advice}`,
@@ -50,7 +54,12 @@ function confirmDeleted(session: Session, { filtered_by }: Resource, { state, me
 
 /** Resolves with null if the object was deleted. The state also has the further values that `read` returned. */
 export async function refresh(session: Session, resource: Resource, stored: Stored): Promise<Stored | null> {
-  const found = await resource.read(session, { field: resource.id_field, value: stored.state.id });
+  const found = await resource.read(
+    session,
+    { field: resource.id_field, value: stored.state.id },
+    false,
+    stored.state,
+  );
   const { inactive: was_inactive, applied, ...kept } = stored.memo;
   // A removed standby returns with the next transfer, and a new instance in its place would run at both sites.
   if (found === null) return was_inactive ? stored : confirmDeleted(session, resource, stored);

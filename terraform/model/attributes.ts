@@ -3,6 +3,8 @@
 /** A value is undefined if it is unknown until the apply, and null if it is not set. */
 export type Values = Readonly<Record<string, unknown>>;
 
+export type ReferredKind = 'instance' | 'image' | 'network' | 'firewall' | 'project' | 'realm';
+
 export interface Attribute {
   /** Lists, sets and maps contain strings. */
   readonly type: 'string' | 'number' | 'bool' | 'list' | 'set' | 'map' | 'blocks';
@@ -25,8 +27,12 @@ export interface Attribute {
   readonly replaces?: true;
   /** The cluster does not report it, so only the state has it. */
   readonly unreadable?: true;
+  /** It names objects of these kinds, and may have the `id` of one in place of its name. */
+  readonly refers?: readonly ReferredKind[];
+  /** The cluster and its administrators add entries to this map, which stay unless the configuration has named them. */
+  readonly shared?: true;
   readonly sensitive?: true;
-  /** Converts a string, or an item of a set, to the cluster's spelling. */
+  /** Converts a string, an item of a set or a key of a map to the cluster's spelling. */
   readonly normalize?: (text: string) => string | readonly string[];
 }
 
@@ -43,9 +49,6 @@ export const list = declare('list');
 export const set = declare('set');
 export const map = declare('map');
 export const blocks = (about: string, fields: Attributes): Attribute => ({ type: 'blocks', about, fields });
-
-export const isComputed = (attribute: Attribute): boolean =>
-  attribute.chosen ?? attribute.output ?? attribute.default !== undefined;
 
 export function mapValues<T, U>(
   record: Readonly<Record<string, T>>,

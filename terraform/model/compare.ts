@@ -12,8 +12,18 @@ import {
   type Values,
 } from './attributes.ts';
 
-export function isSame({ type, normalize }: Attribute, one: unknown, other: unknown): boolean {
+export function isSame({ type, normalize, fields }: Attribute, one: unknown, other: unknown): boolean {
   if (isDeepStrictEqual(one, other)) return true;
+  if (fields && Array.isArray(one) && Array.isArray(other))
+    return (
+      one.length === other.length &&
+      one.every((block, at) => block && other[at] && changedKeys(fields, block, other[at]).length === 0)
+    );
+  if (type === 'map' && normalize && one && other) {
+    const entries = (map: object) =>
+      new Map(Object.entries(map).map(([key, value]) => [normalize(key), value]));
+    return isDeepStrictEqual(entries(one), entries(other));
+  }
   const are_texts = [one, other].flat().every((each) => typeof each === 'string');
   if (!are_texts || type === 'list') return false;
   const items = (value: unknown) =>

@@ -1,7 +1,7 @@
 /** Values and schemas in the protocol's form. */
 
 import { addExtension, Packr } from 'msgpackr';
-import { type Attribute, type Attributes, isComputed, mapValues, type Values } from '../model/attributes.ts';
+import { type Attribute, type Attributes, mapValues, type Values } from '../model/attributes.ts';
 import { list_nesting, type WireValue } from './messages.ts';
 
 // Extension 0 is an unknown value, and msgpackr maps it to undefined. Extension 12 is one with hints, such as a prefix.
@@ -19,7 +19,7 @@ function typeOf({ type, fields }: Attribute): unknown {
 /** A block cannot be computed, so a data source has a list of objects in its place. */
 const isBlock = ([, { fields, output }]: [string, Attribute]): boolean => fields !== undefined && !output;
 
-function attributeOf([name, attribute]: [string, Attribute]): object {
+function attributeOf([name, attribute]: [string, Attribute], is_planned: boolean): object {
   const { about, required, output, sensitive } = attribute;
   return {
     name,
@@ -27,16 +27,21 @@ function attributeOf([name, attribute]: [string, Attribute]): object {
     description: about,
     required,
     optional: !required && !output,
-    computed: isComputed(attribute),
+    // Any attribute that is left out may keep the value of an imported object.
+    computed: is_planned && !required,
     sensitive,
   };
 }
 
-export function schemaOf(attributes: Attributes, description: string): { readonly block: object } {
+export function schemaOf(
+  attributes: Attributes,
+  description: string,
+  is_planned = true,
+): { readonly block: object } {
   const entries = Object.entries(attributes);
   const blocks = entries
     .filter(isBlock)
     .map(([name, { fields, about }]) => ({ name, nesting: list_nesting, ...schemaOf(fields!, about) }));
   const plain = entries.filter((entry) => !isBlock(entry));
-  return { block: { description, blocks, attributes: plain.map(attributeOf) } };
+  return { block: { description, blocks, attributes: plain.map((entry) => attributeOf(entry, is_planned)) } };
 }

@@ -6,7 +6,7 @@ import { changedKeys } from '../model/compare.ts';
 
 /** None has a default, so that a configuration which leaves them out does not turn them off. */
 export const service_attributes: Attributes = {
-  firewall: set('The names of the security groups of all its NICs.', { chosen: true }),
+  firewall: set('The names of the security groups of all its NICs.', { chosen: true, refers: ['firewall'] }),
   source_check: flag('Lets guests send only from their own addresses. It is on in a new private network.', {
     chosen: true,
   }),

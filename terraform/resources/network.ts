@@ -26,7 +26,13 @@ type Network = Named &
     readonly group: readonly Values[];
   };
 type Row = Named &
-  Addresses & { uuid: string; reserved_ranges: string[]; reserved_ranges6: string[]; group_list: string[][] };
+  Addresses & {
+    uuid: string;
+    /** These three are hidden from the members of a project. */
+    reserved_ranges: string[] | null;
+    reserved_ranges6: string[] | null;
+    group_list: string[][] | null;
+  };
 
 function rangesOf(texts: readonly string[] = []): readonly Range[] {
   const invalid = texts.find((each) => parseRange(each) === null);
@@ -158,10 +164,12 @@ export const network: Resource<Network> = {
     return {
       ...row,
       id: row.uuid,
-      reserved: without(rangesOf([...row.reserved_ranges, ...row.reserved_ranges6]), automatic).map(
-        rangeText,
-      ),
-      group: row.group_list.map(([name, mode, link, vlan]) => ({ name, mode, link, vlan })),
+      reserved:
+        row.reserved_ranges &&
+        without(rangesOf([...row.reserved_ranges, ...(row.reserved_ranges6 ?? [])]), automatic).map(
+          rangeText,
+        ),
+      group: row.group_list?.map(([name, mode, link, vlan]) => ({ name, mode, link, vlan })),
       dns_domain: row['dns_domain'] ?? '',
       mtu: row['mtu'] ?? 0,
       // What a private network gets by itself must not show in a plan. The data source has it.

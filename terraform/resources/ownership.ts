@@ -6,7 +6,7 @@ import { type Attribute, text, type Values } from '../model/attributes.ts';
 /** It has no default, so that a configuration which leaves it out does not take an object from its project. */
 export const owner: Attribute = text(
   'The project that owns it, or `""` for none. The default is the project of the provider\'s token.',
-  { chosen: true, replaces: true },
+  { chosen: true, replaces: true, refers: ['project'] },
 );
 
 /** A cluster of an older release refuses the parameter even if it is empty. */

@@ -43,7 +43,11 @@ export const port_forward: Resource<Forward> = {
       required: true,
       replaces: true,
     }),
-    network: text('The name of the private network.', { required: true, replaces: true }),
+    network: text('The name of the private network.', {
+      required: true,
+      replaces: true,
+      refers: ['network'],
+    }),
     // The cluster removes a forward together with its instance, so there may be nothing left to update.
     address: text('The IPv4 address of an instance, or a reserved address.', {
       required: true,
@@ -52,12 +56,14 @@ export const port_forward: Resource<Forward> = {
     target_port: integer('The port at that address.', { required: true }),
   },
   async read(session, { value: name }) {
-    const networks = await queryRows<{ name: string; forwards: string[] }>(session, 'network', [
+    const networks = await queryRows<{ name: string; forwards: string[] | null }>(session, 'network', [
       'name',
       'forwards',
     ]);
     for (const network of networks)
-      for (const [protocol, port, address, target_port] of network.forwards.map((each) => each.split(':')))
+      for (const [protocol, port, address, target_port] of (network.forwards ?? []).map((each) =>
+        each.split(':'),
+      ))
         if (`${protocol}:${port}` === name)
           return { id: name, name, network: network.name, address, target_port: Number(target_port) };
     return null;

@@ -2,12 +2,13 @@
 
 import { dnKey } from '../../src/config/access/distinguished-names.ts';
 import type { OpInput } from '../../src/config/model.ts';
+import { backup_limit_names } from '../../src/config/projects/backup-limits.ts';
 import type { Quota } from '../../src/config/projects/project-schemas.ts';
 import { JobFailed } from '../cluster/jobs.ts';
 import { queryRow } from '../cluster/query.ts';
 import type { Session } from '../cluster/session.ts';
 import { type Attributes, integer, map, mapValues, set, text, type Values } from '../model/attributes.ts';
-import { changedEntries, changedKeys } from '../model/compare.ts';
+import { changedEntries, changedKeys, isEmpty } from '../model/compare.ts';
 import { byJobs, type Named, type Resource } from './resource.ts';
 
 type Project = Named & { readonly networks: readonly string[]; readonly grants?: Values };
@@ -28,17 +29,37 @@ const settings: Attributes = {
   max_memory_mib: integer('The quota of memory.'),
   max_disk_mib: integer('The quota of disk space, including snapshots and images.'),
   max_addresses: integer('The quota of IP addresses.'),
-  networks: set('The networks that its instances may use.', { default: [] }),
+  networks: set('The networks that its instances may use.', { default: [], refers: ['network'] }),
   node_groups: set('The node groups that its instances may be placed in. An empty set allows all.', {
     default: [],
   }),
   backup_targets: set('The backup targets that its members may use.', { default: [] }),
+  backup_schedules: integer('How many backup schedules it may have.', { chosen: true }),
+  backup_runs_per_day: integer('How often one of its schedules may run in a day.', { chosen: true }),
+  backup_min_keep: integer("How many of an instance's newest backups it can never prune.", { chosen: true }),
+  backup_max_keep: integer('The largest sum of the retention counts of one of its schedules.', {
+    chosen: true,
+  }),
 };
 
-function store(OP_ID: string, wanted: Project): OpInput {
+const backupLimits = (project: Values): Values =>
+  Object.fromEntries(backup_limit_names.map((key) => [key, project[`backup_${key}`] ?? undefined]));
+
+function store(OP_ID: string, wanted: Project, present: Values = {}): OpInput {
   const { name, description, networks, node_groups, backup_targets } = wanted;
   const quota = mapValues(limits, (attribute) => wanted[attribute]);
-  return { OP_ID, project_name: name, description, quota, networks, groups: node_groups, backup_targets };
+  // Only what differs is sent, because these limits need feature level 5.
+  const backup_limits = changedEntries(backupLimits(present), backupLimits(wanted), null);
+  return {
+    OP_ID,
+    project_name: name,
+    description,
+    quota,
+    networks,
+    groups: node_groups,
+    backup_targets,
+    ...(!isEmpty(backup_limits) && { backup_limits }),
+  };
 }
 
 /** Roles are revoked last, because a moment without a role would remove the tokens that depend on it. */
@@ -59,7 +80,9 @@ function grantChanges(present: Values, { name, grants = {} }: Project): OpInput[
 const actions = byJobs<Project>({
   create: (wanted) => [store('OP_PROJECT_ADD', wanted), ...grantChanges({}, wanted)],
   update: (present, wanted) => [
-    ...(changedKeys(settings, present, wanted).length > 0 ? [store('OP_PROJECT_SET_PARAMS', wanted)] : []),
+    ...(changedKeys(settings, present, wanted).length > 0
+      ? [store('OP_PROJECT_SET_PARAMS', wanted, present)]
+      : []),
     ...grantChanges(present.grants ?? {}, wanted),
   ],
   remove: ({ name }) => [{ OP_ID: 'OP_PROJECT_REMOVE', project_name: name }],
@@ -85,7 +108,7 @@ export const project: Resource<Project> = {
     ...settings,
     grants: map(
       'The role of each `user:NAME` and `group:REALM:NAME`: `viewer`, `operator` or `admin`. If it is set, all other members are removed.',
-      { chosen: true },
+      { chosen: true, refers: ['realm'] },
     ),
   },
   status: {
@@ -101,6 +124,7 @@ export const project: Resource<Project> = {
       'networks',
       'groups',
       'backup_targets',
+      'backup_limits',
       'grants',
     ];
     const row = await queryRow<Row>(session, 'project', fields, key);
@@ -112,6 +136,9 @@ export const project: Resource<Project> = {
           attribute,
           row.quota[resource as keyof Quota],
         ]),
+      ),
+      ...Object.fromEntries(
+        Object.entries(row['backup_limits'] ?? {}).map(([key, limit]) => [`backup_${key}`, limit]),
       ),
       id: String(row['uuid']),
       node_groups: row['groups'],

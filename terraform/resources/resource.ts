@@ -38,7 +38,7 @@ export interface Resource<T extends Named = Named> extends Actions<T> {
   /** Why the provider must leave the object alone for now; null if it need not. */
   whyInactive?(found: Named): string | null;
   /** Resolves with the readable attributes, and with anything else that `update` needs. */
-  read(session: Session, key: Key, with_status?: boolean): Promise<Named | null>;
+  read(session: Session, key: Key, with_status?: boolean, state?: Named): Promise<Named | null>;
 }
 
 /** Pure functions that return the opcodes of one job. */

@@ -42,7 +42,7 @@ const actions = byJobs<Group>({
 });
 
 const ruleSet = (about: string): Attribute =>
-  set(about, { default: [], normalize: (rule) => storedRules([rule]) });
+  set(about, { default: [], refers: ['firewall'], normalize: (rule) => storedRules([rule]) });
 
 export const security_group: Resource<Group> = {
   type,

@@ -31,6 +31,7 @@ export const token: Resource<Token> = {
     name: text('The name of the token.', { required: true, replaces: true }),
     rights: set('Rights such as `instance:read`, or `admin`, `operator` or `read-only`.', {
       default: [],
+      refers: ['instance', 'network'],
       replaces: true,
       normalize: (right) => expandPresets([right]),
     }),

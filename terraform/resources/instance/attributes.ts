@@ -56,6 +56,8 @@ export type Instance = Readonly<{
   slots: Readonly<Record<'disk' | 'nic', readonly Slot[]>>;
   node: string;
   is_stopped_by_drain: boolean;
+  /** The tags that an administrator has added, and that the token cannot remove. */
+  foreign_tags?: readonly string[];
 }>;
 
 /** A drain puts this tag on the guests that it stops, and starts them again afterwards. */
@@ -72,12 +74,17 @@ const device: Attributes = {
 export const attributes: Attributes = {
   id: text('The UUID.', { output: true }),
   name: text('The full name, in lower case. Only a stopped instance can be renamed.', { required: true }),
-  project: text(`${owner.about} A change moves the instance.`, { chosen: true }),
+  project: text(`${owner.about} A change moves the instance.`, { chosen: true, refers: ['project'] }),
   description: text('Free text.', { default: '' }),
-  image: text('The image that is copied to the first disk.', { chosen: true, origin: true, replaces: true }),
+  image: text('The image that is copied to the first disk.', {
+    chosen: true,
+    origin: true,
+    replaces: true,
+    refers: ['image'],
+  }),
   os: text('The OS definition that installs it. A change does not reinstall it.', { chosen: true }),
-  iso: text('An ISO of the catalog for the first CD-ROM drive.'),
-  second_iso: text('An ISO for the second drive, which cloud-init cannot use then.'),
+  iso: text('An ISO of the catalog for the first CD-ROM drive.', { refers: ['image'] }),
+  second_iso: text('An ISO for the second drive, which cloud-init cannot use then.', { refers: ['image'] }),
   memory_mib: integer('Its memory.', { chosen: true }),
   min_memory_mib: integer('The least memory that ballooning leaves it. The default is `memory_mib`.'),
   vcpus: integer('The number of virtual CPUs.', { chosen: true }),
@@ -106,7 +113,7 @@ export const attributes: Attributes = {
   ),
   nic: blocks('A network interface.', {
     ...device,
-    network: text('The name of its network.'),
+    network: text('The name of its network.', { refers: ['network'] }),
     ip: text(
       'An address, `none`, or several as in `pool+pool6`. In a network, the default is one from the pool.',
       { chosen: true, follows: 'network' },
@@ -131,8 +138,11 @@ export const attributes: Attributes = {
   }),
   node_group: text('The node group in which it is created.', { chosen: true, origin: true }),
   hypervisor: text('The hypervisor, which cannot change.', { chosen: true }),
-  hypervisor_parameters: map('Its own hypervisor parameters, such as `uefi`.', { chosen: true }),
-  os_parameters: map('Its own OS parameters.', { chosen: true }),
+  hypervisor_parameters: map('Its own hypervisor parameters, such as `uefi`.', {
+    chosen: true,
+    shared: true,
+  }),
+  os_parameters: map('Its own OS parameters.', { chosen: true, shared: true }),
 };
 
 export const status: Attributes = {

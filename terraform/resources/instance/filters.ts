@@ -20,7 +20,10 @@ const spellingOf =
     String(parseFilterParams({ [key]: value })[key]);
 
 export const filter_attributes: Attributes = {
-  firewall: set('The names of its security groups, in addition to those of its network.', traits),
+  firewall: set('The names of its security groups, in addition to those of its network.', {
+    ...traits,
+    refers: ['firewall'],
+  }),
   source_check: text(
     'Whether the guest may send only from its own addresses: `true`, `false`, or `"default"` to follow the network.',
     { ...traits, normalize: spellingOf('source_check') },

@@ -9,7 +9,7 @@ import {
 } from '../../../src/config/instances/os-parameters.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import type { Values } from '../../model/attributes.ts';
-import { changedEntries, isEmpty } from '../../model/compare.ts';
+import { changedEntries, isEmpty, missingFrom } from '../../model/compare.ts';
 import { projectParam } from '../ownership.ts';
 import { tagChanges } from '../resource.ts';
 import { drain_tag, type Instance, isRuleTag, rule_prefix } from './attributes.ts';
@@ -117,7 +117,12 @@ export function changes(present: Instance, wanted: Instance): OpInput[] {
     !isEmpty(settings) && op('SET_PARAMS', settings),
     differs('disk_template') && op('SET_PARAMS', { disk_template: wanted.disk_template }),
     Boolean(wanted.project) && move,
-    ...tagChanges('instance', present.id, present_tags, tagsOf(wanted)),
+    ...tagChanges(
+      'instance',
+      present.id,
+      present_tags,
+      missingFrom(present.foreign_tags ?? [], tagsOf(wanted)),
+    ),
     differs('name') && op('RENAME', { new_name: wanted.name }),
     !present.running && wanted.running && op('STARTUP'),
   ].filter((each) => each !== false);

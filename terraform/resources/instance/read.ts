@@ -11,14 +11,15 @@ import {
 } from '../../../src/config/instances/os-parameters.ts';
 import type { Params } from '../../../src/config/model.ts';
 import { type Key, queryRow } from '../../cluster/query.ts';
-import type { Session } from '../../cluster/session.ts';
+import { ownProject, type Session } from '../../cluster/session.ts';
 import { mapValues, type Values } from '../../model/attributes.ts';
+import { missingFrom } from '../../model/compare.ts';
 import type { Named } from '../resource.ts';
-import { drain_tag, isRuleTag, rule_prefix, type Slot } from './attributes.ts';
+import { drain_tag, type Instance, isRuleTag, rule_prefix, type Slot } from './attributes.ts';
 import { readFilter } from './filters.ts';
 
 const texts = ['uuid', 'name', 'description', 'os', 'admin_state', 'disk_template', 'hypervisor'] as const;
-const place = ['project', 'pnode', 'pnode.group', 'addresses', 'site_role'] as const;
+const place = ['project', 'pnode', 'pnode.group', 'addresses', 'site_role', 'reserved_tags'] as const;
 /** The node has to fetch these from the leader. */
 const live = ['status', 'guest_addresses'] as const;
 const numbers = ['be/maxmem', 'be/minmem', 'be/vcpus'] as const;
@@ -73,9 +74,24 @@ function systemOf({ os, custom_osparams: own }: Row): Values {
   };
 }
 
-export async function readInstance(session: Session, key: Key, with_status = false): Promise<Named | null> {
+/** A member cannot remove the tags that an administrator has added, so they stay out of the state unless it has them. */
+function foreignTags(session: Session, row: Row, state: Values = {}): readonly string[] {
+  if (!ownProject(session)) return [];
+  const { tags = [], placement_rules = [] } = state as Partial<Instance>;
+  const known = [drain_tag, ...tags, ...placement_rules.map((rule) => rule_prefix + rule)];
+  return missingFrom(known, (row.reserved_tags as string[] | null) ?? []);
+}
+
+export async function readInstance(
+  session: Session,
+  key: Key,
+  with_status = false,
+  state?: Named,
+): Promise<Named | null> {
   const row = await queryRow<Row>(session, 'instance', with_status ? [...fields, ...live] : fields, key);
   if (row === null) return null;
+  const foreign_tags = with_status ? [] : foreignTags(session, row, state);
+  const tags = missingFrom(foreign_tags, row.tags);
   const is_stopped_by_drain = row.tags.includes(drain_tag);
   return {
     ...row,
@@ -88,8 +104,9 @@ export async function readInstance(session: Session, key: Key, with_status = fal
     vcpus: row['be/vcpus'],
     running: row.admin_state === 'up' || is_stopped_by_drain,
     is_stopped_by_drain,
-    tags: row.tags.filter((tag) => tag !== drain_tag && !isRuleTag(tag)),
-    placement_rules: row.tags.filter(isRuleTag).map((tag) => tag.slice(rule_prefix.length)),
+    foreign_tags,
+    tags: tags.filter((tag) => tag !== drain_tag && !isRuleTag(tag)),
+    placement_rules: tags.filter(isRuleTag).map((tag) => tag.slice(rule_prefix.length)),
     hypervisor_parameters: mapValues(row.custom_hvparams, String),
     node: row.pnode,
     node_group: row['pnode.group'],
