@@ -10,8 +10,8 @@ import { attachmentOf, preferredAddress } from '../../../../config/networks/way-
 import { fillOsParams, fillPrivateOsParams, paramsOfDisk } from '../../../../config/params.ts';
 import { normalizeName } from '../../../../config/validate.ts';
 import { findNamedInstance } from '../../../../ops/engine/full-names.ts';
-import { canMigrate } from '../../../../ops/planning/can-migrate.ts';
 import { isControlTag } from '../../../../ops/members/setting-rules.ts';
+import { canMigrate } from '../../../../ops/planning/can-migrate.ts';
 import { replicationStateOf } from '../../../local/sites/status/replication-state.ts';
 import { silentSince } from '../condition.ts';
 import { alias, type Field, field, itemFields } from '../field.ts';

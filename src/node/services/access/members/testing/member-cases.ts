@@ -114,7 +114,15 @@ export const member_cases: readonly (readonly [OpInput, ...OpInput[]])[] = [
   [onOwn('BACKUP_DELETE', { ...backup, ids: [id] })],
   [onOwn('BACKUP_VERIFY', { ...copy, boot: true, boot_timeout: 5 })],
   [onOwn('BACKUP_RESTORE', { ...backup, id })],
-  [onOwn('BACKUP_RESTORE', { ...copy, new_name: 'new', no_nics: true, new_addresses: true, project: 'shop' })],
+  [
+    onOwn('BACKUP_RESTORE', {
+      ...copy,
+      new_name: 'new',
+      no_nics: true,
+      new_addresses: true,
+      project: 'shop',
+    }),
+  ],
   [
     {
       OP_ID: 'OP_IMAGE_ADD',

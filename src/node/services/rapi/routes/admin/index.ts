@@ -1,5 +1,6 @@
 /** The routes that only administrators may use, even to read. Their methods check what the caller may grant. */
 
+import { includesRole } from '../../../../../config/projects/roles.ts';
 import { HttpError } from '../../../../base/api/http-error.ts';
 import { maySeeSecrets } from '../../redacted-methods.ts';
 import { isDict, type RapiRequest } from '../../request.ts';
@@ -24,18 +25,20 @@ function logChange({ method, path }: Resource, request: RapiRequest): void {
   });
 }
 
-/** Their methods limit the admin of a project to that project. */
+/** Their methods limit the members of a project to that project. */
 const of_projects: readonly Resource[] = [...token_resources, audit_resource];
 
 function forAdministrators(resource: Resource): Resource {
   const by_role = of_projects.includes(resource);
+  const needed = token_resources.includes(resource) ? 'operator' : 'admin';
   return {
     ...resource,
     access: 'write',
-    about: `${resource.about} (needs \`cluster:modify\`${by_role ? ', or the role admin in a project' : ''})`,
+    about: `${resource.about} (needs \`cluster:modify\`${by_role ? `, or the role ${needed} in a project` : ''})`,
     async answer(request, cluster) {
       const { caller, setHeader } = request.access;
-      const has_role = by_role && [...(caller?.roles?.values() ?? [])].includes('admin');
+      const has_role =
+        by_role && [...(caller?.roles?.values() ?? [])].some((role) => includesRole(role, needed));
       if (!has_role && !maySeeSecrets(caller?.rights ?? []))
         throw new HttpError(
           403,
