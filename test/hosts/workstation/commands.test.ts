@@ -23,6 +23,7 @@ const accidents: readonly (readonly [RegExp, string])[] = [
   [/\b\d+(\.\d+)? ?(m?s|[KMG]iB\/s)\b/g, 'MEASURED'],
   [/\b(jobs?( info| watch)?) \d+/gi, '$1 ID'],
   [/(?<=epoch )\d+|(?<=ovf-import-)\w+/g, 'N'],
+  [/^Leader(: .*, term \d+|ship transferred; the new leader is not known yet\.)$/gm, 'NEW LEADER'],
   [/-way[ab]\b/g, '-WAY'],
 ];
 
