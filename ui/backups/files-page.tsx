@@ -28,8 +28,8 @@ function columnsOf(place: Place): readonly Column<Entry>[] {
     (opens(entry) || entry.type === 'file') && (
       <a
         class="button small"
-        download
-        aria-label={`Download ${entry.name}`}
+        download={entry.name}
+        aria-label={`Download ${opens(entry) ? 'as tar: ' : ''}${entry.name}`}
         href={`/skein/v1/backup-file?${new URLSearchParams({ ...place, path: pathOf(entry) })}`}
       >
         {opens(entry) ? 'Download as tar' : 'Download'}
