@@ -51,7 +51,7 @@ async function followLog(
   const duration_ms = duration === undefined ? Infinity : 1000 * parseDuration(duration, '--duration');
   let page = await session.call('firewall.log', { instance });
   if (!page.watching) throw new CliError(page.warnings.join('; '), `skein instance info ${instance}`);
-  const end_ms = terminal.now_ms() + duration_ms;
+  const end_ms = performance.now() + duration_ms;
   for (let previous: typeof page | undefined; ; ) {
     if (page.watching && !previous?.watching)
       terminal.err(
@@ -64,7 +64,7 @@ async function followLog(
     session.printLines(
       page.packets.map((packet) => (session.globals.json ? JSON.stringify(packet) : lineOf(packet))),
     );
-    if (terminal.now_ms() >= end_ms) return;
+    if (performance.now() >= end_ms) return;
     await sleep(poll_interval_ms);
     previous = page;
     page = await session.callAgain('firewall.log', { instance, cursor: page.cursor });
