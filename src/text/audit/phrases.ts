@@ -207,7 +207,7 @@ const methods = {
   'user.set': 'change {user:name}',
 };
 
-/** The requests that call no method. */
+/** The requests that call no recorded method. */
 const requests = {
   login: 'log in',
   logout: 'log out',
@@ -216,6 +216,7 @@ const requests = {
   'console.serial': 'open the serial console of {instance:instance}',
   'console.vnc': 'open the screen of {instance:instance}',
   'console.spice': 'download the SPICE file of {instance:instance}',
+  'POST /skein/v1/calls/{method}': 'call {API method:method}',
   'PUT /skein/v1/session/password': 'change their password',
   'PUT /skein/v1/session/totp': 'enable their one-time codes',
   'DELETE /skein/v1/session/totp': 'disable their one-time codes',
