@@ -1,4 +1,5 @@
 /** Parameters about the objects of an owner for any method, generated from its schema. */
+import type { ZodObject } from 'zod';
 import { api_methods } from '../../../src/node/services/api/api-methods.ts';
 import { query_kinds } from '../../../src/node/services/query/fields/index.ts';
 import type { Owner } from './world.ts';
@@ -7,10 +8,10 @@ import type { Owner } from './world.ts';
 export function paramsFor(method: string, { name, instance, job, upload }: Owner): readonly object[] {
   if (method === 'query')
     return query_kinds.flatMap((resource) => {
-      const object = { instance, job: String(job) }[resource] ?? name;
+      const object = resource === 'instance' ? instance : resource === 'job' ? String(job) : name;
       return [{ resource }, { resource, names: [object] }, { resource, names: [`${object}*`], stale: true }];
     });
-  const values = {
+  const values: Record<string, unknown> = {
     ...{ instance, job, id: upload, project: name, target: name, group: name, object: instance, user: name },
     ...{
       name: method === 'usage.history' ? instance : name,
@@ -23,7 +24,7 @@ export function paramsFor(method: string, { name, instance, job, upload }: Owner
     ...{ attach: true, check: true, archived: true, targets_only: true, os: true, brief: false },
     jobs: [{ ops: [{ OP_ID: 'OP_INSTANCE_SHUTDOWN', instance_name: instance }] }],
   };
-  const { shape = {} } = api_methods[method].params;
+  const { shape = {} } = api_methods[method as keyof typeof api_methods].params as ZodObject;
   const known = Object.keys(shape).filter((key) => key in values);
   const required = known.filter((key) => !shape[key].safeParse(undefined).success);
   const optional = known.filter((key) => !required.includes(key));
