@@ -56,6 +56,8 @@ type Verdicts = Readonly<Record<string, string>>;
 
 const variants: Readonly<Record<string, object>> = {
   reader,
+  script: { settings: { challenge: { type: 'dns-01' } } },
+  http: { settings: { challenge: { type: 'http-01' } } },
   urgent: { jobs: [{ ops: [], priority: -1 }] },
   dependent: { jobs: [{ ops: [], depends: [{ job: 1, states: [] }] }] },
   all: { instance: undefined },
@@ -84,24 +86,24 @@ const variants: Readonly<Record<string, object>> = {
 };
 
 const methods: Verdicts = {
-  nobody: `acme.disable acme.enable acme.renew acme.status
-    agent.stop alert.list cluster.capacity cluster.follow cluster.info cluster.init cluster.join
-    backup.browse backup.extract site.add site.join site.remove site.set
-    cluster.leave cluster.recover config.get filter.list ha.arm ha.disarm ha.lift-brake ha.status host.check
-    instance.console instance.console-log instance.dry-start job.archive job.autoarchive job.priority
-    node.command node.copy-file node.report node.vouch node.vouch-look placement.cluster queue.drain queue.info
-    raft.status raft.transfer recover.look recover.word status test.crash test.flush test.propose
+  nobody: `acme.enable+script agent.stop cluster.follow cluster.init cluster.join site.add site.join
+    cluster.leave cluster.recover host.check instance.console instance.console-log instance.dry-start
+    node.command node.copy-file recover.look recover.word test.crash test.flush test.propose
     realm.add realm.grant realm.list realm.remove realm.revoke realm.set realm.test
-    config-backup.list config-backup.restore config-backup.set token.create user.totp-offer unknown constructor`,
+    config-backup.restore token.create unknown constructor`,
   'admin*': 'api-token.add+reader',
-  admin: 'api-token.remove+reader user.add+reader user.remove+reader user.set+reader',
+  admin: `api-token.remove+reader user.add+reader user.remove+reader user.set+reader
+    alert.list backup.browse backup.extract config.get node.report`,
   'admin* reader* planner* shop*': 'backup.list instance.consoles instance.why',
   'admin reader planner': 'balance.plan evacuation.plan ha.history ha.what-if maintenance.plan',
   'admin reader planner* nodes* jobs* shop* bank*': 'events',
-  'admin reader': 'firewall.check firewall.status query site.status storage.pools',
+  'admin reader': `firewall.check firewall.status query site.status storage.pools
+    cluster.capacity ha.status placement.cluster raft.status status`,
   'admin cluster': `filter.delete filter.set job.hold upload.append upload.create upload.get upload.list upload.remove
     alert.target-add alert.target-list alert.target-remove alert.target-set alert.test api-token.list node.log
-    token.list token.revoke user.list audit.list`,
+    token.list token.revoke user.list audit.list acme.disable acme.enable+http acme.renew site.remove site.set
+    ha.arm ha.disarm ha.lift-brake job.archive job.autoarchive job.priority node.vouch node.vouch-look queue.drain
+    raft.transfer config-backup.list config-backup.set user.totp-offer`,
   'admin* reader* info*': 'health',
   'admin* shop* bank* editor* cloner* renamer*': 'instance.choices',
   'admin jobs': 'job.cancel',
@@ -115,7 +117,8 @@ const methods: Verdicts = {
   'admin* cluster*': 'submit+urgent',
   'admin* reader* jobs*': 'submit+dependent',
   'admin* reader* planner*': 'backup.list+all',
-  'admin reader info': 'backup-target.check backup-target.list query+cluster site.list',
+  'admin reader info': `backup-target.check backup-target.list query+cluster site.list
+    acme.status cluster.info filter.list queue.info`,
 };
 
 const resources: Verdicts = {

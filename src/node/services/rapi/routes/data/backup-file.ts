@@ -62,7 +62,12 @@ async function respond(request: RapiRequest, cluster: ClusterApi, response: Serv
       if (socket) offered.resolve(socket);
       if (begins) announced.resolve(begins);
     });
-    const [{ size_bytes }, sent_bytes] = await Promise.all([extraction, forward()]);
+    // This has no effect after an offer. Without one, the download would wait forever.
+    const extracted = extraction.then((result) => {
+      offered.reject(new Error('the extraction ended without data'));
+      return result;
+    });
+    const [{ size_bytes }, sent_bytes] = await Promise.all([extracted, forward()]);
     if (sent_bytes !== size_bytes) throw new Error(`only ${sent_bytes} of ${size_bytes} bytes were sent`);
   } catch (error) {
     // With the usual 502, a client would have every other node copy the backup too.
