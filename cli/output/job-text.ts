@@ -28,6 +28,8 @@ export function opAdvice(op: JobOp, job: number): string {
     return 'skein group info to see the instance policy, or --ignore-ipolicy';
   const [, project] = /^project (\S+) would exceed its quota/.exec(message) ?? [];
   if (project !== undefined) return `skein project info ${project}`;
+  if (message.endsWith('must be fenced before a removal'))
+    return 'wait for the node, or have an administrator run skein node confirm-off';
   // The message already names a command to run.
   if (/\bskein [a-z]+ [a-z]|`instance [a-z]/.test(message)) return '';
   switch (code) {

@@ -3,6 +3,7 @@
  * bar and the time left. Ctrl-C detaches: the job keeps running.
  */
 
+import { withNames } from '../../src/config/jobs/reason-trail.ts';
 import type { Job } from '../../src/config/model.ts';
 import type { JobEvent } from '../../src/node/base/api/api-data.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
@@ -172,7 +173,8 @@ export async function followJob(
 }
 
 /** Prints how a job ended; its exit status. `quiet` says nothing of success. */
-export function reportEnd(session: Session, job: Job, quiet: boolean): ExitStatus {
+export function reportEnd(session: Session, stored: Job, quiet: boolean): ExitStatus {
+  const job = withNames(stored);
   if (job.status === 'success') {
     const why = job.ops.flatMap(({ result }) => (result as { restarted?: string } | null)?.restarted ?? []);
     if (why.length > 0) {

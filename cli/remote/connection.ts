@@ -97,9 +97,10 @@ export class RemoteConnection {
       failures.some((one) => one.code === code),
     );
     const reasons = failures.map(({ message }) => message).join('; ');
-    const next = /certificate/.test(reasons)
+    const of_ca = this.settings.name
       ? 'skein remote fingerprint on a host; if the CA was replaced, remove the remote and add it again'
-      : 'check the network, or run skein status on a host';
+      : 'skein remote fingerprint --pem on a host, and name a file with its output in SKEIN_CA_FILE';
+    const next = /certificate/.test(reasons) ? of_ca : 'check the network, or run skein status on a host';
     throw new ApiCallError(worst ?? 'unavailable', `no node of the cluster can answer (${reasons})`, next);
   }
 

@@ -190,6 +190,24 @@ async function info(session: Session, given: string | undefined): Promise<void> 
   ]);
 }
 
+/** Users compare this with what the network shows them, so it comes from the configuration. */
+async function ownAuthority(session: Session): Promise<string> {
+  const { rapi_authority, rapi_pem } = (await session.call('config.get', {})).cluster;
+  if (rapi_authority && rapi_pem === undefined) return rapi_authority;
+  throw new CliError('the cluster does not use a CA of its own', 'skein remote fingerprint localhost');
+}
+
+async function printAuthority(
+  session: Session,
+  address: string | undefined,
+  { pem }: { readonly pem?: boolean },
+): Promise<void> {
+  const ca =
+    address === undefined ? await ownAuthority(session) : (await fetchAuthority(httpsUrl(address))).ca;
+  if (session.globals.json) session.printJson({ fingerprint: fingerprintOf(ca), ca });
+  else session.print(pem ? ca.trim() : fingerprintOf(ca));
+}
+
 const addLoginOptions = (command: Command): Command =>
   command
     .option('--user <name>', 'log in with a password, which is asked for or read from standard input')
@@ -252,20 +270,8 @@ export const register: Register = (program, plainWrap) => {
     .argument('<remote>')
     .action(wrap(remove));
   command('fingerprint', 'skein remote fingerprint')
-    .description('print the fingerprint of the CA that a node shows')
-    .argument('[url]', 'the address of the node (default: this host)')
-    .action(
-      wrap(async (session, address: string | undefined) => {
-        const fingerprint = fingerprintOf(
-          (await fetchAuthority(httpsUrl(address ?? (await ownAddress(session))))).ca,
-        );
-        if (session.globals.json) session.printJson({ fingerprint });
-        else session.print(fingerprint);
-      }),
-    );
+    .description('print the fingerprint of the cluster’s CA, for the users of `remote add`')
+    .argument('[url]', 'print that of the CA which this server shows, without verifying it')
+    .option('--pem', 'print the certificate instead, for SKEIN_CA_FILE')
+    .action(wrap(printAuthority));
 };
-
-async function ownAddress(session: Session): Promise<string> {
-  const { name } = await session.call('status', {});
-  return String((await session.queryOne('node', name))['pip']);
-}

@@ -28,7 +28,9 @@ async function start(t) {
         node.seen.push(`${request.headers.authorization} ${await text(request)}`);
         if (node.fault) return node.fault(response);
         response.setHeader('skein-nodes', nodes.map(({ address }) => address).join(','));
-        response.end(`${JSON.stringify({ result: { jobs: [7] }, cluster_name: 'prod', expires: null })}\n`);
+        response.end(
+          `${JSON.stringify({ result: { jobs: [7], index: 41 }, cluster_name: 'prod', expires: null })}\n`,
+        );
       },
     );
     await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -88,6 +90,17 @@ test('a change that is no job is not repeated, but the next command avoids the n
   assert.match((await revoke()).err, /check whether the command took effect/);
   assert.deepEqual(nodes[2].seen, []);
   assert.equal((await revoke()).status, 0);
+});
+
+test('watch continues where it began if its node dies before the first event', async (t) => {
+  const { nodes, run, logIn } = await start(t);
+  await logIn();
+  nodes[0].fault = (response) =>
+    response.req.url.endsWith('/events')
+      ? faults['dies in its answer'](response)
+      : response.end('{"result":{"index":40}}\n');
+  await run('--remote prod watch');
+  assert.deepEqual(nodes[2].seen, ['Bearer secret {"since":40}']);
 });
 
 test('the provider uses the nodes and the login of a remote, and no token of the environment', async (t) => {

@@ -61,14 +61,7 @@ test(
         120_000,
       );
 
-    const on_n2 = hostArgv(lab.node('n2'), [
-      join(packageRoot(), 'bin/skein'),
-      '--socket',
-      lab.node('n2').socket,
-      'remote',
-      'fingerprint',
-    ]);
-    const { stdout: fingerprint } = await run(on_n2[0], on_n2.slice(1));
+    const fingerprint = await onHost('remote fingerprint');
     const add = `remote add prod ${lab.node('n1').address} --fingerprint ${fingerprint.trim()}`;
     await admin(
       `${add} --token-file -`,
@@ -119,7 +112,8 @@ test(
     await labPowerOff(lab, 'n1');
     await waitUntil(() => /reconnecting/.test(terminal.text), 'the console to notice');
     await consoleAnswers();
-    for (const { ended } of shutdowns) assert.match((await ended).stderr, /job \d+ succeeded/);
+    for (const { ended } of shutdowns)
+      assert.match((await ended).stderr, / (shop1|web2) \(job \d+ succeeded/);
     assert.deepEqual(await statuses(), ['success', 'success']);
     await terminal.ended;
     await shows(admin, /web1 +running +n2 +behind on n1/);
@@ -127,6 +121,8 @@ test(
     await waitUntil(() => /success INSTANCE_SHUTDOWN/.test(watch.text), 'the events to continue');
     assert.match(await alice('instance console --log shop1'), /D/);
     await alice('instance start shop1');
+    assert.match(await alice('job list'), /STARTUP\(shop1\)/);
+    assert.match(await alice('audit --sentences'), /shop1/);
     assert.match(await alice('instance why shop1'), /shop1/);
 
     await labPowerOn(lab, 'n1');

@@ -47,7 +47,7 @@ export function registerInstanceShow(parent: Command, wrap: Wrap): void {
           const where = change.from === '' ? change.to : `${change.from} -> ${change.to}`;
           session.print(`${formatTime(change.time)} epoch ${change.epoch} ${where}`);
           const { kind, text } = change.evidence;
-          session.printLines(dumpLines(`${evidenceTerm(kind)}: ${evidenceText(text)}`, 2));
+          session.printLines(dumpLines(`${evidenceTerm(kind)}${text && `: ${evidenceText(text)}`}`, 2));
         }
       }),
     );

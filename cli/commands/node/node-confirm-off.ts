@@ -56,7 +56,9 @@ export async function confirmOffCommand(
 ): Promise<ExitStatus> {
   const preview = await session.call('node.vouch-look', { node });
   await confirm(session, lossOf(preview), options.yes === true || options.force === true);
-  const by = options.by ?? typist(session.terminal);
+  // The cluster records the login of a remote caller, whatever it is told.
+  const login = await session.remote?.json<{ kind: string; name: string }>('GET', '/skein/v1/session');
+  const by = login ? `${login.kind} ${login.name}` : (options.by ?? typist(session.terminal));
   const { horizon_ms } = await session.call('node.vouch', {
     node: preview.name,
     boot: preview.boot,

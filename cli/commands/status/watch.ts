@@ -21,6 +21,11 @@ export function eventLine(event: ClusterEvent): string {
 
 async function follow(session: Session, since: number, state: { readonly ended: boolean }): Promise<void> {
   let next = since;
+  // If the node dies before the first event, another one must know where to continue. Every caller may query jobs.
+  if (since === 0 && session.remote)
+    next = (
+      await session.call('query2', { what: 'job', fields: ['id'], filter: ['==', 'status', 'running'] })
+    ).index;
   for (let attempt = 0; !state.ended; attempt++) {
     try {
       const onEvent = (value: unknown): void => {

@@ -41,3 +41,26 @@ export function submitterOf(reason: ReasonTrail): string {
   // The name of a token or a user is followed by its UUID.
   return `${source.slice('skein:'.length)} ${source === local_source ? text : text.split(' ')[0]}`;
 }
+
+/** The source of the line that has the UUID and the name of the job's object. */
+export const name_source = 'skein:object';
+
+/** The name that the job's object had when the job was submitted, by its UUID. */
+export function recordedNames({
+  reason,
+}: {
+  readonly reason: ReasonTrail;
+}): Readonly<Record<string, string>> {
+  const [, uuid, name] =
+    /^([\da-f-]{36}) (.+)$/.exec(reason.findLast(([source]) => source === name_source)?.[1] ?? '') ?? [];
+  return uuid && name ? { [uuid]: name } : {};
+}
+
+/** For display only. The check of rights has replaced the name that the user gave with a UUID, and this puts it back. */
+export function withNames<T extends SubmittedJob & { readonly reason: ReasonTrail }>(job: T): T {
+  const [[uuid, name] = []] = Object.entries(recordedNames(job));
+  if (name === undefined) return job;
+  const named = (input: object): object =>
+    Object.fromEntries(Object.entries(input).map(([key, value]) => [key, value === uuid ? name : value]));
+  return { ...job, ops: job.ops.map((op) => ({ ...op, input: named(op.input) })) };
+}

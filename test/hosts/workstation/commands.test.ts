@@ -123,7 +123,7 @@ describe('commands from a workstation', { skip: process.getuid?.() !== 0 && 'nee
     await succeed(admin, 'instance add -t sharedfile -s 16 --no-install --no-nics -B memory=128 own');
     const job = await succeed(admin, 'backup create --submit own');
     const readings = `job watch ${job}, job info ${job}, job why ${job}, job list, list, instance info own, instance why own,
-      instance list-parameters kvm, backup list, backup info own, backup target list, snapshot list, disk list, image info,
+      instance list-parameters kvm, backup list, backup info own, backup target list, backup schedule list, snapshot list, disk list, image info,
       network list, network info lan, group list, project list, project info shop, top --once, watch --seconds 1, __complete instance`;
     const reading = await play(
       { name: 'viewer', clusters: { main: viewer } },

@@ -1,6 +1,7 @@
 /** The objects that jobs are about. Unlike Ganeti's summaries, this covers every kind of object. Pure. */
 
 import type { StateView } from '../../../config/api.ts';
+import { name_source } from '../../../config/jobs/reason-trail.ts';
 import type { Job, OpInput } from '../../../config/model.ts';
 
 /** The first of these parameters that an opcode has names its object. */
@@ -22,7 +23,6 @@ const subject_params = [
   'name',
 ] as const;
 
-const name_source = 'skein:object';
 const named_tables = ['instances', 'nodes', 'networks', 'groups'] as const;
 
 export function subjectOf(input: OpInput): string | null {
@@ -38,11 +38,4 @@ export function nameEntry(state: StateView, input: OpInput | undefined, time_ns:
   const uuid = (input && subjectOf(input)) ?? '';
   const found = named_tables.map((table) => state.get(table, uuid)).find(Boolean);
   return found ? [[name_source, `${uuid} ${found.name}`, time_ns]] : [];
-}
-
-/** The name that the job's object had when the job was submitted, by its UUID. */
-export function recordedNames({ reason }: Job): Readonly<Record<string, string>> {
-  const [, uuid, name] =
-    /^([\da-f-]{36}) (.+)$/.exec(reason.findLast(([source]) => source === name_source)?.[1] ?? '') ?? [];
-  return uuid && name ? { [uuid]: name } : {};
 }

@@ -1,5 +1,6 @@
 /** One-line descriptions of jobs, for lists and events. */
 
+import { withNames } from '../../../config/jobs/reason-trail.ts';
 import type { Job, OpInput } from '../../../config/model.ts';
 
 /** The first of these parameters that an opcode has says what it is about. */
@@ -21,5 +22,7 @@ export function opSummary(input: OpInput): string {
 }
 
 export function jobSummary(job: Job): string {
-  return job.ops.map(({ input }) => opSummary(input)).join(',');
+  return withNames(job)
+    .ops.map(({ input }) => opSummary(input))
+    .join(',');
 }

@@ -92,7 +92,7 @@ const methods: Verdicts = {
     realm.add realm.grant realm.list realm.remove realm.revoke realm.set realm.test
     config-backup.restore token.create unknown constructor`,
   'admin*': 'api-token.add+reader',
-  admin: `api-token.remove+reader user.add+reader user.remove+reader user.set+reader
+  admin: `api-token.remove+reader user.add+reader user.remove+reader user.set+reader user.totp-offer+reader
     alert.list backup.browse backup.extract config.get node.report`,
   'admin* reader* planner* shop*': 'backup.list instance.consoles instance.why',
   'admin reader planner': 'balance.plan evacuation.plan ha.history ha.what-if maintenance.plan',
@@ -103,7 +103,7 @@ const methods: Verdicts = {
     alert.target-add alert.target-list alert.target-remove alert.target-set alert.test api-token.list node.log
     token.list token.revoke user.list audit.list acme.disable acme.enable+http acme.renew site.remove site.set
     ha.arm ha.disarm ha.lift-brake job.archive job.autoarchive job.priority node.vouch node.vouch-look queue.drain
-    raft.transfer config-backup.list config-backup.set user.totp-offer`,
+    raft.transfer config-backup.list config-backup.set`,
   'admin* reader* info*': 'health',
   'admin* shop* bank* editor* cloner* renamer*': 'instance.choices',
   'admin jobs': 'job.cancel',

@@ -7,7 +7,6 @@ import type { Command } from '../../../../config/commands.ts';
 import { isValidNow } from '../../../../config/lifetimes/lifetime.ts';
 import type { TotpOffer, UserRow } from '../../../base/api/api-data.ts';
 import { ApiFailure, toApiError } from '../../../base/api/api-server.ts';
-import { modifiesCluster } from '../../../base/api/bearer.ts';
 import { propose } from '../../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../../base/api/method.ts';
 import { readState } from '../../../base/api/read-state.ts';
@@ -95,7 +94,7 @@ export const user_methods = {
   }),
   'user.totp-offer': clusterMethod({
     params: named,
-    access: modifiesCluster,
+    access: changesUser,
     async run(member, { name }): Promise<TotpOffer> {
       await readState(member, false);
       if (!member.state.get('users', name))

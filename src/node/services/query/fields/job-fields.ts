@@ -1,13 +1,18 @@
 /** Fields of jobs, and of the locks that they hold. */
 
 import type { StateView } from '../../../../config/api.ts';
-import { opcodeReasons, submitterOf } from '../../../../config/jobs/reason-trail.ts';
+import {
+  opcodeReasons,
+  recordedNames,
+  submitterOf,
+  withNames,
+} from '../../../../config/jobs/reason-trail.ts';
 import { withoutSecrets } from '../../../../config/jobs/secrets.ts';
 import { jobKey } from '../../../../config/keys.ts';
 import type { Job, JobOp, OpInput } from '../../../../config/model.ts';
 import { projectByUuid } from '../../../../ops/members/scope.ts';
 import { redactUrls } from '../../../../text/redact.ts';
-import { recordedNames, subjectOf } from '../../../base/api/job-subjects.ts';
+import { subjectOf } from '../../../base/api/job-subjects.ts';
 import { opSummary } from '../../../base/api/job-summary.ts';
 import { type Field, field } from '../field.ts';
 import { createResource, type Resource } from '../resource.ts';
@@ -66,12 +71,8 @@ export function withProjectName(state: StateView, job: JobRow): JobRow {
 export const job_fields: readonly Field<JobRow>[] = [
   field('id', 'ID', 'number', 'Job ID', ({ id }) => id),
   field('status', 'Status', 'text', 'Job status', ({ status }) => status),
-  field(
-    'summary',
-    'Summary',
-    'other',
-    'List of per-opcode summaries',
-    ofOps(({ input }) => summaryOf(input)),
+  field('summary', 'Summary', 'other', 'List of per-opcode summaries', (job) =>
+    withNames(job).ops.map(({ input }) => summaryOf(input)),
   ),
   field('priority', 'Priority', 'number', 'Current job priority (19 to -20)', priority),
   field('archived', 'Archived', 'bool', 'Whether job is archived', ({ archived }) => archived === true),

@@ -9,6 +9,7 @@ import { HttpError } from '../../../base/api/http-error.ts';
 import type { ApiMethods } from '../../api/api-types.ts';
 import { plainRows } from '../../query/query.ts';
 import { type ClusterApi, toHttpError } from '../cluster-api.ts';
+import { maySeeSecrets } from '../redacted-methods.ts';
 import { type Dict, dictBody, type RapiRequest } from '../request.ts';
 import { changes, type Resource } from '../resource.ts';
 import { checkParams, type MethodName, offeredMethod } from './offered-methods.ts';
@@ -40,6 +41,8 @@ function withFixedParams(method: MethodName, params: Dict, { access, request_id 
     return remoteSubmission(access.client ?? '', params as ApiMethods['submit']['params']);
   if (method === 'api-token.add') return { ...params, request_id };
   if (method === 'realm.set') return { ...params, is_remote: 'url' in Object(params['settings']) };
+  if (method === 'audit.list' && access.caller?.roles?.size === 1 && !maySeeSecrets(access.caller.rights))
+    return { project: [...access.caller.roles.keys()][0], ...params };
   if (method === 'node.vouch') return { ...params, by: `${access.caller?.kind} ${access.caller?.name}` };
   return params;
 }
