@@ -255,12 +255,12 @@ const changes = `
   token info probe
   token remove probe
 
-  alert target add chat --webhook http://127.0.0.1:$PORT/ --min-severity critical
-  alert target modify chat --format teams
-  alert target list
-  alert target info chat
-  alert test chat
-  alert target remove chat
+  @east alert target add chat --webhook http://127.0.0.1:$PORT/ --min-severity critical
+  @east alert target modify chat --format teams
+  @east alert target list
+  @east alert target info chat
+  @east alert test chat
+  @east alert target remove chat
 
   repair suspend node n3
   repair resume node n3
