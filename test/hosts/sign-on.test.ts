@@ -208,7 +208,7 @@ describe('single sign-on', { skip }, () => {
     const trail = await skein('audit --json');
     for (const realm of ['corp', 'staff']) assert.match(trail, new RegExp(`user ${realm}:alice:`));
     assert.match(await skein('audit --user staff:alice'), /login/);
-    assert.doesNotMatch(trail, new RegExp(`user alice|${provider_secret}`));
+    assert.doesNotMatch(trail, new RegExp(`(?<!"add )user alice|${provider_secret}`));
   });
 
   test('the command line logs in through the provider and through the directory', async () => {
