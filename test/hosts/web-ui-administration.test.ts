@@ -189,7 +189,11 @@ describe('administration in the web interface', { skip: no_browser }, () => {
       await openSettings(page, tab);
       await audit(tab);
     }
-    assert.deepEqual(await page.locator('.tabs a').allInnerTexts(), ['Cluster', 'High availability']);
+    assert.deepEqual(await page.locator('.tabs a').allInnerTexts(), [
+      'Cluster',
+      'High availability',
+      'Instance policy',
+    ]);
   });
 
   test('axe has no serious finding, and no page had an error', () => {
