@@ -21,7 +21,14 @@ export function targetWithSpace({ dice, site, model }: Walk): string {
 
 /** Runs a job that backs up each source once. A fault may end it before or after a backup is complete. */
 async function backUpAll(walk: Walk, op: OpInput, target: string, sources: readonly Source[]): Promise<void> {
-  await addNewBackups(walk, target, sources, await walk.job(op));
+  const cuts_power = walk.fault !== null && walk.fault.kind !== 'kill';
+  const has_succeeded = await walk.job(op);
+  await addNewBackups(walk, target, sources, has_succeeded);
+  if (has_succeeded || !cuts_power) return;
+  // A lost host cannot remove its unfinished file, so the next backup must do that.
+  await walk.allHealthy();
+  const again = sources.map(({ instance }) => sourceOf(instance));
+  await addNewBackups(walk, target, again, await walk.job(op));
 }
 
 /** Judges the backups that a job has made, and adds them to the model. */
