@@ -231,3 +231,10 @@ test('POST /skein/v1/jobs accepts the public opcodes and refuses the internal on
       .matchAll(/[A-Z_]+/g))
       assert.equal(public_opcodes.includes(`OP_${name}`), verdicts === public_ops, name);
 });
+
+test("a role in another project does not let an instance's reader see its filters", async () => {
+  const token = { name: 'a', uuid: 'a', rights: ['instance:read'] };
+  const who = { state, token, roles: new Map([['bank', 'admin']]) };
+  for (const name of ['firewall.counters', 'firewall.log'])
+    await assert.rejects(callMethod(who, name), { status: 403 });
+});

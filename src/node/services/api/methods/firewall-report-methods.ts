@@ -34,7 +34,8 @@ function readsFilter<P extends { readonly instance: string }>(
   pass: Pass<P>,
 ): Promise<unknown> {
   if (!readsAsMember(who)) return readsAll(who, params, pass);
-  return pass({ ...params, instance: pinned(who, 'instance', 'read', params.instance) });
+  const by_role = { ...who, token: { ...who.token, rights: [] } };
+  return pass({ ...params, instance: pinned(by_role, 'instance', 'read', params.instance) });
 }
 
 async function namedInstance(member: Member, name: string): Promise<Instance> {
@@ -129,7 +130,7 @@ export const firewall_report_methods = {
       };
     },
   }),
-  /** The client asks again with the cursor. Each call finds the host and checks the rights anew, so it follows a migration. */
+  /** The client asks again with the cursor. Each call finds the host and checks the rights again, so it follows a migration. */
   'firewall.log': clusterMethod({
     params: z.object({ instance: word, cursor: word.optional() }),
     access: readsFilter,
