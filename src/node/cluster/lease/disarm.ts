@@ -38,6 +38,8 @@ const retry_ms = 1_000;
 export function createDisarm(deps: DisarmDeps): Disarm {
   const { env, state, keeper } = deps;
   let armed = keeper.armed;
+  /** A request that failed may have left the keeper armed, and it would then end the guests when the lease expires. */
+  let is_keeper_disarmed = !keeper.armed;
   let busy = false;
   let cancel: () => void = () => undefined;
 
@@ -47,9 +49,11 @@ export function createDisarm(deps: DisarmDeps): Disarm {
     if (off) {
       armed = false;
       await keeper.setArmed(false);
+      is_keeper_disarmed = true;
       env.log('warn', 'HA is disarmed: guests keep running without a lease');
       return;
     }
+    is_keeper_disarmed = false;
     // This needs a valid lease, which `wake` has checked. Without one, the keeper would kill all HA-managed guests at
     // once.
     await keeper.setArmed(true);
@@ -62,7 +66,7 @@ export function createDisarm(deps: DisarmDeps): Disarm {
   function isSettled(): boolean {
     const since = state.get('nodes', deps.node_uuid)?.disarmed;
     const off = isDisarmInEffect(state.get('meta', meta_key), since);
-    return off ? !armed : armed && since === undefined;
+    return off ? is_keeper_disarmed : armed && since === undefined;
   }
 
   function wake(): void {
