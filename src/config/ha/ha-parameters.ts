@@ -23,7 +23,7 @@ export const ha_parameters = {
     type: integer(1, day_ms),
     unit: 'ms',
     default: 1_000,
-    help: 'Heartbeat interval: how often each node renews its lease.',
+    help: 'Heartbeat interval: how often each node renews its lease. A node renews it at least five times within lease_ms.',
   },
   lease_ms: {
     type: integer(1, longest_lease_ms),

@@ -10,6 +10,7 @@ import type { HaParams } from '../../../config/model.ts';
 import type { LiveNode } from '../../../ops/types.ts';
 import type { HeardNode, LeaseGrant, LeaseRenewal, SentRenewal } from '../ha/ha-types.ts';
 import { GrantQueue } from './grant-queue.ts';
+import { renewalIntervalMs } from './node-lease.ts';
 
 export interface LeaseGranterPorts {
   /** The boot-time clock, which also counts the time in which the host is suspended. */
@@ -57,7 +58,7 @@ export function createLeaseGranter(ports: LeaseGranterPorts): LeaseGranter {
   let stopGathering: (() => void) | null = null;
 
   /** This delay must stay well below 30 % of the lease, after which a node without a grant stops starting guests. */
-  const gatherMs = () => 0.4 * ports.ha().renew_ms;
+  const gatherMs = () => 0.4 * renewalIntervalMs(ports.ha());
 
   function gather(): void {
     stopGathering ??= ports.after(gatherMs(), round);

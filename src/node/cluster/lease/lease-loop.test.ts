@@ -284,3 +284,15 @@ test('a lease that had expired is logged when it is renewed, even without guests
   assert.deepEqual(rig.env.complaints, ['the lease had expired before it was renewed {"late_ms":510}']);
   rig.loop.stop();
 });
+
+test('a node whose renewals are granted never becomes suspect, even with the longest allowed interval', async () => {
+  const rig = createRig();
+  rig.ha = { ...default_ha, renew_ms: 3_333 };
+  for (let step = 0; step < 100; step += 1) {
+    await rig.env.advance(100);
+    if (step > 0) assert.equal(rig.loop.stage(), 'ok');
+    for (const call of rig.asked.splice(0)) call.grant();
+    await rig.env.advance(0);
+  }
+  rig.loop.stop();
+});

@@ -8,7 +8,7 @@ import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 import type { LeaseGrant, LeaseRenewal, LeaseStage, SentRenewal } from '../ha/ha-types.ts';
 import { createHostReport, type HostReportDeps } from './host-report.ts';
-import { createNodeLease, nextFenceAtMs } from './node-lease.ts';
+import { createNodeLease, nextFenceAtMs, renewalIntervalMs } from './node-lease.ts';
 
 export interface LeaseLoopDeps extends HostReportDeps {
   readonly replica: Pick<ReplicaApi, 'status' | 'on'>;
@@ -140,7 +140,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     const calls = in_flight.get(member) ?? [];
     const oldest = calls[0];
     if (oldest && calls.length >= max_calls_per_member) {
-      if (env.now_ms() - oldest.at_ms < deps.ha().renew_ms) return null;
+      if (env.now_ms() - oldest.at_ms < renewalIntervalMs(deps.ha())) return null;
       oldest.abort.abort('superseded by a newer renewal');
       answered(member, oldest.abort);
     }
@@ -157,7 +157,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
 
   async function renew(urgent: boolean): Promise<void> {
     const { renew_ms, lease_ms } = deps.ha();
-    await host_report.refresh(renew_ms / 2);
+    await host_report.refresh(renewalIntervalMs(deps.ha()) / 2);
     const live = host_report.last();
     if (stopped || live === null) return;
     if (reported?.live !== live) reported = { live, term: null };
@@ -197,7 +197,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     cancel();
     if (thorough) host_report.makeNextThorough();
     renew(urgent).catch((error: Error) => env.log('error', 'lease renewal failed', { error: error.message }));
-    interval_ms = deps.ha().renew_ms;
+    interval_ms = renewalIntervalMs(deps.ha());
     const due_ms = env.now_ms() + interval_ms;
     cancel = env.after(interval_ms, () => {
       timer_delay_ms = Math.round(env.now_ms() - due_ms);
@@ -225,7 +225,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     lastReport: host_report.last,
     renewSoon: () => tick(true),
     wake() {
-      if (deps.ha().renew_ms < interval_ms) tick(true);
+      if (renewalIntervalMs(deps.ha()) < interval_ms) tick(true);
     },
     stop() {
       stopped = true;

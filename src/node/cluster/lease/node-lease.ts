@@ -7,12 +7,18 @@
  * - No guest may start before this node has applied the Raft index of a recent grant (see `recent`).
  */
 
+import type { HaParams } from '../../../config/model.ts';
 import { catching_up } from '../../base/steps/types.ts';
 import type { LeaseGrant, LeaseRenewal, LeaseStage, LeaseState } from '../ha/ha-types.ts';
 
 /** The stages begin at these fractions of the lease's length, counted from when the last granted renewal was sent. */
 export const suspect_at = 0.3;
 export const pause_at = 0.65;
+
+/** With a longer interval than a fifth of the lease, a healthy node could become suspect between two renewals. */
+export function renewalIntervalMs({ renew_ms, lease_ms }: Pick<HaParams, 'renew_ms' | 'lease_ms'>): number {
+  return Math.min(renew_ms, lease_ms / 5);
+}
 
 export interface NodeLeaseMemory {
   readonly lease: LeaseState;
