@@ -235,6 +235,8 @@ test('POST /skein/v1/jobs accepts the public opcodes and refuses the internal on
 test("a role in another project does not let an instance's reader see its filters", async () => {
   const token = { name: 'a', uuid: 'a', rights: ['instance:read'] };
   const who = { state, token, roles: new Map([['bank', 'admin']]) };
-  for (const name of ['firewall.counters', 'firewall.log'])
-    await assert.rejects(callMethod(who, name), { status: 403 });
+  for (const name of ['firewall.counters', 'firewall.log', 'firewall.check'])
+    await assert.rejects(callMethod(who, name, { to: 'web.shop' }), { status: 403 });
+  const passed = await tokenGuard(() => who)('firewall.totals', {}, async (params) => params);
+  assert.deepEqual(passed.reader.token.rights, []);
 });

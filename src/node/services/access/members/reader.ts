@@ -13,6 +13,9 @@ type Reader = z.output<typeof reader_schema>;
 
 export const isMember = ({ roles }: Bearer): boolean => (roles?.size ?? 0) > 0;
 
+/** The same caller with its roles in projects, but without its other rights. */
+export const rolesOnly = (who: Bearer): Bearer => ({ ...who, token: { ...who.token, rights: [] } });
+
 export function readerOf({ token: { name, uuid, rights }, is_user, roles }: Bearer): Reader {
   return {
     token: { name, uuid, rights: [...rights] },

@@ -7,7 +7,7 @@ import { mayAll, needs, pinned } from '../../../base/api/bearer.ts';
 import { clusterMethod, no_params } from '../../../base/api/method.ts';
 import { readState } from '../../../base/api/read-state.ts';
 import type { Member } from '../../../base/member-types.ts';
-import { asBearer, isMember, reader_schema, readerOf } from '../../access/members/reader.ts';
+import { asBearer, isMember, reader_schema, readerOf, rolesOnly } from '../../access/members/reader.ts';
 import { visibleState } from '../../access/members/visible-state.ts';
 import { checkConnection } from '../firewall-check.ts';
 import type { FirewallCheck, FirewallStatus } from '../firewall-types.ts';
@@ -60,8 +60,8 @@ export const firewall_methods = {
       const [name, ...nic] = params.to.split(':');
       return pass({
         ...params,
-        to: [pinned(who, 'instance', 'read', name), ...nic].join(':'),
-        reader: readerOf(who),
+        to: [pinned(rolesOnly(who), 'instance', 'read', name), ...nic].join(':'),
+        reader: readerOf(rolesOnly(who)),
       });
     },
     async run(member, { reader, ...question }): Promise<FirewallCheck> {

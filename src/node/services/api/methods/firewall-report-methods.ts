@@ -16,7 +16,7 @@ import { type Bearer, mayAll, needs, type Pass, pinned } from '../../../base/api
 import { clusterMethod } from '../../../base/api/method.ts';
 import { readState } from '../../../base/api/read-state.ts';
 import type { Member } from '../../../base/member-types.ts';
-import { asBearer, isMember, reader_schema, readerOf } from '../../access/members/reader.ts';
+import { asBearer, isMember, reader_schema, readerOf, rolesOnly } from '../../access/members/reader.ts';
 import { visibleState } from '../../access/members/visible-state.ts';
 import type { FirewallCounters, FirewallLog, FirewallTotals } from '../firewall-types.ts';
 
@@ -34,8 +34,7 @@ function readsFilter<P extends { readonly instance: string }>(
   pass: Pass<P>,
 ): Promise<unknown> {
   if (!readsAsMember(who)) return readsAll(who, params, pass);
-  const by_role = { ...who, token: { ...who.token, rights: [] } };
-  return pass({ ...params, instance: pinned(by_role, 'instance', 'read', params.instance) });
+  return pass({ ...params, instance: pinned(rolesOnly(who), 'instance', 'read', params.instance) });
 }
 
 async function namedInstance(member: Member, name: string): Promise<Instance> {
@@ -100,7 +99,9 @@ export const firewall_report_methods = {
   'firewall.totals': clusterMethod({
     params: z.object({ groups: z.array(word).max(1_000).default([]), reader: reader_schema.optional() }),
     access: (who, params, pass) =>
-      readsAsMember(who) ? pass({ ...params, reader: readerOf(who) }) : readsAll(who, params, pass),
+      readsAsMember(who)
+        ? pass({ ...params, reader: readerOf(rolesOnly(who)) })
+        : readsAll(who, params, pass),
     async run(member, { groups, reader }): Promise<FirewallTotals> {
       await readState(member, false);
       const state = reader
