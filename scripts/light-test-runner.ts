@@ -4,7 +4,12 @@
  * Properties draw their cases from SKEIN_TEST_SEED, where it is set.
  */
 import async_hooks, { type HookCallbacks } from 'node:async_hooks';
-import fc from 'fast-check';
+import { enableCompileCache } from 'node:module';
+import { join } from 'node:path';
+
+// Hundreds of processes load the same modules. With the cache, only the first removes their types and compiles them.
+enableCompileCache(join(import.meta.dirname, '../node_modules/.cache/tests'));
+const { default: fc } = await import('fast-check');
 
 const { createHook } = async_hooks;
 async_hooks.createHook = (callbacks: HookCallbacks) => createHook({ ...callbacks, trackPromises: false });
