@@ -76,7 +76,7 @@ export class RemoteConnection {
   /** Resolves when a successful answer begins. The caller must read or destroy it. @throws ApiCallError */
   async open(method: string, path: string, options: OpenOptions = {}): Promise<IncomingMessage> {
     const { repeatable = method === 'GET', signal } = options;
-    const deadline_ms = Date.now() + search_timeout_ms;
+    const deadline_ms = performance.now() + search_timeout_ms;
     const failures: ApiCallError[] = [];
     for (const origin of options.origin ? [options.origin] : this.#origins) {
       try {
@@ -90,7 +90,7 @@ export class RemoteConnection {
         this.avoid(origin);
         if (error.code === 'unknown-outcome' && !repeatable) throw error;
         failures.push(error);
-        if (Date.now() > deadline_ms) break;
+        if (performance.now() > deadline_ms) break;
       }
     }
     const worst = (['unknown-outcome', 'no-quorum'] as const).find((code) =>
