@@ -8,7 +8,7 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { create } from 'tar';
 import { buildVersion } from '../build-version.mjs';
-import { libraryLicences, licence_separator } from './licences.ts';
+import { bundledLibraries, licenceTexts } from './licences.ts';
 
 const root = join(import.meta.dirname, '../..');
 const { values } = parseArgs({ options: { out: { type: 'string', default: join(root, 'build') } } });
@@ -29,7 +29,7 @@ try {
   cpSync(join(import.meta.dirname, 'client-main.cjs'), join(stage, 'main.cjs'));
   chmodSync(join(stage, 'main.cjs'), 0o755);
   writeFileSync(join(stage, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
-  writeFileSync(join(stage, 'NOTICE'), libraryLicences(root).join(licence_separator));
+  writeFileSync(join(stage, 'NOTICE'), licenceTexts(bundledLibraries(root)));
   mkdirSync(values.out, { recursive: true });
   const file = resolve(values.out, `${manifest.name}-${manifest.version}.tgz`);
   await create({ file, cwd: stage, prefix: 'package', gzip: true, portable: true }, [

@@ -1,31 +1,36 @@
 /**
- * `npm run package`: builds the Debian package from dist/ and node_modules, and prints its path.
+ * `npm run package`: builds the Debian package and prints its path. With a key, it also writes an APT repository.
+ * The package does not depend on the time, the place or the user of the build.
  * /usr/lib/skein has the layout of a checkout. It must keep it: a running keeper outlives upgrades and starts
  * node_modules/node-linux-ARCH/bin/node and dist/agent.mjs by the paths it was given.
  */
-import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   chmodSync,
   cpSync,
   existsSync,
   lstatSync,
+  lutimesSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { nodeVersionWarning } from '../../src/node/base/host/node-version.ts';
 import { buildVersion, debianVersion } from '../build-version.mjs';
-import { libraryLicences, licence_separator } from './licences.ts';
+import { buildCopy, sourceDate } from './clean-build.ts';
+import { bundledLibraries, libraryTable, licence_separator, licenceTexts } from './licences.ts';
 import { manPages } from './man-pages.ts';
+import { checkRepository, type Notices, repositoryIn, writeRepository } from './repository.ts';
+import { runTool } from './run-tool.ts';
+import { findSigningKey } from './signing-key.ts';
 
 interface Manifest {
   readonly bin: Readonly<Record<string, string>>;
@@ -38,19 +43,22 @@ const version = debianVersion(buildVersion(root));
 
 const usage = `Usage: npm run package -- [options]
 
+  --sign-key <key>         also write an APT repository of all packages in --out, signed with this key of gpg
+                           (a name, an address or a fingerprint)
   --node-dir <dir>         take bin/node and LICENSE from this unpacked Node release (default: the pinned Node)
   --deb-version <version>  version of the package (default: ${version})
-  --out <dir>              where to write the package (default: build)
+  --out <dir>              where to write the package and skein-repository/ (default: build)
 `;
 
 const lib = 'usr/lib/skein';
 const node_package = `node_modules/node-linux-${process.arch}`;
-const stage = mkdtempSync(join(tmpdir(), 'skein-deb-'));
+// Bundles contain the relative paths of their libraries, so they are always built at the same depth below the checkout.
+mkdirSync(join(root, 'build'), { recursive: true });
+const work = mkdtempSync(join(root, 'build/.package-'));
+const stage = join(work, 'stage');
 
 const read = (path: string): string => readFileSync(resolve(root, path), 'utf8');
 const manifestOf = (dir: string): Manifest => JSON.parse(read(join(dir, 'package.json'))) as Manifest;
-const output = (program: string, ...args: string[]): string =>
-  execFileSync(program, args, { encoding: 'utf8', timeout: 600_000, stdio: ['ignore', 'pipe', 'inherit'] });
 
 /** The path in the package's tree, with its directory created. */
 function staged(path: string): string {
@@ -84,16 +92,23 @@ function copyModule(name: string): void {
   }
 }
 
-function stagePrograms(node_dir: string): void {
+function checkedNodeVersion(node_dir: string): string {
+  for (const file of [join(node_dir, 'bin/node'), join(node_dir, 'LICENSE')])
+    if (!existsSync(file)) throw new Error(`${file} does not exist: expected an unpacked Node release`);
   const node = join(node_dir, 'bin/node');
-  if (!existsSync(node)) throw new Error(`${node} does not exist: expected an unpacked Node release`);
-  const warning = nodeVersionWarning(output(node, '--version').trim());
+  const node_version = runTool(node, ['--version']).trim();
+  const warning = nodeVersionWarning(node_version);
   if (warning !== null) throw new Error(`${node}: ${warning}`);
-  copy(node, join(lib, node_package, 'bin/node'));
-  for (const part of ['bin', 'dist', 'package.json'])
-    copy(part, join(lib, part), /^dist\/(cache|terraform)$/);
+  return node_version.replace(/^v/, '');
+}
+
+function stagePrograms(node_dir: string): void {
+  copy(join(node_dir, 'bin/node'), join(lib, node_package, 'bin/node'));
+  const built = join(work, 'sources');
+  buildCopy(root, built);
+  for (const part of ['bin', 'dist', 'package.json']) copy(join(built, part), join(lib, part));
   // Terraform and OpenTofu both search this directory without any configuration.
-  copy('dist/terraform', 'usr/share/terraform/plugins');
+  renameSync(join(stage, lib, 'dist/terraform'), staged('usr/share/terraform/plugins'));
   for (const name of Object.keys(manifestOf('.').dependencies ?? {})) copyModule(name);
   // Debian's Ganeti packages own the other names in /usr/bin and /usr/sbin, and are installed during a move.
   for (const [name, target] of Object.entries(manifestOf('.').bin))
@@ -112,42 +127,46 @@ function stageService(): void {
 }
 
 /** The licences of Skein, of Node and of every library that is bundled or copied. */
-function copyright(node_dir: string): string {
-  return [
-    `Skein\n\n${read('LICENSE')}`,
-    `Node.js\n\n${read(join(node_dir, 'LICENSE'))}`,
-    `LevelDB\n\n${read('node_modules/classic-level/deps/leveldb/leveldb-1.20/LICENSE')}`,
-    `Snappy\n\n${read('node_modules/classic-level/deps/snappy/snappy/COPYING')}`,
-    ...libraryLicences(root),
-  ].join(licence_separator);
+function noticesFor(node_dir: string): Notices {
+  const node = { name: 'Node.js', version: checkedNodeVersion(node_dir), licence: 'MIT', dir: node_dir };
+  const libraries = [node, ...bundledLibraries(root)];
+  return {
+    libraries: libraryTable(libraries),
+    licences: [`Skein\n\n${read('LICENSE')}`, licenceTexts(libraries)].join(licence_separator),
+  };
 }
 
-async function stageDocumentation(node_dir: string): Promise<void> {
+async function stageDocumentation(notices: Notices): Promise<void> {
+  const env = { ...process.env, NODE_COMPILE_CACHE: join(work, 'cache') };
+  const output = (program: string, ...args: string[]): string =>
+    runTool(join(stage, lib, program), args, { env });
   const completions = {
     bash: 'usr/share/bash-completion/completions/skein',
     zsh: 'usr/share/zsh/vendor-completions/_skein',
     fish: 'usr/share/fish/vendor_completions.d/skein.fish',
   };
   for (const [shell, path] of Object.entries(completions))
-    put(path, output(join(root, 'bin/skein'), 'completion', shell));
-  for (const [path, page] of await manPages(output(join(root, 'bin/skeind'), '--help')))
+    put(path, output('bin/skein', 'completion', shell));
+  for (const [path, page] of await manPages(output('bin/skeind', '--help')))
     put(`usr/share/man/${path}.gz`, gzipSync(page));
   copy('docs', 'usr/share/doc/skein');
   copy('terraform/example/main.tf', 'usr/share/skein/terraform/example/main.tf');
   copy('monitoring', 'usr/share/skein/monitoring', /\.test\.yml$/);
   put('usr/share/doc/skein/changelog.gz', gzipSync(read('CHANGELOG.md')));
-  put('usr/share/doc/skein/copyright', copyright(node_dir));
+  put('usr/share/doc/skein/copyright', notices.licences);
+  put('usr/share/doc/skein/LIBRARIES', notices.libraries);
 }
 
-/** Comes last: it also makes modes independent of the builder's umask, and records checksums and the size. */
+const stagedPaths = (): string[] => readdirSync(stage, { recursive: true, encoding: 'utf8' }).sort();
+
+/** Comes last, because it records checksums and the size. */
 function stageControl(deb_version: string, architecture: string): void {
   const sums: string[] = [];
   let size_kib = 0;
-  for (const path of readdirSync(stage, { recursive: true, encoding: 'utf8' }).sort()) {
+  for (const path of stagedPaths()) {
     const stats = lstatSync(join(stage, path));
-    size_kib += Math.ceil(stats.size / 1024);
-    if (stats.isSymbolicLink()) continue;
-    chmodSync(join(stage, path), stats.mode & 0o100 ? 0o755 : 0o644);
+    // The size of a directory depends on the file system.
+    size_kib += stats.isFile() ? Math.ceil(stats.size / 1024) : 1;
     if (stats.isFile() && !path.startsWith('etc/'))
       sums.push(
         `${createHash('md5')
@@ -162,13 +181,30 @@ function stageControl(deb_version: string, architecture: string): void {
     .replace('@SIZE@', String(size_kib));
   put('DEBIAN/control', control);
   put('DEBIAN/md5sums', sums.join(''));
-  for (const path of ['.', 'DEBIAN', 'DEBIAN/postinst', 'DEBIAN/prerm', 'DEBIAN/postrm'])
-    chmodSync(join(stage, path), 0o755);
+  for (const script of ['postinst', 'prerm', 'postrm']) chmodSync(join(stage, 'DEBIAN', script), 0o755);
+}
+
+/** Writes the package, whole or not at all, with modes and times that do not depend on the builder. */
+function pack(file: string, date_s: number): void {
+  for (const path of ['.', ...stagedPaths()].map((name) => join(stage, name))) {
+    const stats = lstatSync(path);
+    if (!stats.isSymbolicLink()) chmodSync(path, stats.mode & 0o100 ? 0o755 : 0o644);
+    lutimesSync(path, date_s, date_s);
+  }
+  const partial = `${file}.${process.pid}`;
+  const env = { ...process.env, SOURCE_DATE_EPOCH: String(date_s) };
+  try {
+    runTool('dpkg-deb', ['--root-owner-group', '-Zzstd', '--build', stage, partial], { env });
+    renameSync(partial, file);
+  } finally {
+    rmSync(partial, { force: true });
+  }
 }
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
+      'sign-key': { type: 'string' },
       'node-dir': { type: 'string', default: join(root, node_package) },
       'deb-version': { type: 'string', default: version },
       out: { type: 'string', default: join(root, 'build') },
@@ -181,23 +217,46 @@ async function main(): Promise<void> {
   }
   // npm runs scripts in the checkout; paths are meant from where the command was typed.
   const given = (path: string): string => resolve(process.env['INIT_CWD'] ?? '.', path);
-  const architecture = output('dpkg', '--print-architecture').trim();
-  const file = join(given(values.out), `skein_${values['deb-version']}_${architecture}.deb`);
-  output(process.execPath, join(root, 'scripts/build.mjs'));
-  stagePrograms(given(values['node-dir']));
+  const [out, node_dir] = [given(values.out), given(values['node-dir'])];
+  const architecture = runTool('dpkg', ['--print-architecture']).trim();
+  const file = join(out, `skein_${values['deb-version']}_${architecture}.deb`);
+
+  // Mistakes should show before the build.
+  runTool('dpkg', ['--validate-version', '--', values['deb-version']]);
+  const key = values['sign-key'] === undefined ? null : findSigningKey(values['sign-key']);
+  if (key !== null) checkRepository(out);
+  const notices = noticesFor(node_dir);
+  const date_s = sourceDate(root);
+  mkdirSync(out, { recursive: true });
+
+  stagePrograms(node_dir);
   stageService();
-  await stageDocumentation(given(values['node-dir']));
+  await stageDocumentation(notices);
   stageControl(values['deb-version'], architecture);
-  mkdirSync(dirname(file), { recursive: true });
-  output('dpkg-deb', '--root-owner-group', '-Zzstd', '--build', stage, file);
+  pack(file, date_s);
+  // Scripts read the package's path from the standard output, so nothing else goes there.
+  if (key === null) {
+    const undone = existsSync(repositoryIn(out))
+      ? `${repositoryIn(out)} was not updated`
+      : 'No APT repository was written';
+    console.error(`${undone}, because that needs --sign-key. See docs/guide/install.md.`);
+  } else {
+    const packages = writeRepository(out, key, notices);
+    console.error(
+      `Wrote ${repositoryIn(out)} with ${packages.join(', ')}.\nIt is signed with the key ${key}.`,
+    );
+  }
   console.log(file);
 }
 
 try {
   await main();
 } catch (error) {
-  console.error(`package: ${(error as Error).message}\nTry: npm run package -- --help`);
+  const { message } = error as Error;
+  console.error(
+    `package: ${message}${message.includes('\nTry: ') ? '' : '\nTry: npm run package -- --help'}`,
+  );
   process.exitCode = 1;
 } finally {
-  rmSync(stage, { recursive: true, force: true });
+  rmSync(work, { recursive: true, force: true });
 }

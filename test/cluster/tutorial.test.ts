@@ -36,7 +36,9 @@ const nothing: StandIn = () => Promise.resolve();
 /** What happens in place of each command other than `skein`. None of these is ever executed. */
 const stand_ins: readonly (readonly [RegExp, StandIn])[] = [
   // The lab's hosts have Skein and the bridge already.
-  [/^(npm|apt) |^for host .* scp |^reboot$/, nothing],
+  [/^(npm|apt|gpg) |^for host .* scp |^reboot$/, nothing],
+  // The tests of the package run these lines in containers.
+  [/^(cp|echo) .*\/etc\/apt\//, nothing],
   [/^ssh-keygen /, nothing],
   [/^ssh /, (lab, node) => countOnConsole(lab, node, 'web1', 1)],
   [/^systemctl poweroff /, (lab, node) => labPowerOff(lab, node)],
