@@ -343,6 +343,7 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
   const terminal = escaping(raw);
   let program = createProgram(terminal);
   let status: number = exit_status.ok;
+  let runbook_text = '';
   const wrap: Wrap =
     <A extends readonly unknown[]>(action: Action<A>) =>
     async (...args: unknown[]) => {
@@ -352,7 +353,14 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
         if (!self_contained.has(called[1] ?? '')) await session.prepare();
         const result = await action(session, ...(args as unknown as A));
         status = typeof result === 'number' ? result : exit_status.ok;
+      } catch (error) {
+        if (error instanceof ApiCallError) session.troubles.push({ kind: error.code, text: error.message });
+        else if (error instanceof CliError) session.troubles.push({ text: error.message });
+        throw error;
       } finally {
+        // Scripts compare the output of Ganeti's programs, so those print no links.
+        if (session.troubles.length > 0 && called[0] === 'skein')
+          runbook_text = await (await import('./output/runbook-links.ts')).runbookText(session);
         await session.disconnect();
       }
     };
@@ -380,6 +388,8 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
     const failed = exitOf(error, terminal, program, typed);
     // To Ganeti's users it means `ask another node`, and scripts pass over it.
     return failed === exit_status.no_master && program.name() !== 'skein' ? exit_status.failure : failed;
+  } finally {
+    if (runbook_text !== '') terminal.err(runbook_text);
   }
 }
 

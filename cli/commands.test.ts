@@ -29,11 +29,9 @@ test('error codes have their exit status, and advice even if the agent gives non
     });
     const result = await run('node', 'list');
     assert.equal(result.status, status, code);
-    assert.match(
-      result.err,
-      code === 'invalid' ? /^skein: so it is\n$/ : /^skein: so it is\nTry: .+\n$/,
-      code,
-    );
+    const advice = code === 'invalid' ? '' : 'Try: .+\n';
+    const runbook = code === 'no-quorum' ? 'Runbook: /usr/share/doc/skein/runbooks/quorum-lost.md\n' : '';
+    assert.match(result.err, new RegExp(`^skein: so it is\n${advice}${runbook}$`), code);
   }
 });
 

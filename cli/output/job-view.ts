@@ -8,6 +8,7 @@ import type { Job } from '../../src/config/model.ts';
 import type { JobEvent } from '../../src/node/base/api/api-data.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { printable } from '../../src/text/escape.ts';
+import { failedOp } from '../../src/text/runbooks.ts';
 import { failureText } from '../../src/text/terms.ts';
 import { ctime } from '../ganeti/ctime.ts';
 import { CliError, type ExitStatus, errorText, exit_status } from '../runtime/exit-status.ts';
@@ -191,6 +192,10 @@ export function reportEnd(session: Session, stored: Job, quiet: boolean): ExitSt
   }
   const failed = job.ops.find((op) => op.status === 'error');
   const why = failed && (session.globals.ganeti ? opError(failed) : failureText(opFailure(failed).message));
+  if (failed) {
+    const { code, message } = opFailure(failed);
+    session.troubles.push(failedOp(failed.input.OP_ID, code, message));
+  }
   const advice = failed ? opAdvice(failed, job.id) : `skein job info ${job.id}`;
   session.terminal.err(errorText(`job ${job.id} failed: ${why ?? 'no reason given'}`, advice));
   return exit_status.failure;

@@ -55,6 +55,8 @@ export class RemoteConnection {
   /** An idle connection is dropped soon, because its node may have died. */
   readonly #pool = new Agent({ keepAlive: true, timeout: 1_000 });
   #origins: readonly string[];
+  /** The origin of the last answer, even if that was a refusal. */
+  last_reached: string | null = null;
 
   /** @throws Error if a setting is invalid */
   constructor(settings: RemoteSettings) {
@@ -133,6 +135,7 @@ export class RemoteConnection {
           timer = limit(timeout_ms);
         },
       });
+      this.last_reached = origin;
       if (response.statusCode === 200) return response;
       throw this.#refusalOf(url, response.statusCode ?? 0, await readJson(response).catch(() => null));
     } catch (error) {

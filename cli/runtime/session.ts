@@ -1,6 +1,7 @@
 /**
  * What a command works with: the terminal, the global options, and a connection to the agent made when first needed.
  */
+
 import {
   ApiCallError,
   type ApiClient,
@@ -8,6 +9,7 @@ import {
   connectApi,
 } from '../../src/node/services/api/api-client.ts';
 import type { ApiMethods, QueryKind } from '../../src/node/services/api/api-types.ts';
+import type { Trouble } from '../../src/text/runbooks.ts';
 import type { Row } from '../output/fields.ts';
 import { chooseRemote, type RemoteChoice } from '../remote/choose.ts';
 import type { RemoteConnection } from '../remote/connection.ts';
@@ -38,6 +40,8 @@ export class Session {
   readonly called: readonly string[];
   /** It is null for the local agent, and until {@link prepare} has run. That happens before a command begins. */
   remote: RemoteConnection | null = null;
+  /** The errors and findings that the command has printed. Links to their runbooks follow when it ends. */
+  readonly troubles: Trouble[] = [];
   private client: Promise<ApiClient> | null = null;
   private ended = false;
 

@@ -348,7 +348,12 @@ test('a failed job: reason, advice, status 1; a canceled one likewise', async ()
   for (const [OP_ID, message, code, advice] of [
     ['OP_INSTANCE_RENAME', 'web1 must be stopped', 'wrong_state', 'Try: skein instance stop web1\n'],
     ['OP_INSTANCE_GROW_DISK', 'a disk cannot shrink', 'wrong_state', 'Try: skein instance info web1\n'],
-    ['OP_INSTANCE_STARTUP', 'its node is offline', 'wrong_state', 'Try: skein instance why web1\n'],
+    [
+      'OP_INSTANCE_STARTUP',
+      'its node is offline',
+      'wrong_state',
+      'Try: skein instance why web1\nRunbook: /usr/share/doc/skein/runbooks/guest-does-not-start.md\n',
+    ],
     ['OP_INSTANCE_MIGRATE', 'it is down; use skein instance failover', 'wrong_state', ''],
     [
       'OP_INSTANCE_FAILOVER',

@@ -1,5 +1,7 @@
 /** What `skein alert list` and `skein alert target list` print. */
+
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
+import { runbookLink, runbookOf, type Trouble } from '../../../src/text/runbooks.ts';
 import { formatTable } from '../../output/table.ts';
 
 type Listing = ApiMethods['alert.list']['result'];
@@ -21,13 +23,22 @@ export function targetLines({ targets }: Listing): readonly string[] {
   return table(['Target', 'Type', 'MinSeverity', 'Destination'], rows);
 }
 
-export function problemLines({ problems, problems_omitted, raised }: Listing): readonly string[] {
+function runbookLines(trouble: Trouble, manual_url: string | null): readonly string[] {
+  const runbook = runbookOf(trouble);
+  return runbook === null ? [] : [`  Runbook: ${runbookLink(runbook, manual_url)}`];
+}
+
+export function problemLines(
+  { problems, problems_omitted, raised }: Listing,
+  manual_url: string | null = null,
+): readonly string[] {
   if (problems.length === 0) return ['The cluster has no problems.', ''];
   const lines = problems.flatMap(({ id, kind, severity, since, text, next, command }) => [
     `${severity.toUpperCase()} ${kind}${since === null ? '' : ` since ${timeText(since)}`}${raised.includes(id) ? ' (alert raised)' : ''}`,
     `  ${text}`,
     `  ${next}`,
     ...(command === null ? [] : [`  Try: ${command}`]),
+    ...runbookLines({ kind, text }, manual_url),
     '',
   ]);
   return problems_omitted === 0

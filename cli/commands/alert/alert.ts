@@ -1,4 +1,5 @@
 /** `skein alert`: the current problems of the cluster, and who is told of them (docs/guide/alerts.md). */
+
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
 import { input_limits } from '../../../src/text/input-limits.ts';
@@ -6,6 +7,7 @@ import { readTextFileSync } from '../../../src/text/read-file.ts';
 import { collect } from '../../options/collect.ts';
 import { addInfo } from '../../output/info-command.ts';
 import { tellRemoval } from '../../output/removal.ts';
+import { manualUrlOf } from '../../output/runbook-links.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
 import type { Register } from '../../runtime/register.ts';
@@ -69,7 +71,7 @@ async function listing(session: Session) {
 async function list(session: Session): Promise<void> {
   const answer = await listing(session);
   if (session.globals.json) session.printJson(answer);
-  else session.printLines([...problemLines(answer), ...deliveryLines(answer)]);
+  else session.printLines([...problemLines(answer, await manualUrlOf(session)), ...deliveryLines(answer)]);
 }
 
 async function listTargets(session: Session): Promise<void> {

@@ -124,6 +124,7 @@ function printFindings(session: Session, result: unknown, codes: boolean): ExitS
   const sorted = findings?.toSorted((a, b) => keyOf(a).localeCompare(keyOf(b), 'en', { numeric: true }));
   for (const [type, code, kind, name, text] of sorted ?? []) {
     session.print(codes ? [type, code, kind, name, text].join(':') : `${type}: ${kind} ${name}: ${text}`);
+    if (!codes) session.troubles.push({ text: String(text) });
   }
   const verdict = Object.values(record).find((value) => typeof value === 'boolean');
   const failed =

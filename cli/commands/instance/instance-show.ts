@@ -43,6 +43,7 @@ export function registerInstanceShow(parent: Command, wrap: Wrap): void {
         session.printLines(
           answer.lines.map((line) => line.replace(/^released(?=: the keeper)/, evidenceTerm)),
         );
+        session.troubles.push(...answer.lines.map((text) => ({ text })));
         for (const change of answer.log) {
           const where = change.from === '' ? change.to : `${change.from} -> ${change.to}`;
           session.print(`${formatTime(change.time)} epoch ${change.epoch} ${where}`);

@@ -38,7 +38,12 @@ export const register: Register = (program, wrap) => {
       wrap(async (session): Promise<ExitStatus> => {
         const status = await session.call('status', {});
         if (session.globals.json) session.printJson(status);
-        else session.printLines(statusLines(status));
+        else {
+          session.printLines(statusLines(status));
+          if (status.in_cluster && status.leader === '')
+            session.troubles.push({ kind: 'no-quorum', text: '' });
+          session.troubles.push(...status.warnings.map((text) => ({ text })));
+        }
         return status.in_cluster ? exit_status.ok : exit_status.no_cluster;
       }),
     );

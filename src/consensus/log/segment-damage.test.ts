@@ -104,7 +104,7 @@ for (const [what, entries] of Object.entries(last_batches)) {
           for (const is of [was ^ (1 << (offset % 8)), 0, 0xff]) {
             if (is === was) continue;
             file[offset] = is;
-            // Nothing on disk tells this from a sector that was not written: see docs/design.
+            // Nothing on disk tells this from a sector that was not written: see docs/internals/consensus.md.
             const looks_missing = file.subarray(from, to).every((byte) => byte === 0);
             const { tail } = scanSegment(file);
             assert.equal(

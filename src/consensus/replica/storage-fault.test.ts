@@ -137,7 +137,7 @@ for (const [ending, make] of Object.entries(endings)) {
   test(`every place to cut a file, ${ending}`, async (t) => {
     const disk = await make();
     const last_batch = end - 2 * seal_record_bytes;
-    // Here alone the end that is missing looks as if the power had gone before the sync: see docs/design.
+    // Here alone the end that is missing looks as if the power had gone before the sync: see docs/internals/consensus.md.
     const ambiguous = ending === 'power lost right after the last sync';
     let torn = 0;
     for (const name of await disk.list()) {

@@ -25,12 +25,17 @@ export interface MailSettings {
 
 export type NotifySettings = WebhookSettings | MailSettings;
 
+export interface LinkedAlert extends Alert {
+  /** The URL of its runbook, or its file if the sender has no web interface. Null if it has none. */
+  readonly runbook?: string | null;
+}
+
 export interface Message {
   readonly subject: string;
   /** Plain text. */
   readonly body: string;
   /** Absent in a test message. */
-  readonly alerts?: readonly Alert[];
+  readonly alerts?: readonly LinkedAlert[];
   /** Further fields of a webhook's JSON. */
   readonly fields: Readonly<Record<string, unknown>>;
 }

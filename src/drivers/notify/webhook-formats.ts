@@ -1,6 +1,6 @@
 /** Writes a message in the form that each kind of receiver expects. Pure. */
-import type { Alert, WebhookFormat } from '../../config/alerts/alert-schemas.ts';
-import type { Message } from './types.ts';
+import type { WebhookFormat } from '../../config/alerts/alert-schemas.ts';
+import type { LinkedAlert, Message } from './types.ts';
 
 export interface Post {
   readonly url: URL;
@@ -56,11 +56,21 @@ function teams(url: URL, message: Message): Post {
     .flatMap((paragraph) =>
       paragraph.split('\n').map((line, at) => cardLine(line.trim(), at === 0 ? 'medium' : 'none')),
     );
+  // The text of a card has no links, so each runbook gets a button. Teams shows at most six.
+  const links = (message.alerts ?? []).flatMap(({ runbook, resolved_at }) =>
+    resolved_at === null && runbook?.startsWith('http') ? [runbook] : [],
+  );
+  const actions = [...new Set(links)].slice(0, 6).map((link) => ({
+    type: 'Action.OpenUrl',
+    title: `Runbook: ${link.replace(/^.*\/|\.html$/g, '')}`,
+    url: link,
+  }));
   const content = {
     type: 'AdaptiveCard',
     version: '1.2',
     msteams: { width: 'Full' },
     body: [cardLine(message.subject, 'none', { weight: 'bolder', size: 'medium', color }), ...lines],
+    ...(actions.length > 0 && { actions }),
   };
   const attachment = { contentType: 'application/vnd.microsoft.card.adaptive', contentUrl: null, content };
   return json(url, { type: 'message', attachments: [attachment] });
@@ -81,13 +91,18 @@ function ntfy(topic: URL, message: Message): Post {
 
 const isoTime = (time: number): string => new Date(time * 1000).toISOString();
 
-function labeledAlert(alert: Alert, cluster: unknown, now: number): object {
-  const { id, kind, severity, subject, text, next, command, since, resolved_at } = alert;
+function labeledAlert(alert: LinkedAlert, cluster: unknown, now: number): object {
+  const { id, kind, severity, subject, text, next, command, runbook, since, resolved_at } = alert;
   const end = resolved_at ?? now + alert_lifetime_s;
   return {
     // The labels identify the alert, so they must not name the node that sends it.
     labels: { alertname: kind, severity, id, [subject.type]: subject.name, cluster, service: 'skein' },
-    annotations: { summary: text, description: next, ...(command !== null && { command }) },
+    annotations: {
+      summary: text,
+      description: next,
+      ...(command !== null && { command }),
+      ...(runbook && { runbook_url: runbook }),
+    },
     // Two leaders' clocks may differ, and Alertmanager refuses an alert that ends before it starts.
     startsAt: isoTime(Math.min(since, end)),
     endsAt: isoTime(end),

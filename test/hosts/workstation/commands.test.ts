@@ -24,6 +24,7 @@ const accidents: readonly (readonly [RegExp, string])[] = [
   [/\b(jobs?( info| watch)?) \d+/gi, '$1 ID'],
   [/(?<=epoch )\d+|(?<=ovf-import-)\w+/g, 'N'],
   [/^Leader(: .*, term \d+|ship transferred; the new leader is not known yet\.)$/gm, 'NEW LEADER'],
+  [/(?<=Runbook: )https?:\/\/[^/]+/g, 'NODE'],
   [/-way[ab]\b/g, '-WAY'],
 ];
 

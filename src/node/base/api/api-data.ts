@@ -102,6 +102,8 @@ export interface AgentStatus {
   readonly member: number;
   readonly peer_id: string;
   readonly in_cluster: boolean;
+  /** Where this node serves the manual; null if it does not. Agents of earlier releases leave this out. */
+  readonly manual_url?: string | null;
   readonly role: string;
   readonly term: number;
   readonly leader: string;

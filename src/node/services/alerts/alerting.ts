@@ -2,11 +2,13 @@
  * Starts the health report and alerting of a member. Both run beside the HA loop and share nothing with it, so a slow
  * target cannot delay a failover. While there is no target, no timer runs here.
  */
+
 import type { AlertTarget } from '../../../config/alerts/alert-schemas.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Message, Notify } from '../../../drivers/notify/types.ts';
 import type { ApiHandler } from '../../base/api/api-server.ts';
+import { manualUrl } from '../../base/api/manual-url.ts';
 import { bindMethods } from '../../base/api/method.ts';
 import type { Member } from '../../base/member-types.ts';
 import { site_status_methods } from '../../local/sites/status/status-methods.ts';
@@ -66,8 +68,9 @@ export function startAlerting(member: Member, notify: Notify): Alerting {
     return notify(settings, write({ cluster: member.file.cluster_name, node, time: env.wall_s() }));
   }
   const send: CourierPorts['send'] = async (target, alerts) => {
+    const manual_url = manualUrl(member.options.rapi, state.get('nodes', member.node_uuid)?.primary_ip);
     // Another attempt would repeat the mail for the recipients that have it.
-    const refused = await post(target, (sender) => alertMessage(sender, alerts));
+    const refused = await post(target, (sender) => alertMessage(sender, alerts, manual_url));
     if (refused.length > 0)
       env.log('warn', 'the mail server refused some recipients', { target: target.name, refused });
   };

@@ -1,8 +1,10 @@
 /** Puts any number of alerts into one message of bounded size. Pure. */
+
 import type { Alert, AlertTarget } from '../../../config/alerts/alert-schemas.ts';
-import type { Message } from '../../../drivers/notify/types.ts';
+import type { LinkedAlert, Message } from '../../../drivers/notify/types.ts';
 import { oneLine, printable } from '../../../text/escape.ts';
 import { counted } from '../../../text/quantities.ts';
+import { runbookLink, runbookOf } from '../../../text/runbooks.ts';
 
 export interface Sender {
   readonly cluster: string;
@@ -39,12 +41,20 @@ function rank({ resolved_at, severity, subject }: Alert): number {
   return (resolved_at === null ? 0 : 100) + (severity === 'critical' ? 0 : 10) + scope;
 }
 
-function inFull(alert: Alert): string {
-  const { text, next, command, since, resolved_at } = alert;
+function inFull(alert: LinkedAlert, at: number, all: readonly LinkedAlert[]): string {
+  const { text, next, command, runbook, since, resolved_at } = alert;
   const head = `${label(alert)}: ${oneLine(text)}`;
   if (resolved_at !== null)
     return `${head}\n  Began: ${timeText(since)}\n  Resolved: ${timeText(resolved_at)}`;
-  return `${head}\n  Since: ${timeText(since)}\n  Next: ${next}${command === null ? '' : `\n  Try: ${command}`}`;
+  // A message names each runbook once, because some receivers take only a few kilobytes.
+  const is_first = all.findIndex((other) => other.runbook === runbook) === at;
+  return [
+    head,
+    `Since: ${timeText(since)}`,
+    `Next: ${next}`,
+    ...(command === null ? [] : [`Try: ${command}`]),
+    ...(runbook && is_first ? [`Runbook: ${runbook}`] : []),
+  ].join('\n  ');
 }
 
 function inShort(alerts: readonly Alert[]): string {
@@ -68,9 +78,21 @@ function others(alerts: readonly Alert[]): string {
 
 const footer = ({ cluster, node }: Sender): string => `Sent by node ${node} of the Skein cluster ${cluster}.`;
 
-/** @param given at least one alert */
-export function alertMessage(sender: Sender, given: readonly Alert[]): Message {
-  const alerts = given.toSorted((a, b) => rank(a) - rank(b));
+/**
+ * @param given at least one alert
+ * @param manual_url where the sender serves the manual
+ */
+export function alertMessage(
+  sender: Sender,
+  given: readonly Alert[],
+  manual_url: string | null = null,
+): Message {
+  const alerts = given
+    .toSorted((a, b) => rank(a) - rank(b))
+    .map((alert): LinkedAlert => {
+      const runbook = runbookOf(alert);
+      return { ...alert, runbook: runbook && runbookLink(runbook, manual_url) };
+    });
   const first = alerts[0]!;
   const rest = alerts.slice(most_in_full);
   const paragraphs = [

@@ -11,6 +11,7 @@ import type { Env } from '../../../runtime/env.ts';
 import { within } from '../../../runtime/within.ts';
 import type { AgentOptions } from '../../base/agent-options.ts';
 import type { AgentStatus } from '../../base/api/api-data.ts';
+import { manualUrl } from '../../base/api/manual-url.ts';
 import type { Host } from '../../base/host/host.ts';
 import { nodeVersionWarning } from '../../base/host/node-version.ts';
 import { who_port } from '../../base/host/ports.ts';
@@ -82,6 +83,8 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
     member: (member?.file ?? stood)?.member ?? 0,
     peer_id: host.peer_id,
     in_cluster: member !== null || stood !== null,
+    manual_url:
+      member && manualUrl(member.options.rapi, member.state.get('nodes', member.node_uuid)?.primary_ip),
     role: raft?.role ?? 'none',
     term: raft?.term ?? 0,
     leader: nodes.find((node) => node.member === raft?.leader)?.name ?? '',

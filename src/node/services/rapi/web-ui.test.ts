@@ -12,7 +12,9 @@ import { isWebUiRequest, serveWebUi } from './web-ui.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'skein-ui-'));
 mkdirSync(join(dir, 'assets'));
-for (const file of ['index.html', 'assets/main-A1.js', 'outside.js'])
+mkdirSync(join(dir, 'manual/guide'), { recursive: true });
+const manual = ['manual/index.html', 'manual/guide/lvm.html', 'manual/a.png'];
+for (const file of [...manual, 'index.html', 'assets/main-A1.js', 'outside.js'])
   writeFileSync(join(dir, `${file}.gz`), gzipSync(file));
 const server = createServer((message, response) =>
   isWebUiRequest(message) ? serveWebUi(message, response, dir) : response.end('API'),
@@ -57,4 +59,20 @@ test('/ redirects a browser, and stays with the API for other clients', async ()
   assert.equal((await ask('/', { 'sec-fetch-dest': 'document' })).headers.location, '/ui/');
   assert.equal((await ask('/ui')).headers.location, '/ui/');
   for (const path of ['/', '/uix', '/2/info']) assert.equal(String((await ask(path)).body), 'API');
+});
+
+test('the manual has files of its own, with the same policy, and a browser keeps none across an upgrade', async () => {
+  const policy = (await ask('/ui/')).headers['content-security-policy'];
+  for (const file of manual) {
+    const { body, headers } = await ask(`/ui/${file}`);
+    assert.deepEqual(
+      [String(body), headers['cache-control'], headers['content-security-policy']],
+      [file, 'no-cache', policy],
+    );
+  }
+  assert.equal((await ask('/ui/manual/a.png')).headers['content-type'], 'image/png');
+  assert.equal((await ask('/ui/manual')).headers.location, '/ui/manual/');
+  assert.equal(String((await ask('/ui/manual/?q=lvm')).body), 'manual/index.html');
+  for (const name of ['gone.html', 'guide', '../index.html', '%2e%2e/index.html', 'a.png.gz/b.html'])
+    assert.equal((await ask(`/ui/manual/${name}`)).status, 404, name);
 });

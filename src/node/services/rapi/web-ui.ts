@@ -1,10 +1,12 @@
-/** Serves the files of the web interface under `/ui/`. They hold no data of the cluster, so they need no login. */
+/** Serves the files of the web interface and the manual under `/ui/`. They hold no data of the cluster, so they need no login. */
+
 import { readFile } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
+import { manual_path } from '../../../text/runbooks.ts';
 
 /** The bundled agent is in dist/, beside the folder. */
 const built_dir = fileURLToPath(
@@ -15,6 +17,8 @@ const content_types: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
+  '.json': 'application/json',
+  '.png': 'image/png',
   '.svg': 'image/svg+xml',
   '.txt': 'text/plain; charset=utf-8',
 };
@@ -47,11 +51,14 @@ export function isWebUiRequest(request: IncomingMessage): boolean {
   return path === '/ui' || path.startsWith('/ui/');
 }
 
-/** Returns null for an invalid asset name. Every other path is a page, which the browser's router shows. */
+/** Returns null for an invalid name of an asset or of a file of the manual. Every other path is a page, which the browser's router shows. */
 function fileOf(path: string): string | null {
   if (path === '/ui/licenses.txt') return 'licenses.txt';
+  if (path === manual_path) return 'manual/index.html';
+  if (path.startsWith(manual_path))
+    return /^\/ui\/(manual\/(?:[\w-]+\/)*\w[\w.-]*\.(?:html|png|svg|txt))$/.exec(path)?.[1] ?? null;
   if (!path.startsWith('/ui/assets/')) return 'index.html';
-  return /^\/ui\/(assets\/[\w-]+\.(?:js|css|svg))$/.exec(path)?.[1] ?? null;
+  return /^\/ui\/(assets\/[\w-]+\.(?:js|json|css|svg))$/.exec(path)?.[1] ?? null;
 }
 
 async function readPacked(dir: string, file: string): Promise<Buffer | null> {
@@ -76,6 +83,7 @@ export async function serveWebUi(
   if (request.method !== 'GET' && request.method !== 'HEAD')
     return answer(405, 'Method Not Allowed\n', { allow: 'GET, HEAD', connection: 'close' });
   if (!path.startsWith('/ui/')) return answer(302, '', { location: '/ui/' });
+  if (`${path}/` === manual_path) return answer(302, '', { location: manual_path });
   const file = fileOf(path);
   const packed = file === null ? null : await readPacked(dir, file);
   if (file === null || packed === null) return answer(404, 'Not Found\n');

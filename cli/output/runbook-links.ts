@@ -1,0 +1,23 @@
+/** The links to runbooks that follow the output of a command. */
+import { manual_path, runbookLink, runbookOf } from '../../src/text/runbooks.ts';
+import type { Session } from '../runtime/session.ts';
+
+/** The agent itself waits two seconds for a hypervisor that hangs. */
+const status_timeout_ms = 3_000;
+
+/** Where the node of this session serves the manual. Null if it serves none, or does not answer. */
+export async function manualUrlOf(session: Session): Promise<string | null> {
+  const { remote } = session;
+  if (remote) return `${remote.last_reached ?? remote.origin}${manual_path}`;
+  const status = await session.call('status', {}, { timeout_ms: status_timeout_ms }).catch(() => null);
+  return status?.manual_url ?? null;
+}
+
+/** A line for each runbook that covers one of the session's troubles. */
+export async function runbookText(session: Session): Promise<string> {
+  const found = new Set(session.troubles.flatMap((trouble) => runbookOf(trouble) ?? []));
+  if (found.size === 0) return '';
+  // A host that has lost its address would name a URL that nobody can open.
+  const manual_url = found.has('change-address') && !session.remote ? null : await manualUrlOf(session);
+  return [...found].map((runbook) => `Runbook: ${runbookLink(runbook, manual_url)}\n`).join('');
+}
