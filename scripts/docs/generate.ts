@@ -1,11 +1,13 @@
-/** `npm run docs`: writes the generated pages of docs/reference. With `--check`, it only names those that are outdated. */
+/** `npm run docs`: writes the generated pages and blocks of the manual. With `--check`, it only names those that are outdated. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { resources as queries } from '../../src/node/services/query/fields/index.ts';
 import { resources as routes } from '../../src/node/services/rapi/resources.ts';
 import { commandsPage } from './commands.ts';
-import { code, page, prose, table } from './markdown.ts';
+import { code, page, prose, table, withBlock } from './markdown.ts';
 import { metricsPage } from './metrics.ts';
 import { clusterParametersPage, hypervisorParametersPage } from './parameters.ts';
+import { portsTable } from './ports.ts';
+import { sourceTree } from './source-tree.ts';
 import { terraformPage } from './terraform.ts';
 
 function queryFieldsPage(): string {
@@ -51,12 +53,22 @@ const pages: Readonly<Record<string, string>> = {
   'terraform-provider': terraformPage(),
 };
 
-for (const [name, text] of Object.entries(pages)) {
-  const path = `docs/reference/${name}.md`;
-  const file = new URL(`../../${path}`, import.meta.url);
-  if (existsSync(file) && readFileSync(file, 'utf8') === text) continue;
+const blocks: Readonly<Record<string, string>> = {
+  'docs/architecture.md': sourceTree(),
+  'docs/reference/ports-and-files.md': portsTable(),
+};
+
+const fileOf = (path: string): URL => new URL(`../../${path}`, import.meta.url);
+
+function update(path: string, text: string): void {
+  const file = fileOf(path);
+  if (existsSync(file) && readFileSync(file, 'utf8') === text) return;
   if (process.argv.includes('--check')) {
     console.error(`${path} is outdated. Run \`npm run docs\`.`);
     process.exitCode = 1;
   } else writeFileSync(file, text);
 }
+
+for (const [name, text] of Object.entries(pages)) update(`docs/reference/${name}.md`, text);
+for (const [path, block] of Object.entries(blocks))
+  update(path, withBlock(readFileSync(fileOf(path), 'utf8'), block));

@@ -121,6 +121,29 @@ test('source files that the manual names exist, and the guide names none', () =>
   assert.deepEqual(wrong, []);
 });
 
+test('folders and partial source paths that the manual names exist', () => {
+  const folders = 'src,cli,ui,terraform,monitoring,sim,test,bench,scripts';
+  const paths = globSync(`{${folders}}/**`, { cwd: root }).map((path) => `/${path}`);
+  const is_source = new RegExp(`^(${folders.replaceAll(',', '|')})/|^\\w.*\\.(tsx?|c)$`);
+  const wrong = pages.flatMap((page) =>
+    [...withoutBlocks(page).matchAll(/`([a-z\d_./-]+?)\/?`/g)]
+      .filter(([, name]) => is_source.test(name!))
+      // A test may be named without its ending.
+      .filter(([, name]) => !paths.some((path) => path.endsWith(`/${name}`) || path === `/${name}.test.ts`))
+      .map(([, name]) => `${page}: ${name}`),
+  );
+  assert.deepEqual(wrong, []);
+});
+
+test('headings that comments in the source name exist', () => {
+  const wrong = globSync('{src,cli,sim,test,bench}/**/*.{ts,c,h}', { cwd: root }).flatMap((file) =>
+    [...read(file).matchAll(/(docs\/[\w/-]+\.md), "([^"\n]+)"/g)]
+      .filter(([, page, heading]) => !read(page!).includes(`# ${heading}\n`))
+      .map(([reference]) => `${file}: ${reference}`),
+  );
+  assert.deepEqual(wrong, []);
+});
+
 test('pages that the source names exist', () => {
   const files = globSync(['{src,cli,sim,test,bench,scripts}/**/*.{ts,md,service,conf}', '.ci/run'], {
     cwd: root,

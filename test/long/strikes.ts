@@ -84,7 +84,7 @@ async function freeze(round: Round): Promise<void> {
     120_000,
   );
   await aMoment(round);
-  // Without a watchdog a shared disk takes what a copy writes that stood still with its whole host (docs/internals/fencing.md, "time only").
+  // Without a watchdog a shared disk takes what a copy writes that stood still with its whole host (docs/internals/fencing.md, "Watchdog").
   if ((await placeOf(lab, shared)).home !== place.home) world.recorders[shared].judge.excused.add(place.home);
   labThaw(lab, place.home);
 }

@@ -1,0 +1,75 @@
+/** The lists of the manual that cannot be generated must still name everything that the code has. */
+import assert from 'node:assert/strict';
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { default_os_paths } from '../../src/drivers/os/os-definition.ts';
+import { default_provider_paths } from '../../src/drivers/storage/ext/provider.ts';
+import { network_ports } from './ports.ts';
+
+const root = join(import.meta.dirname, '../..');
+const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+const matchesIn = (text: string, pattern: RegExp): string[] => [
+  ...new Set([...text.matchAll(pattern)].map(([, match]) => match!)),
+];
+
+const source = globSync('{src,cli,terraform}/**/*.ts', { cwd: root })
+  .filter((path) => !/\.test\.ts$|\/testing\/|^cli\/lab\//.test(path))
+  .map(read)
+  .join('\n');
+
+function assertNamed(page: string, names: readonly string[]): void {
+  assert.ok(names.length > 5, `only ${names.length} names were found`);
+  const text = read(`docs/${page}.md`);
+  const missing = names.filter(
+    (name) => !new RegExp(`(\`|\\| )${RegExp.escape(name)}([\`/=]| \\|)`).test(text),
+  );
+  assert.deepEqual(missing, []);
+}
+
+test('the table for the firewall has every port', () => {
+  assertNamed(
+    'guide/install',
+    network_ports.map(([port]) => port),
+  );
+});
+
+test('the reference names the files of the data, run and log directories', () => {
+  assertNamed('reference/ports-and-files', [
+    ...matchesIn(source, /join\([\w.]*(?:data|log)_dir, '([\w.-]+)'/g),
+    // A driver's `run_dir` is a subdirectory, whose contents the page does not list.
+    ...matchesIn(
+      read('src/node/start/make-drivers.ts') + read('src/drivers/network/guest-networks.ts'),
+      /join\([\w.]*run_dir, '([\w.-]+)'/g,
+    ),
+  ]);
+});
+
+test('the reference names the scripts and directories that an administrator provides', () => {
+  assertNamed('reference/ports-and-files', [
+    ...matchesIn(source, /'(\/(?:etc|srv)\/(?:skein|ganeti)\/[\w./-]+)'/g),
+    ...[...default_os_paths, ...default_provider_paths].filter((path) => !path.startsWith(root)),
+  ]);
+});
+
+test('the reference names every environment variable that a user may set', () => {
+  // Tests, the build and Skein's own processes set these.
+  const internal = /^SKEIN_(TEST.*|BOOT_ID_FILE|BUILD_VERSION|DATA_DIR|RUN_DIR|KEEPER_FD|PAUSE_AT_MS)$/;
+  assertNamed(
+    'reference/ports-and-files',
+    matchesIn(source, /\b(SKEIN_[A-Z_]+)/g).filter((name) => !internal.test(name)),
+  );
+});
+
+test('the page of dependencies has exactly the packages of package.json', () => {
+  const { dependencies, optionalDependencies, devDependencies } = JSON.parse(read('package.json'));
+  const packages = Object.keys({ ...dependencies, ...optionalDependencies, ...devDependencies });
+  const section = read('docs/internals/dependencies.md')
+    .split(/^## /m)
+    .find((text) => text.startsWith('npm packages'))!;
+  const first_cells = matchesIn(section, /^\| ([^|]+)/gm).join(' ');
+  assert.deepEqual(
+    matchesIn(first_cells, /`([^`]+)`/g).sort(),
+    packages.filter((name) => !name.startsWith('@types/')).sort(),
+  );
+});
