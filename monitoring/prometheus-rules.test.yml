@@ -5,6 +5,7 @@ tests:
   - name: SkeinNoQuorum
     interval: 1m
     input_series:
+      - { series: 'up{job="s",instance="host3:5080"}', values: '1x60' }
       - { series: 'skein_cluster_quorum{job="s",instance="a"}', values: '0x60' }
       - { series: 'skein_cluster_quorum{job="other",instance="a"}', values: '0x60' }
       - { series: 'skein_cluster_quorum{job="other",instance="b"}', values: '1x60' }
@@ -16,9 +17,11 @@ tests:
             exp_annotations:
               summary: The cluster has no leader.
               runbook: /usr/share/doc/skein/runbooks/quorum-lost.md
+              runbook_url: https://host3:5080/ui/manual/runbooks/quorum-lost.html
   - name: SkeinAgentDown
     interval: 1m
     input_series:
+      - { series: 'up{job="s",instance="host3:5080"}', values: '1x60' }
       - { series: 'up{job="s",instance="a"}', values: '1 1 0x58' }
       - { series: 'skein_raft_term{job="s",instance="a",node="n1"}', values: '1 1 stale' }
       - { series: 'up{job="other",instance="a"}', values: '0x60' }
@@ -30,9 +33,11 @@ tests:
             exp_annotations:
               summary: The agent at a cannot be scraped.
               runbook: /usr/share/doc/skein/runbooks/host-died.md
+              runbook_url: https://host3:5080/ui/manual/runbooks/host-died.html
   - name: SkeinProbeFailing
     interval: 1m
     input_series:
+      - { series: 'up{job="s",instance="host3:5080"}', values: '1x60' }
       - { series: 'skein_cluster_quorum{job="s",instance="a"}', values: '1x60' }
       - { series: 'skein_node_problems{job="s",instance="a",node="n2",kind="path-failing"}', values: '1x60' }
       - { series: 'skein_node_problems{job="s",instance="a",node="n1",kind="path-failing"}', values: '0x60' }
@@ -44,9 +49,11 @@ tests:
             exp_annotations:
               summary: Node n2 has a problem of the kind path-failing.
               runbook: /usr/share/doc/skein/guide/health-checks.md
+              runbook_url: https://host3:5080/ui/manual/guide/health-checks.html
   - name: SkeinNodeUnhealthy
     interval: 1m
     input_series:
+      - { series: 'up{job="s",instance="host3:5080"}', values: '1x60' }
       - { series: 'skein_cluster_quorum{job="s",instance="a"}', values: '1x60' }
       - { series: 'skein_cluster_quorum{job="s",instance="b"}', values: '0x60' }
       - { series: 'skein_node_condition{job="s",instance="a",node="n2",condition="lost"}', values: '1x60' }
@@ -60,9 +67,11 @@ tests:
             exp_annotations:
               summary: Node n2 has the condition lost.
               runbook: /usr/share/doc/skein/runbooks/host-died.md
+              runbook_url: https://host3:5080/ui/manual/runbooks/host-died.html
   - name: SkeinInstanceDown
     interval: 1m
     input_series:
+      - { series: 'up{job="s",instance="host3:5080"}', values: '1x60' }
       - { series: 'skein_cluster_quorum{job="s",instance="a"}', values: '1x60' }
       - { series: 'skein_instance_status{job="s",instance="a",name="web1",status="ERROR_down"}', values: '1x60' }
       - { series: 'skein_instance_status{job="s",instance="a",name="web2",status="ADMIN_down"}', values: '1x60' }
@@ -74,9 +83,11 @@ tests:
             exp_annotations:
               summary: Instance web1 has the status ERROR_down.
               runbook: /usr/share/doc/skein/runbooks/guest-does-not-start.md
+              runbook_url: https://host3:5080/ui/manual/runbooks/guest-does-not-start.html
   - name: SkeinMirrorOutOfSync
     interval: 1m
     input_series:
+      - { series: 'up{job="s",instance="host3:5080"}', values: '1x60' }
       - { series: 'skein_cluster_quorum{job="s",instance="a"}', values: '1x60' }
       - { series: 'skein_instance_in_sync{job="s",instance="a",name="web1"}', values: '0x60' }
       - { series: 'skein_instance_in_sync{job="s",instance="a",name="web2"}', values: '1x30 0x30' }
@@ -88,9 +99,11 @@ tests:
             exp_annotations:
               summary: A replica of instance web1 is out of sync.
               runbook: /usr/share/doc/skein/runbooks/mirror-out-of-sync.md
+              runbook_url: https://host3:5080/ui/manual/runbooks/mirror-out-of-sync.html
   - name: SkeinResyncStalled
     interval: 1m
     input_series:
+      - { series: 'up{job="s",instance="host3:5080"}', values: '1x60' }
       - { series: 'skein_replica_resync_stalled{job="s",name="web1"}', values: '1x60' }
       - { series: 'skein_replica_resync_stalled{job="s",name="web2"}', values: '0x60' }
     alert_rule_test:
@@ -101,21 +114,24 @@ tests:
             exp_annotations:
               summary: The resync of instance web1 makes no progress.
               runbook: /usr/share/doc/skein/runbooks/mirror-out-of-sync.md
+              runbook_url: https://host3:5080/ui/manual/runbooks/mirror-out-of-sync.html
   - name: SkeinPoolNearlyFull
     interval: 1m
     input_series:
-      - { series: 'skein_pool_free_bytes{node="n1",pool="vg"}', values: '5x60' }
-      - { series: 'skein_pool_size_bytes{node="n1",pool="vg"}', values: '100x60' }
-      - { series: 'skein_pool_free_bytes{node="n2",pool="vg"}', values: '50x60' }
-      - { series: 'skein_pool_size_bytes{node="n2",pool="vg"}', values: '100x60' }
+      - { series: 'up{job="s",instance="host3:5080"}', values: '1x60' }
+      - { series: 'skein_pool_free_bytes{job="s",node="n1",pool="vg"}', values: '5x60' }
+      - { series: 'skein_pool_size_bytes{job="s",node="n1",pool="vg"}', values: '100x60' }
+      - { series: 'skein_pool_free_bytes{job="s",node="n2",pool="vg"}', values: '50x60' }
+      - { series: 'skein_pool_size_bytes{job="s",node="n2",pool="vg"}', values: '100x60' }
     alert_rule_test:
       - eval_time: 40m
         alertname: SkeinPoolNearlyFull
         exp_alerts:
-          - exp_labels: { severity: warning, node: n1, pool: vg }
+          - exp_labels: { severity: warning, job: s, node: n1, pool: vg }
             exp_annotations:
               summary: Pool vg on node n1 has 5% free.
               runbook: /usr/share/doc/skein/runbooks/disk-full.md
+              runbook_url: https://host3:5080/ui/manual/runbooks/disk-full.html
   - name: SkeinBackupFailed
     interval: 1m
     input_series:
@@ -143,17 +159,19 @@ tests:
   - name: SkeinLeaseAtRisk
     interval: 1m
     input_series:
-      - { series: 'skein_lease_stage{node="n1",stage="ok"}', values: '0x60' }
-      - { series: 'skein_lease_stage{node="n2",stage="ok"}', values: '1x60' }
-      - { series: 'skein_lease_stage{node="n2",stage="kill"}', values: '0x60' }
+      - { series: 'up{job="s",instance="host3:5080"}', values: '1x60' }
+      - { series: 'skein_lease_stage{job="s",node="n1",stage="ok"}', values: '0x60' }
+      - { series: 'skein_lease_stage{job="s",node="n2",stage="ok"}', values: '1x60' }
+      - { series: 'skein_lease_stage{job="s",node="n2",stage="kill"}', values: '0x60' }
     alert_rule_test:
       - eval_time: 40m
         alertname: SkeinLeaseAtRisk
         exp_alerts:
-          - exp_labels: { severity: critical, node: n1, stage: ok }
+          - exp_labels: { severity: critical, job: s, node: n1, stage: ok }
             exp_annotations:
               summary: Node n1 cannot renew its lease.
               runbook: /usr/share/doc/skein/runbooks/quorum-lost.md
+              runbook_url: https://host3:5080/ui/manual/runbooks/quorum-lost.html
   - name: SkeinFrequentElections
     interval: 1m
     input_series:

@@ -1,5 +1,6 @@
 # Alert rules for Prometheus. They need both scrape jobs of docs/guide/monitoring.md, with any job names.
 # A node without a leader reports old states, so the rules about states use only answers that a leader has confirmed.
+# runbook_url leads to the manual on a node that can still be scraped. It expects HOST:PORT in the label `instance`.
 groups:
   - name: skein
     rules:
@@ -11,6 +12,7 @@ groups:
         annotations:
           summary: 'The cluster has no leader.'
           runbook: /usr/share/doc/skein/runbooks/quorum-lost.md
+          runbook_url: '{{ with printf "up{job=%q} == 1" $labels.job | query }}https://{{ sortByLabel "instance" . | first | label "instance" }}/ui/manual/runbooks/quorum-lost.html{{ end }}'
 
       - alert: SkeinAgentDown
         expr: up == 0 and on (job, instance) last_over_time(skein_raft_term[1d]) >= 0
@@ -20,6 +22,7 @@ groups:
         annotations:
           summary: 'The agent at {{ $labels.instance }} cannot be scraped.'
           runbook: /usr/share/doc/skein/runbooks/host-died.md
+          runbook_url: '{{ with printf "up{job=%q} == 1" $labels.job | query }}https://{{ sortByLabel "instance" . | first | label "instance" }}/ui/manual/runbooks/host-died.html{{ end }}'
 
       - alert: SkeinNodeUnhealthy
         expr: max by (job, node, condition) (skein_node_condition{condition=~"lost|fenced|ailing|flapping"} and on (job, instance) skein_cluster_quorum == 1) == 1
@@ -28,6 +31,7 @@ groups:
         annotations:
           summary: 'Node {{ $labels.node }} has the condition {{ $labels.condition }}.'
           runbook: /usr/share/doc/skein/runbooks/host-died.md
+          runbook_url: '{{ with printf "up{job=%q} == 1" $labels.job | query }}https://{{ sortByLabel "instance" . | first | label "instance" }}/ui/manual/runbooks/host-died.html{{ end }}'
 
       - alert: SkeinProbeFailing
         expr: max by (job, node, kind) (skein_node_problems and on (job, instance) skein_cluster_quorum == 1) > 0
@@ -37,6 +41,7 @@ groups:
         annotations:
           summary: 'Node {{ $labels.node }} has a problem of the kind {{ $labels.kind }}.'
           runbook: /usr/share/doc/skein/guide/health-checks.md
+          runbook_url: '{{ with printf "up{job=%q} == 1" $labels.job | query }}https://{{ sortByLabel "instance" . | first | label "instance" }}/ui/manual/guide/health-checks.html{{ end }}'
 
       - alert: SkeinInstanceDown
         expr: max by (job, name, status) (skein_instance_status{status=~"ERROR_.*|paused"} and on (job, instance) skein_cluster_quorum == 1) == 1
@@ -46,6 +51,7 @@ groups:
         annotations:
           summary: 'Instance {{ $labels.name }} has the status {{ $labels.status }}.'
           runbook: /usr/share/doc/skein/runbooks/guest-does-not-start.md
+          runbook_url: '{{ with printf "up{job=%q} == 1" $labels.job | query }}https://{{ sortByLabel "instance" . | first | label "instance" }}/ui/manual/runbooks/guest-does-not-start.html{{ end }}'
 
       - alert: SkeinMirrorOutOfSync
         expr: min by (job, name) (skein_instance_in_sync and on (job, instance) skein_cluster_quorum == 1) == 0
@@ -55,6 +61,7 @@ groups:
         annotations:
           summary: 'A replica of instance {{ $labels.name }} is out of sync.'
           runbook: /usr/share/doc/skein/runbooks/mirror-out-of-sync.md
+          runbook_url: '{{ with printf "up{job=%q} == 1" $labels.job | query }}https://{{ sortByLabel "instance" . | first | label "instance" }}/ui/manual/runbooks/mirror-out-of-sync.html{{ end }}'
 
       - alert: SkeinResyncStalled
         expr: max by (job, name) (skein_replica_resync_stalled) == 1
@@ -64,6 +71,7 @@ groups:
         annotations:
           summary: 'The resync of instance {{ $labels.name }} makes no progress.'
           runbook: /usr/share/doc/skein/runbooks/mirror-out-of-sync.md
+          runbook_url: '{{ with printf "up{job=%q} == 1" $labels.job | query }}https://{{ sortByLabel "instance" . | first | label "instance" }}/ui/manual/runbooks/mirror-out-of-sync.html{{ end }}'
 
       - alert: SkeinPoolNearlyFull
         expr: skein_pool_free_bytes / skein_pool_size_bytes < 0.1
@@ -73,6 +81,7 @@ groups:
         annotations:
           summary: 'Pool {{ $labels.pool }} on node {{ $labels.node }} has {{ $value | humanizePercentage }} free.'
           runbook: /usr/share/doc/skein/runbooks/disk-full.md
+          runbook_url: '{{ with printf "up{job=%q} == 1" $labels.job | query }}https://{{ sortByLabel "instance" . | first | label "instance" }}/ui/manual/runbooks/disk-full.html{{ end }}'
 
       - alert: SkeinBackupFailed
         expr: max by (job, name, target) (skein_backup_failed) == 1
@@ -96,6 +105,7 @@ groups:
         annotations:
           summary: 'Node {{ $labels.node }} cannot renew its lease.'
           runbook: /usr/share/doc/skein/runbooks/quorum-lost.md
+          runbook_url: '{{ with printf "up{job=%q} == 1" $labels.job | query }}https://{{ sortByLabel "instance" . | first | label "instance" }}/ui/manual/runbooks/quorum-lost.html{{ end }}'
 
       - alert: SkeinFrequentElections
         expr: max by (job) (changes(skein_raft_term[30m])) > 3

@@ -1,5 +1,5 @@
 /**
- * Bundles the web interface (ui/) into dist/ui. `node scripts/build-ui.mjs` builds only that.
+ * Bundles the web interface (ui/) and the manual into dist/ui. `node scripts/build-ui.mjs` builds only those.
  * The names of assets contain a hash of their content, so browsers may cache them for ever. Only their gzip form is stored.
  */
 import { createHash } from 'node:crypto';
@@ -48,54 +48,83 @@ function staticImports(outputs, file) {
   return [...new Set(direct.flatMap((path) => [path, ...staticImports(outputs, path)]))];
 }
 
-export async function buildUi(esbuild) {
-  const { outputFiles, metafile } = await esbuild.build({
-    absWorkingDir: root,
-    entryPoints: ['ui/main.tsx'],
-    outdir: 'dist/ui/assets',
-    entryNames: '[name]-[hash]',
-    bundle: true,
-    splitting: true,
-    format: 'esm',
-    target: ['chrome119', 'firefox124', 'safari17.4'],
-    minify: true,
-    metafile: true,
-    write: false,
-    legalComments: 'none',
-    logLevel: 'warning',
-  });
-  const [main, { cssBundle }] = Object.entries(metafile.outputs).find(
-    ([, { entryPoint }]) => entryPoint === 'ui/main.tsx',
+const bundling = {
+  absWorkingDir: root,
+  outdir: 'dist/ui/assets',
+  entryNames: '[name]-[hash]',
+  bundle: true,
+  target: ['chrome119', 'firefox124', 'safari17.4'],
+  minify: true,
+  metafile: true,
+  write: false,
+  legalComments: 'none',
+  logLevel: 'warning',
+};
+
+const url = (file) => `/ui/assets/${basename(file)}`;
+
+/** Adds the bundle of `entry` to `files`. Returns the paths of its script and its style sheet, and esbuild's metafile. */
+async function bundle(esbuild, files, entry, options) {
+  const { outputFiles, metafile } = await esbuild.build({ ...bundling, ...options, entryPoints: [entry] });
+  const [script, { cssBundle }] = Object.entries(metafile.outputs).find(
+    ([, { entryPoint }]) => entryPoint === entry,
   );
-  const icon = read('ui', 'icon.svg');
-  const icon_name = `icon-${createHash('sha256').update(icon).digest('hex').slice(0, 8)}.svg`;
   // The entry point's style sheet contains those of all pages.
-  const assets = outputFiles
-    .map(({ path, contents }) => [basename(path), contents])
-    .filter(([name]) => extname(name) !== '.css' || name === basename(cssBundle))
-    .concat([[icon_name, icon]]);
-  mkdirSync(join(out, 'assets'), { recursive: true });
-  for (const [name, contents] of assets) {
-    const path = join(out, 'assets', `${name}.gz`);
-    if (!existsSync(path)) putWhole(path, gzipSync(contents, { level: 9 }));
-  }
-  const url = (file) => `/ui/assets/${basename(file)}`;
+  for (const { path, contents } of outputFiles)
+    if (extname(path) !== '.css' || basename(path) === basename(cssBundle))
+      files.set(`assets/${basename(path)}`, contents);
+  return { script, style: cssBundle, ...metafile };
+}
+
+/** All files below /ui/, by their names. The assets come first, so that no page is written before what it loads. */
+export async function uiFiles(esbuild) {
+  // These are loaded late, so that build.mjs can report missing libraries itself.
+  const { buildManual } = await import('./manual/site.mjs');
+  const { buildVersion } = await import('./build-version.mjs');
+  const files = new Map();
+  const addAsset = (name, contents) => {
+    const hashed = name.replace('.', `-${createHash('sha256').update(contents).digest('hex').slice(0, 8)}.`);
+    files.set(`assets/${hashed}`, contents);
+    return url(hashed);
+  };
+  const icon = addAsset('icon.svg', read('ui', 'icon.svg'));
+  const app = await bundle(esbuild, files, 'ui/main.tsx', { format: 'esm', splitting: true });
+  // Shared chunks would split the first load of the interface into more files.
+  const manual = await bundle(esbuild, files, 'ui/manual/main.tsx', { entryNames: 'manual-[hash]' });
+  const assets = { icon, script: url(manual.script), style: url(manual.style) };
+  for (const [name, contents] of buildManual(root, buildVersion(root), assets, addAsset))
+    files.set(`manual/${name}`, contents);
   const tags = [
-    `<link rel="icon" href="${url(icon_name)}" />`,
-    `<link rel="stylesheet" href="${url(cssBundle)}" />`,
-    `<script type="module" src="${url(main)}"></script>`,
-    ...staticImports(metafile.outputs, main).map(
+    `<link rel="icon" href="${icon}" />`,
+    `<link rel="stylesheet" href="${url(app.style)}" />`,
+    `<script type="module" src="${url(app.script)}"></script>`,
+    ...staticImports(app.outputs, app.script).map(
       (file) => `<link rel="modulepreload" href="${url(file)}" />`,
     ),
   ];
-  putWhole(join(out, 'licenses.txt.gz'), gzipSync(licences(Object.keys(metafile.inputs))));
-  putWhole(
-    join(out, 'index.html.gz'),
-    gzipSync(read('ui', 'index.html').replace('<!-- assets -->', tags.join('\n    '))),
-  );
-  const current = new Set(assets.map(([name]) => `${name}.gz`));
-  for (const file of readdirSync(join(out, 'assets')))
-    if (file.endsWith('.gz') && !current.has(file)) rmSync(join(out, 'assets', file), { force: true });
+  files.set('licenses.txt', licences(Object.keys({ ...app.inputs, ...manual.inputs })));
+  files.set('index.html', read('ui', 'index.html').replace('<!-- assets -->', tags.join('\n    ')));
+  return files;
+}
+
+/** Removes what earlier builds have left below `dir`. The temporary files of a concurrent build do not end in .gz. */
+function removeOthers(files, dir) {
+  for (const entry of readdirSync(join(out, dir), { withFileTypes: true })) {
+    const name = `${dir}/${entry.name}`;
+    if (entry.isDirectory()) removeOthers(files, name);
+    else if (name.endsWith('.gz') && !files.has(name.slice(0, -3))) rmSync(join(out, name), { force: true });
+  }
+}
+
+export async function buildUi(esbuild) {
+  const files = await uiFiles(esbuild);
+  for (const [name, contents] of files) {
+    const path = join(out, `${name}.gz`);
+    if (name.startsWith('assets/') && existsSync(path)) continue;
+    mkdirSync(dirname(path), { recursive: true });
+    putWhole(path, gzipSync(contents, { level: 9 }));
+  }
+  for (const dir of ['assets', 'manual']) removeOthers(files, dir);
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await buildUi(await import('esbuild'));

@@ -264,8 +264,15 @@ describe('security groups and private networks', { skip: no_browser }, () => {
     await visitAs('alice');
     await open('security-groups');
     await act('web', 'Remove…');
-    await assert.rejects(confirm(page, 'Remove'), /still used by instance web1/);
+    await sees('This group is still used by instance web1');
+    assert.ok(await button('Remove').isDisabled());
     await run('instance remove -f web1');
+    await open('security-groups');
+    await act('web', 'Remove…');
+    // The cluster refuses it for a use that has begun since the dialog was opened.
+    await run('firewall add late --allow', 'in tcp 22 from group:web');
+    await assert.rejects(confirm(page, 'Remove'), /still used by a rule of late/);
+    await run('firewall remove late');
     await button('Back').click();
     await confirm(page, 'Remove');
     await card('web').waitFor({ state: 'detached' });

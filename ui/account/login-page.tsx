@@ -6,7 +6,7 @@ import { beginSignOn, loadRealms, type Realm, sign_on_error } from '../api/sign-
 import { Button } from '../components/button.tsx';
 import { SelectField, TextField } from '../components/fields.tsx';
 import { Logo } from '../components/icon.tsx';
-import { Notice } from '../components/states.tsx';
+import { ManualLink, Notice, RequestError } from '../components/states.tsx';
 import './account.css';
 
 export function LoginPage() {
@@ -52,7 +52,11 @@ export function LoginPage() {
         <Logo />
         <h1>Log in to Skein</h1>
         <form ref={form} class="card card-body" onSubmit={submit}>
-          {session_error.value && <Notice tone="warn">{session_error.value}</Notice>}
+          {session_error.value && (
+            <Notice tone="warn">
+              <RequestError text={session_error.value} />
+            </Notice>
+          )}
           <TextField label="User name" value={name} autocomplete="username" required />
           <TextField
             label="Password"
@@ -74,7 +78,11 @@ export function LoginPage() {
               required
             />
           )}
-          {error.value && <Notice tone="bad">{error.value}</Notice>}
+          {error.value && (
+            <Notice tone="bad">
+              <RequestError text={error.value} />
+            </Notice>
+          )}
           <Button submit kind="primary">
             {busy.value ? 'Logging in…' : 'Log in'}
           </Button>
@@ -88,6 +96,7 @@ export function LoginPage() {
         <p class="hint">
           To create a user, run <code>skein user add NAME admin</code> on any node.
         </p>
+        <ManualLink>Manual and runbooks</ManualLink>
       </div>
     </main>
   );

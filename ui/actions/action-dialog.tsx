@@ -1,4 +1,5 @@
 /** The dialog of every action: it explains the action, shows its command, submits its jobs and follows them. */
+
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
@@ -14,6 +15,7 @@ import {
   hasFieldFor,
 } from '../components/form-errors.ts';
 import { JobProgress } from '../components/job-progress.tsx';
+import { Failure } from '../components/runbook-link.tsx';
 import { Notice } from '../components/states.tsx';
 import { toastOutcome, Warnings } from '../components/warnings.tsx';
 import { plural } from '../format.ts';
@@ -142,7 +144,7 @@ export function ActionDialog<Answer>({
     return (
       <Dialog title={action.title} footer={footer}>
         <Progress run={run} />
-        {run.error.value && <Notice tone="bad">{run.error.value}</Notice>}
+        {run.error.value && <Failure text={run.error.value} />}
       </Dialog>
     );
   }
@@ -166,9 +168,7 @@ export function ActionDialog<Answer>({
         <TextField label={`Type ${action.confirm} to confirm`} value={typed} />
       )}
       {!incomplete && !action.obstacle && <Command commands={action.commands} />}
-      {run.error.value && errors.fields.value === 0 && (
-        <Notice tone="bad">{refusalText(run.error.value)}</Notice>
-      )}
+      {run.error.value && errors.fields.value === 0 && <Failure text={refusalText(run.error.value)} />}
       {breaks_policy.value && <IgnorePolicyField value={ignores_policy} />}
     </Dialog>
   );

@@ -1,7 +1,8 @@
-import { isFinished, type Job, jobError, jobLog, jobWarnings, useJob } from '../api/jobs.ts';
+import { isFinished, type Job, jobLog, jobWarnings, useJob } from '../api/jobs.ts';
 import { duration, timeOfDay } from '../format.ts';
 import { href } from '../shell/router.ts';
 import { JobBadge } from './badge.tsx';
+import { JobFailure } from './runbook-link.tsx';
 import { Notice, Spinner } from './states.tsx';
 import { Warnings } from './warnings.tsx';
 
@@ -29,7 +30,6 @@ export function JobProgress({ id }: { readonly id: number }) {
     ) : (
       <Spinner label={`Job ${id} was submitted.`} />
     );
-  const failure = jobError(job);
   return (
     <div class="stack">
       <div class="row" role="status">
@@ -47,7 +47,7 @@ export function JobProgress({ id }: { readonly id: number }) {
         />
       )}
       <JobLog job={job} last={8} />
-      {failure && <Notice tone="bad">{failure}</Notice>}
+      <JobFailure job={job} />
       <Warnings warnings={jobWarnings(job)} />
     </div>
   );

@@ -46,13 +46,40 @@ export function Notice({
   );
 }
 
+/** It opens another tab, so that a form or a dialog keeps its state. */
+export function ManualLink({
+  page = '',
+  children,
+}: {
+  readonly page?: string;
+  readonly children: ComponentChildren;
+}) {
+  return (
+    <a href={`/ui/manual/${page}`} target="_blank" rel="noopener">
+      {children}
+    </a>
+  );
+}
+
+/** The error of a read or a login. Only the runbook for the quorum can apply, so this needs no table. */
+export function RequestError({ text }: { readonly text: string }) {
+  return (
+    <>
+      <div>{text}</div>
+      {/no (leader|quorum)/.test(text) && (
+        <ManualLink page="runbooks/quorum-lost.html">Runbook: Quorum is lost</ManualLink>
+      )}
+    </>
+  );
+}
+
 function LoadError({ resource: { error, data, reload } }: { readonly resource: Resource<unknown> }) {
   if (error instanceof ApiError && error.temporary)
     return (
       <Notice tone="warn">
         {data === undefined ? 'This cannot be loaded at the moment.' : 'This may be out of date.'} Trying
         again…
-        <div>{error.message}</div>
+        <RequestError text={error.message} />
       </Notice>
     );
   if (error instanceof ApiError && error.status === 403)

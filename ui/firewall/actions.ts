@@ -74,10 +74,16 @@ export function editSecurityGroup(
   };
 }
 
-export const removeSecurityGroup = (firewall_name: string): Action => ({
+function stillUsed(users: readonly string[]): string {
+  const more = users.length > 5 ? ` and ${users.length - 5} more` : '';
+  return `This group is still used by ${users.slice(0, 5).join(', ')}${more}. Take it out of use first.`;
+}
+
+/** @param users what uses it, such as `instance web1`. The cluster also checks those that this user cannot see. */
+export const removeSecurityGroup = (firewall_name: string, users: readonly string[] = []): Action => ({
   title: `Remove ${firewall_name}`,
   verb: 'Remove',
-  text: 'This is refused while an instance, a network or a rule of another group uses it.',
+  obstacle: users.length > 0 && stillUsed(users),
   loses: [`The security group ${firewall_name}, with its rules`],
   commands: [['firewall', 'remove', firewall_name]],
   jobs: [[{ OP_ID: 'OP_FIREWALL_REMOVE', firewall_name }]],

@@ -8,6 +8,7 @@ import { CopyButton } from '../components/button.tsx';
 import { type HistoryGraph, HistoryGraphs } from '../components/history.tsx';
 import { NodeLink } from '../components/links.tsx';
 import { Card, Facts, Grid } from '../components/page.tsx';
+import { RunbookLink } from '../components/runbook-link.tsx';
 import { Loaded } from '../components/states.tsx';
 import { ago, bytes, dateTime, duration, mib, percent, plural, rate } from '../format.ts';
 import { diskTotalMib, type Instance } from './instance.ts';
@@ -126,6 +127,7 @@ function Placement({ instance: { uuid, pnode, status } }: { readonly instance: I
             {whyParagraphs(reasons).map((line) => (
               <p key={line}>{line}</p>
             ))}
+            <RunbookLink text={reasons.join('; ')} />
           </>
         )}
       </Loaded>

@@ -1,11 +1,12 @@
 import { get, path } from '../api/client.ts';
-import { isFinished, type Job, jobError, jobLog, jobWarnings, useJob } from '../api/jobs.ts';
+import { isFinished, type Job, jobLog, jobWarnings, useJob } from '../api/jobs.ts';
 import { useResource } from '../api/resource.ts';
 import { JobBadge } from '../components/badge.tsx';
 import { LinkButton } from '../components/button.tsx';
 import { JobLog } from '../components/job-progress.tsx';
 import { InstanceLink, NodeLink } from '../components/links.tsx';
 import { Card, Facts, Grid, Page } from '../components/page.tsx';
+import { JobFailure } from '../components/runbook-link.tsx';
 import { Empty, Notice, Spinner } from '../components/states.tsx';
 import { Warnings } from '../components/warnings.tsx';
 import { dateTime, duration } from '../format.ts';
@@ -78,7 +79,6 @@ export function JobPage({ params }: PageProps) {
         {error ? <Empty title="This job cannot be shown">{error.message}</Empty> : <Spinner />}
       </Page>
     );
-  const failure = jobError(job);
   const actions = (
     <>
       {job.ops[0]!.input.OP_ID in plan_opcodes && (
@@ -95,7 +95,7 @@ export function JobPage({ params }: PageProps) {
       actions={actions}
     >
       {error && <Notice tone="warn">This may be out of date. {error.message}</Notice>}
-      {failure && <Notice tone="bad">{failure}</Notice>}
+      <JobFailure job={job} />
       <Warnings warnings={jobWarnings(job)} />
       {!isFinished(job.status) && <Activity job={job} progress={progress} />}
       <Card title="Log">

@@ -1,11 +1,13 @@
 /** Follows a drain, a rebalance or a rolling reboot step by step, and points out where it leaves the plan. */
+
 import { useMemo } from 'preact/hooks';
 import { query } from '../api/client.ts';
-import { isFinished, type Job, jobError, jobLog, jobWarnings, useJob } from '../api/jobs.ts';
+import { isFinished, type Job, jobLog, jobWarnings, useJob } from '../api/jobs.ts';
 import { useResource } from '../api/resource.ts';
 import { Badge, JobBadge } from '../components/badge.tsx';
 import { JobLog } from '../components/job-progress.tsx';
 import { Card, Page } from '../components/page.tsx';
+import { JobFailure } from '../components/runbook-link.tsx';
 import { Empty, Loaded, Notice, Spinner } from '../components/states.tsx';
 import { Warnings } from '../components/warnings.tsx';
 import { plural } from '../format.ts';
@@ -107,7 +109,6 @@ export function RunPage({ params }: PageProps) {
         {error ? <Empty title="This job cannot be shown">{error.message}</Empty> : <Spinner />}
       </Page>
     );
-  const failure = jobError(job);
   const paused = !isFinished(job.status) && job.hold;
   return (
     <Page
@@ -116,7 +117,7 @@ export function RunPage({ params }: PageProps) {
       badge={paused ? <Badge tone="warn">Paused</Badge> : <JobBadge status={job.status} />}
       actions={<JobControls job={job} />}
     >
-      {failure && <Notice tone="bad">{failure}</Notice>}
+      <JobFailure job={job} />
       <Warnings warnings={jobWarnings(job)} />
       {paused && <Notice tone="warn">The job is waiting to be resumed: {paused}</Notice>}
       <Loaded resource={run}>

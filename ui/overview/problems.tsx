@@ -4,6 +4,7 @@ import { Badge } from '../components/badge.tsx';
 import { Button, CopyButton } from '../components/button.tsx';
 import { Icon } from '../components/icon.tsx';
 import { Card } from '../components/page.tsx';
+import { RunbookLink } from '../components/runbook-link.tsx';
 import { ago, plural } from '../format.ts';
 import { href } from '../shell/router.ts';
 
@@ -32,7 +33,7 @@ export function Verdict({
 }
 
 function ProblemItem({
-  problem: { severity, subject, text, next, command, since },
+  problem: { kind, severity, subject, text, next, command, since },
 }: {
   readonly problem: Problem;
 }) {
@@ -48,6 +49,7 @@ function ProblemItem({
             <code>{command}</code> <CopyButton text={command} />
           </div>
         )}
+        <RunbookLink kind={kind} text={text} />
       </div>
       <div class="problem-side">
         {subject.type !== 'cluster' && <a href={href(`${subject.type}s`, subject.name)}>{subject.name}</a>}

@@ -14,7 +14,7 @@ import { SearchButton } from '../search/search-button.tsx';
 import { ActiveJobs } from './active-jobs.tsx';
 import { current_path, href } from './router.ts';
 import { SilentNode, useKnownNodes } from './silent-node.tsx';
-import { dark, theme_choice } from './theme.ts';
+import { ThemeButton } from './theme-button.tsx';
 
 function NavLink({ path, icon, label }: { path: string; icon: IconName; label: string }) {
   const here = current_path.value === path || current_path.value.startsWith(`${path}/`);
@@ -76,14 +76,13 @@ export function Layout({ children }: { readonly children: ComponentChildren }) {
             <NavGroup key={name} name={name} />
           ))}
         </nav>
+        <a class="nav-link" href="/ui/manual/" target="_blank" rel="noopener">
+          <Icon name="info" />
+          <span>Manual</span>
+        </a>
         <div class="sidebar-foot">
           <NavLink path="/account" icon="user" label={session.value?.name ?? ''} />
-          <Button
-            kind="quiet"
-            icon={dark.value ? 'sun' : 'moon'}
-            label={dark.value ? 'Use the light theme' : 'Use the dark theme'}
-            onClick={() => (theme_choice.value = dark.value ? 'light' : 'dark')}
-          />
+          <ThemeButton />
           <Button
             kind="quiet"
             icon="logout"

@@ -7,6 +7,7 @@ import { hasRights, may, mayCall, read_all } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { openDialog } from '../components/dialog.tsx';
 import { Card, Grid, Page, Stat } from '../components/page.tsx';
+import { Failure } from '../components/runbook-link.tsx';
 import { Empty, Loaded, Notice } from '../components/states.tsx';
 import { Table } from '../components/table.tsx';
 import { sentence, unknown_value } from '../format.ts';
@@ -64,7 +65,7 @@ function SiteSection({ site }: { readonly site: SiteStatus }) {
           hint={roomText(site.room_there)}
         />
       </Grid>
-      {link_error && <Notice tone="bad">The link is down: {sentence(link_error)}</Notice>}
+      {link_error && <Failure kind="site-unreachable" text={`The link is down: ${sentence(link_error)}`} />}
       {site.conflicts.map((conflict) => (
         <Notice key={conflict.uuid} tone="bad">
           {conflict.name} is in conflict: {conflict.reason}. Shut the guest down at one of the sites.

@@ -1,4 +1,5 @@
 /** The mirrored instances whose secondary replica is missing or out of sync. */
+import { RunbookLink } from '../components/runbook-link.tsx';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
@@ -64,6 +65,7 @@ export function Replicas() {
           <Card title={`Replicas out of sync: ${behind.length} of ${mirrored.length}`} flush>
             <Notice tone="warn">
               These instances cannot fail over. A replica catches up by itself while both nodes are up.
+<RunbookLink kind="replica-out-of-sync" text="" />
             </Notice>
             <Table
               label="Replicas out of sync"

@@ -9,6 +9,7 @@ import { Badge } from '../components/badge.tsx';
 import { NodeLink } from '../components/links.tsx';
 import { Meter } from '../components/meter.tsx';
 import { Card, Page } from '../components/page.tsx';
+import { RunbookLink } from '../components/runbook-link.tsx';
 import { Empty, Loaded, Notice } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { ago, mib } from '../format.ts';
@@ -115,6 +116,7 @@ export function StoragePage() {
                 <Notice key={poolKey(pool)} tone="bad">
                   {pool.location}
                   {pool.node && ` on ${pool.node}`} is failing: {pool.problem}
+                  <RunbookLink text={pool.problem ?? ''} />
                 </Notice>
               ))}
             <Replicas />

@@ -1,0 +1,32 @@
+/** Links from problems and errors to their runbooks. The first load leaves this file out, because of the table's size. */
+import { failedOp, runbookOf, runbooks, type Trouble } from '../../src/text/runbooks.ts';
+import { type Job, jobError } from '../api/jobs.ts';
+import { ManualLink, Notice } from './states.tsx';
+
+/** Shows nothing if no runbook covers the trouble. */
+export function RunbookLink(trouble: Trouble) {
+  const runbook = runbookOf(trouble);
+  if (runbook === null) return null;
+  return (
+    <div>
+      <ManualLink page={`runbooks/${runbook}.html`}>Runbook: {runbooks[runbook].title}</ManualLink>
+    </div>
+  );
+}
+
+export function Failure(trouble: Trouble) {
+  return (
+    <Notice tone="bad">
+      <div>{trouble.text}</div>
+      <RunbookLink {...trouble} />
+    </Notice>
+  );
+}
+
+/** Shows nothing unless the job has failed. */
+export function JobFailure({ job }: { readonly job: Job }) {
+  const failed = job.ops.find(({ status }) => status === 'error');
+  if (!failed) return null;
+  const code = (failed.result as [string, unknown[]] | null)?.[1]?.[1];
+  return <Failure {...failedOp(failed.input.OP_ID, String(code), jobError(job) ?? '')} />;
+}
