@@ -48,7 +48,9 @@ function weightOf({ url, heading, text }: Section, phrase: string): number {
 function excerptOf(text: string, phrase: string, terms: readonly string[]): readonly string[] {
   const matches = new RegExp(`(?<![\\p{L}\\p{N}])(${terms.join('|')})(?![\\p{L}\\p{N}])`, 'giu');
   const worth = (line: string): number =>
-    line.toLowerCase().includes(phrase) ? Infinity : new Set(line.toLowerCase().match(matches)).size + sharedRuns(line.toLowerCase(), phrase);
+    line.toLowerCase().includes(phrase)
+      ? Infinity
+      : new Set(line.toLowerCase().match(matches)).size + sharedRuns(line.toLowerCase(), phrase);
   const line = text.split('\n').reduce((best, each) => (worth(each) > worth(best) ? each : best));
   const exact = line.toLowerCase().indexOf(phrase);
   const first = exact >= 0 ? exact : line.search(matches);

@@ -75,7 +75,7 @@ export function Search({ sections_url }: { readonly sections_url: string }) {
         type="search"
         aria-label="Search the manual"
         aria-keyshortcuts="/"
-        placeholder="Search for a topic, a command or an error"
+        placeholder="Search topics, commands and errors"
         maxLength={max_query_chars}
         value={query.value}
         onFocus={() => load(sections_url)}

@@ -65,7 +65,7 @@ export function Replicas() {
           <Card title={`Replicas out of sync: ${behind.length} of ${mirrored.length}`} flush>
             <Notice tone="warn">
               These instances cannot fail over. A replica catches up by itself while both nodes are up.
-<RunbookLink kind="replica-out-of-sync" text="" />
+              <RunbookLink kind="replica-out-of-sync" text="" />
             </Notice>
             <Table
               label="Replicas out of sync"
