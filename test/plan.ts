@@ -431,7 +431,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/web-ui-firewall.test.ts': { seconds: 35, covers: ['ui', 'api'], needs: ['chromium'] },
   'test/hosts/web-ui-first-week.test.ts': { seconds: 120, covers: ['ui', 'api', 'backups', 'images'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-forms.test.ts': { seconds: 90, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
-  'test/hosts/web-ui-manual.test.ts': { seconds: 60, covers: ['ui', 'api'], needs: ['chromium'] },
+  'test/hosts/web-ui-manual.test.ts': { seconds: 100, covers: ['ui', 'api'], needs: ['chromium'] },
   'test/hosts/web-ui-projects.test.ts': { seconds: 50, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-tasks.test.ts': { seconds: 70, covers: ['ui', 'api', 'backups'], needs: ['chromium'] },
   'test/hosts/sites/web-ui-pairing.test.ts': { seconds: 45, covers: ['ui', 'sites'], needs: ['chromium'] },

@@ -1,5 +1,4 @@
 /** The mirrored instances whose secondary replica is missing or out of sync. */
-import { RunbookLink } from '../components/runbook-link.tsx';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
@@ -7,6 +6,7 @@ import { may } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { InstanceLink, NodeLink } from '../components/links.tsx';
 import { Card } from '../components/page.tsx';
+import { RunbookLink } from '../components/runbook-link.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { plural } from '../format.ts';
