@@ -20,6 +20,7 @@ export interface Need {
 
 export const needs = {
   ansible: { packages: ['ansible-core'], seconds: 10 },
+  apt: { packages: ['apt-utils', 'gnupg', 'libfaketime'], seconds: 5 },
   bindfs: { packages: ['bindfs'], seconds: 5 },
   ceph: { packages: ['ceph-mon', 'ceph-mgr', 'ceph-osd', 'ceph-common'], seconds: 50 },
   chromium: { packages: ['chromium'], seconds: 40 },
@@ -230,8 +231,9 @@ export const plan: Readonly<Record<string, Row>> = {
   // Packages.
   'test/package/client.test.ts': { seconds: 15, covers: ['packaging', 'remote'] },
   'test/package/npm.test.ts': { seconds: 180, covers: ['packaging'], alone: true },
-  'test/hosts/package.test.ts': { seconds: 290, covers: ['packaging'], needs: ['containers'], alone: true },
-  'test/hosts/life-cycle.test.ts': { seconds: 540, covers: ['packaging', 'upgrades'], needs: ['containers'], alone: true, release_only: too_long },
+  'test/package/repository.test.ts': { seconds: 60, covers: ['packaging'], needs: ['apt'] },
+  'test/hosts/package.test.ts': { seconds: 350, covers: ['packaging'], needs: ['apt', 'containers'], alone: true },
+  'test/hosts/life-cycle.test.ts': { seconds: 540, covers: ['packaging', 'upgrades'], needs: ['apt', 'containers'], alone: true, release_only: too_long },
 
   // Real agents.
   'test/cluster/bad-input-api.test.ts': { seconds: 40, covers: ['api'] },

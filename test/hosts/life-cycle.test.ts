@@ -1,17 +1,22 @@
 /**
- * The ordinary events of a cluster's first year, on three systemd hosts with the Debian package: an upgrade from the latest
+ * The ordinary events of a cluster's first year, on three systemd hosts with the Debian package: `apt upgrade` from the latest
  * release, both ways of switching off, new addresses, and a power cut just after a reboot. Linux guests on `mirror` lose no record.
  */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { known_levels } from '../../src/config/levels.ts';
 import { version } from '../../src/node/base/host/version.ts';
 import { whyNoRelease } from '../cluster/support-old-keeper.ts';
 import { buildRelease, latest_release } from '../cluster/support-upgrade.ts';
+import {
+  addRepositoryScript,
+  buildPackage,
+  buildRepository,
+  dependenciesOf,
+} from './support/apt-repository.ts';
 import { ConsoleHistory } from './support/console-history.ts';
 import { CountingGuest, makeGuestImage } from './support/counting-guest.ts';
 import { containerSkipReason, debianRoot, until } from './support/systemd-container.ts';
@@ -27,11 +32,6 @@ interface Site {
 /** Shorter than any timeout of a shutdown, so a host that hangs until one is over fails the test. */
 const poweroff_timeout_ms = 100_000;
 
-function buildPackage(source: string, share: string): string {
-  const args = [join(source, 'scripts/package/build-deb.ts'), '--out', share];
-  return basename(execFileSync(process.execPath, args, { encoding: 'utf8', timeout: 600_000 }).trim());
-}
-
 async function createSite(t: TestContext): Promise<Site> {
   const share = mkdtempSync(join(tmpdir(), 'skein-life-'));
   const cleanups: (() => unknown)[] = [() => rmSync(share, { recursive: true, force: true })];
@@ -42,17 +42,11 @@ async function createSite(t: TestContext): Promise<Site> {
   mkdirSync(release);
   buildRelease(release, latest_release);
   const packages = {
-    old: buildPackage(release, share),
-    new: buildPackage(join(import.meta.dirname, '../..'), share),
+    old: buildPackage(release, ['--out', share]),
+    new: buildRepository(share),
   };
   makeGuestImage(join(share, 'guest.img'));
-  const depends = execFileSync('dpkg-deb', ['--field', join(share, packages.new), 'Depends'], {
-    encoding: 'utf8',
-  });
-  const root = await debianRoot(
-    'bookworm',
-    depends.split(',').map((one) => one.trim().split(' ')[0]!),
-  );
+  const root = await debianRoot('bookworm', dependenciesOf(join(share, packages.new)));
 
   const lan = await startSwitch();
   cleanups.push(lan.close);
@@ -72,6 +66,9 @@ async function createSite(t: TestContext): Promise<Site> {
 
 const install = (host: SystemdHost, deb: string): Promise<string> =>
   host.sh(`apt-get install --yes --no-install-recommends /share/${deb} 2>&1`);
+
+const aptUpgrade = (host: SystemdHost): Promise<string> =>
+  host.sh(`${addRepositoryScript()}apt upgrade --yes`);
 
 const column = async (host: SystemdHost, noun: string, field: string): Promise<readonly string[]> =>
   (await host.sh(`skein ${noun} list --no-headers -o ${field}`)).split('\n').map((line) => line.trim());
@@ -123,7 +120,7 @@ async function upgrade(site: Site): Promise<void> {
   const keepers = () =>
     Promise.all(site.hosts.map((host) => host.sh('systemctl show --property MainPID skeind')));
   const before = await keepers();
-  for (const host of [host1, host2]) await install(host, site.packages.new);
+  for (const host of [host1, host2]) await aptUpgrade(host);
   await until('the versions to be listed', async () => {
     const versions = (await column(host1, 'node', 'version')).map((one) => one.replace(/(?<=-dev)\.\d+/, ''));
     assert.deepEqual(versions, [version, version, '0.1.0']);
@@ -132,10 +129,21 @@ async function upgrade(site: Site): Promise<void> {
     host1.sh('skein cluster upgrade'),
     /too old for feature level \d+: host3 \(version 0\.1\.0/,
   );
-  await install(host3, site.packages.new);
+  // The repository also has the previous version, for a host that must go back.
+  await host2.sh('apt install --yes --allow-downgrades skein=0.1.0');
+  await until('the previous version', async () => (await column(host1, 'node', 'version'))[1] === '0.1.0');
+  await recovers(site, []);
+  await host2.sh('apt upgrade --yes');
+  await aptUpgrade(host3);
   await until('the new feature level', () => host1.sh('skein cluster upgrade'));
   assert.match(await host1.sh('skein cluster info'), new RegExp(`Feature level: +${known_levels.newest}`));
   assert.deepEqual(await keepers(), before);
+  await recovers(site, []);
+}
+
+/** The manual advises against this, but automation does it. For dpkg, the same version is an upgrade like any other. */
+async function upgradeTogether(site: Site): Promise<void> {
+  await Promise.all(site.hosts.map((host) => host.sh('apt install --yes --reinstall skein')));
   await recovers(site, []);
 }
 
@@ -208,7 +216,8 @@ async function describeFailure({ hosts }: Site, t: TestContext): Promise<void> {
 
 const steps: readonly (readonly [string, (site: Site) => Promise<void>])[] = [
   ['a cluster of the latest release runs two guests', createCluster],
-  ['an upgrade keeps the keepers and the guests', upgrade],
+  ['`apt upgrade` keeps the keepers and the guests', upgrade],
+  ['an upgrade of all hosts at once restarts no guest', upgradeTogether],
   ['`cluster shutdown` shuts down the guests, and then the hosts', shutDownCluster],
   ['`poweroff` on all hosts together shuts down the guests', powerOffTogether],
   ['`poweroff` on one host after another shuts down the guests', powerOffInTurn],

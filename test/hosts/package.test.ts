@@ -1,13 +1,13 @@
 /**
  * The Debian package under systemd, on minimal installations of Debian 12 and 13 that have only what the package
- * depends on: installation, a cluster with a guest, an upgrade under that guest, a restart, and removal.
+ * depends on: installation from the repository, a cluster with a guest, an upgrade under that guest, a restart, and removal.
  */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { addRepositoryScript, buildRepository, dependenciesOf } from './support/apt-repository.ts';
 import {
   bootContainer,
   type Container,
@@ -20,21 +20,14 @@ const skip = containerSkipReason();
 const share = mkdtempSync(join(tmpdir(), 'skein-package-'));
 let deb: string;
 
-function buildPackage(version: string): string {
-  const args = [join(import.meta.dirname, '../../scripts/package/build-deb.ts'), '--out', share];
-  const options = { encoding: 'utf8', timeout: 600_000 } as const;
-  return basename(execFileSync(process.execPath, [...args, '--deb-version', version], options).trim());
-}
-
-function dependencies(): readonly string[] {
-  return execFileSync('dpkg-deb', ['--field', join(share, deb), 'Depends'], { encoding: 'utf8' })
-    .split(',')
-    .map((dependency) => dependency.trim().split(' ')[0]!);
-}
+const web_server = `require('node:http').createServer((request, response) =>
+  require('node:fs').readFile('/srv' + request.url, (error, data) => response.writeHead(error ? 404 : 200).end(data)),
+).listen(8080, '127.0.0.1')`;
 
 before(() => {
   if (skip) return;
-  deb = buildPackage('1.0');
+  deb = buildRepository(share, '--deb-version', '1.0');
+  writeFileSync(join(share, 'web-server.cjs'), web_server);
   // A boot sector that halts: `hlt`, and a jump back to it.
   const image = Buffer.alloc(1 << 20);
   image.set([0xf4, 0xeb, 0xfd]);
@@ -47,12 +40,13 @@ for (const suite of ['bookworm', 'trixie'])
   describe(`the package on Debian ${suite}`, { skip, timeout: 1_200_000 }, () => {
     let host: Container;
     before(async () => {
-      host = await bootContainer(await debianRoot(suite, dependencies()), share);
+      host = await bootContainer(await debianRoot(suite, dependenciesOf(join(share, deb))), share);
     });
     after(() => host?.stop());
 
     // For dpkg, installing the same version again is an upgrade like any other.
-    const install = () => host.sh(`apt-get install --yes --reinstall --no-install-recommends /share/${deb}`);
+    const install = () => host.sh('apt-get install --yes --reinstall --no-install-recommends skein');
+    const update = () => host.sh('rm -r /var/lib/apt/lists; apt-get update --error-on=any');
     const unit = (property: string) => host.sh(`systemctl show --value --property ${property} skeind`);
     /** The process ids whose command line matches, with its words joined by spaces. */
     const pids = (pattern: string) =>
@@ -67,6 +61,29 @@ for (const suite of ['bookworm', 'trixie'])
         return status === 'running' && guestPid();
       });
 
+    test('apt accepts the repository without a warning', async () => {
+      assert.doesNotMatch(await host.sh(addRepositoryScript()), /^(W|E|Warning|Error):/m);
+      assert.match(await host.sh('apt-cache policy skein'), /Candidate: 1\.0/);
+    });
+
+    test('apt refuses a changed package or index', async () => {
+      const changes = [
+        [`printf changed | dd of=${deb} bs=1 seek=100000 conv=notrunc`, install, /Hash Sum mismatch/],
+        ["sed -i 's/^Version: 1.0/Version: 2.0/' Packages", update, /Hash Sum mismatch/],
+        ["sed -i 's/^Label: Skein/Label: Other/' InRelease", update, /is not signed/],
+        ['rm InRelease', update, /does not have a Release file/],
+      ] as const;
+      for (const [change, use, message] of changes) {
+        await host.sh(`cd /srv/skein-repository; ${change}`);
+        try {
+          await assert.rejects(use(), message, change);
+        } finally {
+          await host.sh('cp -r /share/skein-repository /srv/');
+          await update();
+        }
+      }
+    });
+
     test('installing starts and enables the agent', async () => {
       await host.sh('ip link add br0 type bridge; ip address add 192.0.2.11/24 dev br0');
       await host.sh('ip link add uplink type veth; ip link set uplink master br0 up; ip link set veth0 up');
@@ -76,6 +93,18 @@ for (const suite of ['bookworm', 'trixie'])
       assert.match(await host.sh('skein status || :'), /not in a cluster/);
       await host.sh('test -d /srv/skein/file-storage; touch /run/installed');
       assert.match(await host.sh('skein --version; skeind --version'), /^skein \d.*\nskeind \d/);
+    });
+
+    test('its native modules find their libraries', async () => {
+      const libraries = await host.sh("find /usr/lib/skein -name '*.node' -exec ldd {} + 2>&1");
+      assert.match(libraries, /fast-path\.node/);
+      assert.doesNotMatch(libraries, /not found/);
+    });
+
+    test('the repository also works from a static web server, which the later upgrades use', async () => {
+      await host.sh('cp "$(skein --print-node)" /opt/node; systemd-run /opt/node /share/web-server.cjs');
+      await host.sh("sed -i 's|file:/srv|http://127.0.0.1:8080|' /etc/apt/sources.list.d/skein.list");
+      assert.match(await until('the web server', update), /^Get:\d+ http:.* Packages/m);
     });
 
     test('it has manual pages and completion, and none of the paths of Ganeti’s packages', async () => {
@@ -95,6 +124,10 @@ for (const suite of ['bookworm', 'trixie'])
       const guest = '-t file -s 1g -O os-image=/share/guest.img -B memory=128m';
       await host.sh(`skein instance add ${guest} web1`);
       await guestRuns();
+    });
+
+    test('a burn-in needs no recommended package', async () => {
+      assert.match(await host.sh('skein cluster burnin -t file --disk-size 8m 2>&1'), /The burn-in passed/);
     });
 
     test('an upgrade replaces the agent, and keeps the keeper, the guest and the settings', async () => {
