@@ -129,11 +129,11 @@ async function upgrade(site: Site): Promise<void> {
     host1.sh('skein cluster upgrade'),
     /too old for feature level \d+: host3 \(version 0\.1\.0/,
   );
-  // The repository also has the previous version, for a host that must go back.
-  await host2.sh('apt install --yes --allow-downgrades skein=0.1.0');
-  await until('the previous version', async () => (await column(host1, 'node', 'version'))[1] === '0.1.0');
+  // The repository also has the previous version, for a host that must go back. As the manual asks, this one runs no guest.
+  await host1.sh('apt install --yes --allow-downgrades skein=0.1.0');
+  await until('the previous version', async () => (await column(host1, 'node', 'version'))[0] === '0.1.0');
   await recovers(site, []);
-  await host2.sh('apt upgrade --yes');
+  await host1.sh('apt upgrade --yes');
   await aptUpgrade(host3);
   await until('the new feature level', () => host1.sh('skein cluster upgrade'));
   assert.match(await host1.sh('skein cluster info'), new RegExp(`Feature level: +${known_levels.newest}`));
