@@ -26,7 +26,7 @@ export const licence_separator = `\n${'='.repeat(78)}\n`;
  * Every other dependency counts as shipped, so that a new one cannot be forgotten.
  */
 const not_libraries =
-  /^(@biomejs\/.*|@types\/.*|axe-core|esbuild|fast-check|github-slugger|marked|node-linux-.*|oidc-provider|playwright-core|typescript)$/;
+  /^(@biomejs\/.*|@types\/.*|axe-core|esbuild|fast-check|github-slugger|marked|github-slugger|marked|node-linux-.*|oidc-provider|playwright-core|typescript)$/;
 
 /** Code that npm packages have copied from other projects, by the name of the package. */
 const vendored: Readonly<Record<string, readonly Omit<Library, 'version'>[]>> = {

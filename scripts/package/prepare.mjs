@@ -1,5 +1,5 @@
 /**
- * npm's `prepare` step: the build, and a workaround for `npm install --global git+URL`. Runs on Node 18 and later.
+ * npm's `prepare` step: the build, and workarounds for npm 9 and for `npm install --global git+URL`. Runs on Node 18 and later.
  *
  * To prepare a git dependency, npm runs `npm install` in a temporary clone, and then this script once more. That inner
  * npm inherits --global. So it installs no development dependencies, and it replaces the directory that the outer npm
@@ -7,7 +7,7 @@
  * package.json makes the outer npm wait for all this before it unpacks other packages into that directory.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, realpathSync, unlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, realpathSync, rmSync, symlinkSync, unlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
@@ -28,6 +28,16 @@ if (is_global && basename(root).startsWith('git-clone')) {
       mkdirSync(destination);
     }
   }
+}
+
+// When Debian's npm 9 discards the Node of the other architecture, it also deletes this link, which both packages claim.
+// All npm scripts would then run on the system's Node, which cannot run TypeScript.
+const pinned_node = `node-linux-${process.arch}/bin/node`;
+const node_link = join(root, 'node_modules/.bin/node');
+if (existsSync(join(root, 'node_modules', pinned_node)) && !existsSync(node_link)) {
+  mkdirSync(join(root, 'node_modules/.bin'), { recursive: true });
+  rmSync(node_link, { force: true });
+  symlinkSync(`../${pinned_node}`, node_link);
 }
 
 await import('../build.mjs');

@@ -142,7 +142,7 @@ describe('the repository', { skip }, () => {
     );
   });
 
-  test('lists the libraries of the agent and the web interface, and no test tools', () => {
+  test('lists the libraries of the agent, the web interface and the manual, and no test tools', () => {
     run(dir, 'dpkg-deb', '--extract', join(repository, deb), 'unpacked');
     const dist = join(dir, 'unpacked/usr/lib/skein/dist');
     const in_agent = fs
@@ -150,7 +150,8 @@ describe('the repository', { skip }, () => {
       .matchAll(/^\/\/ .*node_modules\/((?:@[^/]+\/)?[^/]+)/gm);
     const in_browser = run(dist, 'zcat', 'ui/licenses.txt.gz').matchAll(/^(\S+) .*\nSource: /gm);
     const bundled = new Set([...in_agent, ...in_browser].map(([, name]) => name!));
-    assert.ok(bundled.has('libp2p') && bundled.has('preact'));
+    for (const name of ['libp2p', 'preact', 'minisearch']) assert.ok(bundled.has(name), name);
+    assert.match(run(dist, 'zcat', 'ui/manual/guide/install.html.gz'), /Installation/);
     const [libraries, licences] = [read('LIBRARIES'), read('LICENSES')];
     for (const name of [...bundled, 'Node.js', 'LevelDB'])
       assert.ok(libraries.includes(`\n${name} `) && licences.includes(`=\n${name} `), name);
