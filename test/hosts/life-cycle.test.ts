@@ -131,7 +131,7 @@ async function upgrade(site: Site): Promise<void> {
   );
   // The repository also has the previous version, for a host that must go back. As the manual asks, this one runs no guest.
   await host1.sh('apt install --yes --allow-downgrades skein=0.1.0');
-  await until('the previous version', async () => (await column(host1, 'node', 'version'))[0] === '0.1.0');
+  await until('the previous version', async () => (await column(host2, 'node', 'version'))[0] === '0.1.0');
   await recovers(site, []);
   await host1.sh('apt upgrade --yes');
   await aptUpgrade(host3);
