@@ -1,6 +1,7 @@
 /** Which test files belong to which suite, and how each suite is run. */
 import { globSync } from 'node:fs';
 import { join, matchesGlob } from 'node:path';
+import { plan } from '../test/plan.ts';
 
 const root = join(import.meta.dirname, '..');
 
@@ -29,9 +30,14 @@ export const suites: Readonly<Record<string, Suite>> = {
     concurrency: 2,
     timeout_ms: 600_000,
   },
+  // A fixed row in the plan moves a unit test out of the quick suite, and CI still runs it every time.
+  thorough: {
+    files: Object.keys(plan).filter((file) => plan[file]!.fixed && !file.startsWith('test/')),
+    concurrency: 2,
+    timeout_ms: 600_000,
+  },
   unit: {
     files: [
-      'sim/scenarios/*.test.ts',
       'test/smoke/*.test.ts',
       '{src,cli,terraform,scripts,bench}/**/*.test.ts',
       'test/ui/*.test.ts',

@@ -23,7 +23,7 @@ import { imaginedMachine, type Machine, runQueue } from './schedule.ts';
 
 const root = join(import.meta.dirname, '../..');
 /** What .ci/run spends before this program, on installation, the quick suite and `npm run check`. */
-const usually_spent_s = 10 * 60;
+const usually_spent_s = 7 * 60;
 
 function say(line: string): void {
   process.stdout.write(`${line}\n`);

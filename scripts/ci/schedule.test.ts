@@ -57,8 +57,8 @@ test('the fixed part runs however late it is, and an optional file only if it fi
 
 test('with every share of the real plan, a machine of half the speed ends in time', async () => {
   const files = testFiles(plan);
-  // At that speed, installation, the quick suite and the checks have taken 20 of the 45 minutes.
-  const budget_s = 25 * 60;
+  // At that speed, installation, the quick suite and the checks have taken 14 of the 45 minutes.
+  const budget_s = 31 * 60;
   for (const index of packShares(files).keys()) {
     const { ended_s } = await imagine(queueOf(files, [], index + 1), budget_s, 2);
     assert.ok(ended_s <= budget_s, `share ${index + 1} ends after ${ended_s} s`);
