@@ -165,7 +165,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
           is_cold: isColdStart(),
           placement: deps.placement,
           mesh_since_ms: deps.mesh_since_ms,
-          memberRemoved: (member) => tellRemoved({ env, mesh }, member),
+          memberRemoved: (member) => tellRemoved({ env, mesh, state }, member),
           isPowered: (program, node) => drivers.power.isPowered(program, node),
           async powerOff(program, node) {
             await drivers.power.outOfBand(program, 'power-off', node, power_off_timeout_ms);

@@ -65,6 +65,25 @@ test('a removed member is told again until it hears, and not for ever', async ()
   assert.equal(env.timers, 0);
 });
 
+test('a removal waits for an agent that restarts slowly, but not for a host that is known to be down', async () => {
+  for (const [node, expected] of [
+    [{ health: 'member', offline: false }, true],
+    [{ health: 'member', offline: true }, false],
+    [{ health: 'lost', offline: false }, false],
+  ]) {
+    const env = createTestEnv(0);
+    let heard = false;
+    async function call() {
+      if (env.now_ms() < 8_000) throw new Error('it is not connected');
+      heard = true;
+    }
+    const done = tellRemoved({ env, mesh: { call }, state: { list: () => [{ ...node, member: 3 }] } }, 3);
+    await env.advance(20_000);
+    await done;
+    assert.equal(heard, expected, JSON.stringify(node));
+  }
+});
+
 test('a console is promised only for a guest that runs here', async () => {
   const env = createTestEnv();
   const unix = { kind: 'unix', path: '/nonexistent', message: '' } as const;
