@@ -381,8 +381,9 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
   const timeout_ms = isLarge(lab.record) ? 240_000 : 60_000;
   async function admit(node: LabNode): Promise<void> {
     log(`${node.name} joins`);
+    // The leader records the age of a short-lived token every minute, and the state of an idle lab would then change.
     const { token } = await whenLed(() =>
-      from.call('token.create', { expires_s: 600, master_capable: true, vm_capable: true }),
+      from.call('token.create', { expires_s: 36_000, master_capable: true, vm_capable: true }),
     );
     await node.call(
       'cluster.join',

@@ -16,7 +16,7 @@ export async function foundOn(lab: Lab, name: string): Promise<void> {
 /** Lets a host in, and waits until `voters` vote. */
 export async function joinVia(lab: Lab, via: string, name: string, voters: number): Promise<void> {
   const { token } = await waitUntil(
-    () => lab.node(via).call('token.create', { expires_s: 600, master_capable: true, vm_capable: true }),
+    () => lab.node(via).call('token.create', { expires_s: 36_000, master_capable: true, vm_capable: true }),
     'a token',
   );
   const params = { token, timeout_ms: 30_000 };
