@@ -79,7 +79,10 @@ function runsAGuest(bin: string, installed: string, name: string): Promise<void>
       `skeind ${version}`,
     );
     const provider = `dist/terraform/skein.internal/skein/skein/${version}/linux_amd64/terraform-provider-skein`;
-    await assert.rejects(run(cwd, join(installed, provider)), { code: 1, stdout: /this program is a plugin/ });
+    await assert.rejects(run(cwd, join(installed, provider)), {
+      code: 1,
+      stdout: /this program is a plugin/,
+    });
     // A boot sector that halts: `hlt`, and a jump back to it.
     const image = Buffer.alloc(1 << 20);
     image.set([0xf4, 0xeb, 0xfd]);
