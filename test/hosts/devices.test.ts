@@ -14,10 +14,13 @@ const limit = { timeout_ms: 180_000 };
 const run = (line: string) => cliOk(theLab(), 'n1', line.split(' '), limit);
 const shape = '-t mirror -s 16m -n n2:n3 -B memory=256m --net 0:mode=user';
 
-async function works(node: string, name: string, devices: string): Promise<void> {
+/** UEFI flushes about 16,000 writes at its first boot, and each of them waits for both replicas. */
+const first_uefi_boot_ms = 300_000;
+
+async function works(node: string, name: string, devices: string, timeout_ms = 90_000): Promise<void> {
   const log = () => consoleLog(theLab(), node, name);
   const before = log().length;
-  await waitUntil(() => log().includes(`works: ${devices} end`, before), devices, 90_000).catch(() =>
+  await waitUntil(() => log().includes(`works: ${devices} end`, before), devices, timeout_ms).catch(() =>
     assert.fail(`${name} does not use ${devices}:\n${[...new Set(log().split('\n'))].slice(-30).join('\n')}`),
   );
   assert.doesNotMatch(log(), /DAMAGED/);
@@ -49,7 +52,7 @@ test('SATA, e1000e and two ISOs', async (t) => {
   }
   await run(`instance add ${shape} --guest windows --iso install --iso drivers -H ${deviceGuest(dir)} win`);
   t.after(() => run('instance shutdown --timeout 0 win'));
-  await works('n2', 'win', 'ahci e1000e drivers install');
+  await works('n2', 'win', 'ahci e1000e drivers install', first_uefi_boot_ms);
   await changeAndMigrate('win', 'ahci e1000e e1000e drivers install', /disk_type is sata, but hotplug needs/);
   await run('instance failover -f --shutdown-timeout 0 win');
   await works('n2', 'win', 'ahci e1000e e1000e drivers install');
