@@ -110,17 +110,22 @@ test('a read-only user can change nothing on any route and open no console', asy
   await submitAndWait(lab, 'n1', [fakeGuestOp('web1', 'n1')]);
   const reader = await loggedIn(lab, urls['n1']!, 'reader', 'read-only');
   const jobs = (await reader.ask('GET /2/jobs')).text;
+  const job = { ops: [{ OP_ID: 'OP_INSTANCE_SHUTDOWN', instance_name: 'web1' }] };
   const bodies: Readonly<Record<string, unknown>> = {
     '/2/instances': { __version__: 1, name: 'a' },
     '/2/instances-multi-alloc': { instances: [] },
     '/2/nodes/{name}/role': 'drained',
-    '/skein/v1/jobs': { ops: [{ OP_ID: 'OP_INSTANCE_SHUTDOWN', instance_name: 'web1' }] },
+    '/skein/v1/jobs': job,
+    '/skein/v1/calls/{method}': { request_id: 'a-request', jobs: [job] },
   };
   const not_refused = [];
   for (const { method, path } of resources.filter(
     (route) => route.access === 'write' && route.method !== 'GET' && !route.own_account,
   )) {
-    const filled = path.replace(/\{#\w+\}/, '1').replace(/\{\w+\}/, path.includes('/nodes/') ? 'n1' : 'web1');
+    const filled = path
+      .replace('{method}', 'submit')
+      .replace(/\{#\w+\}/, '1')
+      .replace(/\{\w+\}/, path.includes('/nodes/') ? 'n1' : 'web1');
     const status = await reader.status(
       `${method} ${filled}?tag=a&storage_type=file&name=a&node=n1`,
       bodies[path],
