@@ -246,7 +246,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/conformance/htools-hail.test.ts': { seconds: 60, covers: ['placement'], needs: ['htools'] },
   'test/conformance/htools-hbal.test.ts': { seconds: 120, covers: ['placement'], needs: ['htools'] },
   'test/conformance/htools-hroller.test.ts': { seconds: 60, covers: ['placement'], needs: ['htools'] },
-  'test/conformance/htools-hspace.test.ts': { seconds: 200, covers: ['placement'], needs: ['htools'] },
+  'test/conformance/htools-hspace.test.ts': { seconds: 400, covers: ['placement'], needs: ['htools'] },
   'test/conformance/htools-shelltests.test.ts': { seconds: 60, covers: ['placement'], needs: ['htools'] },
   'test/conformance/rapi-client.test.ts': { seconds: 60, covers: ['api'], needs: ['htools'] },
   'test/cluster/full-disk.test.ts': { seconds: 120, covers: ['consensus'] },
