@@ -165,6 +165,8 @@ export interface GuestInfo {
   readonly uuid: string;
   readonly epoch: number;
   readonly state: 'running' | 'paused' | 'starting' | 'shutdown';
+  /** The hypervisor has not reported `state` since the agent started or the guest was thawed, so it may be wrong. */
+  readonly is_state_assumed?: true;
   /** Excludes memory that the balloon has returned. */
   readonly memory_mib: number;
   readonly vcpus: number;

@@ -18,6 +18,8 @@ const console_check_interval_ms = 60_000;
 
 interface Observed {
   state?: GuestInfo['state'];
+  /** This agent has started the guest or read its state, and the process has not been frozen since. */
+  is_state_known?: boolean;
   details?: Pick<GuestInfo, 'memory_mib' | 'screen_port'> | undefined;
   full_disks?: readonly number[] | undefined;
   failed_disks?: readonly string[] | undefined;
@@ -53,7 +55,7 @@ export class GuestStatus {
   /** A new process is about to be started under this name. */
   noteNewProcess(name: string): void {
     this.#started_here.add(name);
-    this.#note(name, { failed_disks: undefined, details: undefined, own_pause: false });
+    this.#note(name, { failed_disks: undefined, details: undefined, own_pause: false, is_state_known: true });
   }
 
   noteRunning(name: string): void {
@@ -102,7 +104,9 @@ export class GuestStatus {
           this.#query(client, name, record?.guest),
         ),
       );
-      return guestState(status, record?.paused ?? false);
+      const state = guestState(status, record?.paused ?? false);
+      this.#note(name, { state, is_state_known: true });
+      return state;
     } catch (error) {
       if (!(error instanceof DriverError)) throw error;
       // A process that does not answer must be assumed to be running.
@@ -117,7 +121,9 @@ export class GuestStatus {
       await boundConsoleLog(this.#guests.files(name));
     }
     const state = process.frozen ? 'paused' : await this.currentState(name, record);
-    if (!process.frozen) this.#note(name, { state });
+    // The start guard may have stopped a frozen guest without this driver's knowledge.
+    this.#note(name, process.frozen ? { is_state_known: false } : { state });
+    const is_state_assumed = !process.frozen && !this.#observed.get(name)?.is_state_known;
     const { memory_mib = 0, vcpus = 0 } = record?.guest ?? {};
     const assignment = record && (await assignmentOf(process.pid, record.guest));
     const { details, full_disks, failed_disks } = this.#observed.get(name) ?? {};
@@ -125,6 +131,7 @@ export class GuestStatus {
       name,
       ...guestIdentity(process),
       state,
+      ...(is_state_assumed && { is_state_assumed }),
       memory_mib,
       vcpus,
       pid: process.pid,

@@ -35,3 +35,36 @@ test('a held guest stays held if the state stops being current while another pro
   await fencer.resumeOurs(found.slice(1));
   assert.deepEqual(thawed, ['source', 'web']);
 });
+
+for (const [cause, first_lists] of [
+  ['the start guard', [{ state: 'paused', held: true }]],
+  ['an earlier agent', []],
+])
+  test(`a guest that ${cause} stopped is resumed even if its monitor answers late`, async () => {
+    const env = createRealEnv('test', 'error');
+    const deps = {
+      env,
+      node_uuid: 'n1',
+      boot: 1,
+      state: { get: (table) => ({ instances: { owner: { node: 'n1', boot: 1, epoch: 1 } } })[table] },
+      mayStart: () => null,
+      setPaused: async () => undefined,
+      changed: () => undefined,
+      letGo: async () => true,
+    };
+    async function resumesAfter(...later_lists) {
+      let resumes = 0;
+      const driver = { resume: async () => resumes++ };
+      const fencer = createGuestFencer(deps, createGuestSweep(env, {}));
+      for (const listed of [...first_lists, ...later_lists]) {
+        const found = [{ driver, guest: { name: 'web', uuid: 'web', epoch: 1, ...listed } }];
+        fencer.adoptPaused(found);
+        await fencer.resumeOurs(found);
+      }
+      return resumes;
+    }
+    const guess = { state: 'running', is_state_assumed: true };
+    assert.equal(await resumesAfter(guess, guess, { state: 'paused' }), 1);
+    // Once the guest was seen running, a pause belongs to somebody else.
+    assert.equal(await resumesAfter(guess, { state: 'running' }, { state: 'paused' }), 0);
+  });

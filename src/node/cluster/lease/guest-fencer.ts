@@ -83,9 +83,10 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   /** Guests that this agent has held without stopping them first. They run as soon as they are thawed. */
   const only_held = new Set<string>();
   /**
-   * Thawed guests that may have been stopped before they were held. The next pass that may resume guests checks them.
+   * Guests that may have been stopped before they were held, or by an earlier agent. Each pass that may resume guests
+   * checks them, until the hypervisor has reported their state.
    */
-  const thawed = new Set<string>();
+  const maybe_stopped = new Set<string>();
   let adopted = false;
   let unproven = false;
   let unresumed = false;
@@ -122,7 +123,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     paused.add(guest.name);
     const may_stop = !isMirrored(guest) || isAwaited(guest);
     if (may_stop) only_held.delete(guest.name);
-    else if (!guest.held && !thawed.has(guest.name)) only_held.add(guest.name);
+    else if (!guest.held && !maybe_stopped.has(guest.name)) only_held.add(guest.name);
     const stands =
       may_stop && (await limited(driver.pause(guest.name, timeout_ms), timeout_ms, 'pausing the guest'));
     // A guest that is not reliably paused is frozen. For example, QEMU resumes a guest when its migration fails, and it
@@ -174,7 +175,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     // between the last check in `resumeOurs` and this call.
     if (guest.held && (await limited(deps.letGo(guest.name), driver_timeout_ms, 'thawing the guest'))) {
       if (!only_held.delete(guest.name)) {
-        thawed.add(guest.name);
+        maybe_stopped.add(guest.name);
         unresumed = true;
       }
       return resumed(guest);
@@ -220,8 +221,11 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   async function resumeOurs(found: readonly Found[]): Promise<void> {
     if (deps.mayStart() !== null) return;
     for (const { guest } of found)
-      if (thawed.has(guest.name) && guest.state === 'paused') paused.add(guest.name);
-    if (!sweep.failed) thawed.clear();
+      if (maybe_stopped.has(guest.name) && guest.state === 'paused') paused.add(guest.name);
+    const assumed = new Set(
+      found.filter(({ guest }) => guest.is_state_assumed).map(({ guest }) => guest.name),
+    );
+    if (!sweep.failed) for (const name of maybe_stopped) if (!assumed.has(name)) maybe_stopped.delete(name);
     await forEach(
       found.filter(({ guest }) => guest.held && isNeeded(guest)),
       thawNeeded,
@@ -250,6 +254,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     for (const { guest } of found) if (guest.held) paused.add(guest.name);
     if (adopted || sweep.failed) return;
     for (const { guest } of found) if (guest.state === 'paused') paused.add(guest.name);
+    for (const { guest } of found) if (guest.is_state_assumed) maybe_stopped.add(guest.name);
     adopted = true;
   }
 
