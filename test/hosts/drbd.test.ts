@@ -55,7 +55,9 @@ test('an instance on DRBD', { skip: await whyNoDrbd() }, async (t) => {
   await step('it keeps writing when planned shutdowns take its secondary node and the quorum', async () => {
     await cluster.allHealthy();
     for (const host of [h1, h3]) {
-      assert.doesNotMatch(await ok(host.sh('skein node prepare-shutdown 2>&1')), /WARNING/);
+      const { code, stdout, stderr } = await host.skein('node', 'prepare-shutdown');
+      assert.equal(code, 0, stderr);
+      assert.doesNotMatch(stdout + stderr, /WARNING/);
       await host.powerOff();
     }
     // Its lease ends meanwhile, which must not pause it.
