@@ -119,6 +119,8 @@ test(
     await shows(admin, /web1 +running +n2 +behind on n1/);
     assert.match(await admin('instance why web1'), /n1 -> n2/);
     await waitUntil(() => /success INSTANCE_SHUTDOWN/.test(watch.text), 'the events to continue');
+    // It would write its list of nodes again after the directory has been removed.
+    watch.ended.child.kill();
     assert.match(await alice('instance console --log shop1'), /D/);
     await alice('instance start shop1');
     assert.match(await alice('job list'), /STARTUP\(shop1\)/);

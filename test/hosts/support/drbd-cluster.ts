@@ -162,7 +162,11 @@ export class DrbdCluster {
     const script =
       'cat /proc/drbd; lvs xenvg; pgrep -l qemu-system; dmesg | grep -E "drbd.*(->|helper|rule|rror)" | tail -25';
     const parts = this.hosts.map(async (host) => {
-      const results = await Promise.all([host.sh(`set +e; ${script}`), host.skein('logs', '-n', '40')]);
+      // The error of a host that is off must not replace that of the test.
+      const state = host
+        .sh(`set +e; ${script}`)
+        .catch(() => ({ stdout: '', stderr: 'It does not answer.\n' }));
+      const results = await Promise.all([state, host.skein('logs', '-n', '40')]);
       return `--- ${host.name}\n${results.map(({ stdout, stderr }) => stdout + stderr).join('')}`;
     });
     return (await Promise.all(parts)).join('\n');
