@@ -131,9 +131,13 @@ export class DrbdDevice {
     }
   }
 
-  /** Whether this side is primary, and would freeze its writes if it lost the other side. */
+  /**
+   * Whether this side is primary and does not write alone yet. A disconnect freezes the writes too, and resuming them
+   * needs the quorum, so a host that shuts down must wait for that as well.
+   */
   get is_replicating(): boolean {
-    return this.#status?.role === 'primary' && isConnected(this.#status);
+    const status = this.#status;
+    return status?.role === 'primary' && (status.connection !== 'standalone' || status.frozen);
   }
 
   /** Returns the progress of the resync, or null unless this node owns the instance and the peer is out of sync. */

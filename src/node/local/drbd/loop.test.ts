@@ -113,3 +113,17 @@ test('a secondary may neither write alone nor be activated', async () => {
     );
   assert.deepEqual(proposals, []);
 });
+
+test('a host that shuts down is needed until the primary has disconnected and its writes have resumed', async () => {
+  const { host, loop, tick, commit } = await start(1);
+  assert.deepEqual(loop.replicating(), ['disk-web']);
+  host.status = { ...frozen, connection: 'standalone' };
+  await tick();
+  assert.deepEqual(loop.replicating(), ['disk-web']);
+  await commit('mirror-alone');
+  assert.deepEqual(loop.replicating(), []);
+  // The peer could connect at any moment, and its loss would freeze the writes again.
+  host.status = { ...frozen, frozen: false };
+  await tick();
+  assert.deepEqual(loop.replicating(), ['disk-web']);
+});
