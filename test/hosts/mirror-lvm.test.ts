@@ -13,7 +13,10 @@ test('mirrored disks on logical volumes', { skip: await whyNoUmlHosts() }, async
   const until = (what: string, holds: () => Promise<boolean>) => waitUntil(holds, what, 120_000, 500);
   const inSync = () =>
     until('the resync', async () => (await field('mirror')) === 'in sync').catch(async (error: Error) => {
-      for (const host of hosts) t.diagnostic((await host.sh('tail -n 20 /var/log/skein/*.log')).stdout);
+      for (const host of hosts) {
+        const logs = await host.sh('tail -n 20 /var/log/skein/*.log').catch(() => null);
+        t.diagnostic(logs?.stdout ?? `${host.name} does not answer`);
+      }
       throw new Error(`${error.message}: ${await field('mirror')}`);
     });
   /** The numbers that the guest has reported on a host after this letter. */
