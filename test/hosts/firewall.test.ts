@@ -68,6 +68,7 @@ async function agreesWithPackets(t) {
     for (const [index, name] of names.entries()) host.setGroup(name, ...configuration.groups[index]);
     for (const [index, guest] of host.guests.entries()) host.setNic(guest, configuration.nics[index]);
     await host.update();
+    for (const guest of host.guests) await guest.linkIsUp();
     const probes = paths.flatMap((path) =>
       Object.entries({ tcp: 6, udp: 17 }).flatMap(([protocol, number]) =>
         ports.map((port) => ({

@@ -52,6 +52,13 @@ class Guest {
     return (await once(this.program, 'message', { signal: AbortSignal.timeout(timeout_ms) }))[0];
   }
 
+  /** Adding or removing a filter takes the link down. The kernel restores it in the background, and nothing repeats a datagram. */
+  async linkIsUp() {
+    const isUp = async (where, name) => /state UP/.test(await where.run(['ip', 'link', 'show', name]));
+    const bothAreUp = async () => (await isUp(host_network, this.tap)) && isUp(this.namespace, 'eth0');
+    await waitFor(`the link of ${this.name}`, timeout_ms, bothAreUp);
+  }
+
   pings(address, seconds) {
     return this.namespace.run(['ping', '-c1', `-W${seconds}`, address], { timeout_ms }).then(
       () => true,
