@@ -1,6 +1,6 @@
 /** A guest without an operating system: the UEFI shell on its serial console, and a TPM that is driven from that shell. */
 import { execFileSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { waitUntil } from '../../cluster/support.ts';
 
@@ -13,6 +13,8 @@ export type Shell = (command: string) => Promise<string>;
 
 /** Waits for the shell's prompt. @param socket_path of the guest's serial console */
 export async function withShell<T>(socket_path: string, use: (shell: Shell) => Promise<T>): Promise<T> {
+  // An instance is listed as running once its QEMU exists, and QEMU waits for the TPM before it opens the console.
+  await waitUntil(() => existsSync(socket_path), 'the serial console', timeout_ms);
   const socket = connect(socket_path);
   let raw = '';
   socket.on('data', (bytes) => {
