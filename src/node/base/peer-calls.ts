@@ -294,7 +294,7 @@ export interface ShutdownStatus {
   readonly shutting_down: boolean;
   /** Whether its guests would be paused without a lease. */
   readonly armed: boolean;
-  /** The names of its guests that write to secondary replicas, by the UUID of the secondary node. */
+  /** The names of its guests whose writes could wait for secondary replicas, by the UUID of the secondary node. */
   readonly replicating: Readonly<Record<string, readonly string[]>>;
 }
 

@@ -132,8 +132,8 @@ export class DrbdDevice {
   }
 
   /**
-   * Whether this side is primary and does not write alone yet. A disconnect freezes the writes too, and resuming them
-   * needs the quorum, so a host that shuts down must wait for that as well.
+   * Whether this side is primary, and is connected, connecting or frozen. A disconnect freezes the writes too, and
+   * resuming them needs the quorum, so a host that shuts down must wait for that as well.
    */
   get is_replicating(): boolean {
     const status = this.#status;

@@ -13,7 +13,7 @@ export interface DrbdLoop {
   /** The host's storage drivers. The one for DRBD activates a disk only if the Raft log allows it. */
   readonly storage: ReadonlyMap<string, StorageDriver>;
   progress(): readonly MirrorLeft[];
-  /** The UUIDs of the disks that are primary here and do not write alone yet. */
+  /** The UUIDs of the disks that are primary here, and are connected, connecting or frozen. */
   replicating(): readonly string[];
   /** Call it when entries were applied. */
   wake(): void;
