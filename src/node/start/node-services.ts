@@ -250,7 +250,8 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     ...{ lease, releases, updateKeeperPeers, world, steps, secrets, warmUp, activity },
     probeNow: probes.refresh,
     isArmed: disarm.isArmed,
-    replicatingDisks: async () => new Set([...(await relayedDisks(mirror_deps)), ...drbd.replicating()]),
+    replicatingDisks: async () =>
+      new Set([...(await relayedDisks(mirror_deps)), ...(await drbd.replicating())]),
     storageProblems: report.storageProblems,
     wake() {
       for (const part of [lease, guard, watchdog, releases, disarm, ...mirrors, drbd, steps, stale_snapshots])

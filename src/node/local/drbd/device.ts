@@ -133,11 +133,18 @@ export class DrbdDevice {
 
   /**
    * Whether this side is primary, and is connected, connecting or frozen. A disconnect freezes the writes too, and
-   * resuming them needs the quorum, so a host that shuts down must wait for that as well.
+   * resuming them needs the quorum, so a host that shuts down must wait for that as well. It also waits if the status
+   * cannot be read. The status of the last pass is not used, because a restarted agent has none.
    */
-  get is_replicating(): boolean {
-    const status = this.#status;
-    return status?.role === 'primary' && (status.connection !== 'standalone' || status.frozen);
+  async isReplicating(): Promise<boolean> {
+    const replica = this.#replica();
+    if (replica === null) return false;
+    try {
+      const status = await this.#deps.replication.status(replica.spec);
+      return status?.role === 'primary' && (status.connection !== 'standalone' || status.frozen);
+    } catch {
+      return true;
+    }
   }
 
   /** Returns the progress of the resync, or null unless this node owns the instance and the peer is out of sync. */

@@ -22,7 +22,7 @@ const frozen: ReplicationStatus = {
 };
 
 /** A loop whose proposals wait until the test commits them. */
-async function start(node: number) {
+async function start(node: number, { is_woken = true } = {}) {
   const world = createFakeWorld();
   world.addInstance('web', { template: 'drbd' });
   const host = { status: healthy, resumed: 0, now_ms: 0, ask: async (_disk: string) => false };
@@ -69,9 +69,17 @@ async function start(node: number) {
     proposal.commit();
     await setImmediate();
   };
-  loop.wake();
+  if (is_woken) loop.wake();
   await setImmediate();
-  return { host, loop, proposals, tick, commit, disk: () => world.state.get('disks', 'disk-web')! };
+  return {
+    host,
+    loop,
+    replication,
+    proposals,
+    tick,
+    commit,
+    disk: () => world.state.get('disks', 'disk-web')!,
+  };
 }
 
 test('frozen writes resume only after a new entry, also if the peer is out of sync already', async () => {
@@ -116,14 +124,28 @@ test('a secondary may neither write alone nor be activated', async () => {
 
 test('a host that shuts down is needed until the primary has disconnected and its writes have resumed', async () => {
   const { host, loop, tick, commit } = await start(1);
-  assert.deepEqual(loop.replicating(), ['disk-web']);
+  assert.deepEqual(await loop.replicating(), ['disk-web']);
   host.status = { ...frozen, connection: 'standalone' };
   await tick();
-  assert.deepEqual(loop.replicating(), ['disk-web']);
+  assert.deepEqual(await loop.replicating(), ['disk-web']);
   await commit('mirror-alone');
-  assert.deepEqual(loop.replicating(), []);
+  assert.deepEqual(await loop.replicating(), []);
   // The peer could connect at any moment, and its loss would freeze the writes again.
   host.status = { ...frozen, frozen: false };
   await tick();
-  assert.deepEqual(loop.replicating(), ['disk-web']);
+  assert.deepEqual(await loop.replicating(), ['disk-web']);
+});
+
+test('a restarted agent reports a replicating disk before its first pass', async () => {
+  const { loop } = await start(1, { is_woken: false });
+  assert.deepEqual(await loop.replicating(), ['disk-web']);
+});
+
+test('a disk counts as replicating if its status cannot be read', async () => {
+  const { host, loop, replication, tick } = await start(1);
+  host.status = { ...healthy, connection: 'standalone' };
+  await tick();
+  assert.deepEqual(await loop.replicating(), []);
+  replication.status = () => Promise.reject(new Error('drbdsetup timed out'));
+  assert.deepEqual(await loop.replicating(), ['disk-web']);
 });

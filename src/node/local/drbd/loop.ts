@@ -14,7 +14,7 @@ export interface DrbdLoop {
   readonly storage: ReadonlyMap<string, StorageDriver>;
   progress(): readonly MirrorLeft[];
   /** The UUIDs of the disks that are primary here, and are connected, connecting or frozen. */
-  replicating(): readonly string[];
+  replicating(): Promise<readonly string[]>;
   /** Call it when entries were applied. */
   wake(): void;
   stop(): void;
@@ -30,7 +30,7 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
     return {
       storage: drivers.storage,
       progress: () => [],
-      replicating: () => [],
+      replicating: async () => [],
       wake: () => undefined,
       stop: () => undefined,
     };
@@ -69,7 +69,12 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
   return {
     storage: new Map([...drivers.storage, [template, guardedDriver(deps, storage, deviceOf)]]),
     progress: () => [...devices.values()].flatMap((device) => device.progress() ?? []),
-    replicating: () => [...devices].flatMap(([uuid, device]) => (device.is_replicating ? uuid : [])),
+    async replicating() {
+      const found = localDisks().map(async ({ uuid }) =>
+        (await deviceOf(uuid).isReplicating()) ? [uuid] : [],
+      );
+      return (await Promise.all(found)).flat();
+    },
     wake() {
       if (stopped) return;
       if (cancel === null) tick();
