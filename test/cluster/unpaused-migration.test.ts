@@ -1,12 +1,13 @@
 /**
- * A lab migrates guests as it would under KVM, while they run. The emulator can lose writes to memory then, so the guest is
- * a boot sector that keeps nothing there. qemu-versions.test.ts also runs this file with QEMU 10.
+ * A lab migrates guests as it would under KVM, while they run.
+ * qemu-versions.test.ts also runs this file with QEMU 10.
  */
 import assert from 'node:assert/strict';
 import { globSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { bootSector } from '../../src/drivers/hypervisor/kvm/host/boot-sector.ts';
+import { trackedMemory } from '../../src/drivers/hypervisor/kvm/testing/migration.ts';
 import { withHookedLab } from './jobs-support.ts';
 import { cliOk, rowOf, submit, waitForJob, waitUntil } from './support.ts';
 import { consoleLog, runsOnce } from './support-guest.ts';
@@ -29,7 +30,8 @@ test('a guest runs while its memory is sent', async (t) => {
     ['file', 'n2'],
   ] as const)
     await t.test(`on ${template} disks`, async () => {
-      const settings = ['-B', 'memory=64m', '-H', 'migration_bandwidth=1', '--no-install'];
+      const hvparams = `migration_bandwidth=1,kvm_extra=${trackedMemory(64)}`;
+      const settings = ['-B', 'memory=64m', '-H', hvparams, '--no-install'];
       await run('add', '-t', template, '--disk', '0:size=1m', ...settings, '-n', nodes);
       for (const path of globSync(
         nodes.split(':').map((node) => join(lab.node(node).disk_dir!, instance, '*')),

@@ -177,7 +177,10 @@ test('a guest that writes faster than it can be sent goes on elsewhere after its
   assert.ok((ram?.['dirty-sync-count'] ?? 0) >= 2);
   await target.driver.migration.arrive(guest.name, 10_000, new Map());
   await target.driver.resume(guest.name);
+  // The guest checks all of its pages between two dots.
   await ticks(target, guest);
+  await ticks(target, guest);
+  assert.match(await consoleOf(target, guest), /^\.+$/, 'the guest found no outdated page, and did not boot');
 });
 
 test('one that is not given to its copy after all goes on where it was; not once the connection is lost', {

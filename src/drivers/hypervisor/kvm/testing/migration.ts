@@ -31,6 +31,12 @@ export interface Rig {
 }
 
 /**
+ * QEMU 7.2 misses an emulated guest's writes during a live migration if the size of its memory is a multiple of 256 KiB.
+ * The guest then arrives with outdated pages, including its stack, and can crash. With 8 KiB more, no write is missed.
+ */
+export const trackedMemory = (memory_mib: number): string => `-m size=${memory_mib * 1024 + 8}K`;
+
+/**
  * The guest runs on the first.
  * @param live_emulated false: as on a real host, it stands still while its memory is sent
  * @param ballast_mib memory that is not empty, and so takes time to send
@@ -67,14 +73,13 @@ export async function setUp(
   const disks = [{ path, mode: 'rw', uuid: '11111111-2222-3333-4444-555555555555' }] as const;
   const ballast = join(dir, 'ballast');
   await writeFile(ballast, Buffer.alloc(ballast_mib << 20, 1));
-  const filled = ballast_mib > 0 && {
-    memory_mib: ballast_mib + 8,
-    hvparams: {
-      ...guestSpec().hvparams,
-      kvm_extra: `-device loader,file=${ballast},addr=0x200000,force-raw=on`,
-    },
-  };
-  const guest = guestSpec({ disks, nics, protected: true, ...filled });
+  const memory_mib = ballast_mib > 0 ? ballast_mib + 8 : guestSpec().memory_mib;
+  const kvm_extra = [
+    ...(ballast_mib > 0 ? [`-device loader,file=${ballast},addr=0x200000,force-raw=on`] : []),
+    ...(live_emulated ? [trackedMemory(memory_mib)] : []),
+  ].join(' ');
+  const hvparams = { ...guestSpec().hvparams, kvm_extra };
+  const guest = guestSpec({ disks, nics, protected: true, memory_mib, hvparams });
   await source.driver.start(guest, { paused: false });
   await waitFor('boot', 20_000, async () => (await consoleOf(source, guest)).includes('BOOTED'));
   return { source, target, guest, copy: { ...(await source.driver.describe(guest.name)), epoch: 2 } };
