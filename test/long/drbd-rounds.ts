@@ -2,9 +2,10 @@
  * Rounds of single failures on three hosts with real DRBD. After each, both replicas must have every record that the guest
  * has acknowledged. Usage: node test/long/drbd-rounds.ts [--rounds N] [--first N]
  */
+import assert from 'node:assert/strict';
 import { parseArgs } from 'node:util';
 import { DrbdCluster, guest, whyNoDrbd } from '../hosts/support/drbd-cluster.ts';
-import type { UmlHost } from '../hosts/support/uml-hosts.ts';
+import { ok, type UmlHost } from '../hosts/support/uml-hosts.ts';
 
 type Place = Awaited<ReturnType<DrbdCluster['place']>>;
 /** Harms a host, and resolves to the function that repairs it. */
@@ -57,6 +58,27 @@ const onSecondary =
     return `the guest wrote alone after ${await during(cluster, fault, secondary, alone)}`;
   };
 
+/** Whether the last migration failed with a QEMU process that could not be killed. */
+async function wasTargetBlocked(cluster: DrbdCluster): Promise<boolean> {
+  const jobs = await cluster.skein('job list --no-headers -o summary,opresult');
+  return jobs.slice(jobs.lastIndexOf('INSTANCE_MIGRATE')).includes('blocked on I/O');
+}
+
+async function continuesWithout(cluster: DrbdCluster, lost: UmlHost): Promise<void> {
+  const settled = async () => {
+    const jobs = await cluster.skein('job list --no-headers -o status');
+    const { primary } = await cluster.place();
+    return !/running|waiting|queued/.test(jobs) && primary !== lost && primary;
+  };
+  const primary = await cluster.until(settled, 'the jobs to end').catch(async (error: unknown) => {
+    // Only a blocked target may take longer, because the failover waits until its start and its kill have timed out.
+    const late = await cluster.until(settled, 'the jobs to end, after the first wait timed out');
+    if (!(await wasTargetBlocked(cluster))) throw error;
+    return late;
+  });
+  await cluster.writesOn(primary);
+}
+
 /** The fault comes while both sides are primary. The migration is slow enough for that. */
 const inMigration =
   (fault: Fault, victim: keyof Place | 'leader'): Round =>
@@ -66,14 +88,25 @@ const inMigration =
     await cluster.skein(`instance migrate -f --submit ${guest}`);
     const both = `timeout 60 sh -c 'until grep -q Primary/Primary /proc/drbd; do sleep 0.05; done'`;
     if ((await place.primary.sh(both)).code !== 0) throw new Error('the two sides were never both primary');
-    const settled = async () => {
-      const jobs = await cluster.skein('job list --no-headers -o status');
-      const { primary } = await cluster.place();
-      return !/running|waiting|queued/.test(jobs) && primary !== host && primary;
-    };
-    const outcome = async () => cluster.writesOn(await cluster.until(settled, 'the jobs to end'));
+    const outcome = () => continuesWithout(cluster, host);
     return `${host.name} was hit, and the job was over and the guest wrote after ${await during(cluster, fault, host, outcome)}`;
   };
+
+/** The source is lost before the target's QEMU first reads the disk. DRBD freezes that read, so QEMU cannot be killed. */
+const withBlockedTarget: Round = async (cluster, { primary, secondary }) => {
+  const awaitOnTarget = (condition: string) =>
+    ok(secondary.sh(`timeout 60 sh -c 'until ${condition}; do sleep 0.05; done'`));
+  const qemu = '-f "^[^ ]*qemu-system.* -incoming"';
+  await cluster.skein(`instance migrate -f --submit ${guest}`);
+  await awaitOnTarget(`pkill -STOP ${qemu}`);
+  const outcome = async () => {
+    await awaitOnTarget('grep -q " C s" /proc/drbd');
+    await awaitOnTarget(`pkill -CONT ${qemu}`);
+    await continuesWithout(cluster, primary);
+    assert.ok(await wasTargetBlocked(cluster), "the target's QEMU was never blocked");
+  };
+  return `the guest wrote on ${secondary.name} after ${await during(cluster, powerLoss, primary, outcome)}`;
+};
 
 const rounds = Object.entries({
   'cut link of the primary': onPrimary(cutLink),
@@ -84,6 +117,7 @@ const rounds = Object.entries({
   'power loss of the primary': onPrimary(powerLoss),
   'power loss of the secondary': onSecondary(powerLoss),
   'frozen secondary': onSecondary(freeze),
+  'power loss of the source while the target starts': withBlockedTarget,
 });
 
 async function run(cluster: DrbdCluster, first: number, count: number): Promise<void> {
