@@ -432,7 +432,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/without-ipv6.test.ts': { seconds: 120, covers: ['networks'], needs: ['uml', 'dhcp'], alone: true },
   'test/hosts/networks.test.ts': { seconds: 180, covers: ['networks'], needs: ['uml'], alone: true },
   'test/hosts/private-network.test.ts': { seconds: 170, covers: ['networks'], alone: true },
-  'test/hosts/numa.test.ts': { seconds: 150, covers: ['memory'], needs: ['kernel'], alone: true },
+  'test/hosts/numa.test.ts': { seconds: 490, covers: ['memory'], needs: ['kernel'], alone: true },
   'test/hosts/overlay.test.ts': { seconds: 20, covers: ['networks'], needs: ['socat'] },
   'test/hosts/qemu-versions.test.ts': { seconds: 255, covers: ['kvm', 'capture'], needs: ['qemu10'], alone: true },
   'test/hosts/rbd.test.ts': { seconds: 150, covers: ['rbd'], needs: ['ceph'], alone: true },
