@@ -321,6 +321,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/tutorial.test.ts': { seconds: 320, covers: ['commands', 'burnin'] },
   'test/cluster/slow-reload.test.ts': { seconds: 130, covers: ['upgrades'] },
   'test/cluster/killed-guests.test.ts': { seconds: 70, covers: ['instances', 'networks'] },
+  'test/cluster/upgrade-from-level-3.test.ts': { seconds: 130, covers: ['upgrades'] },
   'test/cluster/upgrade-from-level-4.test.ts': { seconds: 130, covers: ['upgrades'] },
   'test/cluster/upgrade.test.ts': { seconds: 40, covers: ['upgrades'] },
   'test/cluster/upgrade-during-repair.test.ts': { seconds: 130, covers: ['upgrades'] },

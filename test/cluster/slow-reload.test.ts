@@ -1,4 +1,4 @@
-/** A new agent that starts more slowly than the lease lasts costs no guest, under the released keeper and under today's. */
+/** A new agent that starts more slowly than the lease lasts costs no guest, under a keeper that does not pause guests and under today's. */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { allMembers, cliOk, type Lab, waitUntil } from './support.ts';
 import { guestProcesses, runsOnce } from './support-guest.ts';
 import { inSync } from './support-mirror.ts';
 import { whyNoRelease } from './support-old-keeper.ts';
-import { installCheckout, latest_release, restartAgent, withReleasedLab } from './support-upgrade.ts';
+import { installCheckout, level_4_release, restartAgent, withReleasedLab } from './support-upgrade.ts';
 
 /** Longer than the lease and the keeper's grace period, and shorter than the failover timeout. */
 const delay_ms = 14_000;
@@ -52,25 +52,29 @@ async function reloadKeepsGuests(lab: Lab, names: readonly string[]): Promise<st
 }
 
 const options = {
-  skip: whyNoRelease(latest_release) || (process.getuid?.() !== 0 && 'needs root'),
+  skip: whyNoRelease(level_4_release) || (process.getuid?.() !== 0 && 'needs root'),
   timeout: 400_000,
 };
 
-test('the new agent pauses the guests for the keeper of the release', options, async (t) => {
-  const { lab, installation } = await withReleasedLab(t, latest_release);
-  const names = Object.keys(guests);
-  await startGuests(lab, names);
+test(
+  'the new agent pauses the guests for the keeper of the release with feature level 4',
+  options,
+  async (t) => {
+    const { lab, installation } = await withReleasedLab(t, level_4_release);
+    const names = Object.keys(guests);
+    await startGuests(lab, names);
 
-  installCheckout(installation);
-  delayBundle(installation, 'agent.mjs');
-  assert.match(await reloadKeepsGuests(lab, names), /paused a guest/);
+    installCheckout(installation);
+    delayBundle(installation, 'agent.mjs');
+    assert.match(await reloadKeepsGuests(lab, names), /paused a guest/);
 
-  // The agent before it has noted when the lease ends.
-  installCheckout(installation);
-  assert.doesNotMatch(await reloadKeepsGuests(lab, names), /paused a guest/);
-  delayBundle(installation, 'agent.mjs');
-  assert.match(await reloadKeepsGuests(lab, names), /paused a guest/);
-});
+    // The agent before it has noted when the lease ends.
+    installCheckout(installation);
+    assert.doesNotMatch(await reloadKeepsGuests(lab, names), /paused a guest/);
+    delayBundle(installation, 'agent.mjs');
+    assert.match(await reloadKeepsGuests(lab, names), /paused a guest/);
+  },
+);
 
 test('today’s keeper pauses the guests even if no line of the new agent runs', options, async (t) => {
   const { lab, installation } = await withReleasedLab(t, null);

@@ -1,7 +1,18 @@
 /** A cluster of a release, built from git history, is upgraded host by host, under a running guest and with a job in flight. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { hash } from 'node:crypto';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -25,7 +36,11 @@ import { addGuest, countedOn, countOnConsole, guestProcesses } from './support-g
 import { inSync } from './support-mirror.ts';
 
 export const level_3_release = '8481dcb';
-export const latest_release = '75c3c8e6';
+export const level_4_release = '75c3c8e6';
+
+export const latest_release = '55cde38b';
+export const latest_version = '0.2.0';
+export const latest_level = 5;
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
 const timeout = 120_000;
@@ -36,15 +51,41 @@ export interface ReleasedLab {
   readonly installation: string;
 }
 
-/** Builds a release in an empty directory. */
-export function buildRelease(installation: string, commit: string): void {
-  execFileSync('git', ['archive', '-o', join(installation, 'release.tar'), commit], {
+/** Returns the directory of the cache that has the built release. The first call builds it. */
+function cachedRelease(commit: string): string {
+  // A build bundles the dependencies of this checkout.
+  const dependencies = hash('sha256', readFileSync(join(checkout, 'package-lock.json'))).slice(0, 12);
+  const cache = process.env.SKEIN_TEST_CACHE || join(tmpdir(), 'skein-test-cache');
+  // A name such as `main` stands for other commits later.
+  const id = execFileSync('git', ['rev-parse', '--verify', `${commit}^{commit}`], {
     cwd: checkout,
+    encoding: 'utf8',
     timeout,
-  });
-  execFileSync('tar', ['-xf', 'release.tar'], { cwd: installation, timeout });
+  }).trim();
+  const target = join(cache, `release-${id.slice(0, 12)}-${dependencies}`);
+  if (existsSync(target)) return target;
+  mkdirSync(cache, { recursive: true });
+  const work = mkdtempSync(`${target}-`);
+  try {
+    execFileSync('git', ['archive', '-o', join(work, 'release.tar'), id], { cwd: checkout, timeout });
+    execFileSync('tar', ['-xf', 'release.tar'], { cwd: work, timeout });
+    symlinkSync(join(checkout, 'node_modules'), join(work, 'node_modules'));
+    execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: work, timeout });
+    for (const name of ['release.tar', 'node_modules']) unlinkSync(join(work, name));
+    renameSync(work, target);
+  } catch (error) {
+    // Another test may have built the same release meanwhile.
+    if (!existsSync(target)) throw error;
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+  return target;
+}
+
+/** Fills an empty directory with the source and the build of a release. The caller may change them. */
+export function buildRelease(installation: string, commit: string): void {
+  cpSync(cachedRelease(commit), installation, { recursive: true, verbatimSymlinks: true });
   symlinkSync(join(checkout, 'node_modules'), join(installation, 'node_modules'));
-  execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: installation, timeout });
 }
 
 function copyCheckout(installation: string): void {

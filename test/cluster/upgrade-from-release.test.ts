@@ -1,68 +1,12 @@
-/** A cluster of the release with feature level 3 is upgraded, and the backups and the snapshot that the release made are used afterwards. */
-import assert from 'node:assert/strict';
-import { join } from 'node:path';
+/** A cluster of the latest release is upgraded to this checkout. Every run of CI includes this file. */
 import { test } from 'node:test';
-import { runTool } from '../../cli/lab/run-tool.ts';
-import {
-  assertRestores,
-  assertUnbroken,
-  backUp,
-  diskOf,
-  moreRecords,
-  skein,
-} from '../hosts/support/record-backups.ts';
-import { addRecordGuest } from '../long/add-record-guest.ts';
 import { whyNoRelease } from './support-old-keeper.ts';
-import { assertUpgrades, level_3_release, withReleasedLab } from './support-upgrade.ts';
+import { latest_release } from './support-upgrade.ts';
+import { assertUpgradesWithBackups } from './support-upgrade-backups.ts';
 
-test('everything is intact after an upgrade from the release', {
-  skip: whyNoRelease(level_3_release),
+test('everything is intact after an upgrade from the latest release', {
+  skip: whyNoRelease(latest_release),
   timeout: 580_000,
 }, async (t) => {
-  const released = await withReleasedLab(t, level_3_release);
-  const { lab, installation } = released;
-  const oldSkein = (line: string) =>
-    runTool([join(installation, 'bin/skein'), '--socket', lab.node('n1').socket, ...line.split(' ')], {
-      timeout_ms: 180_000,
-    });
-
-  await addRecordGuest(lab, 'n1', 'records', 'sharedfile', 'n1');
-  await oldSkein(`backup target add vault ${lab.dir}/vault --node n3`);
-  const backups = [await backUp(lab, 'records', 'vault'), await backUp(lab, 'records', 'vault')] as const;
-  assert.deepEqual(
-    backups.map(({ kind }) => kind),
-    ['full', 'incremental'],
-  );
-  await moreRecords(lab, 'records');
-  // This release may damage the copy of a guest that writes, so the snapshot is of a stopped one.
-  await oldSkein('instance shutdown --timeout 0 records');
-  await oldSkein('snapshot create records before');
-  const at_snapshot = await diskOf(lab, 'records');
-
-  await assertUpgrades(released);
-
-  await t.test('the backups of the release restore under a new name', async () => {
-    for (const backup of backups) await assertRestores(lab, 'records', backup);
-  });
-
-  await t.test('its chain, which has no checksums, is continued', async () => {
-    await skein(lab, 'instance startup records');
-    const next = await backUp(lab, 'records', 'vault');
-    assert.equal(next.kind, 'incremental');
-    await assertRestores(lab, 'records', next);
-  });
-
-  await t.test('its snapshot rolls back', async () => {
-    await skein(lab, 'instance shutdown --timeout 0 records');
-    assert.ok(!(await diskOf(lab, 'records')).equals(at_snapshot), 'the guest has written nothing since');
-    await skein(lab, 'snapshot rollback -f records before');
-    assert.ok((await diskOf(lab, 'records')).equals(at_snapshot), 'the disk differs from its snapshot');
-  });
-
-  await t.test('its backup restores in place', async () => {
-    await skein(lab, `backup restore records ${backups[1].id} -f`);
-    const restored = await diskOf(lab, 'records');
-    assertUnbroken(restored, backups[1].acknowledged, at_snapshot);
-    assert.ok(restored.readUInt32LE(512) < at_snapshot.readUInt32LE(512), 'the disk still has later records');
-  });
+  await assertUpgradesWithBackups(t, latest_release);
 });

@@ -10,7 +10,7 @@ import { type TestContext, test } from 'node:test';
 import { known_levels } from '../../src/config/levels.ts';
 import { version } from '../../src/node/base/host/version.ts';
 import { whyNoRelease } from '../cluster/support-old-keeper.ts';
-import { buildRelease, latest_release } from '../cluster/support-upgrade.ts';
+import { buildRelease, latest_level, latest_release, latest_version } from '../cluster/support-upgrade.ts';
 import {
   addRepositoryScript,
   buildPackage,
@@ -123,15 +123,21 @@ async function upgrade(site: Site): Promise<void> {
   for (const host of [host1, host2]) await aptUpgrade(host);
   await until('the versions to be listed', async () => {
     const versions = (await column(host1, 'node', 'version')).map((one) => one.replace(/(?<=-dev)\.\d+/, ''));
-    assert.deepEqual(versions, [version, version, '0.1.0']);
+    assert.deepEqual(versions, [version, version, latest_version]);
   });
-  await assert.rejects(
-    host1.sh('skein cluster upgrade'),
-    /too old for feature level \d+: host3 \(version 0\.1\.0/,
-  );
+  // A host of the release holds the cluster back only if this version has a newer feature level.
+  if (known_levels.newest > latest_level)
+    await assert.rejects(
+      host1.sh('skein cluster upgrade'),
+      new RegExp(`too old for feature level \\d+: host3 \\(version ${latest_version.replaceAll('.', '\\.')}`),
+    );
+  else assert.match(await host1.sh('skein cluster upgrade 2>&1'), /already at feature level/);
   // The repository also has the previous version, for a host that must go back. As the manual asks, this one runs no guest.
-  await host1.sh('apt install --yes --allow-downgrades skein=0.1.0');
-  await until('the previous version', async () => (await column(host2, 'node', 'version'))[0] === '0.1.0');
+  await host1.sh(`apt install --yes --allow-downgrades skein=${latest_version}`);
+  await until(
+    'the previous version',
+    async () => (await column(host2, 'node', 'version'))[0] === latest_version,
+  );
   await recovers(site, []);
   await host1.sh('apt upgrade --yes');
   await aptUpgrade(host3);

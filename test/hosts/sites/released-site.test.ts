@@ -1,4 +1,7 @@
-/** A site that runs the latest release, built from git history, replicates to and from a site of this checkout. */
+/**
+ * A site that runs the release with feature level 4, built from git history, replicates to and from a site of this checkout.
+ * That release has the oldest protocol between sites.
+ */
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -11,7 +14,7 @@ import { promisify } from 'node:util';
 import { type CleanUp, killAgent, submitAndWait, waitUntil } from '../../cluster/support.ts';
 import { guestProcesses } from '../../cluster/support-guest.ts';
 import { whyNoRelease } from '../../cluster/support-old-keeper.ts';
-import { buildRelease, latest_release } from '../../cluster/support-upgrade.ts';
+import { buildRelease, level_4_release } from '../../cluster/support-upgrade.ts';
 import { moreRecords, skein } from '../support/record-backups.ts';
 import type { SiteName } from '../support/site-relay.ts';
 import { type TwoSites, withTwoSites } from '../support/two-sites.ts';
@@ -30,7 +33,7 @@ const bulk = randomBytes(8 << 20);
 async function withMixedSites(t: CleanUp): Promise<MixedSites> {
   const release = mkdtempSync(join(tmpdir(), 'skt-'));
   try {
-    buildRelease(release, latest_release);
+    buildRelease(release, level_4_release);
     const prod_daemon = [join(release, 'bin', 'skeind')];
     const sites = await withTwoSites(t, { hypervisor: 'kvm', lease: 'default', prod_daemon });
     async function run(site: SiteName, line: string): Promise<string> {
@@ -144,7 +147,7 @@ async function promoteAndRelease(sites: MixedSites, from: SiteName, name: string
 }
 
 test('a site of the release and one of this version protect each other', {
-  skip: whyNoRelease(latest_release),
+  skip: whyNoRelease(level_4_release),
   timeout: 580_000,
 }, async (t) => {
   const sites = await withMixedSites(t);
