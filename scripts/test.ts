@@ -1,7 +1,7 @@
 /**
  * Runs suites of tests (docs/internals/testing.md): `node scripts/test.ts [--no-skips] [SUITE…] [FILE…]`, by default the quick
  * suite `unit`. It prints each file's duration, and ends with the first failures and one line of counts over all of them.
- * With `--no-skips`, a skipped test counts as failed.
+ * With `--no-skips` or CI=true, a skipped test counts as failed, unless test/expected-skips.ts lists it.
  *
  * Random cases are drawn from SKEIN_TEST_SEED. Unless it is set, it comes from what is committed in src, so every change
  * of the code gets other cases, and the same code gets the same cases everywhere.
@@ -13,6 +13,7 @@ import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
 import { fileURLToPath } from 'node:url';
 import { format, parseArgs } from 'node:util';
+import { isExpectedSkip } from '../test/expected-skips.ts';
 import { installPackages, missingPackages } from './packages.ts';
 import { filesOf, suites } from './suites.ts';
 
@@ -68,11 +69,15 @@ async function runSuite(name: string, only: readonly string[], no_skips: boolean
     signal: stopped.signal,
   });
   const durations: { readonly file: string; readonly seconds: number }[] = [];
-  let skips = 0;
+  const skips = { expected: 0, unexpected: 0 };
   events.on('test:pass', ({ name: title, file = '', skip }) => {
     // The summary does not count skipped suites.
     if (!no_skips || !skip) return;
-    skips += 1;
+    if (isExpectedSkip(relative('.', file), skip)) {
+      skips.expected += 1;
+      return;
+    }
+    skips.unexpected += 1;
     failures.push(`\nSkipped, but it must run: ${title} (${relative('.', file)})\n${skip}\n`);
   });
   events.on('test:summary', ({ file, counts: all, duration_ms }) => {
@@ -95,7 +100,7 @@ async function runSuite(name: string, only: readonly string[], no_skips: boolean
   await finished(report);
   for (const { file, seconds } of durations.sort((a, b) => a.seconds - b.seconds))
     process.stdout.write(`${seconds.toFixed(1).padStart(7)} s  ${file}\n`);
-  return no_skips ? { ...counts, fail: counts.fail + skips, skipped: 0 } : counts;
+  return no_skips ? { ...counts, fail: counts.fail + skips.unexpected, skipped: skips.expected } : counts;
 }
 
 const { values, positionals: words } = parseArgs({
@@ -116,7 +121,7 @@ process.env.SKEIN_TEST_SEED ??= String(seedOfCommit());
 process.stdout.write(`SKEIN_TEST_SEED=${process.env.SKEIN_TEST_SEED}\n`);
 const total: Counts = { pass: 0, fail: 0, skipped: 0 };
 for (const name of names) {
-  const counts = await runSuite(name, only, values['no-skips']);
+  const counts = await runSuite(name, only, values['no-skips'] || process.env.CI === 'true');
   total.pass += counts.pass;
   total.fail += counts.fail;
   total.skipped += counts.skipped;
