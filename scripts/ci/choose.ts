@@ -11,8 +11,8 @@ export interface TestFile extends Row {
 
 export interface Choice {
   readonly file: TestFile;
-  /** The part of the run that it belongs to. Only `fixed` and `all` run regardless of the clock. */
-  readonly part: 'fixed' | 'all' | 'selected' | `share ${number}`;
+  /** The part of the run that it belongs to. Only `fixed` and `named` run regardless of the clock. */
+  readonly part: 'fixed' | 'named' | 'selected' | `share ${number}` | 'failed before' | 'remaining';
 }
 
 export interface Change {
@@ -105,8 +105,8 @@ function partOf(part: Choice['part'], files: readonly TestFile[]): readonly Choi
     .map((file) => ({ file, part }));
 }
 
-export function everything(files: readonly TestFile[]): readonly Choice[] {
-  return partOf('all', files);
+export function namedQueue(files: readonly TestFile[]): readonly Choice[] {
+  return partOf('named', files);
 }
 
 /** The fixed part, the selected files, and then every share, beginning with `first_share`. No file appears twice. */

@@ -1,15 +1,16 @@
 /**
  * Runs the files of test/plan.ts that CI chooses for this commit (docs/internals/testing.md), and installs what they need:
  * `node scripts/ci/main.ts [--dry-run] [--spent SECONDS] [FILE…]`. Named files take the place of the choice.
+ * Each result is added to the record, and `--status` says what the record has for this source.
  */
+import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { plan } from '../../test/plan.ts';
-import { suiteOf } from '../suites.ts';
 import { changeOf, headOf } from './change.ts';
 import {
   type Choice,
-  everything,
+  namedQueue,
   packShares,
   queueOf,
   select,
@@ -17,11 +18,15 @@ import {
   type TestFile,
   testFiles,
 } from './choose.ts';
+import { divide, quick_suite, remainingQueue, statusLines } from './full-run.ts';
 import { installNeeds } from './install.ts';
-import { type Outcome, runFile } from './run-file.ts';
+import { readRecord, recorder } from './record.ts';
+import { type Outcome, runFile, testArguments } from './run-file.ts';
 import { imaginedMachine, type Machine, runQueue } from './schedule.ts';
+import { type Source, sourceOf } from './source.ts';
 
 const root = join(import.meta.dirname, '../..');
+const record_dir = process.env.SKEIN_CI_RECORD || join(root, '.ci/record');
 /** What .ci/run spends before this program, on installation, the quick suite and `npm run check`. */
 const usually_spent_s = 7 * 60;
 
@@ -47,9 +52,18 @@ function numberOf(name: string, text: string): number {
   return number >= 0 ? number : refuse(`${name} is "${text}", but it must be a number that is not negative.`);
 }
 
+/** The files of a full run, or of its part in SKEIN_CI_PART. */
+function fullRunOf(files: readonly TestFile[]): readonly TestFile[] {
+  const all = [quick_suite, ...files];
+  const wanted = process.env.SKEIN_CI_PART || '1/1';
+  const [part = 0, count = 0] = /^(\d{1,2})\/(\d{1,2})$/.exec(wanted)?.slice(1).map(Number) ?? [];
+  if (part < 1 || part > count)
+    refuse(`SKEIN_CI_PART is "${wanted}", but it must be a part and the number of parts, such as 2/6.`);
+  return divide(all, count)[part - 1]!;
+}
+
 function chooseQueue(files: readonly TestFile[]): readonly Choice[] {
   const wanted = process.env.SKEIN_CI_SHARE;
-  if (wanted === 'all') return everything(files);
   const count = packShares(files).length;
   const share = wanted ? Number(wanted) : shareOfCommit(headOf(root) ?? '0', count);
   if (!Number.isInteger(share) || share < 1 || share > count)
@@ -63,7 +77,8 @@ function chooseQueue(files: readonly TestFile[]): readonly Choice[] {
   return queueOf(files, selected, share);
 }
 
-function realMachine(spent_s: number, outcomes: Map<string, Outcome>): Machine {
+function realMachine(spent_s: number, source: Source | undefined, outcomes: Map<string, Outcome>): Machine {
+  const addResult = recorder(record_dir);
   const now = (): number => spent_s + process.uptime();
   const running = new Map<Choice, Promise<Choice>>();
   async function run(choice: Choice): Promise<Choice> {
@@ -74,7 +89,17 @@ function realMachine(spent_s: number, outcomes: Map<string, Outcome>): Machine {
     outcomes.set(path, outcome);
     if (outcome.failed > 0) say(outcome.output);
     const verdict = outcome.failed > 0 ? 'FAILED' : 'Passed';
-    say(`${clock(now())}  ${verdict} ${path} in ${Math.round(now() - began)} s (planned: ${seconds} s)`);
+    const taken_s = Math.round(10 * (now() - began)) / 10;
+    say(`${clock(now())}  ${verdict} ${path} in ${Math.round(taken_s)} s (planned: ${seconds} s)`);
+    if (source !== undefined && sourceOf(root)?.tree === source.tree)
+      addResult({
+        source: source.tree,
+        path,
+        passed: outcome.failed === 0,
+        ended: new Date().toISOString(),
+        seconds: taken_s,
+      });
+    else say('        This result is not recorded, because the source has changed or is not a git checkout.');
     return choice;
   }
   return {
@@ -95,45 +120,72 @@ function realMachine(spent_s: number, outcomes: Map<string, Outcome>): Machine {
 function sayOutcomes(outcomes: ReadonlyMap<string, Outcome>): boolean {
   let passed = 0;
   let failed = 0;
+  let skipped = 0;
   for (const [path, outcome] of outcomes) {
     passed += outcome.passed;
     failed += outcome.failed;
+    skipped += outcome.skipped;
     if (outcome.failed === 0) continue;
-    say(`\n${outcome.output.slice(-3_000)}\nTo repeat it: npm test -- ${suiteOf(path)} ${path}`);
+    say(`\n${outcome.output.slice(-3_000)}\nTo repeat it: npm test -- ${testArguments(path).join(' ')}`);
   }
-  say(`\n${passed} passed, ${failed} failed, 0 skipped`);
+  say(`\n${passed} passed, ${failed} failed, ${skipped} skipped`);
   return failed === 0;
 }
 
 const { values, positionals } = parseArgs({
-  options: { 'dry-run': { type: 'boolean', default: false }, spent: { type: 'string' } },
+  options: {
+    'dry-run': { type: 'boolean', default: false },
+    spent: { type: 'string' },
+    status: { type: 'boolean', default: false },
+  },
   allowPositionals: true,
 });
-const dry_run = values['dry-run'];
-const spent_s = numberOf('--spent', values.spent ?? String(dry_run ? usually_spent_s : 0));
-const budget_s = 60 * numberOf('SKEIN_CI_MINUTES', process.env.SKEIN_CI_MINUTES || '45');
-process.env.SKEIN_SWARM_S ??= '60';
-
 const files = testFiles(plan);
+const source = sourceOf(root);
+
+if (values.status) {
+  if (source === undefined) refuse('This is not a git checkout, so no results are recorded for it.');
+  const [wanted, record] = [fullRunOf(files), readRecord(record_dir)];
+  say(statusLines(wanted, record, source).join('\n'));
+  process.exit(remainingQueue(wanted, record, source).length === 0 ? 0 : 1);
+}
+
 const named = positionals.map(
   (path) => files.find((file) => file.path === path) ?? refuse(`${path} has no row in test/plan.ts.`),
 );
-const queue = named.length > 0 ? everything(named) : chooseQueue(files);
+const full =
+  named.length === 0 && (process.env.SKEIN_CI_SHARE === 'all' || Boolean(process.env.SKEIN_CI_PART));
+const dry_run = values['dry-run'];
+const spent_s = numberOf('--spent', values.spent ?? String(dry_run && !full ? usually_spent_s : 0));
+const budget_s =
+  60 * numberOf('SKEIN_CI_MINUTES', process.env.SKEIN_CI_MINUTES || (full ? 'Infinity' : '45'));
+process.env.SKEIN_SWARM_S ??= '60';
+
+const queue = full
+  ? remainingQueue(fullRunOf(files), readRecord(record_dir), source)
+  : named.length > 0
+    ? namedQueue(named)
+    : chooseQueue(files);
+// The tests run the bundles, and a result of stale ones must not count for this source.
+if (!dry_run && queue.length > 0)
+  execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: root, stdio: 'inherit', timeout: 600_000 });
 const outcomes = new Map<string, Outcome>();
 const machine = dry_run
   ? imaginedMachine(spent_s, 1, ({ file, part }, at_s) =>
       say(
-        `${clock(at_s)}  ${part.padEnd(9)} ${file.path} (${[`${file.seconds} s`, ...(file.needs ?? [])].join(', ')})`,
+        `${clock(at_s)}  ${part.padEnd(13)} ${file.path} (${[`${file.seconds} s`, ...(file.needs ?? [])].join(', ')})`,
       ),
     )
-  : realMachine(spent_s, outcomes);
+  : realMachine(spent_s, source, outcomes);
 const left_out = await runQueue(queue, machine, budget_s);
 say(
-  `${clock(machine.now())}  ${queue.length - left_out.length} of ${files.length} files ${dry_run ? 'would run' : 'have run'}.`,
+  `${clock(machine.now())}  ${queue.length - left_out.length} of ${full ? queue.length : files.length} files ${dry_run ? 'would run' : 'have run'}.`,
 );
 for (const [part, choices] of Map.groupBy(left_out, (choice) => choice.part))
   sayFiles(
     `Left out for lack of time (${part})`,
     choices.map(({ file }) => file),
   );
+if (full && !dry_run && source !== undefined)
+  say(`\n${statusLines([quick_suite, ...files], readRecord(record_dir), source).at(-1)}`);
 if (!dry_run) process.exitCode = sayOutcomes(outcomes) ? 0 : 1;

@@ -3,20 +3,27 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { suiteOf } from '../suites.ts';
+import { quick_suite } from './full-run.ts';
 
 export interface Outcome {
   readonly passed: number;
   readonly failed: number;
+  readonly skipped: number;
   /** Without its line of counts. */
   readonly output: string;
 }
 
-const counts_line = /^(\d+) passed, (\d+) failed, \d+ skipped\n/m;
+const counts_line = /^(\d+) passed, (\d+) failed, (\d+) skipped\n/m;
 
-/** A file also fails if it skips a test, runs none, or has not ended after `limit_s`. */
+/** The arguments of `npm test` for this file. */
+export function testArguments(path: string): readonly string[] {
+  return path === quick_suite.path ? ['unit'] : [suiteOf(path) ?? 'unit', path];
+}
+
+/** A file also fails if it skips a test unexpectedly, runs none, or has not ended after `limit_s`. */
 export async function runFile(path: string, limit_s: number): Promise<Outcome> {
   const root = join(import.meta.dirname, '../..');
-  const child = spawn(process.execPath, ['scripts/test.ts', '--no-skips', suiteOf(path) ?? 'unit', path], {
+  const child = spawn(process.execPath, ['scripts/test.ts', '--no-skips', ...testArguments(path)], {
     cwd: root,
     stdio: ['ignore', 'pipe', 'pipe'],
   });
@@ -31,7 +38,12 @@ export async function runFile(path: string, limit_s: number): Promise<Outcome> {
     child.kill('SIGTERM');
   }, limit_s * 1000);
   const [code] = await once(child, 'close').finally(() => clearTimeout(timer));
-  const [passed = 0, failed = 0] = counts_line.exec(output)?.slice(1).map(Number) ?? [];
+  const [passed = 0, failed = 0, skipped = 0] = counts_line.exec(output)?.slice(1).map(Number) ?? [];
   const succeeded = code === 0 && passed > 0 && !child.killed;
-  return { passed, failed: succeeded ? 0 : Math.max(1, failed), output: output.replace(counts_line, '') };
+  return {
+    passed,
+    failed: succeeded ? 0 : Math.max(1, failed),
+    skipped,
+    output: output.replace(counts_line, ''),
+  };
 }

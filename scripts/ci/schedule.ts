@@ -36,7 +36,7 @@ export async function runQueue(
   }
 
   function fits({ file, part }: Choice, missing: readonly NeedName[]): boolean {
-    if (part === 'fixed' || part === 'all') return true;
+    if (part === 'fixed' || part === 'named') return true;
     const slowness = taken_s > planned_s ? taken_s / planned_s : 1;
     const expected_s = slowness * (setupSeconds(missing) + file.seconds);
     return machine.now() + expected_s + Math.max(reserve_s, expected_s / 2) <= budget_s;

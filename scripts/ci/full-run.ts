@@ -1,0 +1,58 @@
+/** What a full run still has to do, and how it is divided among machines. Everything here is a pure function. */
+import { type Choice, costOf, type TestFile } from './choose.ts';
+import { type Result, verdicts } from './record.ts';
+import type { Source } from './source.ts';
+
+/** A full run treats the quick suite as one more file, so that it runs once on each source and not once in each part. */
+export const quick_suite: TestFile = { path: 'npm test', seconds: 600, covers: [], alone: true };
+
+function longestFirst(files: readonly TestFile[]): readonly TestFile[] {
+  return files.toSorted((a, b) => b.seconds - a.seconds);
+}
+
+/** Parts of about the same duration. They follow from the plan alone, so every machine gets the same ones. */
+export function divide(files: readonly TestFile[], count: number): readonly (readonly TestFile[])[] {
+  const parts = Array.from({ length: count }, (): TestFile[] => []);
+  for (const file of longestFirst(files))
+    parts.reduce((least, part) => (costOf(part) < costOf(least) ? part : least)).push(file);
+  return parts;
+}
+
+/** The files that have not passed on this source. Those that failed when they last ran, on any source, come first. */
+export function remainingQueue(
+  files: readonly TestFile[],
+  record: readonly Result[],
+  source: Source | undefined,
+): readonly Choice[] {
+  const here = verdicts(source === undefined ? [] : record, source?.tree);
+  const anywhere = verdicts(record);
+  const remaining = longestFirst(files).filter(({ path }) => here.get(path) !== true);
+  const hasFailed = ({ path }: TestFile): boolean => here.get(path) === false || anywhere.get(path) === false;
+  return [
+    ...remaining.filter(hasFailed).map((file): Choice => ({ file, part: 'failed before' })),
+    ...remaining.filter((file) => !hasFailed(file)).map((file): Choice => ({ file, part: 'remaining' })),
+  ];
+}
+
+/** One line for each file, and then a summary. */
+export function statusLines(
+  files: readonly TestFile[],
+  record: readonly Result[],
+  { tree, commit }: Source,
+): readonly string[] {
+  const here = verdicts(record, tree);
+  const having = (verdict: boolean | undefined): readonly string[] =>
+    files.map(({ path }) => path).filter((path) => here.get(path) === verdict);
+  const [passed, failed, not_run] = [having(true), having(false), having(undefined)];
+  // A second attempt must not hide that a test is unreliable.
+  const hasFailed = (path: string): boolean =>
+    record.some((result) => result.source === tree && result.path === path && !result.passed);
+  const name = commit === undefined ? 'this uncommitted source' : `commit ${commit.slice(0, 8)}`;
+  return [
+    ...passed.map((path) => `passed   ${path}${hasFailed(path) ? ' (after a failure)' : ''}`),
+    ...not_run.map((path) => `not run  ${path}`),
+    ...failed.map((path) => `FAILED   ${path}`),
+    `On ${name} (tree ${tree.slice(0, 8)}), ${passed.length} of ${files.length} files have passed, ` +
+      `${failed.length} have failed and ${not_run.length} have not run.`,
+  ];
+}

@@ -1,0 +1,31 @@
+/** Identifies the source that is tested, so that a result counts for exactly these contents. */
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+export interface Source {
+  /** The git tree that a commit of all files would have. Ignored files are not part of it. */
+  readonly tree: string;
+  /** HEAD if it has this tree, and undefined if there are changes or new files. */
+  readonly commit: string | undefined;
+}
+
+/** Undefined outside of a git checkout. */
+export function sourceOf(root: string): Source | undefined {
+  const scratch = mkdtempSync(join(tmpdir(), 'skein-source-'));
+  // A new index leaves the developer's alone, and makes git read every file instead of trusting its time.
+  const env = { ...process.env, GIT_INDEX_FILE: join(scratch, 'index') };
+  function git(...args: readonly string[]): string | undefined {
+    const { status, stdout } = spawnSync('git', args, { cwd: root, env, encoding: 'utf8', timeout: 60_000 });
+    return status === 0 ? stdout.trim() : undefined;
+  }
+  try {
+    if (git('read-tree', 'HEAD') === undefined || git('add', '--all') === undefined) return undefined;
+    const tree = git('write-tree');
+    if (tree === undefined) return undefined;
+    return { tree, commit: tree === git('rev-parse', 'HEAD^{tree}') ? git('rev-parse', 'HEAD') : undefined };
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
+  }
+}
