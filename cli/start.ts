@@ -52,14 +52,7 @@ function run(bundle: string, compiled: string): void {
 
 const [noun = '', command = ''] = process.argv.slice(process.argv[2] === '--remote' ? 4 : 2);
 const directory = process.env['NODE_COMPILE_CACHE'];
-// The smaller bundle lacks the burn-in, and the libraries that read and write OVF or open a remote console.
-if (
-  directory &&
-  nouns.test(noun) &&
-  command !== 'burnin' &&
-  !(noun === 'instance' && (command === 'import' || command === 'export')) &&
-  command !== 'console' &&
-  /^[a-z][a-z-]*$/.test(command)
-)
+// This choice only affects speed: the smaller bundle hands over to the whole one for the groups that it lacks.
+if (directory && nouns.test(noun) && /^[a-z][a-z-]*$/.test(command))
   run(join(__dirname, 'skein-often.cjs'), join(directory, `${noun}-${command}`));
 else require(join(__dirname, 'skein-whole.cjs'));

@@ -2,7 +2,7 @@
  * Bundles what the launchers in bin/ run, into dist/: the `skein` command, the agent and its keeper. Runs on the
  * system's own Node too (18 and later), because npm's `prepare` does. Same sources, same bytes; each file appears
  * whole or not at all, so builds may run side by side with each other and with tests.
- * Fails when anything cannot be built.
+ * Fails when anything cannot be built, or when a program can load something that its package lacks.
  */
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
@@ -12,6 +12,8 @@ import { fileURLToPath } from 'node:url';
 import { buildNative } from './build-native.mjs';
 import { putProvider } from './build-provider.mjs';
 import { buildUi } from './build-ui.mjs';
+import { packagesOf } from './package/contents.mjs';
+import { missingParts, reach_options, reachOfBundle, reachOfLauncher } from './package/reach.mjs';
 import { putWhole } from './put-whole.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -19,6 +21,8 @@ const sourcemap = process.argv.includes('--sourcemap') ? 'inline' : false;
 
 /** Packages with native parts stay outside and are found in node_modules at run time. */
 const external = ['level', 'classic-level', 'msgpackr'];
+/** The client package has no node_modules. msgpackr works without its native part. */
+const client_external = ['msgpackr-extract'];
 /**
  * Lets CommonJS code run in a file that Node takes for an ES module. `import` would evaluate every export of Node's own
  * modules, and so load parts of Node that are never used, such as its HTTP client.
@@ -46,9 +50,8 @@ const commander_alone = {
   },
 };
 
-/** Much is behind these commands, and whoever types others would pay for loading it. */
-const rare = [
-  'burnin/burnin',
+/** Much is behind these groups of commands, and whoever types others would pay for loading it. */
+const rare_groups = [
   'completion/completion',
   'commands/alert/alert',
   'commands/ganeti/htools',
@@ -57,13 +60,27 @@ const rare = [
   'commands/access/realm',
   'commands/sim/sim',
   'commands/top/top',
-  'options/user-data-check',
-  'ovf/import-package',
-  'ovf/export-instance',
-  'remote/console',
   'remote/inventory-command',
   'remote/remote-command',
-].map((name) => `./cli/${name}.ts`);
+].map((name) => `./${name}.ts`);
+
+/**
+ * In place of a rare group, the whole program starts and takes over, and the import never ends. That is safe only for the
+ * table of groups, which is loaded before a command has done anything. So all other imports stay in the bundle.
+ */
+const without_rare_groups = {
+  name: 'without-rare-groups',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^\.\// }, ({ importer, path, namespace }) => {
+      if (namespace === 'rare') return { path, external: true };
+      const is_rare = importer === join(root, 'cli/command-line.ts') && rare_groups.includes(path);
+      return is_rare ? { path: 'group', namespace: 'rare' } : undefined;
+    });
+    onLoad({ filter: /^group$/, namespace: 'rare' }, () => ({
+      contents: "require('./skein-whole.cjs'); exports.then = () => {};",
+    }));
+  },
+};
 
 const bundles = [
   { entry: 'cli/start.ts', out: 'skein.cjs', ...cjs, banner: {} },
@@ -71,13 +88,12 @@ const bundles = [
     entry: 'cli/main.ts',
     out: 'skein-often.cjs',
     ...cjs,
-    external: [...external, ...rare],
+    external: client_external,
     // import() is not for code that comes from a cache.
     supported: { 'dynamic-import': false },
-    plugins: [commander_alone],
+    plugins: [commander_alone, without_rare_groups],
   },
-  // The client package has no node_modules. msgpackr works without its native part.
-  { entry: 'cli/main.ts', out: 'skein-whole.cjs', ...cjs, external: ['msgpackr-extract'] },
+  { entry: 'cli/main.ts', out: 'skein-whole.cjs', ...cjs, external: client_external },
   { entry: 'cli/ovf/converter-main.ts', out: 'ovfconverter.cjs', ...cjs },
   { entry: 'cli/htools/main.ts', out: 'htools.cjs', ...cjs },
   { entry: 'cli/htools/hail-main.ts', out: 'hail.cjs', ...cjs },
@@ -179,6 +195,7 @@ async function build(esbuild, bundle, version) {
   const { entry, out, put = putWhole, ...options } = bundle;
   const result = await esbuild.build({
     ...options,
+    ...reach_options,
     define: { ...options.define, SKEIN_BUILD_VERSION: JSON.stringify(version) },
     absWorkingDir: root,
     entryPoints: [entry],
@@ -189,14 +206,33 @@ async function build(esbuild, bundle, version) {
     target: 'node24',
     sourcemap,
     legalComments: 'none',
-    logLevel: 'warning',
+    logLevel: 'error',
   });
+  const warnings = result.warnings.filter(({ id }) => !(id in reach_options.logOverride));
+  for (const text of await esbuild.formatMessages(warnings, { kind: 'warning' })) console.error(text);
   for (const { path, text } of result.outputFiles) {
     const contents = Buffer.from(asciiOnly(text));
     // By this, cli/start.ts knows whose compiled code it has.
     const id = createHash('sha256').update(contents).digest('hex').slice(0, 16);
     put(path, Buffer.concat([Buffer.from(`//${id}\n`), contents]));
   }
+  return reachOfBundle(root, result);
+}
+
+/** It looks only at what this build writes, because dist/ keeps the files of earlier commits. */
+function packagingProblems(reaches) {
+  const launchers = ['bin/skein', 'bin/skeind'];
+  const names = [
+    ...bundles.map(({ out }) => out),
+    ...assets.map((asset) => basename(asset)),
+    'ui',
+    'fast-path.node',
+  ];
+  const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  return missingParts(
+    [...reaches, ...launchers.map((launcher) => reachOfLauncher(root, launcher))],
+    packagesOf(manifest, [...launchers, ...names.map((name) => `dist/${name}`)]),
+  );
 }
 
 const esbuild = await loadEsbuild();
@@ -211,7 +247,11 @@ if (esbuild) {
   ]);
   const failures = outcomes.filter((outcome) => outcome.status === 'rejected');
   for (const failure of failures) console.error(`build: ${failure.reason?.message ?? failure.reason}`);
-  if (failures.length > 0) process.exitCode = 1;
+  const problems = packagingProblems(outcomes.slice(0, bundles.length).flatMap(({ value }) => value ?? []));
+  for (const problem of problems) console.error(`build: ${problem}`);
+  if (problems.length > 0)
+    console.error('Try: bundle it, or add it to the lists in scripts/package/contents.mjs or reach.mjs');
+  if (failures.length + problems.length > 0) process.exitCode = 1;
 } else {
   console.error('build: esbuild is not installed, so nothing was built\nTry: npm ci (without --omit=dev)');
   process.exitCode = 1;

@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { create } from 'tar';
 import { buildVersion } from '../build-version.mjs';
+import { client_parts } from './contents.mjs';
 import { bundledLibraries, licenceTexts } from './licences.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -21,7 +22,7 @@ const manifest = {
   engines: { node: '>=24' },
   bin: { skein: 'main.cjs' },
 };
-const copied = ['LICENSE', 'dist/skein.cjs', 'dist/skein-often.cjs', 'dist/skein-whole.cjs'];
+const copied = ['LICENSE', ...client_parts];
 
 const stage = mkdtempSync(join(tmpdir(), 'skein-client-'));
 try {
