@@ -69,6 +69,11 @@ test('what failed leaves no code: its words may be anything', () => {
   assert.ok(!existsSync(join(cache, 'instance-nonsense')));
 });
 
+test('an option that names the agent does not change the bundle', () => {
+  for (const line of ['--socket /run/a instance list', '--remote prod instance list'])
+    assert.equal(start(line), `one skein-often.cjs ${line}`);
+});
+
 test('all else is for the whole program', () => {
   for (const line of ['lab up', '--json instance list', 'list web1', 'instance --help', 'node ../../list'])
     assert.equal(start(line), `all skein-whole.cjs ${line}`);

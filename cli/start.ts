@@ -50,7 +50,8 @@ function run(bundle: string, compiled: string): void {
   script.runInThisContext()(exports, require, module, bundle, __dirname);
 }
 
-const [noun = '', command = ''] = process.argv.slice(process.argv[2] === '--remote' ? 4 : 2);
+const names_agent = process.argv[2] === '--remote' || process.argv[2] === '--socket';
+const [noun = '', command = ''] = process.argv.slice(names_agent ? 4 : 2);
 const directory = process.env['NODE_COMPILE_CACHE'];
 // This choice only affects speed: the smaller bundle hands over to the whole one for the groups that it lacks.
 if (directory && nouns.test(noun) && /^[a-z][a-z-]*$/.test(command))

@@ -4,13 +4,12 @@
  */
 
 import { rmSync } from 'node:fs';
-import { join } from 'node:path';
 import { CliError } from '../runtime/exit-status.ts';
 import { unmountBelow } from './down.ts';
 import {
   continueHost,
   killHosts,
-  packageRoot,
+  labProgram,
   removeGroups,
   startHost,
   stopHost,
@@ -52,7 +51,7 @@ export async function labPowerOn(lab: Lab, name: string, daemon?: readonly strin
   if (state.power === 'on' && state.keeper !== null && isAlive(state.keeper)) return;
   saveState(node, { ...state, power: 'on' });
   if (lab.record.namespaces) await setCut(lab.record, node, state.cut, true);
-  const keeper = await startHost(node, daemon ?? [join(packageRoot(), 'bin', 'skeind')]);
+  const keeper = await startHost(node, daemon ?? [labProgram('skeind')]);
   saveState(node, { ...state, power: 'on', keeper, frozen: false, machine_boot_id: machineBootId() });
   await waitForAgent(node, keeper);
 }

@@ -55,6 +55,11 @@ export function packageRoot(): string {
   return dir;
 }
 
+/** A program for the lab's hosts. Tests name an installation, so that a host cannot use the sources of a checkout. */
+export function labProgram(name: 'skein' | 'skeind'): string {
+  return join(process.env['SKEIN_TEST_INSTALLATION'] ?? packageRoot(), 'bin', name);
+}
+
 /** Where keeper and agent write what they have to say. */
 export function logFile(node: NodeLayout): string {
   return join(node.log_dir, 'skeind.log');

@@ -7,7 +7,7 @@
 import { chmodSync, readlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { shellWord } from '../../src/text/escape.ts';
-import { packageRoot } from './host.ts';
+import { labProgram } from './host.ts';
 import { healthProgram, type NodeLayout, oobProgram, poweroffProgram, rebootProgram } from './layout.ts';
 
 /** Where processes of the lab's maker run: the network namespace that is no host's. */
@@ -36,7 +36,7 @@ function exports(): readonly string[] {
  * word of its record says that it is to be.
  */
 export function writeOobProgram(dir: string, namespaces: boolean): void {
-  const skein = join(packageRoot(), 'bin', 'skein');
+  const skein = labProgram('skein');
   const start = [...(namespaces ? outside() : []), 'setsid', '--fork', skein, 'lab', 'power'].map(shellWord);
   const lines = [
     '#!/bin/sh',
@@ -66,7 +66,7 @@ export function writePowerPrograms(node: NodeLayout): void {
 }
 
 function writePowerProgram(node: NodeLayout, path: string, action: 'cycle' | 'off'): void {
-  const skein = join(packageRoot(), 'bin', 'skein');
+  const skein = labProgram('skein');
   const command = [skein, 'lab', 'power', node.name, action, '--dir', dirname(node.dir)];
   const argv = [...(node.namespace === null ? [] : outside()), 'setsid', '--fork', ...command];
   const lines = [

@@ -26,17 +26,12 @@ import { gzipSync } from 'node:zlib';
 import { nodeVersionWarning } from '../../src/node/base/host/node-version.ts';
 import { buildVersion, debianVersion } from '../build-version.mjs';
 import { buildCopy, sourceDate } from './clean-build.ts';
+import { hostFiles, manifestOf, node_package } from './host-files.ts';
 import { bundledLibraries, libraryTable, licence_separator, licenceTexts } from './licences.ts';
 import { manPages } from './man-pages.ts';
 import { checkRepository, type Notices, repositoryIn, writeRepository } from './repository.ts';
 import { runTool } from './run-tool.ts';
 import { findSigningKey } from './signing-key.ts';
-
-interface Manifest {
-  readonly bin: Readonly<Record<string, string>>;
-  readonly dependencies?: Readonly<Record<string, string>>;
-  readonly optionalDependencies?: Readonly<Record<string, string>>;
-}
 
 const root = join(import.meta.dirname, '../..');
 const version = debianVersion(buildVersion(root));
@@ -51,14 +46,12 @@ const usage = `Usage: npm run package -- [options]
 `;
 
 const lib = 'usr/lib/skein';
-const node_package = `node_modules/node-linux-${process.arch}`;
 // Bundles contain the relative paths of their libraries, so they are always built at the same depth below the checkout.
 mkdirSync(join(root, 'build'), { recursive: true });
 const work = mkdtempSync(join(root, 'build/.package-'));
 const stage = join(work, 'stage');
 
 const read = (path: string): string => readFileSync(resolve(root, path), 'utf8');
-const manifestOf = (dir: string): Manifest => JSON.parse(read(join(dir, 'package.json'))) as Manifest;
 
 /** The path in the package's tree, with its directory created. */
 function staged(path: string): string {
@@ -75,23 +68,6 @@ const put = (path: string, content: string | Buffer): void => writeFileSync(stag
 const link = (target: string, path: string): void =>
   symlinkSync(relative(dirname(path), target), staged(path));
 
-/** Copies a module that is not bundled, and those it needs, without C++ sources and other platforms' binaries. */
-function copyModule(name: string): void {
-  const dir = `node_modules/${name}`;
-  if (existsSync(join(stage, lib, dir))) return;
-  copy(
-    dir,
-    join(lib, dir),
-    new RegExp(`/classic-level/deps$|/prebuilds/(?!linux-${process.arch})|\\.musl\\.node$`),
-  );
-  const { dependencies = {}, optionalDependencies = {} } = manifestOf(dir);
-  for (const needed of Object.keys({ ...dependencies, ...optionalDependencies })) {
-    const nested = existsSync(join(root, dir, 'node_modules', needed));
-    const left_out = needed in optionalDependencies && !existsSync(join(root, 'node_modules', needed));
-    if (!nested && !left_out) copyModule(needed);
-  }
-}
-
 function checkedNodeVersion(node_dir: string): string {
   for (const file of [join(node_dir, 'bin/node'), join(node_dir, 'LICENSE')])
     if (!existsSync(file)) throw new Error(`${file} does not exist: expected an unpacked Node release`);
@@ -106,12 +82,11 @@ function stagePrograms(node_dir: string): void {
   copy(join(node_dir, 'bin/node'), join(lib, node_package, 'bin/node'));
   const built = join(work, 'sources');
   buildCopy(root, built);
-  for (const part of ['bin', 'dist', 'package.json']) copy(join(built, part), join(lib, part));
+  for (const path of hostFiles(built)) copy(join(built, path), join(lib, path));
   // Terraform and OpenTofu both search this directory without any configuration.
-  renameSync(join(stage, lib, 'dist/terraform'), staged('usr/share/terraform/plugins'));
-  for (const name of Object.keys(manifestOf('.').dependencies ?? {})) copyModule(name);
+  renameSync(join(built, 'dist/terraform'), staged('usr/share/terraform/plugins'));
   // Debian's Ganeti packages own the other names in /usr/bin and /usr/sbin, and are installed during a move.
-  for (const [name, target] of Object.entries(manifestOf('.').bin))
+  for (const [name, target] of Object.entries(manifestOf(root).bin))
     link(join(lib, target), name.startsWith('skein') ? `usr/bin/${name}` : `${lib}/ganeti/${name}`);
 }
 

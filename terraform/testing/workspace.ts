@@ -2,10 +2,11 @@
 
 import { execFile } from 'node:child_process';
 import { cpSync, mkdtempSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { packageRoot } from '../../cli/lab/host.ts';
 import type { Lab } from '../../cli/lab/lab.ts';
 import { awaitRemoteApi } from '../../cli/lab/web.ts';
+import { installed } from '../../test/cluster/installation.ts';
 
 export const tofu_program: string = process.env['SKEIN_TEST_TOFU'] || 'tofu';
 const header =
@@ -45,7 +46,7 @@ function runOnClient(
 export async function createWorkspace(lab: Lab): Promise<Workspace> {
   const dir = mkdtempSync(join(lab.dir, 'tofu-'));
   const env = {
-    PATH: `${join(packageRoot(), 'bin')}:${process.env['PATH']}`,
+    PATH: `${dirname(installed('skein'))}:${process.env['PATH']}`,
     HOME: dir,
     CHECKPOINT_DISABLE: '1',
     TF_INPUT: '0',

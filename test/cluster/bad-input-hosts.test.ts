@@ -19,9 +19,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
-import { hostProcesses, logFile, packageRoot } from '../../cli/lab/host.ts';
+import { hostProcesses, logFile } from '../../cli/lab/host.ts';
 import { runTool } from '../../cli/lab/run-tool.ts';
 import type { OpInput } from '../../src/config/model.ts';
+import { installed } from './installation.ts';
 import { mustSucceed, observe, withHookedLab } from './jobs-support.ts';
 import {
   cli,
@@ -39,7 +40,7 @@ import {
   waitUntil,
 } from './support.ts';
 
-const daemon_path = join(packageRoot(), 'bin', 'skeind');
+const daemon_path = installed('skeind');
 
 function scratch(t: TestContext): string {
   const dir = mkdtempSync(join(tmpdir(), 'skb-'));

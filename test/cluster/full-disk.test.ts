@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
-import { packageRoot } from '../../cli/lab/host.ts';
 import { runTool } from '../../cli/lab/run-tool.ts';
+import { installed } from './installation.ts';
 import {
   agentPid,
   assertCommits,
@@ -41,7 +41,7 @@ async function smallLab(t: TestContext, names: readonly string[]): Promise<Small
   previous=$word
 done
 mount --bind ${dir}/$name/data "$data" && mount --bind ${dir}/$name/log "$log" &&
-exec ${join(packageRoot(), 'bin', 'skeind')} "$@" 2>>"$log/stderr"`;
+exec ${installed('skeind')} "$@" 2>>"$log/stderr"`;
   writeFileSync(join(dir, 'daemon'), script);
   const daemon = ['unshare', '--mount', '--propagation', 'private', '--', '/bin/sh', join(dir, 'daemon')];
   try {

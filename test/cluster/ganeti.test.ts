@@ -3,9 +3,7 @@
  * bad. What they answer otherwise is in `test/conformance/ganeti/differences.ts`, with the reason, or an error.
  */
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
 import { test } from 'node:test';
-import { packageRoot } from '../../cli/lab/host.ts';
 import { answersOf, differencesOf, questions } from '../conformance/ganeti/compare.ts';
 import { differences } from '../conformance/ganeti/differences.ts';
 import { ganetiPeer, skeinPeer } from '../conformance/ganeti/peer.ts';
@@ -13,6 +11,7 @@ import { readBack } from '../conformance/ganeti/read-back.ts';
 import { NoGanetiError, startGaneti } from '../conformance/ganeti/real-ganeti.ts';
 import { table_differences } from '../conformance/ganeti/table-differences.ts';
 import { findAll, tablesOf } from '../conformance/ganeti/tables.ts';
+import { installed } from './installation.ts';
 import { withLab } from './support.ts';
 
 /** Each of the lines has a reason, and each reason a line. */
@@ -38,7 +37,7 @@ test('Skein answers as a real Ganeti does', { timeout: 590_000 }, async (t) => {
       table_differences,
     );
   });
-  const daemon = [join(packageRoot(), 'bin', 'skeind'), '--rapi-require-authentication'];
+  const daemon = [installed('skeind'), '--rapi-require-authentication'];
   const lab = await withLab(t, { nodes: 1, namespaces: false, daemon });
   const [theirs, ours] = await Promise.all([answersOf(ganetiPeer(real)), skeinPeer(lab).then(answersOf)]);
   t.diagnostic(`${questions.length} questions`);

@@ -6,12 +6,12 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { hostEnvironment, packageRoot } from '../../cli/lab/host.ts';
+import { hostEnvironment } from '../../cli/lab/host.ts';
 import type { Job, OpInput } from '../../src/config/model.ts';
 import type { CrashMoment } from '../../src/node/base/host/crash-point.ts';
 import { ApiCallError, connectApi } from '../../src/node/services/api/api-client.ts';
+import { installed } from './installation.ts';
 import { cleanUpOf, mustSucceed, nextJob, withHookedLab } from './jobs-support.ts';
 import {
   cli,
@@ -351,7 +351,7 @@ describe('jobs, on any node', () => {
     const [via, other] = othersThan(lab, await leaderOf(lab)) as [string, string];
     await sameState(lab);
     const { socket } = lab.node(via);
-    const child = spawn(join(packageRoot(), 'bin', 'skein'), ['--socket', socket, '--json', 'watch'], {
+    const child = spawn(installed('skein'), ['--socket', socket, '--json', 'watch'], {
       stdio: ['ignore', 'pipe', 'inherit'],
       env: hostEnvironment(lab.node(via)),
     });

@@ -7,7 +7,7 @@ import process from 'node:process';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { packageRoot } from '../../cli/lab/host.ts';
+import { installed } from './installation.ts';
 import { allMembers, rowOf, waitUntil, withLab } from './support.ts';
 
 const script = fileURLToPath(new URL('./operators-day.sh', import.meta.url));
@@ -18,7 +18,7 @@ test('an operator’s day: the commands of Ganeti do what they did there', { tim
   await allMembers(lab, 'n2');
   const bin = join(lab.dir, 'bin');
   mkdirSync(bin);
-  for (const name of programs) symlinkSync(join(packageRoot(), 'bin/skein'), join(bin, `gnt-${name}`));
+  for (const name of programs) symlinkSync(installed('skein'), join(bin, `gnt-${name}`));
   const node = lab.node('n2');
   const env = {
     PATH: `${bin}${delimiter}${process.env.PATH}`,

@@ -19,7 +19,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before } from 'node:test';
 import { labDown } from '../../cli/lab/down.ts';
-import { hostEnvironment, hostProcesses, logFile, packageRoot } from '../../cli/lab/host.ts';
+import { hostEnvironment, hostProcesses, logFile } from '../../cli/lab/host.ts';
 import { type Lab, type LabOptions, labUp } from '../../cli/lab/lab.ts';
 import { cgroupDirs, type NodeLayout, namespaceFile, nodeLayout } from '../../cli/lab/layout.ts';
 import { labNamespaces } from '../../cli/lab/network.ts';
@@ -30,6 +30,7 @@ import type { Job, OpInput } from '../../src/config/model.ts';
 import type { AgentStatus } from '../../src/node/base/api/api-data.ts';
 import { ApiCallError, connectApi } from '../../src/node/services/api/api-client.ts';
 import type { ApiMethods, QueryKind } from '../../src/node/services/api/api-types.ts';
+import { installed } from './installation.ts';
 
 /** Enough for anything that should take seconds, on a machine ten times slower. */
 export const patience_ms = 60_000;
@@ -93,7 +94,8 @@ function newScratch(): string {
 
 async function bringUp(scratch: string, options: Omit<LabOptions, 'dir'>): Promise<Lab> {
   const dir = join(scratch, 'l');
-  const { lab } = await labUp({ nodes: 3, lease: 'scaled', hypervisor: 'fake', ...options, dir });
+  const daemon = [installed('skeind')];
+  const { lab } = await labUp({ nodes: 3, lease: 'scaled', hypervisor: 'fake', daemon, ...options, dir });
   if (options.init !== false)
     await waitForVoters(lab, Math.min(5, lab.nodes.length - 1 + (lab.nodes.length % 2)));
   return lab;
@@ -192,7 +194,7 @@ export function cli(
   const node = lab.node(name);
   const { timeout_ms = patience_ms, input = '' } = options;
   return new Promise((resolve, reject) => {
-    const child = spawn(join(packageRoot(), 'bin', 'skein'), ['--socket', node.socket, ...args], {
+    const child = spawn(installed('skein'), ['--socket', node.socket, ...args], {
       stdio: ['pipe', 'pipe', 'pipe'],
       env: hostEnvironment(node),
       cwd: lab.dir,

@@ -3,13 +3,13 @@
  * older feature level only, and back. Commands tell who is in the way, and what a newer version brought has to go first.
  */
 import assert from 'node:assert/strict';
-import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { logFile } from '../../cli/lab/host.ts';
 import { known_levels } from '../../src/config/levels.ts';
+import { install as installPackage } from './installation.ts';
 import {
   agentPid,
   cli,
@@ -21,14 +21,11 @@ import {
   waitUntil,
 } from './support.ts';
 
-const checkout = fileURLToPath(new URL('../..', import.meta.url));
 const { oldest, newest } = known_levels;
 
 /** An installation of its own, whose agent can be replaced under the running ones. */
 const installation = mkdtempSync(join(tmpdir(), 'skt-'));
-for (const part of ['bin', 'dist', 'package.json'])
-  cpSync(join(checkout, part), join(installation, part), { recursive: true });
-symlinkSync(join(checkout, 'node_modules'), join(installation, 'node_modules'));
+installPackage(installation);
 const agent = join(installation, 'dist', 'agent.mjs');
 const present = readFileSync(agent, 'utf8');
 const earlier = present.replace(/(known_levels = \{\s*oldest: \d+,\s*newest: )\d+/, `$1${oldest}`);

@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
+import { installed } from './installation.ts';
 import { cli, cliOk, suiteLab, waitUntil } from './support.ts';
 
 describe('values as Ganeti reads them', { timeout: 300_000 }, () => {
@@ -54,7 +55,7 @@ describe('values as Ganeti reads them', { timeout: 300_000 }, () => {
   test('gnt-* takes prefixes of long options, and leaves values alone', () => {
     const env = { ...process.env, SKEIN_SOCKET: join(lab().node('n1').run_dir, 'api.sock') };
     const gnt = (line: string) =>
-      spawnSync('bin/skein', line.split(' '), { env, encoding: 'utf8', timeout: 60_000 });
+      spawnSync(installed('skein'), line.split(' '), { env, encoding: 'utf8', timeout: 60_000 });
     assert.equal(gnt('gnt-node list --no-header --sep=: --out name,offline n2').stdout, 'n2:N\n');
     assert.equal(gnt('gnt-node list --no-h --sep --out -o name,offline n2').stdout, 'n2--outN\n');
     assert.match(gnt('gnt-instance add --no- x').stderr, /ambiguous option: --no-/);

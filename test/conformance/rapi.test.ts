@@ -8,8 +8,8 @@ import { request as httpsRequest } from 'node:https';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { z } from 'zod';
-import { packageRoot } from '../../cli/lab/host.ts';
 import { route } from '../../src/node/services/rapi/resources.ts';
+import { installed } from '../cluster/installation.ts';
 import { patience_ms, waitUntil, withLab } from '../cluster/support.ts';
 import { misfit, type Shape } from './shape.ts';
 
@@ -102,7 +102,7 @@ function undescribed(openapi: string, { method, path }: Recorded, { status, body
 }
 
 test('a client of Ganeti is answered as by Ganeti', { timeout: 600_000 }, async (t) => {
-  const daemon = [join(packageRoot(), 'bin', 'skeind'), '--rapi-require-authentication'];
+  const daemon = [installed('skeind'), '--rapi-require-authentication'];
   const lab = await withLab(t, { namespaces: false, daemon });
   for (const { data_dir } of lab.nodes) {
     mkdirSync(join(data_dir, 'rapi'), { recursive: true });

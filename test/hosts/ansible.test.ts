@@ -4,13 +4,14 @@ import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { connect } from 'node:tls';
 import { promisify } from 'node:util';
 import { labPowerOff } from '../../cli/lab/faults.ts';
 import { packageRoot } from '../../cli/lab/host.ts';
 import { awaitRemoteApi } from '../../cli/lab/web.ts';
+import { installed } from '../cluster/installation.ts';
 import { cliOk, leaderOf, patience_ms, waitUntil, withLab } from '../cluster/support.ts';
 
 async function authorityOf(host) {
@@ -44,7 +45,7 @@ test('Ansible gets the instances that a token may read, also after the leader ha
   const endpoints = [lab.node(leader), ...lab.nodes].map(({ address }) => address).join();
   writeFileSync(join(dir, 'skein.sh'), script.replace('host1,host2,host3', endpoints), { mode: 0o755 });
   const env = {
-    ...{ PATH: `${join(packageRoot(), 'bin')}:${process.env.PATH}`, HOME: dir, LC_ALL: 'C.UTF-8' },
+    ...{ PATH: `${dirname(installed('skein'))}:${process.env.PATH}`, HOME: dir, LC_ALL: 'C.UTF-8' },
     ANSIBLE_INVENTORY_ANY_UNPARSED_IS_FAILED: 'true',
   };
   const run = (program, ...args) =>

@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import type { Browser, Page } from 'playwright-core';
 import { labWeb } from '../../cli/lab/web.ts';
 import { Browser as ApiClient } from '../../src/node/services/rapi/testing/browser.ts';
+import { installed } from '../cluster/installation.ts';
 import { allMembers, cliOk, suiteLab, waitUntil } from '../cluster/support.ts';
 import { axeFindings, launchBrowser, newVisit, no_browser } from './browser.ts';
 import {
@@ -165,7 +166,7 @@ describe('single sign-on', { skip }, () => {
     provider.subject = 'tester';
     provider.groups.set('tester', { userinfo: ['readers'] });
     const words = ['--socket', theLab().node('n1').socket, 'realm', 'test', 'corp', '--login', first];
-    const running = promisify(execFile)(join(import.meta.dirname, '../../bin/skein'), words, {
+    const running = promisify(execFile)(installed('skein'), words, {
       timeout: 90_000,
     });
     let asked = '';
@@ -213,7 +214,7 @@ describe('single sign-on', { skip }, () => {
 
   test('the command line logs in through the provider and through the directory', async () => {
     const client = (line: string) =>
-      promisify(execFile)(join(import.meta.dirname, '../../bin/skein'), line.split(' '), {
+      promisify(execFile)(installed('skein'), line.split(' '), {
         env: { PATH: process.env['PATH'], SKEIN_CONFIG_DIR: dir },
         timeout: 90_000,
       });

@@ -2,8 +2,9 @@
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { type RequestOptions, request } from 'node:https';
 import { join } from 'node:path';
-import { hostEnvironment, packageRoot } from '../../../cli/lab/host.ts';
+import { hostEnvironment } from '../../../cli/lab/host.ts';
 import type { LabNode } from '../../../cli/lab/lab.ts';
+import { installed } from '../../cluster/installation.ts';
 import { type Lab, submitAndWait, waitUntil } from '../../cluster/support.ts';
 import { type CommandResult, type RealGaneti, runToEnd } from './real-ganeti.ts';
 
@@ -92,7 +93,7 @@ export function ganetiPrograms(lab: Lab, node: LabNode): RunCommand {
     'filter',
     'debug',
   ])
-    symlinkSync(join(packageRoot(), 'bin', 'skein'), join(dir, `gnt-${noun}`));
+    symlinkSync(installed('skein'), join(dir, `gnt-${noun}`));
   return ([program = '', ...args]) =>
     runToEnd([join(dir, program), ...args], timeout_ms, { env, cwd: lab.dir });
 }

@@ -7,10 +7,10 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { packageRoot } from '../../../cli/lab/host.ts';
 import type { FileEntry } from '../../../src/drivers/backup-files/types.ts';
 import { parser_uid } from '../../../src/drivers/image/unprivileged.ts';
 import { findProgram } from '../../../src/drivers/process/program-path.ts';
+import { installed } from '../../cluster/installation.ts';
 import { cli, cliOk, killAgent, type Lab, waitUntil, withLab } from '../../cluster/support.ts';
 import { imagesOf } from '../../long/add-record-guest.ts';
 import { skein } from '../support/record-backups.ts';
@@ -80,7 +80,7 @@ test('single files from a backup', { skip }, async (t: TestContext) => {
       lab.node('n1').socket,
       ...'backup extract web /disk0p1/large -o out'.split(' '),
     ];
-    const child = spawn(join(packageRoot(), 'bin/skein'), args, { cwd: lab.dir, stdio: 'ignore' });
+    const child = spawn(installed('skein'), args, { cwd: lab.dir, stdio: 'ignore' });
     await waitUntil(() => parsersOf(lab).length > 0, 'the parser');
     child.kill('SIGINT');
     await once(child, 'exit');

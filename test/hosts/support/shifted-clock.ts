@@ -1,8 +1,8 @@
 /** Boots a host of a lab with a wrong date. Its monotonic clocks, and this machine's own clock, stay right. */
 import assert from 'node:assert/strict';
 import { globSync } from 'node:fs';
-import { join } from 'node:path';
 import { labPowerOn } from '../../../cli/lab/faults.ts';
+import { installed } from '../../cluster/installation.ts';
 import type { Lab } from '../../cluster/support.ts';
 
 const [library] = globSync('/usr/lib/*/faketime/libfaketimeMT.so.1');
@@ -20,6 +20,6 @@ export function powerOnWithClock(lab: Lab, node: string, offset_days: number): P
     'FAKETIME_DONT_FAKE_MONOTONIC=1',
     'FAKETIME_FORCE_MONOTONIC_FIX=0',
     'NO_FAKE_STAT=1',
-    join(import.meta.dirname, '../../../bin/skeind'),
+    installed('skeind'),
   ]);
 }

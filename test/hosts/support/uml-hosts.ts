@@ -12,6 +12,7 @@ import { basename, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { findProgram } from '../../../src/drivers/process/program-path.ts';
 import { shellWord } from '../../../src/text/escape.ts';
+import { installed } from '../../cluster/installation.ts';
 import { type CleanUp, type CliResult, waitUntil } from '../../cluster/support.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
@@ -225,7 +226,7 @@ export async function withUmlHosts(
       skein: (...args) =>
         new Promise((done) => {
           const argv = ['--socket', host.socket, ...args];
-          execFile(join(root, 'bin/skein'), argv, { timeout: command_timeout_ms }, (error, stdout, stderr) =>
+          execFile(installed('skein'), argv, { timeout: command_timeout_ms }, (error, stdout, stderr) =>
             done({ code: error === null ? 0 : Number(error.code ?? 255), stdout, stderr }),
           ).stdin?.end();
         }),

@@ -1,9 +1,8 @@
 /** Runs `skein cluster burnin`, and checks its report. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { join } from 'node:path';
 import type { Report, Result } from '../../../../cli/burnin/report.ts';
-import { packageRoot } from '../../../../cli/lab/host.ts';
+import { installed } from '../../../cluster/installation.ts';
 
 const timeout_ms = 1_500_000;
 
@@ -17,7 +16,7 @@ export function startBurnin(socket: string, options: string): Burnin {
   const args = ['--socket', socket, ...`--json cluster burnin --disk-size 8m ${options}`.split(' ')];
   const ended = Promise.withResolvers<{ stdout: string; stderr: string }>();
   const child = execFile(
-    join(packageRoot(), 'bin/skein'),
+    installed('skein'),
     args,
     { timeout: timeout_ms, killSignal: 'SIGKILL' },
     (_error, stdout, stderr) => ended.resolve({ stdout, stderr }),

@@ -1,9 +1,8 @@
 /** The lab of one mistake. The guests run on n3, the mistake is made on n2, and n1 stays healthy. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
-import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { packageRoot } from '../../../../cli/lab/host.ts';
 import { runTool } from '../../../../cli/lab/run-tool.ts';
+import { installed } from '../../../cluster/installation.ts';
 import { allMembers, cliOk, keeperPid, type Lab, withLab } from '../../../cluster/support.ts';
 
 export const [healthy, faulty, dying] = ['n1', 'n2', 'n3'] as const;
@@ -29,7 +28,7 @@ export async function createScene(t: TestContext): Promise<Scene> {
   t.after(() => {
     for (const child of children) child.kill('SIGKILL');
   });
-  const daemon = ['sh', '-c', with_own_data, 'sh', join(packageRoot(), 'bin', 'skeind')];
+  const daemon = ['sh', '-c', with_own_data, 'sh', installed('skeind')];
   const lab = await withLab(t, { hypervisor: 'kvm', namespaces: true, daemon });
   // On a busy machine an agent may stall for seconds, and its guests must not fail over before the test wants that.
   await cliOk(lab, healthy, ['cluster', 'modify', '--ha', 'margin_ms=6000']);
