@@ -28,6 +28,7 @@ interface UpOptions extends DirOptions {
   readonly nodes?: string;
   readonly lease: string;
   readonly hypervisor: string;
+  readonly realDefaults?: boolean;
   readonly masterIp?: string;
   readonly diskSize?: string;
   readonly init: boolean;
@@ -50,6 +51,7 @@ async function up(session: Session, options: UpOptions): Promise<void> {
     ...(options.nodes === undefined ? {} : { nodes: parseWhole(options.nodes, '--nodes', 1) }),
     lease: oneOf(options.lease, '--lease', ['default', 'scaled']),
     hypervisor: oneOf(options.hypervisor, '--hypervisor', ['kvm', 'fake']),
+    real_defaults: options.realDefaults === true,
     ...(options.masterIp === undefined ? {} : { master_ip: options.masterIp }),
     ...(options.diskSize === undefined ? {} : { disk_mib: parseWhole(options.diskSize, '--disk-size', 1) }),
     init: options.init,
@@ -165,6 +167,10 @@ export const register: Register = (program, wrap) => {
     .option('--nodes <n>', `number of hosts, at most ${most_nodes} (default: 3)`)
     .option('--lease <set>', 'lease timing: default, or scaled for fast failover in tests', 'default')
     .option('--hypervisor <name>', 'kvm, or fake to simulate guests without QEMU', 'kvm')
+    .option(
+      '--real-defaults',
+      'keep the defaults of a real cluster: refuse tiny guests, and drain hosts that fail repeatedly',
+    )
     .option(
       '--master-ip <address>',
       'cluster address, held by the leader (default: 10.77.0.100, or 10.77.0.251 with 100 hosts or more)',

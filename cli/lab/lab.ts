@@ -6,11 +6,8 @@
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { default_enabled_templates, isReplicated } from '../../src/config/disk-templates.ts';
-import type { HaTiming } from '../../src/config/ha/ha-parameters.ts';
-import type { SpecRange } from '../../src/config/model.ts';
 import { ApiCallError, type CallOptions, connectApi } from '../../src/node/services/api/api-client.ts';
-import type { ApiMethods, ClusterInitParams } from '../../src/node/services/api/api-types.ts';
+import type { ApiMethods } from '../../src/node/services/api/api-types.ts';
 import { counted } from '../../src/text/quantities.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
 import { forEachLimited, untilMachineIsCalm } from './each.ts';
@@ -39,6 +36,9 @@ import {
   saveState,
 } from './record.ts';
 import { runTool } from './run-tool.ts';
+import { crowdedLease, initParams } from './settings.ts';
+
+export { crowdedLease, initParams };
 
 export type LabLog = (line: string) => void;
 
@@ -49,6 +49,8 @@ export interface LabOptions {
   /** `scaled`: short leases for tests. */
   readonly lease?: 'scaled' | 'default';
   readonly hypervisor?: 'kvm' | 'fake';
+  /** Keeps the instance policy and the other defaults that a lab would relax. */
+  readonly real_defaults?: boolean;
   readonly master_ip?: string;
   /** Gives each host a file system of that size for its own disks, in memory, which can be full. */
   readonly disk_mib?: number;
@@ -152,6 +154,7 @@ function makeRecord(dir: string, options: LabOptions): LabRecord {
     namespaces,
     hypervisor: options.hypervisor ?? 'kvm',
     lease: options.lease ?? 'default',
+    real_defaults: options.real_defaults ?? false,
     master_ip,
     client: namespaces ? { namespace: namespaceName(hash, 'cl'), address: '10.77.0.250' } : null,
     nodes,
@@ -179,6 +182,12 @@ function recordFor(dir: string, options: LabOptions): LabRecord {
         `skein lab down, then skein lab up --nodes ${options.nodes}`,
       );
     }
+    if (options.real_defaults && !known.real_defaults) {
+      throw new CliError(
+        `the lab in ${dir} was created without --real-defaults`,
+        'skein lab down, then skein lab up --real-defaults',
+      );
+    }
     return known;
   }
   if (existsSync(dir) && readdirSync(dir).length > 0) {
@@ -189,66 +198,6 @@ function recordFor(dir: string, options: LabOptions): LabRecord {
   // First of all, so that `down` knows of whatever is made from here on.
   saveRecord(record);
   return record;
-}
-
-/** Ganeti's greatest values; the least are none, since a lab's guests are small and often have no disk or network. */
-const lab_bounds: SpecRange = {
-  min: {
-    'memory-size': 1,
-    'cpu-count': 1,
-    'disk-count': 0,
-    'disk-size': 1,
-    'nic-count': 0,
-    'spindle-use': 0,
-  },
-  max: {
-    'memory-size': 32_768,
-    'cpu-count': 8,
-    'disk-count': 16,
-    'disk-size': 1_048_576,
-    'nic-count': 8,
-    'spindle-use': 12,
-  },
-};
-
-/** With more hosts than this, their routine renewals would leave the processors too little time for anything else. */
-const most_hosts_per_processor = 50;
-
-/** The lease timing of a lab that is too large for the default one on this machine. Otherwise null. */
-export function crowdedLease({
-  nodes,
-  lease,
-}: Pick<LabRecord, 'nodes' | 'lease'>): Pick<HaTiming, 'renew_ms' | 'lease_ms'> | null {
-  const is_crowded = lease === 'default' && nodes.length > most_hosts_per_processor * availableParallelism();
-  return is_crowded ? { renew_ms: 3_000, lease_ms: 30_000 } : null;
-}
-
-/** Parameters of the lab's cluster. */
-export function initParams(record: LabRecord): ClusterInitParams {
-  const [first] = record.nodes;
-  if (!first) throw new CliError('the lab has no nodes', 'skein lab down');
-  return {
-    cluster_name: 'lab',
-    node_name: first.name,
-    primary_ip: first.address,
-    master_ip: record.master_ip,
-    master_netdev: 'br0',
-    master_netmask: record.master_ip.includes(':') ? 64 : 24,
-    enabled_hypervisors: [record.hypervisor],
-    enabled_disk_templates: [
-      ...default_enabled_templates.filter((template) => !isReplicated(template)),
-      // Two copies on one file system would be one.
-      ...(record.namespaces ? default_enabled_templates.filter(isReplicated) : []),
-    ],
-    file_storage_dir: fileDir(record.dir),
-    shared_file_storage_dir: join(record.dir, 'shared'),
-    nicparams: record.namespaces ? { mode: 'bridged', link: 'br0' } : { mode: 'user', link: '' },
-    hvparams: {},
-    // A lab is there to lose hosts again and again; the scaled set drains none either.
-    ha: record.lease === 'scaled' ? { lease: 'scaled' } : { drain_after_losses: 0, ...crowdedLease(record) },
-    candidate_pool_size: 5,
-    ipolicy: { minmax: [lab_bounds] },
-  };
 }
 
 const most_voters = 5;

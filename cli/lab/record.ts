@@ -16,6 +16,8 @@ export interface LabRecord {
   readonly namespaces: boolean;
   readonly hypervisor: 'kvm' | 'fake';
   readonly lease: 'scaled' | 'default';
+  /** Whether it keeps the defaults that a lab would relax. Older records lack it. */
+  readonly real_defaults?: boolean;
   readonly master_ip: string;
   /** null without namespaces: a host that is no member, for clients. */
   readonly client: { readonly namespace: string; readonly address: string } | null;

@@ -1,8 +1,6 @@
 /** `skein cluster`: create, inspect, change, verify and destroy a cluster. */
 import type { Job, OpInput } from '../../../src/config/model.ts';
-import { default_host_settings } from '../../../src/node/base/api/api-data.ts';
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
-import type { ClusterInitParams } from '../../../src/node/services/api/api-types.ts';
 import { collect } from '../../options/collect.ts';
 import {
   addIPolicyOptions,
@@ -27,55 +25,20 @@ import { clusterInfoLines } from './cluster-info.ts';
 import { registerRecover } from './cluster-recover.ts';
 import { registerRenumber } from './cluster-renumber.ts';
 import { registerSecret } from './cluster-secret.ts';
+import { type InitOptions, initSettings } from './init-settings.ts';
 import { listParameters } from './list-parameters.ts';
 import { addParameterOptions, parametersOf } from './parameter-options.ts';
 import { registerRemoteCommands } from './remote-commands.ts';
 import { registerShutdown } from './shutdown.ts';
-
-interface InitOptions extends IPolicyOptions {
-  readonly nodeName?: string;
-  readonly primaryIp?: string;
-  readonly secondaryIp?: string;
-  /** The values of the options that only `gnt-cluster` has. */
-  readonly params?: SubmitOptions['params'];
-}
 
 interface ModifyOptions extends SubmitOptions, IPolicyOptions {
   readonly force?: boolean;
 }
 
 async function init(session: Session, name: string, options: InitOptions): Promise<void> {
-  const ipolicy = ipolicyOf(options) as ClusterInitParams['ipolicy'];
-  // The agent takes these as fields of their own, and every other parameter in `settings`.
-  const {
-    master_ip,
-    master_netdev,
-    master_netmask,
-    enabled_hypervisors,
-    enabled_disk_templates,
-    file_storage_dir,
-    shared_file_storage_dir,
-    candidate_pool_size,
-    nicparams = { mode: 'bridged', link: default_host_settings.bridge },
-    hvparams = {},
-    ha = {},
-    ...others
-  } = parametersOf(options, 'init');
-  const settings = { ...options.params, ...others };
+  const given = initSettings(options);
   const status = await session.call('status', {});
-  const params = {
-    cluster_name: name,
-    node_name: options.nodeName ?? status.name,
-    ...{ master_ip, master_netdev, master_netmask, enabled_hypervisors, enabled_disk_templates },
-    ...{ file_storage_dir, shared_file_storage_dir, candidate_pool_size, hvparams, ha },
-    nicparams: Object.fromEntries(
-      Object.entries(nicparams as object).map(([key, value]) => [key, String(value)]),
-    ),
-    ...(options.primaryIp === undefined ? {} : { primary_ip: options.primaryIp }),
-    ...(options.secondaryIp === undefined ? {} : { secondary_ip: options.secondaryIp }),
-    ...(ipolicy === undefined ? {} : { ipolicy }),
-    ...(Object.keys(settings).length === 0 ? {} : { settings }),
-  } as ClusterInitParams;
+  const params = { cluster_name: name, node_name: options.nodeName ?? status.name, ...given };
   const { uuid, primary_ip } = await session.call('cluster.init', params);
   await warnOfHostProblems(session);
   const node = primary_ip === undefined ? params.node_name : `${params.node_name} (${primary_ip})`;

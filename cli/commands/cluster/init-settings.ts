@@ -1,0 +1,54 @@
+/** What `skein cluster init` asks of the agent. A lab starts from the same settings. */
+import { Command } from 'commander';
+import { default_host_settings } from '../../../src/node/base/api/api-data.ts';
+import type { ClusterInitParams } from '../../../src/node/services/api/api-types.ts';
+import { type IPolicyOptions, ipolicyOf } from '../../options/ipolicy-options.ts';
+import type { SubmitOptions } from '../../runtime/submit.ts';
+import { addParameterOptions, parametersOf } from './parameter-options.ts';
+
+export interface InitOptions extends IPolicyOptions {
+  readonly nodeName?: string;
+  readonly primaryIp?: string;
+  readonly secondaryIp?: string;
+  /** The values of the options that only `gnt-cluster` has. */
+  readonly params?: SubmitOptions['params'];
+}
+
+export type InitSettings = Omit<ClusterInitParams, 'cluster_name' | 'node_name'>;
+
+/** @throws CliError if the value of an option is invalid */
+export function initSettings(options: InitOptions): InitSettings {
+  const ipolicy = ipolicyOf(options) as ClusterInitParams['ipolicy'];
+  // The agent takes these as fields of their own, and every other parameter in `settings`.
+  const {
+    master_ip,
+    master_netdev,
+    master_netmask,
+    enabled_hypervisors,
+    enabled_disk_templates,
+    file_storage_dir,
+    shared_file_storage_dir,
+    candidate_pool_size,
+    nicparams = { mode: 'bridged', link: default_host_settings.bridge },
+    hvparams = {},
+    ha = {},
+    ...others
+  } = parametersOf(options, 'init');
+  const settings = { ...options.params, ...others };
+  return {
+    ...{ master_ip, master_netdev, master_netmask, enabled_hypervisors, enabled_disk_templates },
+    ...{ file_storage_dir, shared_file_storage_dir, candidate_pool_size, hvparams, ha },
+    nicparams: Object.fromEntries(
+      Object.entries(nicparams as object).map(([key, value]) => [key, String(value)]),
+    ),
+    ...(options.primaryIp === undefined ? {} : { primary_ip: options.primaryIp }),
+    ...(options.secondaryIp === undefined ? {} : { secondary_ip: options.secondaryIp }),
+    ...(ipolicy === undefined ? {} : { ipolicy }),
+    ...(Object.keys(settings).length === 0 ? {} : { settings }),
+  } as InitSettings;
+}
+
+/** The settings of `skein cluster init` without any option. */
+export function defaultInitSettings(): InitSettings {
+  return initSettings(addParameterOptions(new Command(), 'init').opts());
+}
