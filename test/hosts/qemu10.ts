@@ -14,10 +14,12 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import type { CleanUp } from '../cluster/support.ts';
 
 const programs = ['qemu-system-x86_64', 'qemu-storage-daemon', 'qemu-img', 'qemu-nbd'];
+/** A sandboxed guest can run only programs in the system's directories. */
+const target = '/opt/skein-test-cache/qemu10';
 const keyring = '/usr/share/keyrings/debian-archive-keyring.gpg';
 
 const run = (program: string, ...args: string[]): string =>
@@ -25,7 +27,7 @@ const run = (program: string, ...args: string[]): string =>
 
 /** The Debian mirror in apt's configuration, or undefined if this machine has none. */
 export function debianMirror(): string | undefined {
-  if (!existsSync(keyring)) return undefined;
+  if (!existsSync(keyring) || !existsSync('/usr/bin/apt-get')) return undefined;
   const found = run('apt-get', 'indextargets', '--format', '$(REPO_URI)', 'Label: Debian');
   return found.split('\n')[0] || undefined;
 }
@@ -66,11 +68,8 @@ function wrapper(root: string, program: string): string {
 
 /** Returns a directory that holds QEMU 10's programs under their usual names. The first call downloads them. */
 export function qemu10Programs(mirror: string): string {
-  // A sandboxed guest can run only programs in the system's directories.
-  const cache = '/opt/skein-test-cache';
-  const target = join(cache, 'qemu10');
   if (existsSync(target)) return join(target, 'bin');
-  mkdirSync(cache, { recursive: true });
+  mkdirSync(dirname(target), { recursive: true });
   const work = mkdtempSync(`${target}-`);
   try {
     unpack(mirror, work);
@@ -87,6 +86,29 @@ export function qemu10Programs(mirror: string): string {
     rmSync(work, { recursive: true, force: true });
   }
   return join(target, 'bin');
+}
+
+/** Makes this process and its labs use QEMU 10. Returns the reason to skip a test, or false. */
+export function useQemu10(): string | false {
+  if (process.getuid?.() !== 0) return 'needs root';
+  const mirror = debianMirror();
+  if (mirror === undefined) return 'needs a Debian mirror in the configuration of apt';
+  const directory = qemu10Programs(mirror);
+  if (!usesQemu10()) process.env.PATH = [directory, process.env.PATH].join(delimiter);
+  return false;
+}
+
+const usesQemu10 = (): boolean => (process.env.PATH ?? '').split(delimiter).includes(join(target, 'bin'));
+
+/** What a host with a kernel of its own puts before its PATH, to get the same QEMU as this process. */
+export const qemuPathPrefix = (): string => (usesQemu10() ? `${target}/bin:` : '');
+
+/** Applies the setting SKEIN_TEST_QEMU. A run that cannot have the chosen QEMU fails. */
+export function useChosenQemu(): void {
+  const chosen = process.env.SKEIN_TEST_QEMU ?? '';
+  if (chosen === '' || usesQemu10()) return;
+  const problem = chosen === '10' ? useQemu10() : 'expected 10, or no value for the QEMU of this machine';
+  if (problem) throw new Error(`SKEIN_TEST_QEMU=${chosen}: ${problem}`);
 }
 
 /** A directory for scripts that stand in for QEMU, which a sandboxed guest can reach. */

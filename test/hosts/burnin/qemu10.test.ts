@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withHookedLab } from '../../cluster/jobs-support.ts';
 import { rows } from '../../cluster/support.ts';
-import { prepareQemu10 } from '../../walk/sites/qemu10.ts';
+import { useQemu10 } from '../qemu10.ts';
 import { allSteps, assertPassed, burnin } from './support/command.ts';
 import { contentsOf } from './support/leftovers.ts';
 
-const skip = (process.getuid?.() !== 0 && 'needs root') || (await prepareQemu10());
+const skip = useQemu10();
 const templates = ['file', 'sharedfile', 'mirror'];
 
 test('a burn-in passes with QEMU 10 and leaves nothing', { skip }, async (t) => {

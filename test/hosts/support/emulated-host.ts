@@ -3,6 +3,7 @@
  * virtualisation, so KVM and vhost work in it, and it has an IPMI controller. Its root is this machine's, read-only, with
  * an empty /run. It has no network interface.
  */
+
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
@@ -10,6 +11,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { findProgram } from '../../../src/drivers/process/program-path.ts';
+import { qemuPathPrefix } from '../qemu10.ts';
 
 const programs = ['qemu-system-x86_64', 'busybox', 'cpio', 'depmod', 'modprobe', 'apt-get', 'dpkg-deb'];
 const modules = [
@@ -113,7 +115,7 @@ StandardOutput=tty
 
 function commandScript(argv: readonly string[]): string {
   const words = argv.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ');
-  return `export PATH=${dirname(process.execPath)}:/usr/sbin:/usr/bin:/sbin:/bin TMPDIR=/run HOME=/run
+  return `export PATH=${qemuPathPrefix()}${dirname(process.execPath)}:/usr/sbin:/usr/bin:/sbin:/bin TMPDIR=/run HOME=/run
 ${words} 2>&1
 echo "${status_marker}$?"
 exec busybox poweroff -f

@@ -1,6 +1,7 @@
 /** The kinds of lab that the walk runs on. */
 
 import { findProgram } from '../../../src/drivers/process/program-path.ts';
+import { useQemu10 } from '../../hosts/qemu10.ts';
 import { whyNoDrbd } from '../../hosts/support/drbd-cluster.ts';
 import { whyNoShiftedClock } from '../../hosts/support/shifted-clock.ts';
 import { whyNoUmlHosts } from '../../hosts/support/uml-hosts.ts';
@@ -8,7 +9,6 @@ import type { OpenSite } from '../site.ts';
 import { openFiles, openFilesWithStall } from './files.ts';
 import { openMirror, whyNoMixedQemu } from './mirror.ts';
 import { openPaired } from './paired.ts';
-import { prepareQemu10 } from './qemu10.ts';
 import { openRbd, prepareRbd } from './rbd.ts';
 import { openDrbd, openPlain } from './uml.ts';
 
@@ -39,7 +39,7 @@ export const sites = {
   plain: { prepare: async () => (await whyNoLab()) || whyNoUmlHosts(), open: openPlain, rounds_per_s: 2 },
   drbd: { prepare: async () => (await whyNoLab()) || whyNoDrbd(), open: openDrbd, rounds_per_s: 2 },
   rbd: { prepare: async () => (await whyNoLab()) || prepareRbd(), open: openRbd, rounds_per_s: 16 },
-  qemu10: { prepare: async () => (await whyNoLab()) || prepareQemu10(), open: openFiles, rounds_per_s: 16 },
+  qemu10: { prepare: async () => (await whyNoLab()) || useQemu10(), open: openFiles, rounds_per_s: 16 },
 } as const satisfies Readonly<Record<string, SiteKind>>;
 
 export type SiteName = keyof typeof sites;

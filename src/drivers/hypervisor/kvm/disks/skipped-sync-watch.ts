@@ -1,0 +1,64 @@
+/** Finds the guests that were started without emulated-fua.ts, and that send FUA writes which their QEMU may not sync. */
+import type { KeptProcess } from '../../../process/types.ts';
+import { DriverError } from '../../../types.ts';
+import type { GuestDisk, GuestSpec } from '../../types.ts';
+import { type GuestProcesses, guestName } from '../guest-processes.ts';
+import { str } from '../hardware/guest-devices.ts';
+import type { QmpClient } from '../qmp.ts';
+import { isWritableFile } from './emulated-fua.ts';
+
+interface Version {
+  readonly qemu: { readonly major: number; readonly minor: number };
+}
+
+interface BlockDevice {
+  readonly inserted?: { readonly ro: boolean; readonly cache: { readonly writeback: boolean } };
+}
+
+/** A pause for fencing would wait behind these queries. */
+const query_timeout_ms = 1_000;
+
+/** The filter of a mirror job takes no FUA flag, so a mirrored disk is safe. */
+const isExposed = (disk: GuestDisk): boolean => isWritableFile(disk) && disk.mirror === undefined;
+
+async function skipsSyncs(client: QmpClient, { disks, hvparams }: GuestSpec): Promise<boolean> {
+  const { qemu } = (await client.execute('query-version', undefined, query_timeout_ms)) as Version;
+  if (qemu.major < 10) return false;
+  // Up to QEMU 10.0, a SCSI disk turns FUA into a flush by itself.
+  const passes_fua = str(hvparams, 'disk_type').startsWith('scsi') && (qemu.major > 10 || qemu.minor > 0);
+  if (passes_fua || disks.some((disk) => isExposed(disk) && disk.role !== undefined)) return true;
+  // Every write has FUA while the write cache is off, and the guest can switch it off by itself.
+  const devices = (await client.execute('query-block', undefined, query_timeout_ms)) as BlockDevice[];
+  return devices.some(({ inserted }) => inserted?.ro === false && !inserted.cache.writeback);
+}
+
+export class SkippedSyncWatch {
+  readonly #guests: GuestProcesses;
+  /** The processes that were found last time. That answer stands while a monitor is busy. */
+  #found: ReadonlySet<number> = new Set();
+
+  constructor(guests: GuestProcesses) {
+    this.#guests = guests;
+  }
+
+  async names(): Promise<readonly string[]> {
+    const processes = await this.#guests.all();
+    const answers = await Promise.all(processes.map((process) => this.#isAffected(process)));
+    const found = processes.filter((_process, at) => answers[at]);
+    this.#found = new Set(found.map(({ pid }) => pid));
+    return found.map(guestName);
+  }
+
+  async #isAffected(process: KeptProcess): Promise<boolean> {
+    const name = guestName(process);
+    const record = await this.#guests.record(name);
+    if (record === null || record.emulates_fua || !record.guest.disks.some(isExposed)) return false;
+    if (process.frozen || this.#guests.turns.busy(name)) return this.#found.has(process.pid);
+    try {
+      return await this.#guests.monitor(name, (client) => skipsSyncs(client, record.guest), query_timeout_ms);
+    } catch (error) {
+      if (!(error instanceof DriverError)) throw error;
+      return this.#found.has(process.pid);
+    }
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * Deals with the exports of releases up to 0.2.0, which rely on QEMU's FUA. With QEMU 10 or later, they acknowledge
+ * some writes without a sync (`withoutFua`), so a power cut may have taken such writes from a replica that is in sync.
+ */
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { readJson, writeDurableJson } from '../process/durable-file.ts';
+import { findProgram } from '../process/program-path.ts';
+import { runCommand } from '../process/run-command.ts';
+import type { ProcessKeeper } from '../process/types.ts';
+import { endExport, fuaExports } from './replica-exports.ts';
+import { syncReplica } from './settle.ts';
+import type { SkippedSyncs, Suspects } from './types.ts';
+
+const version_timeout_ms = 30_000;
+
+/** @param inTurn runs a call while no other one uses that disk's export */
+export function createSkippedSyncs(
+  { data_dir, keeper }: { readonly data_dir: string; readonly keeper: ProcessKeeper },
+  inTurn: (disk: string, act: () => Promise<void>) => Promise<void>,
+): SkippedSyncs {
+  const path = join(data_dir, 'suspects.json');
+  return {
+    async isQemuAffected() {
+      const program = await findProgram('qemu-storage-daemon');
+      if (program === null) return false;
+      const { stdout } = await runCommand([program, '--version'], { timeout_ms: version_timeout_ms });
+      // A version that cannot be read counts as affected.
+      return !(Number(/version (\d+)\./.exec(stdout)?.[1]) < 10);
+    },
+
+    exports: () => fuaExports(keeper),
+
+    async endExport(disk, replica_path) {
+      await inTurn(disk, async () => {
+        if ((await fuaExports(keeper)).includes(disk)) await endExport(keeper, disk);
+      });
+      // The next export is started meanwhile, so that the guest does not wait for this.
+      await syncReplica(replica_path);
+    },
+
+    async suspects() {
+      // The disks are merely compared again if the file is damaged.
+      const stored = (await readJson(path).catch(() => null)) as { readonly disks?: Suspects } | null;
+      return stored?.disks ?? null;
+    },
+
+    async storeSuspects(disks) {
+      await mkdir(data_dir, { recursive: true, mode: 0o700 });
+      await writeDurableJson(path, { version: 1, disks });
+    },
+  };
+}

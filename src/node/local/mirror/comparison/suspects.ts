@@ -1,0 +1,137 @@
+/**
+ * After an upgrade from a release whose exports skip syncs under QEMU 10 (docs/internals/mirror.md, "FUA"), this host
+ * replaces those exports, and has each of its mirrored disks compared once. It needs no replicated state: it stores
+ * each disk's last comparison, and the disk is suspect until the Raft log has a later one.
+ */
+import type { StateView } from '../../../../config/api.ts';
+import { comparisonOf } from '../../../../config/disks/comparisons.ts';
+import type { Disk } from '../../../../config/model.ts';
+import type { SkippedSyncs, Suspects } from '../../../../drivers/mirror/types.ts';
+import { storageOf } from '../../../base/host/drivers.ts';
+import type { ActionWorld } from '../../../base/steps/types.ts';
+import { type MirroredDisk, mirroredDisks } from '../disks.ts';
+
+type World = Pick<ActionWorld, 'env' | 'state' | 'drivers' | 'node_uuid' | 'mayStart' | 'ask'>;
+
+const retry_ms = 2_000;
+
+/** The time of a disk's last comparison that had a result, or null. It serves only to recognize that comparison. */
+export const comparedAt = (state: StateView, disk: Disk): number | null =>
+  comparisonOf(state, disk)?.time ?? null;
+
+/** The mirrored disks of which this node has one of two replicas. */
+export function replicasHere({
+  state,
+  node_uuid,
+}: Pick<World, 'state' | 'node_uuid'>): readonly MirroredDisk[] {
+  return state
+    .list('instances')
+    .flatMap((instance) => mirroredDisks(state, instance))
+    .filter(({ mirror }) => mirror.nodes.length > 1 && mirror.nodes.includes(node_uuid));
+}
+
+/** Those of the stored disks that have been neither compared nor given a new replica since. */
+export function stillSuspect(
+  { state, node_uuid }: Pick<World, 'state' | 'node_uuid'>,
+  suspects: Suspects | null,
+): readonly MirroredDisk[] {
+  return Object.entries(suspects ?? {}).flatMap(([uuid, { since, compared_at }]) => {
+    const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
+    return (instance ? mirroredDisks(state, instance) : []).filter(
+      ({ disk, mirror }) =>
+        disk.uuid === uuid &&
+        mirror.since === since &&
+        mirror.nodes.length > 1 &&
+        mirror.nodes.includes(node_uuid) &&
+        comparedAt(state, disk) === compared_at,
+    );
+  });
+}
+
+export class SuspectReplicas {
+  readonly #world: World;
+  readonly #driver: SkippedSyncs;
+  #suspects: Suspects | null = null;
+  /** The disks whose exports are still to be replaced. It is null until they have been looked for. */
+  #exports: Set<string> | null = null;
+  #cancel: () => void = () => undefined;
+  #is_stopped = false;
+  #last_error = '';
+
+  constructor(world: World, driver: SkippedSyncs) {
+    this.#world = world;
+    this.#driver = driver;
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#is_stopped = true;
+    this.#cancel();
+  }
+
+  /** The disks that need a comparison now. One that began before the export was replaced would prove nothing. */
+  due(): readonly MirroredDisk[] {
+    const suspects = stillSuspect(this.#world, this.#suspects);
+    return suspects.filter(({ disk }) => this.#exports?.has(disk.uuid) === false);
+  }
+
+  #schedule(): void {
+    if (this.#is_stopped || this.#exports?.size === 0) return;
+    this.#cancel = this.#world.env.after(retry_ms, () => {
+      this.#pass()
+        .catch((error: Error) => this.#report(error))
+        .finally(() => this.#schedule());
+    });
+  }
+
+  #report({ message }: Error): void {
+    if (message !== this.#last_error)
+      this.#world.env.log('warn', 'cannot replace the exports of an earlier release yet', { error: message });
+    this.#last_error = message;
+  }
+
+  async #pass(): Promise<void> {
+    // Without a lease, the applied state may lack disks.
+    if (this.#world.mayStart() !== null) return;
+    this.#exports ??= await this.#record();
+    if (this.#exports.size === 0) return;
+    const running = await this.#driver.exports();
+    for (const disk of this.#exports) if (!running.includes(disk)) this.#exports.delete(disk);
+    for (const mirrored of replicasHere(this.#world))
+      if (this.#exports.has(mirrored.disk.uuid) && !this.#is_stopped)
+        await this.#replace(mirrored).catch((error: Error) => this.#report(error));
+  }
+
+  /** Stores the suspects, and returns the exports to replace. Those are ended only afterwards, because they are evidence. */
+  async #record(): Promise<Set<string>> {
+    const stored = await this.#driver.suspects();
+    const running = await this.#driver.exports();
+    const is_new = stored === null || running.length > 0;
+    const here = is_new ? replicasHere(this.#world) : [];
+    const is_affected = here.length > 0 && (await this.#driver.isQemuAffected());
+    // After a downgrade and a second upgrade, only the replicas that had such an export are in doubt again.
+    const added = here.filter(({ disk }) => is_affected && (stored === null || running.includes(disk.uuid)));
+    const entries = added.map(({ disk, mirror: { since } }) => [
+      disk.uuid,
+      { since, compared_at: comparedAt(this.#world.state, disk) },
+    ]);
+    const suspects: Suspects = { ...stored, ...Object.fromEntries(entries) };
+    if (stored === null || added.length > 0) await this.#driver.storeSuspects(suspects);
+    this.#suspects = suspects;
+    return new Set(is_affected ? running : []);
+  }
+
+  /** The primary notices the broken connection and asks for a new export. Its guest's writes wait until then. */
+  async #replace({ instance, disk, spec }: MirroredDisk): Promise<void> {
+    const { env, state, drivers, ask } = this.#world;
+    const { path } = await storageOf(drivers, disk.dev_type).info(spec);
+    // Without the primary's agent, the guest would stall until that returns.
+    await ask(instance.owner.node, 'agent.status', {});
+    if (state.get('instances', instance.uuid)?.migration || this.#world.mayStart() !== null) return;
+    await this.#driver.endExport(disk.uuid, path);
+    env.log('info', 'replaced the export of an earlier release', {
+      instance: instance.name,
+      disk: disk.uuid,
+    });
+  }
+}
