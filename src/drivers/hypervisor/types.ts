@@ -579,6 +579,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   details?(): Promise<readonly GuestDetails[]>;
   /** The counters of all guests. It must never delay another call, such as a pause. */
   readonly usage?: () => Promise<readonly GuestCounters[]>;
+  /** The names of the guests whose hypervisor process may acknowledge a durable write without syncing it. */
+  skippingSyncs?(): Promise<readonly string[]>;
   /** Whether a guest was started `paused` and has not run since. */
   isStartedPaused?(name: string): Promise<boolean>;
   /** Stops the guest if it is this helper, which has `timeout_ms` to power off. */

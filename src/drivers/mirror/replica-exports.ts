@@ -10,6 +10,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { default_path, requireProgram } from '../process/program-path.ts';
 import { steadyMs } from '../process/steady-clock.ts';
 import type { ProcessKeeper } from '../process/types.ts';
+import { withoutFua } from '../storage/without-fua.ts';
 import { DriverError } from '../types.ts';
 import type { GateClient } from './gate-client.ts';
 import { gateEntry } from './gate-process.ts';
@@ -32,12 +33,25 @@ const poll_ms = 20;
 /** QEMU allocates a buffer for each request. By default, glibc maps and unmaps a large one every time. */
 const malloc_tunables = `glibc.malloc.mmap_threshold=${4 << 20}:glibc.malloc.trim_threshold=${8 << 20}`;
 
-const exportTag = ({ size_bytes }: MirrorSpec, socket: string): string => `${size_bytes} ${socket}`;
+/** The tags of releases up to 0.2.0 lack this mark, and their exports rely on QEMU's FUA. */
+const flushes_mark = '+flushes';
+
+const exportTag = ({ size_bytes }: MirrorSpec, socket: string): string =>
+  `${size_bytes}${flushes_mark} ${socket}`;
+const exportBytes = (tag: string): number => Number.parseInt(tag, 10);
 const exportSocket = (tag: string): string => tag.slice(tag.indexOf(' ') + 1);
 const exportName = (disk: string): string => `export/${disk}`;
 
 async function runningExport(keeper: ProcessKeeper, disk: string) {
   return (await keeper.list()).find(({ name }) => name === exportName(disk));
+}
+
+/** The disks whose running exports rely on QEMU's FUA. */
+export async function fuaExports(keeper: ProcessKeeper): Promise<readonly string[]> {
+  const prefix = exportName('');
+  return (await keeper.list())
+    .filter(({ name, tag }) => name.startsWith(prefix) && !tag.startsWith(exportBytes(tag) + flushes_mark))
+    .map(({ name }) => name.slice(prefix.length));
 }
 
 async function startExport(options: ExportOptions, spec: MirrorSpec): Promise<string> {
@@ -47,14 +61,13 @@ async function startExport(options: ExportOptions, spec: MirrorSpec): Promise<st
   // mirrored.
   const sparse = { discard: 'unmap' };
   const driver = (await isDevice(spec.path)) ? 'host_device' : 'file';
-  const file = { driver, 'node-name': 'file', filename: spec.path, locking: 'off', ...sparse };
-  const raw = { driver: 'raw', 'node-name': 'disk', file: 'file', ...sparse };
+  const file = { driver, filename: spec.path, locking: 'off', ...sparse };
   await keeper.spawn({
     name: exportName(spec.disk),
     tag: exportTag(spec, socket),
     argv: [
       await requireProgram('qemu-storage-daemon'),
-      ...['--blockdev', JSON.stringify(file), '--blockdev', JSON.stringify(raw)],
+      ...['--blockdev', JSON.stringify({ ...withoutFua('disk', file), ...sparse })],
       ...['--nbd-server', `addr.type=unix,addr.path=${socket.replaceAll(',', ',,')},max-connections=0`],
       ...['--export', `type=nbd,id=e,node-name=disk,name=${spec.disk},writable=on,writethrough=on`],
     ],
@@ -97,7 +110,7 @@ export async function exportFor(
   const unfit = behind && known?.['compares'] === false && Number(known['epoch']) < spec.epoch;
   // An export keeps the size that its file had at its start. The tag includes the size, so a grown disk gets a new
   // export.
-  if (running?.tag === exportTag(spec, socket) && known !== undefined && !unfit)
+  if (exportBytes(running?.tag ?? '') === spec.size_bytes && known !== undefined && !unfit)
     return { socket, started: false, settled: false };
   await endExport(keeper, spec.disk);
   // A replica that is in sync is not flushed here, because its guest would have to wait.

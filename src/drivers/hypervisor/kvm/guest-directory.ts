@@ -43,6 +43,8 @@ export interface GuestRecord {
   /** Started to be sent its state by another host. */
   readonly incoming?: true;
   readonly accel: 'kvm' | 'tcg';
+  /** Its disks turn FUA writes into flushes (disks/emulated-fua.ts). Releases up to 0.2.0 start guests without that. */
+  readonly emulates_fua?: boolean;
   /** Its user, if that is from the pool. */
   readonly uid?: number;
   /** uuids of disks and NICs that the guest was told to let go of, and has not. */

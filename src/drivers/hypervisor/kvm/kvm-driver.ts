@@ -15,6 +15,7 @@ import { KvmCapture } from './capture/disk-capture.ts';
 import { createDiskMoves } from './disks/disk-moves.ts';
 import { growDisk } from './disks/grow-disk.ts';
 import { createMirroring } from './disks/mirroring.ts';
+import { SkippedSyncWatch } from './disks/skipped-sync-watch.ts';
 import { changeLimits } from './disks/throttle.ts';
 import { dryStart } from './dry-start.ts';
 import { checkFirmwarePackages } from './firmware/firmware-checks.ts';
@@ -204,6 +205,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   const resize = new KvmResize(guests, options.unplug_timeout_ms ?? default_unplug_timeout_ms);
   const capture = new KvmCapture(guests, options.scratch_dir ?? run_dir, changes);
   const usage = new KvmUsage(guests);
+  const sync_watch = new SkippedSyncWatch(guests);
   const live_emulated = options.live_emulated === true;
   const sent = createSentGuests(guests);
   const migrating: MigrationDeps = {
@@ -270,6 +272,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     describe: (name) => agents.thawForMigration(name).then(() => describeGuest(guests, name)),
     details: () => agents.details(),
     usage: () => usage.read(),
+    skippingSyncs: () => sync_watch.names(),
     freeze: agents,
     capture,
     platformOf: (name) =>

@@ -12,6 +12,7 @@ import { otherGuestRunning, stoppedMeanwhile } from '../errors.ts';
 import type { DisksOpened, GuestSpec } from '../types.ts';
 import type { ChangeCarrier } from './capture/change-carrier.ts';
 import { confine } from './confinement.ts';
+import { lacksQuorum, moveToVolumes } from './disks/emulated-fua.ts';
 import { needsDrain } from './disks/needs-drain.ts';
 import { beginReplicas } from './disks/replica-disks.ts';
 import { limitNewDisks } from './disks/throttle.ts';
@@ -69,6 +70,8 @@ export interface StarterDeps {
 /** The last step of a start, on the monitor of the new process. It must be safe to repeat. */
 type Finish<T> = (client: QmpClient, files: GuestFiles) => Promise<T>;
 
+type Wanted = Pick<GuestRecord, 'guest' | 'paused' | 'incoming' | 'emulates_fua'>;
+
 export class GuestStarter {
   readonly #deps: StarterDeps;
   readonly #starting = new Set<string>();
@@ -102,7 +105,17 @@ export class GuestStarter {
     );
   }
 
-  async #start<T>(wanted: Pick<GuestRecord, 'guest' | 'paused' | 'incoming'>, finish: Finish<T>): Promise<T> {
+  async #start<T>(wanted: Wanted, finish: Finish<T>): Promise<T> {
+    try {
+      return await this.#startOnce({ ...wanted, emulates_fua: true }, finish);
+    } catch (error) {
+      if (!lacksQuorum(error)) throw error;
+      // The health checks name this guest if it is then at risk.
+      return await this.#startOnce(wanted, finish);
+    }
+  }
+
+  async #startOnce<T>(wanted: Wanted, finish: Finish<T>): Promise<T> {
     const { guests, status, networks, choice, cpus, users } = this.#deps;
     const { guest } = wanted;
     const files = guests.files(guest.name);
@@ -147,7 +160,7 @@ export class GuestStarter {
 
   async #spawn(qemu: string, record: GuestRecord, files: GuestFiles): Promise<void> {
     const { guests, networks, cpus, users, spice_dir } = this.#deps;
-    const { guest, accel } = record;
+    const { guest, accel, emulates_fua = false } = record;
     const incoming = record.incoming === true;
     const uid = guest.hvparams['security_model'] === 'pool' ? await users.claim(guest) : null;
     if (uid !== null) await writeGuestRecord(files, { ...record, uid });
@@ -170,7 +183,7 @@ export class GuestStarter {
         ...prefix,
         ...sandbox,
         ...tpm,
-        ...kvmArguments({ qemu, accel, guest, files, taps, incoming }),
+        ...kvmArguments({ qemu, accel, guest, files, taps, incoming, emulates_fua }),
         ...screen,
         ...confined,
         ...seccompArguments(guest),
@@ -200,7 +213,9 @@ export class GuestStarter {
       await lockDirectory(files);
       await cpus.bind(guest);
       // If the start is repeated, only the record has the disks and slots of the process.
-      await limitNewDisks(client, (await readGuestRecord(files))?.guest.disks ?? []);
+      const started = (await readGuestRecord(files))?.guest;
+      await moveToVolumes(client, started ?? guest);
+      await limitNewDisks(client, started?.disks ?? []);
       return await finish(client, files);
     } finally {
       client.close();

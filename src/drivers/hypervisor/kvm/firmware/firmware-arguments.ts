@@ -1,6 +1,7 @@
 /** QEMU's arguments for UEFI, the TPM and their state disks. Pure. */
 import { type DiskRole, rolesInUse } from '../../../../config/hypervisors/kvm-firmware.ts';
 import type { GuestSpec } from '../../types.ts';
+import { openingNode } from '../disks/emulated-fua.ts';
 import { diskParts, escaped } from '../hardware/guest-devices.ts';
 import { ovmfFiles } from './ovmf.ts';
 import { tpmFiles } from './tpm-files.ts';
@@ -34,11 +35,16 @@ function tpm(directory: string): readonly string[] {
  * A state disk that is not in use is opened too, because QEMU replicates and migrates it.
  * @param directory the guest's
  */
-export function firmwareArguments(guest: GuestSpec, directory: string): readonly string[] {
+export function firmwareArguments(
+  guest: GuestSpec,
+  directory: string,
+  emulates_fua = false,
+): readonly string[] {
   const in_use = rolesInUse(guest.hvparams);
   const disks = guest.disks.flatMap(({ role }, index) => {
     if (role === undefined) return [];
-    const { file, node } = diskParts(guest, index);
+    const { file } = diskParts(guest, index);
+    const node = openingNode(guest, index, emulates_fua);
     const top =
       role !== 'tpm' && in_use.includes(role) ? flash(role, node) : ['-blockdev', JSON.stringify(node)];
     return ['-blockdev', JSON.stringify(file), ...top];

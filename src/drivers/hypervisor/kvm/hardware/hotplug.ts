@@ -8,6 +8,7 @@ import type { NicSpec } from '../../../network/types.ts';
 import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { DisksOpened, GuestDisk, GuestSpec, Hotplug, PlugChange } from '../../types.ts';
+import { moveToVolumes, openingNode } from '../disks/emulated-fua.ts';
 import { limitNewDisks } from '../disks/throttle.ts';
 import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
 import { announce, command_timeout_ms, pause } from '../guest-monitor.ts';
@@ -121,10 +122,11 @@ async function add(
   const attach = ({ bootindex: _unused, ...device }: Readonly<Record<string, unknown>>) =>
     client.execute('device_add', device, command_timeout_ms);
   if (kind === 'disks') {
-    const { file, node, device } = diskParts(guest, index);
+    const { file, device } = diskParts(guest, index);
     const nodes = await blockNodesOf(client);
-    for (const each of [file, node])
+    for (const each of [file, openingNode(guest, index, record.emulates_fua === true)])
       if (!nodes.has(each['node-name'])) await client.execute('blockdev-add', each, command_timeout_ms);
+    await moveToVolumes(client, guest);
     await opened?.(guest.disks[index]!.uuid);
     await attach(device);
     await limitNewDisks(client, guest.disks);

@@ -15,6 +15,7 @@ import {
 } from '../../../../config/hypervisors/kvm-extra.ts';
 import { isUrl } from '../../../../config/hypervisors/kvm-values.ts';
 import type { GuestSpec } from '../../types.ts';
+import { openingNode } from '../disks/emulated-fua.ts';
 import { firmwareArguments } from '../firmware/firmware-arguments.ts';
 import type { GuestFiles } from '../guest-directory.ts';
 import { cdromDrives } from './cdrom-drives.ts';
@@ -54,6 +55,8 @@ export interface KvmArguments {
   readonly taps: readonly (string | null)[];
   /** It is sent its state instead of booting. */
   readonly incoming?: boolean;
+  /** The caller then has to call `moveToVolumes`. */
+  readonly emulates_fua?: boolean;
 }
 
 /** MiB of translated code that TCG may keep: QEMU's own default is a quarter of the memory of the host. */
@@ -95,9 +98,11 @@ function scsi({ hvparams, disks }: GuestSpec): readonly string[] {
 }
 
 /** @param positions of IDE or SATA disks, in order; QEMU places those that have none */
-function disks({ guest, incoming }: KvmArguments, positions: readonly IdePosition[] = []): readonly string[] {
+function disks(input: KvmArguments, positions: readonly IdePosition[] = []): readonly string[] {
+  const { guest, incoming, emulates_fua = false } = input;
   return guest.disks.flatMap((disk, index) => {
-    const { file, node, device } = diskParts(guest, index);
+    const { file, device } = diskParts(guest, index);
+    const node = openingNode(guest, index, emulates_fua);
     // A migration writes to the file's node. The node above still decides whether the guest can discard.
     const volume = incoming === true && keepsHoles(disk) ? { ...file, discard: 'unmap' } : file;
     const nodes = [volume, node].flatMap((each) => ['-blockdev', JSON.stringify(each)]);
@@ -295,6 +300,6 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
     ...channels(input),
     ...(input.incoming === true ? ['-incoming', 'defer'] : []),
     ...(likeGaneti(guest.hvparams) ? ganetiDevices(attached) : namedDevices(attached)),
-    ...firmwareArguments(guest, dirname(input.files.qmp)),
+    ...firmwareArguments(guest, dirname(input.files.qmp), input.emulates_fua),
   ];
 }

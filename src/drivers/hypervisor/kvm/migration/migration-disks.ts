@@ -112,6 +112,7 @@ export async function takeDisksIn(
     const node = sparse.get(name) ?? name;
     const wanted = { type: 'nbd', id: `export${at}`, 'node-name': node, name, writable: true };
     // Data in this host's page cache would have to be flushed while the guest is paused, and would delay the Raft log.
+    // QEMU may skip some of these syncs. Only the flush at the end of the copy makes it durable.
     await client.execute('block-export-add', { ...wanted, writethrough: true }, command_timeout_ms);
   }
   await writeFile(portFile(files), String(port), { mode: 0o600 });

@@ -1,0 +1,44 @@
+/** Mirrored disks keep every flushed write when their hosts lose what they have not synced (docs/internals/testing.md). */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { no_volatile_disk } from '../../volatile-disk/volatile-disk.ts';
+import { Dice } from '../../walk/dice.ts';
+import { patience_ms, withLab } from '../support.ts';
+import { VolatileCluster } from './cluster.ts';
+import { type Kind, kinds, runRound } from './rounds.ts';
+
+interface Options {
+  /** The reason to skip the test, or false. */
+  readonly skip?: string | false;
+  /** A short test has only these kinds, and does not end with a failover. */
+  readonly only?: readonly Kind[];
+}
+
+export function testLostCaches({ skip = false, only }: Options = {}): void {
+  const chosen = (process.env.SKEIN_CACHE_KINDS?.split(',') ?? only ?? kinds) as readonly Kind[];
+  const rounds = Number(process.env.SKEIN_CACHE_ROUNDS ?? chosen.length);
+
+  test(`no durable write is lost in ${rounds} rounds of lost caches`, {
+    skip: no_volatile_disk || skip,
+    timeout: (rounds + 4) * patience_ms,
+  }, async (t) => {
+    assert.ok(rounds >= 1, 'SKEIN_CACHE_ROUNDS: expected a positive number');
+    assert.ok(
+      chosen.every((kind) => kinds.includes(kind)),
+      `SKEIN_CACHE_KINDS: expected some of ${kinds}`,
+    );
+    const cluster = new VolatileCluster(await withLab(t, { hypervisor: 'kvm', lease: 'default' }));
+    cluster.must_cache = true;
+    await cluster.setUp(t);
+    const dice = new Dice(cluster.seed, 0);
+    // Every kind has its turn before any is repeated.
+    let left: readonly Kind[] = [];
+    while (cluster.rounds < rounds) {
+      if (left.length === 0) left = chosen;
+      const kind = dice.pick(left);
+      left = left.filter((other) => other !== kind);
+      await runRound(cluster, kind);
+    }
+    if (only === undefined) await runRound(cluster, 'both-and-failover');
+  });
+}

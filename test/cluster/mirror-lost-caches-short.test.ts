@@ -1,0 +1,5 @@
+/** The rounds that every run of CI has. */
+import { useQemu10 } from '../hosts/qemu10.ts';
+import { testLostCaches } from './lost-caches/as-test.ts';
+
+testLostCaches({ skip: useQemu10(), only: ['secondary', 'after-migration'] });
