@@ -6,6 +6,7 @@ export const host_problem_kinds = [
   'host-changed',
   'directory-nearly-full',
   'work-stalled',
+  'writes-at-risk',
 ] as const;
 
 export type HostProblemKind = (typeof host_problem_kinds)[number];

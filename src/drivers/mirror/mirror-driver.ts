@@ -18,6 +18,7 @@ import { createGateProcess, type GateOptions, gateDisks, gateEntry } from './gat
 import { openPromises } from './promises.ts';
 import { type ExportOptions, endExport, exportFor } from './replica-exports.ts';
 import { replicaBytes } from './replica-volume.ts';
+import { createSkippedSyncs } from './skipped-syncs.ts';
 import { checkSocketPath } from './socket-path.ts';
 import type { MirrorDriver, MirrorPeer, MirrorStatus } from './types.ts';
 
@@ -67,6 +68,8 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
     },
 
     socketOf,
+
+    skipped_syncs: createSkippedSyncs(options, (disk, act) => turns.take(disk, act)),
 
     lead: ({ path, ...identity }, peer) =>
       turns.take(identity.disk, () =>

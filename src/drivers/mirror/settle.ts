@@ -13,8 +13,11 @@ const timeout_ms = 60_000;
  * written something itself.
  * @param path of a file that no process is writing
  */
-export async function settleCopy(path: string): Promise<void> {
-  const how = ['count=0', 'conv=nocreat,notrunc,fdatasync', 'oflag=nocache', 'status=none'];
+export const settleCopy = (path: string): Promise<void> => syncReplica(path, 'oflag=nocache');
+
+/** @param operands further ones for `dd` */
+export async function syncReplica(path: string, ...operands: readonly string[]): Promise<void> {
+  const how = ['count=0', 'conv=nocreat,notrunc,fdatasync', ...operands, 'status=none'];
   await runCommand(['dd', 'if=/dev/null', `of=${path}`, ...how], { timeout_ms }).catch((error: Error) => {
     throw new DriverError('failed', `"${path}" cannot be written: ${error.message}`);
   });

@@ -126,6 +126,25 @@ export interface MirrorDriver {
   /** Fences a disk that is removed from this host, and then deletes it from the gate and from the recorded epochs. */
   forget(disk: string): Promise<void>;
   status(): Promise<readonly MirrorStatus[]>;
+  /** Simulated hosts lack it. */
+  readonly skipped_syncs?: SkippedSyncs;
+}
+
+/** By the UUID of a disk: its `mirror.since` and the time of its last comparison, when it became suspect. */
+export type Suspects = Readonly<
+  Record<string, { readonly since: number; readonly compared_at: number | null }>
+>;
+
+/** What a host needs after an upgrade from a release whose exports skip syncs under QEMU 10 or later. */
+export interface SkippedSyncs {
+  isQemuAffected(): Promise<boolean>;
+  /** The disks whose running exports were started by such a release. */
+  exports(): Promise<readonly string[]>;
+  /** Ends such an export, and syncs the replica. The next {@link MirrorDriver.follow} starts a new one. */
+  endExport(disk: string, replica_path: string): Promise<void>;
+  /** The disks whose replicas may have lost writes, or null before the first {@link storeSuspects}. */
+  suspects(): Promise<Suspects | null>;
+  storeSuspects(disks: Suspects): Promise<void>;
 }
 
 /** The state of the hypervisor's job that mirrors a disk to its secondary replica. */

@@ -114,6 +114,8 @@ export interface PeerMethods {
   'mirror.hash': { params: HashAsk; result: readonly string[] };
   /** Claims or returns the node's turn for a background comparison. False: another disk has it. */
   'mirror.compare-turn': { params: { disk: string; is_over: boolean }; result: boolean };
+  /** Asks the primary to compare a disk, unless its last comparison is no longer this one. Releases up to 0.2.0 lack it. */
+  'mirror.compare-soon': { params: { disk: string; compared_at: number | null }; result: null };
   'mirror.follow': { params: FollowAsk; result: MirrorPeer };
   /** These copy a disk of a stopped instance to its secondary (mirror/stopped-copy.ts). */
   'mirror.sync-begin': { params: SyncAsk; result: null };

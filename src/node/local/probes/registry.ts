@@ -3,6 +3,7 @@
 import { createDirectoryProbe } from './host/directories.ts';
 import { createFirewallProbe } from './host/firewall-probe.ts';
 import { createSettingsProbe } from './host/settings.ts';
+import { createSyncProbe } from './host/sync-probe.ts';
 import { createPortProbe } from './paths/port-probe.ts';
 import { createShareProbe } from './paths/share-probe.ts';
 import { createTargetProbe } from './paths/target-probe.ts';
@@ -15,6 +16,7 @@ export const probe_factories: readonly ProbeFactory[] = [
   createDirectoryProbe,
   createSettingsProbe,
   createFirewallProbe,
+  createSyncProbe,
   startProbe,
   createPortProbe,
   createTunnelProbe,

@@ -16,6 +16,7 @@ export type ProblemKind =
   | 'host-changed'
   | 'directory-nearly-full'
   | 'work-stalled'
+  | 'writes-at-risk'
   | 'instance-failover'
   | 'instance-crashed'
   | 'instance-unprotected'

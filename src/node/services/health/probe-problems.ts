@@ -10,6 +10,7 @@ export const probe_summaries: Readonly<Record<HostProblemKind, string>> = {
   'host-changed': 'differs from what the cluster expects of it',
   'directory-nearly-full': 'is running out of space',
   'work-stalled': 'has work that makes no progress',
+  'writes-at-risk': 'has disks whose writes may not be durable',
 };
 
 function toFinding({ name }: Node, { id, kind, severity, text, remedy }: HostProblem, at: number): Finding {

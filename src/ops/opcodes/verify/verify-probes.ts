@@ -8,6 +8,7 @@ const codes: Readonly<Record<HostProblemKind, string>> = {
   'host-changed': 'ENODESETUP',
   'directory-nearly-full': 'ENODESETUP',
   'work-stalled': 'ENODEHEALTH',
+  'writes-at-risk': 'ENODEHEALTH',
 };
 
 /** @param silent the UUIDs of the nodes that have not answered, which is reported once and not for each path to them */

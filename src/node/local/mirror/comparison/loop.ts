@@ -8,6 +8,7 @@ import { levelHasCommand } from '../../../../config/commands.ts';
 import { comparisonOf } from '../../../../config/disks/comparisons.ts';
 import type { ComparisonOutcome } from '../../../../config/disks/tables.ts';
 import { timeScale } from '../../../../config/ha/ha-settings.ts';
+import type { Disk } from '../../../../config/model.ts';
 import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
 import { sleep } from '../../../../runtime/sleep.ts';
 import { bytes_per_mib } from '../../../../text/quantities.ts';
@@ -19,6 +20,7 @@ import { type MirroredDisk, mirroredDisks, otherNode } from '../disks.ts';
 import { isUsedByJob } from '../stopped-loop.ts';
 import { findDifference } from './find-difference.ts';
 import { day_s, overdueBy, Turn } from './schedule.ts';
+import { comparedAt, SuspectReplicas } from './suspects.ts';
 
 type World = Pick<ActionWorld, 'env' | 'state' | 'drivers' | 'node_uuid' | 'mayStart' | 'ask' | 'propose'>;
 
@@ -33,6 +35,8 @@ interface Progress {
   done_bytes: number;
   failures: number;
   ended_ms?: number;
+  /** A node has asked for a comparison after the one with this time, or for the first one. */
+  wanted_after?: number | null;
 }
 
 /** The comparison continues later at the same place. */
@@ -41,6 +45,7 @@ class Interrupted extends Error {}
 export class ComparisonLoop {
   readonly #world: World;
   readonly #turn = new Turn();
+  readonly #suspects: SuspectReplicas | undefined;
   #progress: ReadonlyMap<string, Progress> = new Map();
   #cancel: () => void = () => undefined;
   #is_stopped = false;
@@ -48,10 +53,14 @@ export class ComparisonLoop {
   constructor(world: World, mesh: Pick<Mesh, 'handle'>) {
     this.#world = world;
     mesh.handle('mirror.compare-turn', async (_from, { disk, is_over }) => this.#claim(disk, is_over));
+    mesh.handle('mirror.compare-soon', async (_from, { disk, compared_at }) => this.#want(disk, compared_at));
+    const { skipped_syncs } = world.drivers.mirror;
+    this.#suspects = skipped_syncs && new SuspectReplicas(world, skipped_syncs);
     this.#schedule();
   }
 
   stop(): void {
+    this.#suspects?.stop();
     this.#is_stopped = true;
     this.#cancel();
   }
@@ -74,18 +83,46 @@ export class ComparisonLoop {
     });
   }
 
-  /** Returns the time between two comparisons of a disk, or 0 if nothing may be compared now. */
-  #interval_s(): number {
+  #mayCompare(): boolean {
     const cluster = this.#world.state.get('cluster', 'cluster');
-    if (this.#is_stopped || !cluster || this.#world.mayStart() !== null) return 0;
-    if (!levelHasCommand(cluster.feature_level, 'mirror-compared')) return 0;
-    return clusterParameter(cluster, 'replica_compare_days') * day_s;
+    if (this.#is_stopped || !cluster || this.#world.mayStart() !== null) return false;
+    return levelHasCommand(cluster.feature_level, 'mirror-compared');
+  }
+
+  /** Returns the time between two comparisons of a disk, or 0 if it is not to be compared. */
+  #interval_s(disk: Disk): number {
+    const { state } = this.#world;
+    const interval_s = clusterParameter(clusterOf(state), 'replica_compare_days') * day_s;
+    // A suspect disk is compared even where the regular comparison is turned off.
+    return interval_s === 0 && this.#isWanted(disk) ? day_s : interval_s;
+  }
+
+  #isWanted(disk: Disk): boolean {
+    return this.#progress.get(disk.uuid)?.wanted_after === comparedAt(this.#world.state, disk);
+  }
+
+  /** The caller repeats its request, so one for a disk that no pass has seen yet is dropped. */
+  #want(disk: string, compared_at: number | null): null {
+    const progress = this.#progress.get(disk);
+    if (progress) progress.wanted_after = compared_at;
+    return null;
+  }
+
+  #askForSuspects(): void {
+    const { env, state, ask, node_uuid } = this.#world;
+    for (const { disk, instance } of this.#suspects?.due() ?? []) {
+      const compared_at = comparedAt(state, disk);
+      if (instance.owner.node === node_uuid) this.#want(disk.uuid, compared_at);
+      else
+        ask(instance.owner.node, 'mirror.compare-soon', { disk: disk.uuid, compared_at }).catch(
+          ({ message }: Error) => env.log('debug', 'cannot ask for a comparison', { error: message }),
+        );
+    }
   }
 
   async #pass(): Promise<void> {
     const { env, state, node_uuid } = this.#world;
-    const interval_s = this.#interval_s();
-    if (interval_s === 0) return;
+    if (!this.#mayCompare()) return;
     const all = state
       .find('instances', `owner ${node_uuid}`)
       .flatMap((instance) => mirroredDisks(state, instance))
@@ -96,12 +133,18 @@ export class ComparisonLoop {
         } = mirrored;
         const known = this.#progress.get(disk.uuid);
         const progress: Progress = known?.since === since ? known : { since, done_bytes: 0, failures: 0 };
-        const counted_s = progress.ended_ms && (env.now_ms() - progress.ended_ms) / 1000;
-        const times = { interval_s, wall_s: env.wall_s(), counted_s };
-        return { mirrored, progress, overdue_s: overdueBy(disk, comparisonOf(state, disk), times) };
+        return { mirrored, progress };
       });
     this.#progress = new Map(all.map(({ mirrored, progress }) => [mirrored.disk.uuid, progress]));
-    for (const { mirrored, progress, overdue_s } of all.sort((a, b) => b.overdue_s - a.overdue_s))
+    this.#askForSuspects();
+    const timed = all.map(({ mirrored, progress }) => {
+      const { disk } = mirrored;
+      const counted_s = progress.ended_ms && (env.now_ms() - progress.ended_ms) / 1000;
+      const times = { interval_s: this.#interval_s(disk), wall_s: env.wall_s(), counted_s };
+      const overdue_s = overdueBy(disk, comparisonOf(state, disk), times, this.#isWanted(disk));
+      return { mirrored, progress, overdue_s };
+    });
+    for (const { mirrored, progress, overdue_s } of timed.sort((a, b) => b.overdue_s - a.overdue_s))
       if (overdue_s >= 0 && this.#mayRead(mirrored) && (await this.#shouldBeEqual(mirrored)))
         await this.#attempt(mirrored, progress);
   }
@@ -110,7 +153,8 @@ export class ComparisonLoop {
     const { state, node_uuid } = this.#world;
     const mirror = state.get('disks', disk.uuid)?.mirror;
     const instance = state.get('instances', disk.instance);
-    if (this.#interval_s() === 0 || instance?.owner.node !== node_uuid || instance.migration) return false;
+    if (!this.#mayCompare() || this.#interval_s(disk) === 0) return false;
+    if (instance?.owner.node !== node_uuid || instance.migration) return false;
     return (
       mirror?.epoch === epoch &&
       mirror.in_sync.length > 1 &&

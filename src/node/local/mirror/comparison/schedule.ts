@@ -15,13 +15,15 @@ export interface Times {
   readonly counted_s: number | undefined;
 }
 
-/** The seconds since the disk became due, which are negative until then. */
+/** The seconds since the disk became due, which are negative until then. @param is_wanted a node has asked for it */
 export function overdueBy(
   { ctime, mirror }: Pick<Disk, 'ctime' | 'mirror'>,
   last: ReplicaComparison | undefined,
   { interval_s, wall_s, counted_s }: Times,
+  is_wanted = false,
 ): number {
   if (last?.error) return (counted_s ?? retry_s) - Math.min(retry_s, interval_s);
+  if (is_wanted) return interval_s;
   // The disk's epoch has changed since a difference was found. A resync may have removed it, so the disk is due now.
   if (last !== undefined && last.differs_at !== null && last.epoch !== mirror?.epoch) return interval_s;
   const age_s = counted_s ?? wall_s - (last?.time ?? ctime);
