@@ -17,6 +17,11 @@ export const expected_skips: readonly ExpectedSkip[] = [
     why: 'The descriptors belong to other projects, and no package has them.',
   },
   {
+    path: 'scripts/ci/run-file.test.ts',
+    message: 'needs root and the cgroup controller cpuacct by itself',
+    why: 'Most machines mount only version 2 of cgroups.',
+  },
+  {
     path: 'src/drivers/hypervisor/kvm/capture/large-disks.test.ts',
     message: 'needs a temporary directory on ext4',
     why: 'The test needs the size limit of ext4, and the machine may have another file system.',

@@ -137,18 +137,55 @@ export const subjects = {
 export type NeedName = keyof typeof needs;
 
 export interface Row {
-  /** Its duration on two cores. Unless it runs alone, another file runs beside it. */
+  /** Its duration on two cores. It is an estimate unless the row has `cpu_seconds`. */
   readonly seconds: number;
+  /** The CPU time of all its processes. Only `npm run test:plan -- --update-plan` writes it, together with `seconds`. */
+  readonly cpu_seconds?: number;
   /** A change to one of these subjects selects the file. So does a change to the file or to its support. */
   readonly covers: readonly (keyof typeof subjects)[];
   readonly needs?: readonly NeedName[];
-  /** It needs both cores. */
+  /** Nothing ever runs beside it, because it asserts a speed or keeps both cores busy. */
   readonly alone?: true;
+  /** Only a full run puts a light file beside it. */
+  readonly heavy?: true;
   /** Every run of CI includes it. */
   readonly fixed?: true;
-  /** Why it runs only with SKEIN_CI_SHARE=all. */
+  /** Why only a full run includes it. */
   readonly release_only?: string;
 }
+
+export interface TestFile extends Row {
+  readonly path: string;
+}
+
+/** A group of files: those that meet all of its conditions. */
+export interface EstimatedLoad {
+  readonly cores: number;
+  readonly files?: string;
+  readonly need?: NeedName;
+  readonly heavy?: true;
+}
+
+/** The cores that a file without `cpu_seconds` is assumed to use. None of these is measured. The first match counts. */
+export const estimated_loads: readonly EstimatedLoad[] = [
+  // Whole systems, which are emulated or run in containers.
+  { cores: 1.3, need: 'kernel' },
+  { cores: 1.3, need: 'containers' },
+  { cores: 1.3, files: 'test/hosts/{debian-guest,firmware}.test.ts' },
+  { cores: 1.2, need: 'ceph' },
+  // One host of User-Mode Linux, which is bound to one CPU. Files with several run alone.
+  { cores: 0.95, need: 'uml' },
+  { cores: 1, need: 'chromium' },
+  { cores: 1.2, files: 'test/walk/**' },
+  // The high end of the remaining groups.
+  { cores: 1, heavy: true },
+  { cores: 0.85, files: 'test/hosts/sites/**' },
+  { cores: 0.5, files: 'test/hosts/mistakes/**' },
+  { cores: 0.75, files: 'test/{hosts,terraform}/**' },
+  { cores: 0.65, files: 'test/cluster/**' },
+  // Unit tests, simulators, the htools and packages.
+  { cores: 1 },
+];
 
 const too_long = 'it takes longer than a share';
 
@@ -189,12 +226,12 @@ export const plan: Readonly<Record<string, Row>> = {
 
   // The other walks.
   'test/walk/busy-outage.test.ts': { seconds: 90, covers: ['jobs'], alone: true },
-  'test/walk/paired.test.ts': { seconds: 190, covers: ['sites'], alone: true },
+  'test/walk/paired.test.ts': { seconds: 190, covers: ['sites'], heavy: true },
   'test/walk/plain.test.ts': { seconds: 340, covers: ['lvm'], needs: ['uml'], alone: true },
   'test/walk/drbd.test.ts': { seconds: 420, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },
-  'test/walk/rbd.test.ts': { seconds: 300, covers: ['rbd'], needs: ['ceph'], alone: true },
-  'test/walk/mirror.test.ts': { seconds: 200, covers: ['mirror'], needs: ['qemu10'], alone: true },
-  'test/walk/qemu10.test.ts': { seconds: 200, covers: ['capture'], needs: ['qemu10'], alone: true },
+  'test/walk/rbd.test.ts': { seconds: 300, covers: ['rbd'], needs: ['ceph'], heavy: true },
+  'test/walk/mirror.test.ts': { seconds: 200, covers: ['mirror'], needs: ['qemu10'], heavy: true },
+  'test/walk/qemu10.test.ts': { seconds: 200, covers: ['capture'], needs: ['qemu10'], heavy: true },
 
   // Simulators.
   'test/simulator/big-cluster.test.ts': { seconds: 180, covers: ['consensus'] },
@@ -256,9 +293,9 @@ export const plan: Readonly<Record<string, Row>> = {
 
   // Packages.
   'test/package/client.test.ts': { seconds: 15, covers: ['packaging', 'remote'] },
-  'test/package/npm.test.ts': { seconds: 180, covers: ['packaging'], alone: true },
+  'test/package/npm.test.ts': { seconds: 180, covers: ['packaging'], heavy: true },
   'test/package/repository.test.ts': { seconds: 60, covers: ['packaging'], needs: ['apt'] },
-  'test/hosts/package.test.ts': { seconds: 350, covers: ['packaging'], needs: ['apt', 'containers'], alone: true },
+  'test/hosts/package.test.ts': { seconds: 350, covers: ['packaging'], needs: ['apt', 'containers'], heavy: true },
   'test/hosts/life-cycle.test.ts': { seconds: 540, covers: ['packaging', 'upgrades'], needs: ['apt', 'containers'], alone: true, release_only: too_long },
 
   // Real agents.
@@ -352,11 +389,11 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/backup-ownership.test.ts': { seconds: 90, covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/backup-schedules.test.ts': { seconds: 150, covers: ['backups'] },
   'test/hosts/backup-upload-api.test.ts': { seconds: 30, covers: ['backups', 'images', 'api'], needs: ['curl'] },
-  'test/hosts/sites/standby.test.ts': { seconds: 110, covers: ['sites'], alone: true },
+  'test/hosts/sites/standby.test.ts': { seconds: 110, covers: ['sites'], heavy: true },
   'test/hosts/sites/damage.test.ts': { seconds: 90, covers: ['sites'] },
   'test/hosts/sites/lvm.test.ts': { seconds: 240, covers: ['sites', 'lvm'], needs: ['uml'], alone: true },
   'test/hosts/sites/drbd.test.ts': { seconds: 600, covers: ['sites', 'drbd'], needs: ['uml', 'drbd'], alone: true, release_only: too_long },
-  'test/hosts/sites/rbd.test.ts': { seconds: 100, covers: ['sites', 'rbd'], needs: ['ceph'], alone: true },
+  'test/hosts/sites/rbd.test.ts': { seconds: 100, covers: ['sites', 'rbd'], needs: ['ceph'], heavy: true },
   'test/hosts/sites/start-checks.test.ts': { seconds: 60, covers: ['sites'] },
   'test/hosts/sites/projects.test.ts': { seconds: 60, covers: ['sites'], needs: ['chromium'] },
   'test/hosts/sites/identity.test.ts': { seconds: 60, covers: ['sites'] },
@@ -364,24 +401,24 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/sites/web-ui.test.ts': { seconds: 25, covers: ['sites'], needs: ['chromium'] },
   'test/hosts/sites/cycle.test.ts': { seconds: 80, covers: ['sites', 'capture'], needs: ['uefi'] },
   'test/hosts/sites/held-blocks.test.ts': { seconds: 40, covers: ['sites', 'backups'] },
-  'test/hosts/sites/resume.test.ts': { seconds: 180, covers: ['sites'], alone: true },
-  'test/hosts/sites/released-site.test.ts': { seconds: 260, covers: ['sites', 'upgrades'], alone: true },
+  'test/hosts/sites/resume.test.ts': { seconds: 180, covers: ['sites'], heavy: true },
+  'test/hosts/sites/released-site.test.ts': { seconds: 260, covers: ['sites', 'upgrades'], heavy: true },
   'test/hosts/sites/points.test.ts': { seconds: 150, covers: ['sites', 'backups'] },
-  'test/hosts/sites/rounds.test.ts': { seconds: 150, covers: ['sites'], alone: true },
+  'test/hosts/sites/rounds.test.ts': { seconds: 150, covers: ['sites'], heavy: true },
   'test/hosts/backups/stay-incremental.test.ts': { seconds: 70, covers: ['backups', 'capture'] },
   'test/hosts/backups/wrong-clock.test.ts': { seconds: 50, covers: ['backups'] },
   'test/hosts/backups.test.ts': { seconds: 180, covers: ['backups', 'capture'], needs: ['s3'] },
-  'test/hosts/ballooning.test.ts': { seconds: 110, covers: ['memory'], needs: ['uml'], alone: true },
-  'test/hosts/cloud-init.test.ts': { seconds: 400, covers: ['images'], needs: ['containers'], alone: true },
+  'test/hosts/ballooning.test.ts': { seconds: 110, covers: ['memory'], needs: ['uml'], heavy: true },
+  'test/hosts/cloud-init.test.ts': { seconds: 400, covers: ['images'], needs: ['containers'], heavy: true },
   'test/hosts/burnin/drbd.test.ts': { seconds: 380, covers: ['burnin', 'drbd'], needs: ['uml', 'drbd'], alone: true },
   'test/hosts/burnin/faults.test.ts': { seconds: 240, covers: ['burnin'] },
   'test/hosts/burnin/lvm.test.ts': { seconds: 280, covers: ['burnin', 'lvm'], needs: ['uml'], alone: true },
-  'test/hosts/burnin/qemu10.test.ts': { seconds: 100, covers: ['burnin'], needs: ['qemu10'], alone: true },
-  'test/hosts/burnin/rbd.test.ts': { seconds: 70, covers: ['burnin', 'rbd'], needs: ['ceph'], alone: true },
+  'test/hosts/burnin/qemu10.test.ts': { seconds: 100, covers: ['burnin'], needs: ['qemu10'], heavy: true },
+  'test/hosts/burnin/rbd.test.ts': { seconds: 70, covers: ['burnin', 'rbd'], needs: ['ceph'], heavy: true },
   'test/hosts/burnin-guest.test.ts': { seconds: 5, covers: ['burnin_guest'], needs: ['gcc'] },
   'test/hosts/cpu-model.test.ts': { seconds: 90, covers: ['kvm'], needs: ['qemu10'] },
   'test/hosts/devices.test.ts': { seconds: 290, covers: ['kvm', 'images'], needs: ['kernel', 'uefi'] },
-  'test/hosts/debian-guest.test.ts': { seconds: 900, covers: ['os'], alone: true, release_only: too_long },
+  'test/hosts/debian-guest.test.ts': { seconds: 900, covers: ['os'], heavy: true, release_only: too_long },
   'test/hosts/drbd.test.ts': { seconds: 320, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },
   'test/hosts/drbd-driver.test.ts': { seconds: 370, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },
   'test/hosts/drbd-kept-replica.test.ts': { seconds: 120, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },
@@ -393,25 +430,25 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/firewall.test.ts': { seconds: 20, covers: ['networks'], needs: ['socat'] },
   'test/hosts/firewall-log.test.ts': { seconds: 30, covers: ['networks', 'api'] },
   'test/hosts/firewall-reports.test.ts': { seconds: 40, covers: ['networks'], needs: ['socat'] },
-  'test/hosts/firewall-bridge-tracking.test.ts': { seconds: 190, covers: ['networks'], needs: ['uml'], alone: true },
+  'test/hosts/firewall-bridge-tracking.test.ts': { seconds: 190, covers: ['networks'], needs: ['uml'], heavy: true },
   'test/hosts/firmware.test.ts': { seconds: 240, covers: ['kvm'], needs: ['uefi'], alone: true },
   'test/hosts/gluster.test.ts': { seconds: 180, covers: ['gluster'], needs: ['gluster'] },
   'test/hosts/guest-agent.test.ts': { seconds: 90, covers: ['kvm'] },
-  'test/hosts/guest-volume-groups.test.ts': { seconds: 60, covers: ['lvm', 'ext'], needs: ['uml'], alone: true },
+  'test/hosts/guest-volume-groups.test.ts': { seconds: 60, covers: ['lvm', 'ext'], needs: ['uml'], heavy: true },
   'test/hosts/hotplug.test.ts': { seconds: 100, covers: ['kvm', 'instances'] },
   'test/hosts/user-data.test.ts': { seconds: 40, covers: ['images'] },
   'test/hosts/images.test.ts': { seconds: 30, covers: ['images'] },
-  'test/hosts/kvm-host.test.ts': { seconds: 110, covers: ['keeper'], needs: ['kernel'], alone: true },
-  'test/hosts/kvm-migration.test.ts': { seconds: 110, covers: ['kvm'], needs: ['kernel'], alone: true },
+  'test/hosts/kvm-host.test.ts': { seconds: 110, covers: ['keeper'], needs: ['kernel'], heavy: true },
+  'test/hosts/kvm-migration.test.ts': { seconds: 110, covers: ['kvm'], needs: ['kernel'], heavy: true },
   'test/hosts/live-conversion.test.ts': { seconds: 60, covers: ['disks'] },
-  'test/hosts/lvm.test.ts': { seconds: 240, covers: ['lvm'], needs: ['uml'], alone: true },
+  'test/hosts/lvm.test.ts': { seconds: 240, covers: ['lvm'], needs: ['uml'], heavy: true },
   'test/hosts/local-moves.test.ts': { seconds: 120, covers: ['moves', 'snapshots'] },
-  'test/hosts/lvm-adoption.test.ts': { seconds: 80, covers: ['lvm'], needs: ['uml'], alone: true },
-  'test/hosts/lvm-groups.test.ts': { seconds: 90, covers: ['lvm'], needs: ['uml'], alone: true },
+  'test/hosts/lvm-adoption.test.ts': { seconds: 80, covers: ['lvm'], needs: ['uml'], heavy: true },
+  'test/hosts/lvm-groups.test.ts': { seconds: 90, covers: ['lvm'], needs: ['uml'], heavy: true },
   'test/hosts/lvm-move.test.ts': { seconds: 150, covers: ['lvm'], needs: ['uml'], alone: true },
-  'test/hosts/lvm-snapshots.test.ts': { seconds: 80, covers: ['lvm', 'snapshots'], needs: ['uml'], alone: true },
+  'test/hosts/lvm-snapshots.test.ts': { seconds: 80, covers: ['lvm', 'snapshots'], needs: ['uml'], heavy: true },
   'test/hosts/lvm-thin-migration.test.ts': { seconds: 120, covers: ['lvm'], needs: ['uml'], alone: true },
-  'test/hosts/lvm-thin-restore.test.ts': { seconds: 60, covers: ['lvm'], needs: ['uml'], alone: true },
+  'test/hosts/lvm-thin-restore.test.ts': { seconds: 60, covers: ['lvm'], needs: ['uml'], heavy: true },
   'test/hosts/mirror-lvm.test.ts': { seconds: 200, covers: ['lvm', 'mirror'], needs: ['uml'], alone: true },
   'test/hosts/mistakes/bridges.test.ts': { seconds: 235, covers: ['health'] },
   'test/hosts/mistakes/directories.test.ts': { seconds: 200, covers: ['health'] },
@@ -430,18 +467,18 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/native-snapshots.test.ts': { seconds: 80, covers: ['snapshots', 'file', 'ext'], needs: ['xfs'] },
   'test/hosts/dhcp.test.ts': { seconds: 60, covers: ['networks'], needs: ['dhcp'] },
   'test/hosts/guest-ipv4.test.ts': { seconds: 15, covers: ['networks'], needs: ['dhcp'] },
-  'test/hosts/without-ipv6.test.ts': { seconds: 120, covers: ['networks'], needs: ['uml', 'dhcp'], alone: true },
+  'test/hosts/without-ipv6.test.ts': { seconds: 120, covers: ['networks'], needs: ['uml', 'dhcp'], heavy: true },
   'test/hosts/networks.test.ts': { seconds: 180, covers: ['networks'], needs: ['uml'], alone: true },
-  'test/hosts/private-network.test.ts': { seconds: 170, covers: ['networks'], alone: true },
-  'test/hosts/numa.test.ts': { seconds: 490, covers: ['memory'], needs: ['kernel'], alone: true },
+  'test/hosts/private-network.test.ts': { seconds: 170, covers: ['networks'], heavy: true },
+  'test/hosts/numa.test.ts': { seconds: 490, covers: ['memory'], needs: ['kernel'], heavy: true },
   'test/hosts/overlay.test.ts': { seconds: 20, covers: ['networks'], needs: ['socat'] },
-  'test/hosts/qemu-versions.test.ts': { seconds: 255, covers: ['kvm', 'capture'], needs: ['qemu10'], alone: true },
-  'test/hosts/rbd.test.ts': { seconds: 150, covers: ['rbd'], needs: ['ceph'], alone: true },
-  'test/hosts/rbd-backups.test.ts': { seconds: 70, covers: ['rbd', 'backups'], needs: ['ceph'], alone: true },
+  'test/hosts/qemu-versions.test.ts': { seconds: 255, covers: ['kvm', 'capture'], needs: ['qemu10'], heavy: true },
+  'test/hosts/rbd.test.ts': { seconds: 150, covers: ['rbd'], needs: ['ceph'], heavy: true },
+  'test/hosts/rbd-backups.test.ts': { seconds: 70, covers: ['rbd', 'backups'], needs: ['ceph'], heavy: true },
   'test/hosts/rbd-disk-moves.test.ts': { seconds: 40, covers: ['rbd'], needs: ['ceph'] },
   'test/hosts/rbd-driver.test.ts': { seconds: 120, covers: ['rbd'], needs: ['ceph'] },
   'test/hosts/rbd-kernel.test.ts': { seconds: 50, covers: ['rbd'], needs: ['ceph', 'uml'], alone: true },
-  'test/hosts/rbd-snapshots.test.ts': { seconds: 60, covers: ['rbd', 'snapshots'], needs: ['ceph'], alone: true },
+  'test/hosts/rbd-snapshots.test.ts': { seconds: 60, covers: ['rbd', 'snapshots'], needs: ['ceph'], heavy: true },
   'test/hosts/s3-outages.test.ts': { seconds: 100, covers: ['backups'], needs: ['s3'] },
   'test/hosts/workstation/commands.test.ts': { seconds: 220, covers: ['commands', 'remote', 'api'] },
   'test/hosts/workstation/uploads.test.ts': { seconds: 40, covers: ['commands', 'remote', 'images'] },
@@ -449,24 +486,24 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/projects/isolation.test.ts': { seconds: 40, covers: ['api'], needs: ['curl'] },
   'test/hosts/secrets.test.ts': { seconds: 40, covers: ['api'] },
   'test/hosts/sessions.test.ts': { seconds: 80, covers: ['api', 'ui'], needs: ['chromium'] },
-  'test/hosts/sign-on-directories.test.ts': { seconds: 70, covers: ['api'], needs: ['directories', 'slapd'], alone: true },
-  'test/hosts/sign-on.test.ts': { seconds: 100, covers: ['api', 'ui'], needs: ['chromium', 'slapd'], alone: true },
+  'test/hosts/sign-on-directories.test.ts': { seconds: 70, covers: ['api'], needs: ['directories', 'slapd'], heavy: true },
+  'test/hosts/sign-on.test.ts': { seconds: 100, covers: ['api', 'ui'], needs: ['chromium', 'slapd'], heavy: true },
   'test/hosts/snapshots.test.ts': { seconds: 100, covers: ['snapshots', 'capture'] },
-  'test/hosts/vcpu-removal.test.ts': { seconds: 70, covers: ['kvm'], needs: ['kernel'], alone: true },
-  'test/hosts/web-ui.test.ts': { seconds: 120, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
-  'test/hosts/audit.test.ts': { seconds: 85, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
-  'test/hosts/web-ui-administration.test.ts': { seconds: 80, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
-  'test/hosts/web-ui-cluster.test.ts': { seconds: 150, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
+  'test/hosts/vcpu-removal.test.ts': { seconds: 70, covers: ['kvm'], needs: ['kernel'], heavy: true },
+  'test/hosts/web-ui.test.ts': { seconds: 120, covers: ['ui', 'api'], needs: ['chromium'], heavy: true },
+  'test/hosts/audit.test.ts': { seconds: 85, covers: ['ui', 'api'], needs: ['chromium'], heavy: true },
+  'test/hosts/web-ui-administration.test.ts': { seconds: 80, covers: ['ui', 'api'], needs: ['chromium'], heavy: true },
+  'test/hosts/web-ui-cluster.test.ts': { seconds: 150, covers: ['ui', 'api'], needs: ['chromium'], heavy: true },
   'test/hosts/web-ui-firewall.test.ts': { seconds: 35, covers: ['ui', 'api'], needs: ['chromium'] },
-  'test/hosts/web-ui-first-week.test.ts': { seconds: 120, covers: ['ui', 'api', 'backups', 'images'], needs: ['chromium'], alone: true },
-  'test/hosts/web-ui-forms.test.ts': { seconds: 90, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
+  'test/hosts/web-ui-first-week.test.ts': { seconds: 120, covers: ['ui', 'api', 'backups', 'images'], needs: ['chromium'], heavy: true },
+  'test/hosts/web-ui-forms.test.ts': { seconds: 90, covers: ['ui', 'api'], needs: ['chromium'], heavy: true },
   'test/hosts/web-ui-manual.test.ts': { seconds: 100, covers: ['ui', 'api'], needs: ['chromium'] },
-  'test/hosts/web-ui-projects.test.ts': { seconds: 50, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
+  'test/hosts/web-ui-projects.test.ts': { seconds: 50, covers: ['ui', 'api'], needs: ['chromium'], heavy: true },
   'test/hosts/web-ui-tasks.test.ts': { seconds: 70, covers: ['ui', 'api', 'backups'], needs: ['chromium'] },
   'test/hosts/sites/web-ui-pairing.test.ts': { seconds: 45, covers: ['ui', 'sites'], needs: ['chromium'] },
   'test/hosts/backup-files/web-ui.test.ts': { seconds: 60, covers: ['browsing'], needs: ['chromium', 'guestfs'] },
   'test/hosts/web-ui-settings.test.ts': { seconds: 30, covers: ['ui'], needs: ['chromium'] },
   'test/hosts/web-ui-warnings.test.ts': { seconds: 70, covers: ['ui'], needs: ['chromium'] },
-  'test/hosts/web-ui-instances.test.ts': { seconds: 120, covers: ['ui', 'api'], needs: ['chromium'], alone: true },
-  'test/hosts/xen.test.ts': { seconds: 900, covers: ['xen'], needs: ['kernel'], alone: true, release_only: too_long },
+  'test/hosts/web-ui-instances.test.ts': { seconds: 120, covers: ['ui', 'api'], needs: ['chromium'], heavy: true },
+  'test/hosts/xen.test.ts': { seconds: 900, covers: ['xen'], needs: ['kernel'], heavy: true, release_only: too_long },
 };

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plan, type Row } from '../../test/plan.ts';
+import { plan, type Row, type TestFile } from '../../test/plan.ts';
 import { planProblems } from './check-plan.ts';
 import {
   type Change,
@@ -10,7 +10,6 @@ import {
   select,
   share_s,
   shareOfCommit,
-  type TestFile,
   testFiles,
 } from './choose.ts';
 

@@ -1,13 +1,10 @@
 /** Which files of the plan a run of CI wants, and in which order. Everything here is a pure function. */
 import { matchesGlob } from 'node:path';
-import { type NeedName, needs, type Row, subjects } from '../../test/plan.ts';
+import { type NeedName, needs, type Row, subjects, type TestFile } from '../../test/plan.ts';
+import { in_pairs, type Overlap } from './overlap.ts';
 
 export const selection_s = 13 * 60;
 export const share_s = 9 * 60;
-
-export interface TestFile extends Row {
-  readonly path: string;
-}
 
 export interface Choice {
   readonly file: TestFile;
@@ -29,9 +26,9 @@ export function setupSeconds(names: Iterable<NeedName>): number {
   return [...new Set(names)].reduce((sum, name) => sum + needs[name].seconds, 0);
 }
 
-/** The time that these files take together on a new machine, where two run at once unless one must be alone. */
-export function costOf(files: readonly TestFile[]): number {
-  const running = files.reduce((sum, { seconds, alone }) => sum + (alone ? seconds : seconds / 2), 0);
+/** The time that these files take together on a new machine, if they always fill it. */
+export function costOf(files: readonly TestFile[], { weightOf, capacity }: Overlap = in_pairs): number {
+  const running = files.reduce((sum, file) => sum + (file.seconds * weightOf(file)) / capacity, 0);
   return running + setupSeconds(files.flatMap((file) => file.needs ?? []));
 }
 
@@ -101,7 +98,7 @@ export function shareOfCommit(hash: string, count: number): number {
 /** A core idles whenever a file waits to be alone, so such files come after the others of their part. */
 function partOf(part: Choice['part'], files: readonly TestFile[]): readonly Choice[] {
   return files
-    .toSorted((a, b) => Number(a.alone ?? false) - Number(b.alone ?? false))
+    .toSorted((a, b) => in_pairs.weightOf(a) - in_pairs.weightOf(b))
     .map((file) => ({ file, part }));
 }
 

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plan } from '../../test/plan.ts';
-import { costOf, type TestFile, testFiles } from './choose.ts';
+import { plan, type TestFile } from '../../test/plan.ts';
+import { costOf, testFiles } from './choose.ts';
 import { divide, remainingQueue, statusLines } from './full-run.ts';
+import { by_load } from './overlap.ts';
 import type { Result } from './record.ts';
 import type { Source } from './source.ts';
 
@@ -56,6 +57,6 @@ test('the status names each file, and names a commit only for a clean checkout',
 test('the parts of the real plan have every file once, and take about the same time', () => {
   const parts = divide(testFiles(plan), 6);
   assert.deepEqual(parts.flatMap((part) => part.map(({ path }) => path)).sort(), Object.keys(plan).sort());
-  const costs = parts.map(costOf);
+  const costs = parts.map((part) => costOf(part, by_load));
   assert.ok(Math.max(...costs) < 1.1 * Math.min(...costs), costs.join(' '));
 });

@@ -1,5 +1,7 @@
 /** What a full run still has to do, and how it is divided among machines. Everything here is a pure function. */
-import { type Choice, costOf, type TestFile } from './choose.ts';
+import type { TestFile } from '../../test/plan.ts';
+import { type Choice, costOf } from './choose.ts';
+import { by_load } from './overlap.ts';
 import { type Result, verdicts } from './record.ts';
 import type { Source } from './source.ts';
 
@@ -14,7 +16,7 @@ function longestFirst(files: readonly TestFile[]): readonly TestFile[] {
 export function divide(files: readonly TestFile[], count: number): readonly (readonly TestFile[])[] {
   const parts = Array.from({ length: count }, (): TestFile[] => []);
   for (const file of longestFirst(files))
-    parts.reduce((least, part) => (costOf(part) < costOf(least) ? part : least)).push(file);
+    parts.reduce((least, part) => (costOf(part, by_load) < costOf(least, by_load) ? part : least)).push(file);
   return parts;
 }
 

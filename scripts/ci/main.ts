@@ -2,33 +2,28 @@
  * Runs the files of test/plan.ts that CI chooses for this commit (docs/internals/testing.md), and installs what they need:
  * `node scripts/ci/main.ts [--dry-run] [--spent SECONDS] [FILE…]`. Named files take the place of the choice.
  * Each result is added to the record, and `--status` says what the record has for this source.
+ * `--update-plan` writes the recorded times into the plan.
  */
 import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { plan } from '../../test/plan.ts';
+import { plan, type TestFile } from '../../test/plan.ts';
 import { changeOf, headOf } from './change.ts';
-import {
-  type Choice,
-  namedQueue,
-  packShares,
-  queueOf,
-  select,
-  shareOfCommit,
-  type TestFile,
-  testFiles,
-} from './choose.ts';
+import { type Choice, namedQueue, packShares, queueOf, select, shareOfCommit, testFiles } from './choose.ts';
 import { divide, quick_suite, remainingQueue, statusLines } from './full-run.ts';
 import { installNeeds } from './install.ts';
+import { by_load, in_pairs } from './overlap.ts';
 import { readRecord, recorder } from './record.ts';
 import { type Outcome, runFile, testArguments } from './run-file.ts';
 import { imaginedMachine, type Machine, runQueue } from './schedule.ts';
 import { type Source, sourceOf } from './source.ts';
+import { withMeasurements } from './update-plan.ts';
 
 const root = join(import.meta.dirname, '../..');
 const record_dir = process.env.SKEIN_CI_RECORD || join(root, '.ci/record');
-/** What .ci/run spends before this program, on installation, the quick suite and `npm run check`. */
-const usually_spent_s = 7 * 60;
+/** What .ci/run spends before this program, on installation, the quick suite (ten minutes) and `npm run check`. */
+const usually_spent_s = 12 * 60;
 
 function say(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -81,16 +76,24 @@ function realMachine(spent_s: number, source: Source | undefined, outcomes: Map<
   const addResult = recorder(record_dir);
   const now = (): number => spent_s + process.uptime();
   const running = new Map<Choice, Promise<Choice>>();
+  /** The CPU to which each running file binds its first host of User-Mode Linux. */
+  const first_cpus = new Map<Choice, number>();
   async function run(choice: Choice): Promise<Choice> {
     const { path, seconds } = choice.file;
     const began = now();
     say(`${clock(began)}  Starting ${path} (${choice.part})`);
-    const outcome = await runFile(path, Math.max(600, 4 * seconds));
+    const first_cpu = [...first_cpus.values()].includes(0) ? 1 : 0;
+    if (choice.file.needs?.includes('uml')) first_cpus.set(choice, first_cpu);
+    const outcome = await runFile(path, Math.max(600, 4 * seconds), {
+      SKEIN_TEST_FIRST_CPU: String(first_cpu),
+    });
+    first_cpus.delete(choice);
     outcomes.set(path, outcome);
     if (outcome.failed > 0) say(outcome.output);
     const verdict = outcome.failed > 0 ? 'FAILED' : 'Passed';
-    const taken_s = Math.round(10 * (now() - began)) / 10;
-    say(`${clock(now())}  ${verdict} ${path} in ${Math.round(taken_s)} s (planned: ${seconds} s)`);
+    const taken_s = now() - began;
+    const cpu = outcome.cpu_seconds === undefined ? '' : `, CPU time: ${Math.round(outcome.cpu_seconds)} s`;
+    say(`${clock(now())}  ${verdict} ${path} in ${Math.round(taken_s)} s (planned: ${seconds} s${cpu})`);
     if (source !== undefined && sourceOf(root)?.tree === source.tree)
       addResult({
         source: source.tree,
@@ -98,6 +101,7 @@ function realMachine(spent_s: number, source: Source | undefined, outcomes: Map<
         passed: outcome.failed === 0,
         ended: new Date().toISOString(),
         seconds: taken_s,
+        cpu_seconds: outcome.cpu_seconds,
       });
     else say('        This result is not recorded, because the source has changed or is not a git checkout.');
     return choice;
@@ -137,6 +141,7 @@ const { values, positionals } = parseArgs({
     'dry-run': { type: 'boolean', default: false },
     spent: { type: 'string' },
     status: { type: 'boolean', default: false },
+    'update-plan': { type: 'boolean', default: false },
   },
   allowPositionals: true,
 });
@@ -148,6 +153,15 @@ if (values.status) {
   const [wanted, record] = [fullRunOf(files), readRecord(record_dir)];
   say(statusLines(wanted, record, source).join('\n'));
   process.exit(remainingQueue(wanted, record, source).length === 0 ? 0 : 1);
+}
+
+if (values['update-plan']) {
+  const path = join(root, 'test/plan.ts');
+  const text = withMeasurements(readFileSync(path, 'utf8'), readRecord(record_dir));
+  writeFileSync(path, text);
+  const measured = text.match(/, cpu_seconds: \d/g)?.length ?? 0;
+  say(`${measured} of the ${files.length} rows in test/plan.ts are now measured. The others are estimates.`);
+  process.exit(0);
 }
 
 const named = positionals.map(
@@ -177,7 +191,7 @@ const machine = dry_run
       ),
     )
   : realMachine(spent_s, source, outcomes);
-const left_out = await runQueue(queue, machine, budget_s);
+const left_out = await runQueue(queue, machine, budget_s, full ? by_load : in_pairs);
 say(
   `${clock(machine.now())}  ${queue.length - left_out.length} of ${full ? queue.length : files.length} files ${dry_run ? 'would run' : 'have run'}.`,
 );

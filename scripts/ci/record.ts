@@ -14,6 +14,8 @@ const result_schema = z.object({
   passed: z.boolean(),
   ended: z.iso.datetime(),
   seconds: z.number(),
+  /** Absent if the machine could not count it. */
+  cpu_seconds: z.number().optional(),
 });
 
 export type Result = Readonly<z.infer<typeof result_schema>>;

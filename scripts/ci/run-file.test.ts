@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { ownAccountingGroup } from './cpu-meter.ts';
 import { type Outcome, runFile } from './run-file.ts';
 
 function outcomeOf(t: TestContext, body: string, limit_s = 120): Promise<Outcome> {
@@ -38,4 +39,19 @@ test('a file that does not end is stopped, and fails', async (t) => {
   const { failed, output } = await outcomeOf(t, 'setTimeout(() => {}, 200_000);', 3);
   assert.equal(failed, 1);
   assert.match(output, /has not ended within 3 s/);
+});
+
+test('the CPU time of a file includes its daemons, and not the file beside it', {
+  skip: ownAccountingGroup() === undefined && 'needs root and the cgroup controller cpuacct by itself',
+}, async (t) => {
+  const burn = 'while (process.cpuUsage().user + process.cpuUsage().system < 3e6);';
+  // The shell ends at once, so no process of the test is the daemon's parent. Its output stays open until it has ended.
+  const daemon = `import { execFileSync } from 'node:child_process';
+    execFileSync('sh', ['-c', 'setsid "$0" -e "$1" &', process.execPath, '${burn}']);`;
+  const [busy, idle] = await Promise.all([
+    outcomeOf(t, daemon),
+    outcomeOf(t, 'await new Promise((resolve) => setTimeout(resolve, 3_000));'),
+  ]);
+  assert.ok(busy.cpu_seconds! >= 3, `${busy.cpu_seconds} s with the daemon`);
+  assert.ok(idle.cpu_seconds! < busy.cpu_seconds! - 1, `${idle.cpu_seconds} s beside ${busy.cpu_seconds} s`);
 });

@@ -1,8 +1,10 @@
 /** Runs a queue of test files on two cores, and leaves out the optional ones for which the time does not suffice. */
 import type { NeedName } from '../../test/plan.ts';
 import { type Choice, setupSeconds } from './choose.ts';
+import type { Overlap } from './overlap.ts';
 
 const reserve_s = 3 * 60;
+const rounding_error = 1e-9;
 
 export interface Machine {
   /** Seconds since the run of CI began. */
@@ -21,10 +23,12 @@ export async function runQueue(
   queue: readonly Choice[],
   machine: Machine,
   budget_s: number,
+  { capacity, weightOf, overtakes, installs_first }: Overlap,
 ): Promise<readonly Choice[]> {
   const began = new Map<Choice, number>();
   const installed = new Set<NeedName>();
   const left_out: Choice[] = [];
+  const weights = new Map(queue.map((choice) => [choice, weightOf(choice.file)]));
   let planned_s = 0;
   let taken_s = 0;
 
@@ -35,27 +39,52 @@ export async function runQueue(
     began.delete(choice);
   }
 
-  function fits({ file, part }: Choice, missing: readonly NeedName[]): boolean {
-    if (part === 'fixed' || part === 'named') return true;
+  function missingFor(choices: readonly Choice[]): readonly NeedName[] {
+    return [...new Set(choices.flatMap(({ file }) => file.needs ?? []))].filter(
+      (need) => !installed.has(need),
+    );
+  }
+
+  function installFor(choices: readonly Choice[]): void {
+    const missing = missingFor(choices);
+    if (missing.length > 0) machine.install(missing);
+    for (const need of missing) installed.add(need);
+  }
+
+  function hasTime(choice: Choice): boolean {
+    if (choice.part === 'fixed' || choice.part === 'named') return true;
     const slowness = taken_s > planned_s ? taken_s / planned_s : 1;
-    const expected_s = slowness * (setupSeconds(missing) + file.seconds);
+    const expected_s = slowness * (setupSeconds(missingFor([choice])) + choice.file.seconds);
     return machine.now() + expected_s + Math.max(reserve_s, expected_s / 2) <= budget_s;
   }
 
-  for (const choice of queue) {
-    const missing = (choice.file.needs ?? []).filter((need) => !installed.has(need));
+  function hasRoom(choice: Choice): boolean {
+    if (began.size === 0) return true;
     // An installation may replace programs and libraries, so no test runs during it.
-    const neighbours = choice.file.alone || missing.length > 0 ? 0 : 1;
-    const mustWait = (): boolean => began.size > neighbours || began.keys().some(({ file }) => file.alone);
-    while (fits(choice, missing) && mustWait()) await awaitOne();
-    if (!fits(choice, missing)) {
-      left_out.push(choice);
+    if (missingFor([choice]).length > 0) return false;
+    const total = [...began.keys(), choice].reduce((sum, each) => sum + weights.get(each)!, 0);
+    return total <= capacity + rounding_error;
+  }
+
+  if (installs_first) installFor(queue.filter(hasTime));
+  let waiting = queue;
+  while (waiting.length > 0) {
+    const candidates = overtakes
+      ? waiting.filter(({ part }) => part === waiting[0]!.part)
+      : waiting.slice(0, 1);
+    const next = candidates.find((choice) => !hasTime(choice) || hasRoom(choice));
+    if (next === undefined) {
+      await awaitOne();
       continue;
     }
-    if (missing.length > 0) machine.install(missing);
-    for (const need of missing) installed.add(need);
-    began.set(choice, machine.now());
-    machine.start(choice);
+    waiting = waiting.filter((choice) => choice !== next);
+    if (!hasTime(next)) {
+      left_out.push(next);
+      continue;
+    }
+    installFor([next]);
+    began.set(next, machine.now());
+    machine.start(next);
   }
   while (began.size > 0) await awaitOne();
   return left_out;

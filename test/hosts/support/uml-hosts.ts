@@ -19,6 +19,9 @@ const root = resolve(import.meta.dirname, '../../..');
 const command_timeout_ms = 300_000;
 const status_marker = 'uml host: status ';
 
+/** CI sets it, so that the hosts of two files that run at once do not share a CPU. */
+const first_cpu = Number(process.env.SKEIN_TEST_FIRST_CPU ?? 0);
+
 export interface UmlHost {
   readonly name: string;
   /** Its address on the switch, on the bridge `br0`. */
@@ -233,7 +236,7 @@ export async function withUmlHosts(
       async powerOn() {
         const booting = start(at('console.log'), [
           // The kernel traces its processes, which is much faster when they share a CPU.
-          ...['taskset', '--cpu-list', String(index % availableParallelism())],
+          ...['taskset', '--cpu-list', String((first_cpu + index) % availableParallelism())],
           ...['linux.uml', 'mem=1024M', `uml_dir=${fs.mkdtempSync(at('run-'))}`, 'quiet'],
           ...['con=null', 'con0=null,fd:1', 'ssl=null', 'rootfstype=hostfs', 'ro', `init=${at('init')}`],
           ...(options.kernel ?? []),

@@ -1,0 +1,46 @@
+/** Which test files may run at the same time on two cores. */
+import { matchesGlob } from 'node:path';
+import { estimated_loads, type TestFile } from '../../test/plan.ts';
+
+export interface Overlap {
+  /** The weights of the running files add up to at most this. */
+  readonly capacity: number;
+  weightOf(file: TestFile): number;
+  /** Whether a file may start before an earlier one of its part that has no room yet. */
+  readonly overtakes: boolean;
+  /** Whether all packages are installed before the first file, instead of when a file needs them. */
+  readonly installs_first: boolean;
+}
+
+/** The cores that a file uses on average: measured if its row has a CPU time, and otherwise the estimate for its group. */
+export function coresOf({ path, seconds, cpu_seconds, needs = [], heavy }: TestFile): number {
+  if (cpu_seconds !== undefined) return cpu_seconds / seconds;
+  return estimated_loads.find(
+    (group) =>
+      (group.files === undefined || matchesGlob(path, group.files)) &&
+      (group.need === undefined || needs.includes(group.need)) &&
+      (group.heavy === undefined || heavy),
+  )!.cores;
+}
+
+/** An ordinary run of CI must not fail by chance, so it does not rely on the loads. */
+export const in_pairs: Overlap = {
+  capacity: 2,
+  weightOf: ({ alone, heavy }) => (alone || heavy ? 2 : 1),
+  overtakes: false,
+  installs_first: false,
+};
+
+/** A lab with a lease of 2 s fails beside saturated processors, so a part of them stays free. */
+const usable_cores = 1.8;
+/** An average hides the peaks of a file that mostly waits. With this minimum, at most three files run at once. */
+const least_cores = 0.5;
+
+/** A full run fills the processors. */
+export const by_load: Overlap = {
+  capacity: usable_cores,
+  weightOf: (file) =>
+    file.alone ? usable_cores : Math.min(usable_cores, Math.max(least_cores, coresOf(file))),
+  overtakes: true,
+  installs_first: true,
+};
