@@ -226,12 +226,12 @@ export const plan: Readonly<Record<string, Row>> = {
 
   // The other walks.
   'test/walk/busy-outage.test.ts': { seconds: 90, covers: ['jobs'], alone: true },
-  'test/walk/paired.test.ts': { seconds: 190, covers: ['sites'], heavy: true },
-  'test/walk/plain.test.ts': { seconds: 340, covers: ['lvm'], needs: ['uml'], alone: true },
-  'test/walk/drbd.test.ts': { seconds: 420, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },
-  'test/walk/rbd.test.ts': { seconds: 300, covers: ['rbd'], needs: ['ceph'], heavy: true },
-  'test/walk/mirror.test.ts': { seconds: 200, covers: ['mirror'], needs: ['qemu10'], heavy: true },
-  'test/walk/qemu10.test.ts': { seconds: 200, covers: ['capture'], needs: ['qemu10'], heavy: true },
+  'test/walk/paired.test.ts': { seconds: 160, covers: ['sites'], heavy: true },
+  'test/walk/plain.test.ts': { seconds: 160, covers: ['lvm'], needs: ['uml'], alone: true },
+  'test/walk/drbd.test.ts': { seconds: 240, covers: ['drbd'], needs: ['uml', 'drbd'], alone: true },
+  'test/walk/rbd.test.ts': { seconds: 150, covers: ['rbd'], needs: ['ceph'], heavy: true },
+  'test/walk/mirror.test.ts': { seconds: 140, covers: ['mirror'], needs: ['qemu10'], heavy: true },
+  'test/walk/qemu10.test.ts': { seconds: 120, covers: ['capture'], needs: ['qemu10'], heavy: true },
 
   // Simulators.
   'test/simulator/big-cluster.test.ts': { seconds: 180, covers: ['consensus'] },

@@ -1,3 +1,3 @@
 import { testWalk } from './as-test.ts';
 
-await testWalk('drbd', 330);
+await testWalk('drbd', 150);

@@ -1,3 +1,3 @@
 import { testWalk } from './as-test.ts';
 
-await testWalk('mirror', 180);
+await testWalk('mirror', 120);

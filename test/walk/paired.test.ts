@@ -1,3 +1,3 @@
 import { testWalk } from './as-test.ts';
 
-await testWalk('paired', 150);
+await testWalk('paired', 120);

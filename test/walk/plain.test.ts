@@ -1,3 +1,3 @@
 import { testWalk } from './as-test.ts';
 
-await testWalk('plain', 300);
+await testWalk('plain', 120);

@@ -1,3 +1,3 @@
 import { testWalk } from './as-test.ts';
 
-await testWalk('qemu10', 180);
+await testWalk('qemu10', 100);

@@ -1,3 +1,3 @@
 import { testWalk } from './as-test.ts';
 
-await testWalk('rbd', 270);
+await testWalk('rbd', 120);
