@@ -148,6 +148,8 @@ export interface Row {
   readonly alone?: true;
   /** Only a full run puts a light file beside it. */
   readonly heavy?: true;
+  /** Its work depends on the change. `seconds` is for the most work, and no measurement replaces it. */
+  readonly varies?: true;
   /** Every run of CI includes it. */
   readonly fixed?: true;
   /** Why only a full run includes it. */
@@ -281,9 +283,9 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/conformance/arithmetic.test.ts': { seconds: 5, covers: ['consensus'] },
   'test/conformance/ganeti-config.test.ts': { seconds: 5, covers: ['ganeti'] },
   'test/conformance/htools-hail.test.ts': { seconds: 60, covers: ['placement'], needs: ['htools'] },
-  'test/conformance/htools-hbal.test.ts': { seconds: 120, covers: ['placement'], needs: ['htools'] },
+  'test/conformance/htools-hbal.test.ts': { seconds: 120, covers: ['placement'], needs: ['htools'], varies: true },
   'test/conformance/htools-hroller.test.ts': { seconds: 60, covers: ['placement'], needs: ['htools'] },
-  'test/conformance/htools-hspace.test.ts': { seconds: 400, covers: ['placement'], needs: ['htools'] },
+  'test/conformance/htools-hspace.test.ts': { seconds: 400, covers: ['placement'], needs: ['htools'], varies: true },
   'test/conformance/htools-shelltests.test.ts': { seconds: 60, covers: ['placement'], needs: ['htools'] },
   'test/conformance/rapi-client.test.ts': { seconds: 60, covers: ['api'], needs: ['htools'] },
   'test/cluster/full-disk.test.ts': { seconds: 120, covers: ['consensus'] },

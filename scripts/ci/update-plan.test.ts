@@ -27,8 +27,11 @@ test('a row gets its latest figures, but not those of a failure or without a CPU
   );
 });
 
-test('every row of the real plan can be written', () => {
+test('every row of the real plan is written, unless its work varies', () => {
   const text = readFileSync(new URL('../../test/plan.ts', import.meta.url), 'utf8');
   const record = Object.keys(plan).map((path) => result(path));
-  assert.equal(withMeasurements(text, record).match(/seconds: 7777,/g)?.length, record.length);
+  assert.equal(
+    withMeasurements(text, record).match(/seconds: 7777,/g)?.length,
+    Object.values(plan).filter(({ varies }) => !varies).length,
+  );
 });

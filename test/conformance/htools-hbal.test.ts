@@ -14,6 +14,7 @@ import { hcheck } from '../../cli/htools/hcheck.ts';
 import { hinfo } from '../../cli/htools/hinfo.ts';
 import { runHtool } from '../../cli/htools/testing/world.ts';
 import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
+import { chosen } from './htools-cases.ts';
 import {
   firstGroup,
   peerMissing,
@@ -42,19 +43,17 @@ const refused = new Set(['invalid-node.data']);
 /** Samples at which the original breaks off, because an instance's copy is in another group. */
 const breaks_off = new Set(['hbal-split-insts.data']);
 
-test('every sample: scores to the last digit printed, the same moves, the same tables', async (t) => {
+test('the samples: scores to the last digit printed, the same moves, the same tables', async (t) => {
   if (folder === null) return t.skip(samples_missing);
   if (no_peer !== false) return t.skip(no_peer);
-  let compared = 0;
-  for (const file of samples(folder)) {
-    if (refused.has(basename(file))) continue;
+  const files = samples(folder).filter((file) => !refused.has(basename(file)));
+  assert.ok(files.length >= 48, `${files.length} samples, expected at least 48`);
+  for (const file of chosen(files)) {
     await compare('hbal', ['-t', file, '-G', firstGroup(file), '-v', '-v', '-v', '-v', '-C', '-p']);
     await compare('hinfo', ['-t', file, '-v', '-v', '-v', '-p', '--print-instances']);
     await compare('hcheck', ['-t', file, '--no-capacity-checks']);
     if (!breaks_off.has(basename(file))) await compare('hcheck', ['-t', file, '--machine-readable']);
-    compared += 1;
   }
-  assert.ok(compared >= 48, `${compared} samples, expected at least 48`);
 });
 
 const requests: readonly ClusterRequest[] = [
@@ -88,7 +87,7 @@ const requests: readonly ClusterRequest[] = [
 test('generated clusters of every kind: the same moves, the same tables', async (t) => {
   if (no_peer !== false) return t.skip(no_peer);
   const scratch = scratchFolder(t);
-  for (const [at, request] of requests.entries()) {
+  for (const [at, request] of chosen(requests).entries()) {
     const file = join(scratch, `${at}.data`);
     writeFileSync(file, formatTextCluster(generateCluster(request)));
     await compare('hbal', [
@@ -112,7 +111,7 @@ test('generated clusters of every kind: the same moves, the same tables', async 
 test('small clusters of every kind, balanced to the end: no worse a score, and no more that is sent', async (t) => {
   if (no_peer !== false) return t.skip(no_peer);
   const file = join(scratchFolder(t), 'cluster.data');
-  for (const request of unbalancedRequests(6, 36)) {
+  for (const request of chosen(unbalancedRequests(6, 36))) {
     const cluster = generateCluster(request);
     writeFileSync(file, formatTextCluster(cluster));
     const args = ['-v', '-t', file];

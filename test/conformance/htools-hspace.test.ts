@@ -1,5 +1,5 @@
 /**
- * hspace beside Ganeti's: on every sample the same figures; on generated clusters counts that are equal or higher.
+ * hspace beside Ganeti's: on the samples the same figures; on generated clusters counts that are equal or higher.
  * Skipped, with the reason, where Ganeti's is not installed.
  */
 import assert from 'node:assert/strict';
@@ -10,6 +10,7 @@ import { type ClusterRequest, generateCluster } from '../../bench/placement/gene
 import { hspace } from '../../cli/htools/hspace.ts';
 import { runHtool, type Said } from '../../cli/htools/testing/world.ts';
 import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
+import { chosen } from './htools-cases.ts';
 import {
   commonHelp,
   peerMissing,
@@ -55,7 +56,7 @@ describe('hspace on the samples', { skip: no_samples }, () => {
     ['-p', '-v', '-v', '-v', '-v', '-l', '5', '--min-disk=0.1', '--max-cpu=2'],
     ['-q', '--standard-alloc=1g,512m,1', '--tiered-alloc=100g,3g,2,2', '-l', '9'],
   ];
-  for (const path of folder === null ? [] : samples(folder)) {
+  for (const path of folder === null ? [] : chosen(samples(folder))) {
     const name = basename(path);
     if (slow.has(name) || unsound.has(name)) continue;
     it(name, async () => {
@@ -154,31 +155,32 @@ const clusters: { readonly [name: string]: ClusterRequest } = {
 };
 
 describe('hspace on generated clusters', { skip: peer_missing }, () => {
-  for (const [name, request] of Object.entries(clusters)) {
-    for (const template of ['drbd', 'ext', 'plain'] as const) {
-      it(`holds as many or more: ${name}, ${template}`, async () => {
-        const file = join(scratch, 'cluster.data');
-        writeFileSync(file, formatTextCluster(generateCluster(request)));
-        const sizes = ['--standard-alloc=20g,4g,2', '--tiered-alloc=100g,16g,4'];
-        const { theirs, ours } = await both([
-          '-q',
-          '--machine-readable',
-          `--disk-template=${template}`,
-          ...sizes,
-          '-t',
-          file,
-        ]);
-        assert.equal(ours.status, theirs.status, theirs.err + ours.err);
-        const [a, b] = [keysOf(theirs.out), keysOf(ours.out)];
-        assert.deepEqual([...b.keys()].sort(), [...a.keys()].sort());
-        for (const [key, value] of a) {
-          if (!/^HTS_(CLUSTER|INI|KM_USED|SPEC|TSPEC_INI)_/.test(key)) continue;
-          assert.equal(b.get(key), value, key);
-        }
-        for (const key of ['HTS_ALLOC_INSTANCES', 'HTS_TRL_INST_CNT', 'HTS_TRL_MEM_INST']) {
-          assert.ok(Number(b.get(key)) >= Number(a.get(key)), `${key}: ${b.get(key)}, theirs ${a.get(key)}`);
-        }
-      });
-    }
+  const cases = Object.entries(clusters).flatMap(([name, request]) =>
+    ['drbd', 'ext', 'plain'].map((template) => ({ name, request, template })),
+  );
+  for (const { name, request, template } of chosen(cases)) {
+    it(`holds as many or more: ${name}, ${template}`, async () => {
+      const file = join(scratch, 'cluster.data');
+      writeFileSync(file, formatTextCluster(generateCluster(request)));
+      const sizes = ['--standard-alloc=20g,4g,2', '--tiered-alloc=100g,16g,4'];
+      const { theirs, ours } = await both([
+        '-q',
+        '--machine-readable',
+        `--disk-template=${template}`,
+        ...sizes,
+        '-t',
+        file,
+      ]);
+      assert.equal(ours.status, theirs.status, theirs.err + ours.err);
+      const [a, b] = [keysOf(theirs.out), keysOf(ours.out)];
+      assert.deepEqual([...b.keys()].sort(), [...a.keys()].sort());
+      for (const [key, value] of a) {
+        if (!/^HTS_(CLUSTER|INI|KM_USED|SPEC|TSPEC_INI)_/.test(key)) continue;
+        assert.equal(b.get(key), value, key);
+      }
+      for (const key of ['HTS_ALLOC_INSTANCES', 'HTS_TRL_INST_CNT', 'HTS_TRL_MEM_INST']) {
+        assert.ok(Number(b.get(key)) >= Number(a.get(key)), `${key}: ${b.get(key)}, theirs ${a.get(key)}`);
+      }
+    });
   }
 });
