@@ -14,6 +14,8 @@ export interface Bringing {
   readonly from: string;
   readonly to: string;
   readonly size_mib: number;
+  /** Every node must see the disk afterwards. */
+  readonly shared?: true;
 }
 
 export interface TakenDisks {
@@ -99,7 +101,7 @@ export function takeDisks(
     const to = `${dir}/${instance.name}/${disk.uuid}`;
     const how = disk.dev_type === disk_template ? 'move' : 'copy';
     const size = how === 'move' ? disk.size : Math.ceil(disk.size / extent_mib) * extent_mib;
-    bring.push({ how, from, to, size_mib: size });
+    bring.push({ how, from, to, size_mib: size, ...(isShared(disk_template) && { shared: true as const }) });
     disks.push({
       uuid: disk.uuid,
       name: disk.name ?? null,

@@ -66,9 +66,33 @@ function stepsOf(guest: WaitingGuest): readonly string[] {
   ];
 }
 
+/** File systems that are never local to one host. */
+const share_types =
+  'nfs,nfs4,cifs,smb3,ceph,fuse.ceph-fuse,fuse.glusterfs,gfs2,ocfs2,lustre,gpfs,beegfs,virtiofs';
+
+const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/'));
+
+/** A share that is not mounted leaves an empty directory, where the only copy of the disk would depend on one host. */
+function onShare({ from, to }: Bringing, commands: readonly string[]): readonly string[] {
+  const share = quoted(parentOf(parentOf(to)));
+  const same_file_system = `test "$(stat -Lc %d ${share})" = "$(stat -Lc %d ${quoted(from)})"`;
+  return [
+    `if findmnt -T ${share} -t ${share_types} >/dev/null ||`,
+    `  ${same_file_system}`,
+    'then',
+    ...commands.map((command) => `  ${command}`),
+    `else echo 'The disk was not moved. First mount the share at' ${share} >&2; false; fi`,
+  ];
+}
+
+function bringing(disk: Bringing): readonly string[] {
+  return disk.shared ? onShare(disk, transfer(disk)) : transfer(disk);
+}
+
 /** Complete or not there, and never over what is: a guest that has been started since would lose its data. */
-function bringing({ how, from, to }: Bringing): readonly string[] {
-  const directory = `mkdir -p -m 750 ${quoted(to.slice(0, to.lastIndexOf('/')))}`;
+function transfer({ how, from, to }: Bringing): readonly string[] {
+  // Without -p, because a missing storage directory may be a file system that is not mounted.
+  const directory = `test -d ${quoted(parentOf(to))} || mkdir -m 750 ${quoted(parentOf(to))}`;
   if (how === 'move') return [directory, `mv -n ${quoted(from)} ${quoted(to)}`];
   const part = quoted(`${to}.part`);
   return [

@@ -1,10 +1,11 @@
 /** The console and the import's check with a real QEMU, asked through a node that does not have the guest. */
 import assert from 'node:assert/strict';
-import { readdirSync, writeFileSync } from 'node:fs';
+import { readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { runTool } from '../../cli/lab/run-tool.ts';
 import { bootSector } from '../../src/drivers/hypervisor/kvm/host/boot-sector.ts';
-import { cli, cliOk, rowOf, waitUntil, withLab } from './support.ts';
+import { agentPid, cli, cliOk, rowOf, waitUntil, withLab } from './support.ts';
 
 test('the console resumes a paused guest, replays its output and names its screen', {
   timeout: 240_000,
@@ -47,4 +48,15 @@ test('the console resumes a paused guest, replays its output and names its scree
     String((await dryStart()).problem),
     /QEMU rejected the command line: .*-nosuch: invalid option/,
   );
+
+  await run('instance shutdown --timeout 0 vm');
+  const shared = join(lab.dir, 'shared');
+  // Only n2 gets an empty directory in place of the share.
+  const inN2 = (...argv: string[]) =>
+    runTool(['nsenter', '--mount', `--target=${agentPid(lab, 'n2')}`, ...argv]);
+  await inN2('mount', '-t', 'tmpfs', 'none', shared);
+  assert.match(String((await dryStart()).problem), /shared is not shared with n1/);
+  await inN2('umount', shared);
+  renameSync(shared, `${shared}.away`);
+  assert.match(String((await dryStart()).problem), /shared does not exist/);
 });

@@ -67,7 +67,7 @@ describe('moving in from Ganeti', { timeout: 900_000 }, () => {
     await run('instance', 'shutdown', 'theirs-file');
 
     const steps = (await run('import', 'ganeti', '--steps', '--node', home, file)).split('\n');
-    for (const line of steps.filter((each) => /^(mkdir|mv|dd) /.test(each)))
+    for (const line of steps.filter((each) => /^(test|mv|dd) /.test(each)))
       execFileSync('sh', ['-ec', line.replaceAll(fileDir(lab.dir), disks)], { stdio: 'pipe' });
     const starts = steps.filter((each) => each.startsWith('skein instance startup '));
     assert.equal(starts.length, 2, steps.join('\n'));

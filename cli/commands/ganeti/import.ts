@@ -102,7 +102,7 @@ async function refusedByQemu(
 const notStartable = (names: ReadonlySet<string>, consequence: string): CliError =>
   new CliError(
     `some instances would not start here (${some([...names])}); ${consequence}`,
-    'correct their parameters with skein instance modify -H, then run this command again',
+    'set up the directories that are named above, or correct parameters with skein instance modify -H; then run this command again',
   );
 
 function readInPlace(

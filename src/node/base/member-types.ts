@@ -1,6 +1,7 @@
 /** What a running member of a cluster offers to the APIs. It is started in member.ts. */
 
 import type { Change, StateView } from '../../config/api.ts';
+import type { Instance } from '../../config/model.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import type { ProbeReport } from '../../ops/host-problems.ts';
 import type { LiveNode } from '../../ops/types.ts';
@@ -22,6 +23,7 @@ import type { RecoverLook } from './api/api-data.ts';
 import type { CrashPoint } from './host/crash-point.ts';
 import type { Drivers } from './host/drivers.ts';
 import type { Host } from './host/host.ts';
+import type { DryStart } from './peer-calls.ts';
 import type { ChangesHandler } from './store/machine.ts';
 import type { Mesh } from './typed-mesh.ts';
 
@@ -57,6 +59,8 @@ export interface Member {
   storageWarnings(): readonly string[];
   /** Repeats this host's probes, and ends within seconds. */
   probeNow(): Promise<ProbeReport>;
+  /** Whether an instance of this node would start once its disks are here. */
+  checkArrival(instance: Instance): Promise<DryStart>;
   addressProblems(): Promise<readonly AddressProblem[]>;
   /** What holds repair back in the whole cluster, as the leader said with a read just now; '': nothing, or not known. */
   repairHeld(): string;

@@ -11,6 +11,7 @@ import { isDestroyed } from '../base/store/destroyed.ts';
 import type { JobArchive } from '../base/store/job-archive.ts';
 import { lagsOf } from '../cluster/leader/lags.ts';
 import { createPeerDirectory } from '../cluster/membership/peer-directory.ts';
+import { checkArrival } from '../local/guests/dry-start.ts';
 import { shareArchive } from '../services/api/shared-archive.ts';
 import { type MemberCore, type MemberDeps, openMember, openRaft, startCore } from './member-core.ts';
 import { type MemberParts, servePeers, startParts } from './member-parts.ts';
@@ -51,6 +52,7 @@ function viewOf(parts: MemberParts): Omit<Member, 'shutdown' | 'liveNodes' | 'ar
     ],
     addressProblems: addresses.problems,
     probeNow: node.probeNow,
+    checkArrival: (instance) => checkArrival(node.world, instance),
     repairHeld: () => duties()?.held() ?? reads.repairHeld(),
     lags: () => (duties() ? lagsOf(replica.status().commit, replica.progress()) : reads.lags()),
     readBarrier: reads.readBarrier,

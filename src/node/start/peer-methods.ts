@@ -68,7 +68,7 @@ export function serveNodeMethods({
   serveCommands({ env, mesh, driver: drivers.commands, allowed: remote_commands });
   const node = { env, state, drivers, mesh, node_uuid, boot, catchUp };
   serveConsoles(node);
-  serveDryStarts(node);
+  serveDryStarts(world, node);
   serveHashes(node);
   serveDiskReads(node);
   serveSnapshotReads(node);

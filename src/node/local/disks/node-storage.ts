@@ -54,6 +54,20 @@ async function notSharedWith(world: ActionWorld, directory: string): Promise<str
   return asked?.catch(() => undefined);
 }
 
+/** Why this node's directory for the disks of a template must not get any; null if it can, or if there is none. */
+export async function directoryProblem(world: ActionWorld, template: string): Promise<string | null> {
+  const { pool } = templateOf(template);
+  const directory = storageDirsOf(world.state, world.node_uuid).find(
+    ({ shared }) => pool === (shared ? 'shared-dir' : 'file-dir'),
+  );
+  if (directory === undefined) return null;
+  const problem = await world.measures.storage?.problemOf(directory.path);
+  if (problem) return `the ${directory.label} ${problem.text}`;
+  const peer = directory.shared ? await notSharedWith(world, directory.path) : undefined;
+  if (peer === undefined) return null;
+  return `the ${directory.label} is not shared with ${world.state.get('nodes', peer)?.name ?? peer}: mount the same share on both nodes`;
+}
+
 /** Instances of its group that run elsewhere and could not be failed over to it. */
 async function unseenInstances(world: ActionWorld, files: readonly string[]): Promise<readonly string[]> {
   const { state, node_uuid } = world;

@@ -4,7 +4,9 @@ import type { Instance } from '../../../config/model.ts';
 import { DriverError } from '../../../drivers/types.ts';
 import { type Drivers, hypervisorOf } from '../../base/host/drivers.ts';
 import type { DryStart } from '../../base/peer-calls.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
+import { directoryProblem } from '../disks/node-storage.ts';
 import { guestSpec } from './guest-spec.ts';
 
 interface Host {
@@ -25,14 +27,21 @@ export async function dryStartHere({ state, drivers }: Host, instance: Instance)
   }
 }
 
+/** For an instance whose disks have yet to be brought here, so their directory must be ready too. */
+export async function checkArrival(world: ActionWorld, instance: Instance): Promise<DryStart> {
+  const problem = await directoryProblem(world, instance.disk_template);
+  return problem === null ? await dryStartHere(world, instance) : { problem, unchecked: [] };
+}
+
 /** @param host `catchUp` waits until this node has applied the changes that the caller may just have made */
 export function serveDryStarts(
-  host: Host & { readonly mesh: Pick<Mesh, 'handle'>; readonly catchUp: () => Promise<unknown> },
+  world: ActionWorld,
+  host: { readonly mesh: Pick<Mesh, 'handle'>; readonly catchUp: () => Promise<unknown> },
 ): void {
   host.mesh.handle('instance.dry-start', async (_from, params) => {
     await host.catchUp();
-    const instance = host.state.get('instances', params.instance);
+    const instance = world.state.get('instances', params.instance);
     if (!instance) throw new Error('the instance is not in the configuration of its node yet');
-    return await dryStartHere(host, instance);
+    return await checkArrival(world, instance);
   });
 }

@@ -16,7 +16,6 @@ import { hypervisorOf } from '../../../base/host/drivers.ts';
 import type { Member } from '../../../base/member-types.ts';
 import type { ConsoleCheck, PeerResult } from '../../../base/peer-calls.ts';
 import { checkLocalConsole, localConsoleLog, openLocalConsole } from '../../../local/guests/console.ts';
-import { dryStartHere } from '../../../local/guests/dry-start.ts';
 import { consoleOf } from '../../access/console-access.ts';
 import { unknownLines } from '../../query/condition.ts';
 import { awaitLink } from '../await-link.ts';
@@ -42,12 +41,12 @@ export const instance_methods = {
       return { node, base64: answer };
     },
   }),
-  /** Whether the hypervisor on the instance's node accepts its parameters. Nothing is started. */
+  /** Whether the hypervisor on the instance's node accepts its parameters, and its storage directory is ready. Nothing is started. */
   'instance.dry-start': clusterMethod({
     params: one_instance,
     access: 'root',
     async run(member, { instance: name }) {
-      const here = (instance: Instance) => dryStartHere(member, instance);
+      const here = (instance: Instance) => member.checkArrival(instance);
       return (await askOwner(member, name, 'instance.dry-start', here)).answer;
     },
   }),
