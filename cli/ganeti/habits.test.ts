@@ -188,3 +188,21 @@ test('--readd does not take a silent node for one that is back', async () => {
   assert.deepEqual(await opsOf('node add --readd n2'), []);
   assert.match((await run('node add --readd n2')).err, /n2 is unreachable.*confirm-off n2/s);
 });
+
+test('the command for a SPICE console with TLS names the TLS port and the CA', async () => {
+  agent.handle('instance.console', () => ({ node: 'n2', kind: 'serial', message: '' }));
+  const said = async (hvparams: object) => {
+    const row = { name: 'a', network_port: 5901, hvparams: { serial_console: false, ...hvparams } };
+    serveRows(agent, { instance: [row] });
+    return (await run('instance console --show-cmd a')).out;
+  };
+  assert.match(
+    await said({ spice_bind: '2001:db8::1', spice_use_tls: true }),
+    /^remote-viewer --spice-ca-file=spice-ca.pem 'spice:\/\/\[2001:db8::1]\?tls-port=5901' +# copy spice-ca.pem .* n2 /,
+  );
+  assert.equal(await said({ spice_bind: '0.0.0.0' }), 'remote-viewer spice://n2:5901\n');
+  assert.equal(
+    await said({ vnc_bind_address: '0.0.0.0', spice_use_tls: true }),
+    'remote-viewer vnc://n2:5901\n',
+  );
+});

@@ -95,7 +95,10 @@ async function printLog(session: Session, name: string): Promise<ExitStatus> {
 async function printCommands(session: Session, name: string): Promise<ExitStatus> {
   const where = await session.call('instance.console', { instance: name, attach: false });
   const [row] = await session.query('instance', [name], false, ['name', 'hvparams', 'network_port']);
-  const { serial_console, spice_bind, vnc_bind_address } = (row?.hvparams ?? {}) as Record<string, unknown>;
+  const { serial_console, spice_bind, spice_use_tls, vnc_bind_address } = (row?.hvparams ?? {}) as Record<
+    string,
+    unknown
+  >;
   const commands =
     serial_console === false ? [] : [`skein instance console ${shellWord(String(row?.name ?? name))}`];
   const bind = String(spice_bind || vnc_bind_address || '');
