@@ -14,6 +14,7 @@ import {
 } from '../../runtime/submit.ts';
 import { prepareOwnHost } from '../cluster/shutdown.ts';
 import { type EvacuateOptions, evacuateOp, proposeEvacuation } from './node-evacuate.ts';
+import { fitStopTime } from './stop-time.ts';
 
 export type DrainOptions = Pick<EvacuateOptions, 'to' | 'allowRestart' | 'force' | 'localDisks'> &
   SubmitOptions;
@@ -93,7 +94,7 @@ export async function goDownCommand(
   if (node_name === own_name && !options.submit && !options.printJobid && !options.dryRun) {
     const priority = parsePriority(options.priority ?? 'normal');
     const status = await prepareOwnHost(session, {
-      ...limits,
+      ...(await fitStopTime(session, limits)),
       priority,
       reason: jobReason(session, options),
     });

@@ -90,7 +90,7 @@ export const ha_parameters = {
     unit: 'ms',
     default: 300_000,
     optional: true,
-    help: 'Time limit for moving instances off a host that is shutting down.',
+    help: 'Time limit for moving instances off a host that is shutting down. When systemd stops the service, at most 22 minutes of it are used.',
   },
   fix_storage_after_ms: {
     type: integer(0, day_ms),

@@ -3,10 +3,10 @@ import { test } from 'node:test';
 import { instanceAdd, now, stateWith, three_nodes } from '../../../config/testing/fixtures.ts';
 import { verifyMigrationTime } from './verify-migration-time.ts';
 
-function warning(sizes_gib: readonly number[], changes = {}, template = 'diskless'): string {
+function warning(sizes_gib: readonly number[], changes = {}, template = 'diskless', cluster = {}): string {
   const state = stateWith(
     ...three_nodes,
-    { type: 'cluster-set', time: now, changes: { enabled_hypervisors: ['fake', 'kvm'] } },
+    { type: 'cluster-set', time: now, changes: { enabled_hypervisors: ['fake', 'kvm'], ...cluster } },
     ...sizes_gib.map((gib, at) =>
       instanceAdd(`web${at}`, template, {
         ...{ hypervisor: 'kvm', nics: [], beparams: { maxmem: gib * 1024, minmem: 128 } },
@@ -28,4 +28,11 @@ test('guests that have no limit, or that a shutdown does not migrate, do not cou
   assert.equal(warning([512], { hypervisor: 'fake' }), '');
   assert.equal(warning([512], { admin_state: 'down' }), '');
   assert.equal(warning([512], {}, 'file'), '');
+});
+
+test('a larger host_shutdown_ms is advised, and counts, only as far as systemd waits', () => {
+  assert.match(warning([10]), /raise the HA parameter host_shutdown_ms$/);
+  const an_hour = { ha: { host_shutdown_ms: 3_600_000 } };
+  assert.equal(warning([40], {}, 'diskless', an_hour), '');
+  assert.match(warning([64], {}, 'diskless', an_hour), /needs 2048 s .* after 1320 s.* skein node drain/);
 });

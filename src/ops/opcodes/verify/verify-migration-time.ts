@@ -2,6 +2,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { isLocal } from '../../../config/disk-templates.ts';
+import { longest_service_moves_ms } from '../../../config/ha/planned-shutdown.ts';
 import type { Cluster, Instance } from '../../../config/model.ts';
 import { fillBeParams, fillHvParam } from '../../../config/params.ts';
 import { clusterOf } from '../common/lookup.ts';
@@ -32,7 +33,12 @@ export function verifyMigrationTime(
   const total_s = times.reduce((sum, seconds) => sum + seconds, 0);
   // No order of the moves can be faster than this.
   const needed_s = Math.ceil(Math.max(total_s / movesAtATime(cluster), ...times));
-  if (needed_s * 1000 <= host_shutdown_ms || !hasOtherHost(state, node.uuid)) return [];
-  const text = `needs ${needed_s} s to send the memory of its guests at their migration_bandwidth, but a shutdown of the host stops them after ${host_shutdown_ms / 1000} s; remove the limit with skein cluster modify -H kvm:migration_bandwidth=0 and from instances that have their own, or raise the HA parameter host_shutdown_ms`;
+  const limit_ms = Math.min(host_shutdown_ms, longest_service_moves_ms);
+  if (needed_s * 1000 <= limit_ms || !hasOtherHost(state, node.uuid)) return [];
+  const otherwise =
+    needed_s * 1000 <= longest_service_moves_ms
+      ? 'raise the HA parameter host_shutdown_ms'
+      : 'run skein node drain before each shutdown';
+  const text = `needs ${needed_s} s to send the memory of its guests at their migration_bandwidth, but a shutdown of the host stops them after ${limit_ms / 1000} s; remove the limit with skein cluster modify -H kvm:migration_bandwidth=0 and from instances that have their own, or ${otherwise}`;
   return [['WARNING', 'ENODEHV', 'node', node.name, text]];
 }

@@ -1,0 +1,52 @@
+import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { rowsHandler, runCli, startFakeAgent } from '../../testing/fake-agent.ts';
+import { unit_timeout_s } from './stop-time.ts';
+
+const agent = await startFakeAgent();
+after(() => agent.close());
+agent.handle('status', () => ({ name: 'n1' }));
+agent.handle('host.prepare-shutdown', () => ({ job: null }));
+
+const notified = join(agent.dir, 'notified');
+writeFileSync(join(agent.dir, 'systemd-notify'), `#!/bin/sh\necho "$@" >${notified}\n`, { mode: 0o755 });
+const in_unit = { NOTIFY_SOCKET: join(agent.dir, 'notify'), PATH: agent.dir };
+
+/** The limit that the agent gets, what systemd is told, and whether there is a warning. */
+async function goDown(minutes: number | null, env: Record<string, string>): Promise<readonly unknown[]> {
+  writeFileSync(notified, '');
+  agent.handle('query', (request) => {
+    if (minutes === null) throw new Error('no answer');
+    return rowsHandler({ cluster: [{ ha: { host_shutdown_ms: minutes * 60_000 } }] })(request);
+  });
+  const { status, err } = await runCli(agent.socket, ['node', 'go-down'], { env });
+  assert.equal(status, 0, err);
+  return [
+    agent.requests.at(-1)?.params['time_limit'],
+    readFileSync(notified, 'utf8').trim(),
+    /WARNING/.test(err),
+  ];
+}
+
+test('the unit has the timeout that the command assumes, and lets it ask for more', () => {
+  const unit = readFileSync(new URL('../../../scripts/skeind.service', import.meta.url), 'utf8');
+  assert.match(unit, new RegExp(`^TimeoutStopSec=${unit_timeout_s / 60}min$`, 'm'));
+  assert.match(unit, /^NotifyAccess=exec$/m);
+});
+
+test('a longer limit makes systemd wait for the moves and the shutdowns', async () => {
+  assert.deepEqual(await goDown(15, in_unit), [900, 'EXTEND_TIMEOUT_USEC=1200000000', false]);
+});
+
+test('the moves end early enough for the time that systemd gives', async () => {
+  assert.deepEqual(await goDown(60, in_unit), [1320, 'EXTEND_TIMEOUT_USEC=1620000000', true]);
+  assert.deepEqual(await goDown(15, { ...in_unit, PATH: join(agent.dir, 'none') }), [300, '', true]);
+});
+
+test('nothing changes with the default limit, with an unknown one, or outside of the unit', async () => {
+  assert.deepEqual(await goDown(5, in_unit), [undefined, '', false]);
+  assert.deepEqual(await goDown(null, in_unit), [undefined, '', false]);
+  assert.deepEqual(await goDown(60, { PATH: agent.dir }), [undefined, '', false]);
+});
