@@ -77,6 +77,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/placement/'),
       typesOf('src/config/'),
       all('cli/runtime/htools-agent.ts'),
+      all('cli/runtime/standard-streams.ts'),
       all('src/node/base/host/version.ts'),
     ],
   },

@@ -20,6 +20,7 @@ export async function repeatEvery(
   for (;;) {
     const status = await print();
     if (status !== exit_status.ok) return status;
+    terminal.endWithOutput?.();
     const interrupted = Promise.withResolvers<boolean>();
     const timer = setTimeout(() => interrupted.resolve(false), interval_s * 1000);
     const undo = terminal.onInterrupt(() => interrupted.resolve(true));

@@ -13,11 +13,6 @@ function chosen(argv: readonly string[]): { readonly name: string; readonly args
   return named === undefined ? { name: args[0] ?? '', args: args.slice(1) } : { name: named, args };
 }
 
-// A reader that has seen enough (`| head`) is no error, and must not interrupt the moves of `hbal -X`.
-process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-  if (error.code !== 'EPIPE') throw error;
-});
-
 const { name, args } = chosen(process.argv);
 if (Object.hasOwn(programs, name)) {
   // No wait at the top: this is bundled as CommonJS, which starts faster.

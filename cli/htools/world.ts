@@ -4,18 +4,15 @@ import { decodeStream } from '../../src/text/decode.ts';
 import { printable } from '../../src/text/escape.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../src/text/read-file.ts';
+import { writeErr, writeOut } from '../runtime/standard-streams.ts';
 import { Failure, type World } from './program.ts';
 
 const connect_timeout_ms = 15_000;
 const answer_timeout_ms = 60_000;
 
 export const real_world: World = {
-  out: (text) => {
-    process.stdout.write(printable(text));
-  },
-  err: (text) => {
-    process.stderr.write(printable(text));
-  },
+  out: (text) => writeOut(printable(text)),
+  err: (text) => writeErr(printable(text)),
   // `-`: the standard input.
   readFile: (path) => readTextFileSync(path === '-' ? 0 : path, input_limits.cluster_file),
   writeFile: (path, text) => {

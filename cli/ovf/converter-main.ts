@@ -1,11 +1,12 @@
 /** What bin/skein starts when it is called as `ovfconverter`. */
 
+import { writeErr, writeOut } from '../runtime/standard-streams.ts';
 import { runConverter } from './converter.ts';
 
 void runConverter(process.argv.slice(2), {
   cwd: process.cwd(),
-  out: (text) => void process.stdout.write(text),
-  err: (text) => void process.stderr.write(text),
+  out: writeOut,
+  err: writeErr,
 }).then((status) => {
   process.exitCode = status;
 });

@@ -5,12 +5,15 @@
 import type { Readable } from 'node:stream';
 import { isatty } from 'node:tty';
 import { printable } from '../../src/text/escape.ts';
+import { endWithOutput, writeErr, writeOut } from './standard-streams.ts';
 
 export interface Terminal {
   /** Writes to standard output. Strings are escaped, bytes are not: see {@link escaping}. */
   out(text: string | Uint8Array): void;
   /** Writes to standard error: notices, prompts, progress, errors. */
   err(text: string | Uint8Array): void;
+  /** A command that prints without end must call this, or it would outlive its reader. */
+  endWithOutput?(): void;
   readonly stdin: Readable & { setRawMode?: (raw: boolean) => unknown };
   readonly stdin_is_tty: boolean;
   readonly out_is_tty: boolean;
@@ -49,8 +52,9 @@ export function releaseStdin(): void {
 /** This process's own terminal. */
 export function processTerminal(): Terminal {
   return {
-    out: (text) => process.stdout.write(text),
-    err: (text) => process.stderr.write(text),
+    out: writeOut,
+    err: writeErr,
+    endWithOutput,
     // Opened when asked for: most commands read nothing, and it takes time.
     get stdin() {
       stdin_opened = true;

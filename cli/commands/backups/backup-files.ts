@@ -164,6 +164,7 @@ async function extract(
     throw usageError("a guest's file could take control of the terminal", 'pipe it into less');
   const params = { ...(await locate(session, name, id, options)), path };
   if (options.output === '-') {
+    terminal.endWithOutput?.();
     await receive(session, params, (bytes) => terminal.out(bytes));
     return exit_status.ok;
   }

@@ -106,9 +106,19 @@ async function printCommands(session: Session, name: string): Promise<ExitStatus
     const port = row.network_port;
     // A wildcard or the name of an interface says nothing to a client.
     const address = isIP(bind) !== 0 && !['0.0.0.0', '::'].includes(bind) ? bind : where.node;
-    const url = `${spice_bind ? 'spice' : 'vnc'}://${address.includes(':') ? `[${address}]` : address}:${port}`;
-    const local = /^(127\.|::1$|lo$)/.test(bind) ? `   # on ${where.node} only` : '';
-    commands.push(`remote-viewer ${shellWord(url)}${local}`);
+    const host = address.includes(':') ? `[${address}]` : address;
+    const has_tls = Boolean(spice_bind) && spice_use_tls === true;
+    const url = `${spice_bind ? 'spice' : 'vnc'}://${host}${has_tls ? '?tls-port=' : ':'}${port}`;
+    const notes = [
+      ...(/^(127\.|::1$|lo$)/.test(bind) ? [`on ${where.node} only`] : []),
+      ...(has_tls
+        ? [`copy spice-ca.pem from the data directory of ${where.node} (/var/lib/skein by default)`]
+        : []),
+    ];
+    const comment = notes.length === 0 ? '' : `   # ${notes.join('; ')}`;
+    commands.push(
+      `remote-viewer ${has_tls ? '--spice-ca-file=spice-ca.pem ' : ''}${shellWord(url)}${comment}`,
+    );
   }
   if (session.globals.json) session.printJson({ ...where, commands });
   else if (commands.length > 0) session.printLines(commands);
@@ -164,9 +174,11 @@ async function attach(session: Session, name: string, options: ConsoleOptions): 
     terminal.stdin.resume();
   }
   try {
+    // A guest that was started paused must be resumed, even if nobody reads its console.
+    const woken = Promise.resolve(result.started_paused && wake(session, name));
     const [who] = await Promise.all([
       Promise.race([done.promise, relay()]),
-      result.started_paused && wake(session, name),
+      woken.then(() => terminal.endWithOutput?.()),
     ]);
     if (typing && terminal.stdin_is_tty)
       terminal.err(`\r\n${who === 'guest' ? 'The guest closed the console' : 'Disconnected'}.\r\n`);

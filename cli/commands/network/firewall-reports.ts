@@ -51,6 +51,7 @@ async function followLog(
   const duration_ms = duration === undefined ? Infinity : 1000 * parseDuration(duration, '--duration');
   let page = await session.call('firewall.log', { instance });
   if (!page.watching) throw new CliError(page.warnings.join('; '), `skein instance info ${instance}`);
+  terminal.endWithOutput?.();
   const end_ms = performance.now() + duration_ms;
   for (let previous: typeof page | undefined; ; ) {
     if (page.watching && !previous?.watching)

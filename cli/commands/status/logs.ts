@@ -29,6 +29,7 @@ async function showLog(session: Session, given: string | undefined, options: Log
       : session.call('node.log', request));
     for (const line of page.lines) session.print(session.globals.json ? line : formatLogLine(line));
     if (!options.follow) return;
+    session.terminal.endWithOutput?.();
     request = { ...request, cursor: page.cursor };
     if (page.lines.length === 0) await sleep(poll_interval_ms);
   }
