@@ -1,19 +1,15 @@
 /** The manual may show only commands, options, files and links that exist. */
 import assert from 'node:assert/strict';
-import { existsSync, globSync, readFileSync } from 'node:fs';
+import { existsSync, globSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { allPrograms } from '../../cli/command-line.ts';
 import { commandTree } from '../../cli/completion/command-tree.ts';
-import { shellWords } from '../../cli/runtime/examples.ts';
 import { processTerminal } from '../../cli/runtime/terminal.ts';
 import { wholeProgram } from './commands.ts';
+import { blockCommands, inlineCommands, read, root, withoutBlocks } from './examples.ts';
 
-const root = join(import.meta.dirname, '../..');
-const read = (path: string) => readFileSync(join(root, path), 'utf8');
 const pages = globSync(['*.md', 'docs/**/*.md'], { cwd: root });
-const fenced = /^ *```(\w*)\n([\s\S]*?)^ *```/gm;
-const withoutBlocks = (page: string) => read(page).replace(fenced, '');
 
 /** As GitHub names them. */
 const anchorsOf = (page: string) =>
@@ -32,19 +28,11 @@ function linksOf(page: string) {
   }));
 }
 
-/** Each `skein` and `gnt-*` command in a page's shell blocks and code spans, as words. */
-function commandsOf(page: string) {
-  const blocks = [...read(page).matchAll(fenced)].filter(([, language]) => language === 'sh');
-  const spans = [...withoutBlocks(page).matchAll(/`([^`]+)`/g)].map(([, span]) => span!.replace(/\s+/g, ' '));
-  const lines = [...blocks.flatMap(([, , body]) => body!.replaceAll('\\\n', ' ').split('\n')), ...spans];
-  return lines.flatMap((line) =>
-    [...line.matchAll(/(?:^\s*|^\w+# |npx |\$\(|&& |; )((?:skein|gnt-[a-z]+) [^)]*)/g)].map(([, command]) => {
-      const words = shellWords(command!);
-      const end = words.findIndex((word) => /^([#|>&;]|--$)/.test(word));
-      return end < 0 ? words : words.slice(0, end);
-    }),
-  );
-}
+/** Each `skein` and `gnt-*` command in a page's shell blocks and code spans. */
+const commandsOf = (page: string) =>
+  [...blockCommands(page), ...inlineCommands(page)]
+    .filter(([program]) => /^(skein$|gnt-)/.test(program!))
+    .map((words) => (words.includes('--') ? words.slice(0, words.indexOf('--')) : words));
 
 test('every link leads to an existing page and heading', () => {
   const broken = pages.flatMap((page) =>
