@@ -36,11 +36,18 @@ const usable_cores = 1.8;
 /** An average hides the peaks of a file that mostly waits. With this minimum, at most three files run at once. */
 const least_cores = 0.5;
 
+function loadOf(file: TestFile): number {
+  if (file.alone) return usable_cores;
+  const cores = coresOf(file);
+  // Two files that each fit on one core run together in every ordinary run too.
+  const most = cores <= 1 && !file.heavy ? usable_cores / 2 : usable_cores;
+  return Math.min(most, Math.max(least_cores, cores));
+}
+
 /** A full run fills the processors. */
 export const by_load: Overlap = {
   capacity: usable_cores,
-  weightOf: (file) =>
-    file.alone ? usable_cores : Math.min(usable_cores, Math.max(least_cores, coresOf(file))),
+  weightOf: loadOf,
   overtakes: true,
   installs_first: true,
 };

@@ -107,8 +107,13 @@ test('at most three idle files run at once, and one that uses both cores still r
   assert.deepEqual(await startsByLoad(queue), ['a at 0', 'b at 0', 'c at 0', 'd at 10', 'busy at 20']);
 });
 
+test('two files that each fit on one core run together, unless one is heavy', async () => {
+  const queue = [loaded('heavy', 10, 1, { heavy: true }), loaded('a', 10, 1), loaded('b', 10, 1)];
+  assert.deepEqual(await startsByLoad(queue), ['heavy at 0', 'a at 10', 'b at 10']);
+});
+
 test('nothing overtakes a file that has failed before', async () => {
-  const failed = [loaded('a', 10, 1), loaded('b', 10, 1)].map(
+  const failed = [loaded('a', 10, 1.2), loaded('b', 10, 1.2)].map(
     (each): Choice => ({ ...each, part: 'failed before' }),
   );
   assert.deepEqual(await startsByLoad([...failed, loaded('c', 10, 0.5)]), ['a at 0', 'b at 10', 'c at 10']);
