@@ -7,7 +7,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { plan } from '../test/plan.ts';
 import { checkBoundaries, type Violation } from './boundaries.ts';
-import { planProblems } from './ci/check-plan.ts';
+import { lengthProblems, planProblems, scheduledMinutes } from './ci/check-plan.ts';
 import { checkTemplateNames } from './template-names.ts';
 
 const root = join(import.meta.dirname, '..');
@@ -42,10 +42,14 @@ function boundaries(): boolean {
   return violations.length === 0;
 }
 
-function testPlan(): boolean {
+async function testPlan(): Promise<boolean> {
   const files = source_folders.flatMap(typescriptFiles).filter((file) => file.endsWith('.test.ts'));
-  const problems = planProblems(plan, files);
+  const minutes = await scheduledMinutes(plan);
+  const problems = [...planProblems(plan, files), ...lengthProblems(minutes)];
   for (const problem of problems) console.error(problem);
+  const rows = Object.values(plan);
+  const measured = rows.filter((row) => row.cpu_seconds !== undefined).length;
+  console.log(`Test plan: ${minutes} scheduled minutes, ${measured} of ${rows.length} files measured.`);
   return problems.length === 0;
 }
 
@@ -69,7 +73,7 @@ const outcomes: readonly (readonly [string, boolean])[] = [
   ['types', tool('types', 'tsc', ['-p', '.'])],
   ['types of the web interface', tool('types of the web interface', 'tsc', ['-p', 'ui'])],
   ['boundaries', boundaries()],
-  ['test plan', testPlan()],
+  ['test plan', await testPlan()],
   ['reference', tool('reference', 'node', ['scripts/docs/generate.ts', '--check'])],
 ];
 const failed = outcomes.filter(([, ok]) => !ok).map(([title]) => title);

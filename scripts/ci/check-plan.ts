@@ -2,6 +2,11 @@
 import type { Row } from '../../test/plan.ts';
 import { suiteOf } from '../suites.ts';
 import { setupSeconds, share_s, testFiles } from './choose.ts';
+import { remainingQueue } from './full-run.ts';
+import { by_load } from './overlap.ts';
+import { imaginedMachine, runQueue } from './schedule.ts';
+
+const longest_plan_minutes = 360;
 
 /** @param paths every test file of the project */
 export function planProblems(
@@ -24,4 +29,19 @@ export function planProblems(
       );
   }
   return problems;
+}
+
+/** How long a full run would take for the plan's files and their packages, without the quick suite. */
+export async function scheduledMinutes(plan: Readonly<Record<string, Row>>): Promise<number> {
+  const machine = imaginedMachine(0, 1, () => undefined);
+  await runQueue(remainingQueue(testFiles(plan), [], undefined), machine, Number.POSITIVE_INFINITY, by_load);
+  return Math.ceil(machine.now() / 60);
+}
+
+export function lengthProblems(minutes: number): readonly string[] {
+  if (minutes <= longest_plan_minutes) return [];
+  return [
+    `The files of test/plan.ts take ${minutes} minutes, but at most ${longest_plan_minutes} are allowed. ` +
+      'Shorten, measure or remove tests. Those that are alone or heavy cost the most.',
+  ];
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan, type Row, type TestFile } from '../../test/plan.ts';
-import { planProblems } from './check-plan.ts';
+import { lengthProblems, planProblems, scheduledMinutes } from './check-plan.ts';
 import {
   type Change,
   costOf,
@@ -110,4 +110,11 @@ test('the check refuses a file without a row or a suite, and a row that is stale
   const long = { ...row, seconds: share_s + 1 };
   assert.match(planProblems({ [known]: long }, [known]).join(), /exceeds a share/);
   assert.deepEqual(planProblems({ [known]: { ...long, release_only: 'it is long' } }, [known]), []);
+});
+
+test('the check refuses a plan of more than 360 scheduled minutes', async () => {
+  const light: Row = { seconds: 360 * 60, cpu_seconds: 60, covers: [] };
+  assert.deepEqual(lengthProblems(await scheduledMinutes({ a: light, b: light })), []);
+  const alone: Row = { seconds: 1, covers: [], alone: true };
+  assert.match(lengthProblems(await scheduledMinutes({ a: light, b: alone })).join(), /take 361 minutes/);
 });
