@@ -48,10 +48,15 @@ test('the CPU time of a file includes its daemons, and not the file beside it', 
   // The shell ends at once, so no process of the test is the daemon's parent. Its output stays open until it has ended.
   const daemon = `import { execFileSync } from 'node:child_process';
     execFileSync('sh', ['-c', 'setsid "$0" -e "$1" &', process.execPath, '${burn}']);`;
-  const [busy, idle] = await Promise.all([
-    outcomeOf(t, daemon),
-    outcomeOf(t, 'await new Promise((resolve) => setTimeout(resolve, 3_000));'),
-  ]);
+  // The idle file outlasts the busy one, so a count of the whole machine would give it more.
+  const dir = mkdtempSync(join(tmpdir(), 'skein-run-file-'));
+  const waiting = outcomeOf(
+    t,
+    `import { existsSync } from 'node:fs';
+    while (existsSync('${dir}')) await new Promise((resolve) => setTimeout(resolve, 200));`,
+  );
+  const busy = await outcomeOf(t, daemon).finally(() => rmSync(dir, { recursive: true }));
+  const idle = await waiting;
   assert.ok(busy.cpu_seconds! >= 3, `${busy.cpu_seconds} s with the daemon`);
   assert.ok(idle.cpu_seconds! < busy.cpu_seconds! - 1, `${idle.cpu_seconds} s beside ${busy.cpu_seconds} s`);
 });
