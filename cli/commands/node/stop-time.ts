@@ -1,7 +1,7 @@
 /** When systemd stops the service, it kills the guests after a timeout. The shutdown of a host must end before that. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { longest_service_moves_ms } from '../../../src/config/ha/planned-shutdown.ts';
+import { longest_service_moves_ms } from '../../../src/config/ha/ha-parameters.ts';
 import type { Session } from '../../runtime/session.ts';
 
 /** `TimeoutStopSec` in scripts/skeind.service. */

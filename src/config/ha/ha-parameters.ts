@@ -128,3 +128,9 @@ export const ha_parameter_list = Object.entries<HaParameter>(ha_parameters) as r
   keyof Table,
   HaParameter,
 ])[];
+
+/**
+ * The longest time for moving guests while systemd stops the service. It forces a reboot or a poweroff after 30 minutes,
+ * and the remaining guests and the host's other services must have stopped by then.
+ */
+export const longest_service_moves_ms = 22 * 60_000;

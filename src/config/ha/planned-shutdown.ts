@@ -48,9 +48,3 @@ export function secondaryLeaves(state: Reader, secondary: string): boolean {
     state.get('meta', meta_key)?.shutdown_disarm !== undefined
   );
 }
-
-/**
- * The longest time for moving guests while systemd stops the service. It forces a reboot or a poweroff after 30 minutes,
- * and the remaining guests and the host's other services must have stopped by then.
- */
-export const longest_service_moves_ms = 22 * 60_000;

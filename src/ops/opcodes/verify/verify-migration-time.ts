@@ -2,7 +2,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { isLocal } from '../../../config/disk-templates.ts';
-import { longest_service_moves_ms } from '../../../config/ha/planned-shutdown.ts';
+import { longest_service_moves_ms } from '../../../config/ha/ha-parameters.ts';
 import type { Cluster, Instance } from '../../../config/model.ts';
 import { fillBeParams, fillHvParam } from '../../../config/params.ts';
 import { clusterOf } from '../common/lookup.ts';
