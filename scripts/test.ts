@@ -14,6 +14,7 @@ import { spec } from 'node:test/reporters';
 import { fileURLToPath } from 'node:url';
 import { format, parseArgs } from 'node:util';
 import { isExpectedSkip } from '../test/expected-skips.ts';
+import { useChosenQemu } from '../test/hosts/qemu10.ts';
 import { installPackages, missingPackages } from './packages.ts';
 import { filesOf, suites } from './suites.ts';
 
@@ -117,6 +118,7 @@ for (const name of names) {
   }
 }
 preparePackages();
+useChosenQemu();
 process.env.SKEIN_TEST_SEED ??= String(seedOfCommit());
 process.stdout.write(`SKEIN_TEST_SEED=${process.env.SKEIN_TEST_SEED}\n`);
 const total: Counts = { pass: 0, fail: 0, skipped: 0 };

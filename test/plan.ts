@@ -224,6 +224,8 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/guests.test.ts': { seconds: 240, covers: [], fixed: true },
   'test/cluster/failover.test.ts': { seconds: 200, covers: [], fixed: true },
   'test/cluster/upgrade-from-release.test.ts': { seconds: 130, covers: [], fixed: true },
+  'test/cluster/mirror-lost-caches-short.test.ts': { seconds: 50, covers: [], needs: ['fuse', 'qemu10'], fixed: true },
+  'test/volatile-disk/fua.test.ts': { seconds: 20, covers: [], needs: ['fuse', 'qemu10'], fixed: true },
   'test/simulator/swarm.test.ts': { seconds: 75, covers: [], alone: true, fixed: true },
 
   // The other walks.
@@ -340,6 +342,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/mirror-dead-primary.test.ts': { seconds: 70, covers: ['mirror', 'disks'] },
   'test/cluster/workstation.test.ts': { seconds: 110, covers: ['api'] },
   'test/cluster/mirror-lost-caches.test.ts': { seconds: 240, covers: ['mirror'], needs: ['fuse'] },
+  'test/cluster/mirror-lost-caches-qemu10.test.ts': { seconds: 240, covers: ['mirror'], needs: ['fuse', 'qemu10'] },
   'test/cluster/mirror-lost-caches-upgrade.test.ts': { seconds: 240, covers: ['mirror'], needs: ['fuse'] },
   'test/cluster/mirror-migration.test.ts': { seconds: 120, covers: ['mirror', 'moves'] },
   'test/volatile-disk/volatile-disk.test.ts': { seconds: 15, covers: [], needs: ['fuse'] },
@@ -362,6 +365,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/killed-guests.test.ts': { seconds: 70, covers: ['instances', 'networks'] },
   'test/cluster/upgrade-from-level-3.test.ts': { seconds: 130, covers: ['upgrades'] },
   'test/cluster/upgrade-from-level-4.test.ts': { seconds: 130, covers: ['upgrades'] },
+  'test/cluster/upgrade-qemu10.test.ts': { seconds: 200, covers: ['mirror', 'upgrades'], needs: ['qemu10'] },
   'test/cluster/upgrade.test.ts': { seconds: 40, covers: ['upgrades'] },
   'test/cluster/upgrade-during-repair.test.ts': { seconds: 130, covers: ['upgrades'] },
   'test/cluster/upgrade-from-first-release.test.ts': { seconds: 130, covers: ['upgrades'] },

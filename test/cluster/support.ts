@@ -30,7 +30,11 @@ import type { Job, OpInput } from '../../src/config/model.ts';
 import type { AgentStatus } from '../../src/node/base/api/api-data.ts';
 import { ApiCallError, connectApi } from '../../src/node/services/api/api-client.ts';
 import type { ApiMethods, QueryKind } from '../../src/node/services/api/api-types.ts';
+import { useChosenQemu } from '../hosts/qemu10.ts';
 import { installed } from './installation.ts';
+
+// The programs of test/long, and files that Node runs directly, do not pass through scripts/test.ts.
+useChosenQemu();
 
 /** Enough for anything that should take seconds, on a machine ten times slower. */
 export const patience_ms = 60_000;

@@ -15,7 +15,6 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
-import type { CleanUp } from '../cluster/support.ts';
 
 const programs = ['qemu-system-x86_64', 'qemu-storage-daemon', 'qemu-img', 'qemu-nbd'];
 /** A sandboxed guest can run only programs in the system's directories. */
@@ -112,7 +111,7 @@ export function useChosenQemu(): void {
 }
 
 /** A directory for scripts that stand in for QEMU, which a sandboxed guest can reach. */
-export function programDirectory(t: CleanUp): string {
+export function programDirectory(t: { after(clean: () => Promise<void>): void }): string {
   const dir = mkdtempSync('/opt/qemu-versions-');
   t.after(async () => rmSync(dir, { recursive: true }));
   chmodSync(dir, 0o755);

@@ -14,6 +14,7 @@ import { findProgram } from '../../../src/drivers/process/program-path.ts';
 import { shellWord } from '../../../src/text/escape.ts';
 import { installed } from '../../cluster/installation.ts';
 import { type CleanUp, type CliResult, waitUntil } from '../../cluster/support.ts';
+import { qemuPathPrefix } from '../qemu10.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
 const command_timeout_ms = 300_000;
@@ -74,7 +75,7 @@ interface BootOptions {
 function initScript(dir: string, n: number, program: string, options: BootOptions): string {
   const { agent = ['--listen', `10.99.0.${n}:1820`, '--rapi-listen', 'none'] } = options;
   return `#!/bin/sh -e
-export PATH=${root}/node_modules/.bin:/usr/sbin:/usr/bin HOME=/root SKEIN_WATCHDOG=none SKEIN_ALLOW_EMULATION=yes
+export PATH=${qemuPathPrefix()}${root}/node_modules/.bin:/usr/sbin:/usr/bin HOME=/root SKEIN_WATCHDOG=none SKEIN_ALLOW_EMULATION=yes
 cd ${shellWord(dir)}
 mount -t proc proc /proc
 insmod /usr/lib/uml/modules/$(uname -r)/kernel/fs/overlayfs/overlay.ko
