@@ -37,6 +37,11 @@ export const expected_skips: readonly ExpectedSkip[] = [
     why: 'The machine may have a file system of its own for temporary files.',
   },
   {
+    path: 'src/drivers/testing/in-namespace.ts',
+    message: 'the bridges of this kernel do not filter VLANs',
+    why: 'A kernel may be built without that. The test is in src/drivers/network/bridged.test.ts.',
+  },
+  {
     path: 'src/keeper/freezer.test.ts',
     message: 'needs root and a version 2 cgroup hierarchy',
     why: 'The machine may have only version 1, which another test of this file covers.',

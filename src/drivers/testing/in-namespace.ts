@@ -29,7 +29,7 @@ export async function inNamespaces(
 ): Promise<void> {
   if (process.env[marker] === '1') return body();
   const skip = await missingForNamespaces(...programs);
-  test('in a network namespace of its own', { skip }, async () => {
+  test('in a network namespace of its own', { skip }, async (t) => {
     const env: NodeJS.ProcessEnv = { ...process.env, [marker]: '1' };
     // Without this the inner run would speak the outer runner's binary protocol instead of printing.
     delete env['NODE_TEST_CONTEXT'];
@@ -50,5 +50,8 @@ export async function inNamespaces(
     clearTimeout(timer);
     assert.equal(code, 0, output);
     assert.match(output, /pass [1-9]/, 'at least one test ran inside');
+    // The outer run would otherwise count a test that was skipped inside as passed.
+    for (const [, title, reason] of output.matchAll(/^ *﹣ (.*?) \([\d.]+ms\) # (.*)$/gm))
+      await t.test(title, { skip: reason ?? true });
   });
 }
