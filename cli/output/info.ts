@@ -1,5 +1,6 @@
 /** The info command of every resource: each row in full. */
 import type { QueryKind } from '../../src/node/services/api/api-types.ts';
+import { resourceCommand } from '../../src/text/terms.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
 import { dumpLines } from './dump.ts';
@@ -34,14 +35,14 @@ export async function printInfo(
   between: readonly string[] = [''],
 ): Promise<void> {
   if (names.length === 0 && !all) {
-    throw usageError(`no ${resource} was given`, `skein ${resource} info NAME, or --all`);
+    throw usageError(`no ${resource} was given`, `${resourceCommand(resource)} info NAME, or --all`);
   }
   const rows = await session.query(resource, names, stale);
   const known = new Set(rows.flatMap((row) => [String(row.name), String(row.uuid), String(row.id)]));
   const missing = names.find((name) => !known.has(name));
   // A short name that the agent resolved is no missing one: then there are as many rows as names.
   if (missing !== undefined && rows.length < names.length) {
-    throw new CliError(`there is no ${resource} "${missing}"`, `skein ${resource} list`);
+    throw new CliError(`there is no ${resource} "${missing}"`, `${resourceCommand(resource)} list`);
   }
   if (session.globals.json) {
     session.printJson(rows);

@@ -3,6 +3,7 @@
  */
 import type { Command } from 'commander';
 import type { FieldDefinition, FieldKind, QueryKind } from '../../src/node/services/api/api-types.ts';
+import { resourceCommand } from '../../src/text/terms.ts';
 import type { SizeUnit } from '../options/sizes.ts';
 import { addExamples } from '../runtime/examples.ts';
 import { type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
@@ -71,9 +72,8 @@ function filterOf(args: readonly string[], forced: boolean): string | null {
 function reportUnknown(session: Session, what: QueryKind, fields: readonly FieldDefinition[]): ExitStatus {
   const unknown = fields.filter(({ kind }) => kind === 'unknown').map(({ name }) => `"${name}"`);
   if (unknown.length === 0) return exit_status.ok;
-  session.terminal.err(
-    `skein: unknown ${what} field: ${unknown.join(', ')}\nTry: skein ${what === 'export' ? 'backup' : what} list-fields\n`,
-  );
+  const next = what === 'lock' ? 'gnt-debug locks' : `${resourceCommand(what)} list-fields`;
+  session.terminal.err(`skein: unknown ${what} field: ${unknown.join(', ')}\nTry: ${next}\n`);
   return exit_status.unknown_field;
 }
 

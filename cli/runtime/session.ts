@@ -10,6 +10,7 @@ import {
 } from '../../src/node/services/api/api-client.ts';
 import type { ApiMethods, QueryKind } from '../../src/node/services/api/api-types.ts';
 import type { Trouble } from '../../src/text/runbooks.ts';
+import { resourceCommand } from '../../src/text/terms.ts';
 import type { Row } from '../output/fields.ts';
 import { chooseRemote, type RemoteChoice } from '../remote/choose.ts';
 import type { RemoteConnection } from '../remote/connection.ts';
@@ -186,7 +187,7 @@ export class Session {
     const rows = await this.query(resource, [name], stale);
     const row = rows[0];
     if (row) return row;
-    throw new CliError(`there is no ${resource} "${name}"`, `skein ${resource} list`);
+    throw new CliError(`there is no ${resource} "${name}"`, `${resourceCommand(resource)} list`);
   }
 
   print(text: string): void {

@@ -24,6 +24,16 @@ const evidence_kinds: Readonly<Record<string, string>> = {
   horizon: 'failover timeout',
 };
 
+const resource_commands: Readonly<Record<string, string>> = {
+  export: 'backup',
+  extstorage: 'storage',
+  schedule: 'backup schedule',
+};
+
+/** For a resource of queries: the command that has its `list` and `info`, such as `skein backup schedule`. */
+export const resourceCommand = (resource: string): string =>
+  `skein ${resource_commands[resource] ?? resource}`;
+
 /** For a node's health, or for one word of its field `condition`. */
 export const conditionTerm = (name: string): string => conditions[name] ?? name;
 

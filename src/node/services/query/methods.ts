@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Present } from '../../../ganeti/trial.ts';
+import { resourceCommand } from '../../../text/terms.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
 import { inspectsCluster, needs, readsCluster } from '../../base/api/bearer.ts';
 import { clusterMethod, no_params } from '../../base/api/method.ts';
@@ -46,9 +47,10 @@ const cells_schema = z.object({
 
 /** The query's own errors, as clients are told of them. */
 function failure(error: unknown, what: QueryKind): unknown {
+  const command = resourceCommand(what);
   if (error instanceof QueryError)
-    return new ApiFailure('invalid', error.message, `skein ${what} list-fields to list the available fields`);
-  if (error instanceof UnknownNames) return new ApiFailure('not-found', error.message, `skein ${what} list`);
+    return new ApiFailure('invalid', error.message, `${command} list-fields to list the available fields`);
+  if (error instanceof UnknownNames) return new ApiFailure('not-found', error.message, `${command} list`);
   return error;
 }
 
