@@ -116,6 +116,7 @@ async function logs(session: Session, name: string, options: LogOptions): Promis
 }
 
 async function follow(session: Session, path: string): Promise<void> {
+  session.terminal.endWithOutput?.();
   const state = { ended: false };
   const undo = session.terminal.onInterrupt(() => {
     state.ended = true;
