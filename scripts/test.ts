@@ -71,7 +71,7 @@ async function runSuite(name: string, only: readonly string[], no_skips: boolean
   });
   const durations: { readonly file: string; readonly seconds: number }[] = [];
   const skips = { expected: 0, unexpected: 0 };
-  events.on('test:pass', ({ name: title, file = '', skip }) => {
+  events.on('test:pass', ({ name: title, file: declared_in = '', entryFile: file = declared_in, skip }) => {
     // The summary does not count skipped suites.
     if (!no_skips || !skip) return;
     if (isExpectedSkip(relative('.', file), skip)) {

@@ -37,9 +37,9 @@ export const expected_skips: readonly ExpectedSkip[] = [
     why: 'The machine may have a file system of its own for temporary files.',
   },
   {
-    path: 'src/drivers/testing/in-namespace.ts',
+    path: 'src/drivers/network/bridged.test.ts',
     message: 'the bridges of this kernel do not filter VLANs',
-    why: 'A kernel may be built without that. The test is in src/drivers/network/bridged.test.ts.',
+    why: 'A kernel may be built without that.',
   },
   {
     path: 'src/keeper/freezer.test.ts',
