@@ -170,6 +170,24 @@ for (const suite of ['bookworm', 'trixie'])
       await host.sh('skein instance shutdown --timeout 0 web1');
     });
 
+    test('with a large host_shutdown_ms, systemd waits longer than the timeout of the unit', async () => {
+      const drop_in = '/run/systemd/system/skeind.service.d';
+      // The guest ignores the power button, so the stop takes twice as long as this timeout.
+      const lines = [
+        '[Service]',
+        'TimeoutStopSec=10s',
+        'ExecStop=',
+        'ExecStop=/usr/bin/skein node go-down --shutdown-timeout 20s',
+      ];
+      await host.sh(`mkdir ${drop_in}; printf '%s\\n' '${lines.join("' '")}' >${drop_in}/short.conf`);
+      await host.sh('skein cluster modify --ha host_shutdown_ms=30m; skein instance start web1');
+      await guestRuns();
+      await host.sh('systemctl daemon-reload; systemctl stop skeind');
+      assert.equal(await unit('Result'), 'success');
+      await host.sh(`rm -r ${drop_in}; systemctl daemon-reload; systemctl start skeind`);
+      await until('the guest to stop', () => host.sh('skein instance shutdown --timeout 0 web1'));
+    });
+
     test('removing stops everything and keeps the data, which a new installation uses', async () => {
       await host.sh('apt-get remove --yes skein');
       assert.equal(await pids('^/usr/.*lib/skein'), '');
