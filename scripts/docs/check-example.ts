@@ -150,7 +150,8 @@ async function checkHtool(name: string, argv: Words): Promise<void> {
     ...{ readFile: refuse, writeFile: refuse, get: refuse, openAgent: refuse, onSignal: refuse },
     ...{ out: () => undefined, err: (text: string) => errors.push(text), now_ms: () => 0 },
   };
-  if ((await htools[name]!(argv, world).catch(() => 0)) === exit_status.usage) throw new Error(errors.join(''));
+  if ((await htools[name]!(argv, world).catch(() => 0)) === exit_status.usage)
+    throw new Error(errors.join(''));
 }
 
 async function check(words: Words, is_whole: boolean, agent: FakeAgent): Promise<unknown> {

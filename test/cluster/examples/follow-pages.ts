@@ -1,0 +1,91 @@
+/**
+ * Follows pages of the manual, each in a lab of its own that has a real cluster's defaults. Every command of a page's
+ * shell blocks must succeed, in the page's order, unless a rule of rules.ts excludes it.
+ */
+import assert from 'node:assert/strict';
+import { basename } from 'node:path';
+import type { TestContext } from 'node:test';
+import { labPowerOn } from '../../../cli/lab/faults.ts';
+import { loadState } from '../../../cli/lab/record.ts';
+import { blockCommands, read, type Words } from '../../../scripts/docs/examples.ts';
+import { type CliResult, type Lab, patience_ms, rows, sleep, submit, submitAndWait } from '../support.ts';
+import { createMissing, readersLab, type } from './reader.ts';
+import { inLab, needsQemu, whyExcluded } from './rules.ts';
+
+/** By the name of a page: what it assumes, beyond the existence of the objects that it names. */
+export type Situations = Readonly<Record<string, (lab: Lab) => Promise<void>>>;
+
+/** A page numbers its jobs and backups as it likes, so the lab's latest take their place. */
+async function withLatestIds(lab: Lab, args: Words): Promise<Words> {
+  if (args[0] === 'job' && /^\d+$/.test(args.at(-1)!)) {
+    const duration = args[1] === 'cancel' ? 300 : 0;
+    return args.with(-1, String(await submit(lab, 'n1', [{ ops: [{ OP_ID: 'OP_TEST_DELAY', duration }] }])));
+  }
+  const at = args.findIndex((word) => /^\d{8}T\d{6}Z-/.test(word));
+  if (at < 0) return args;
+  const { backups } = await lab.node('n1').call('backup.list', { instance: args[at - 1]! });
+  return args.with(at, backups.at(-1)!.id);
+}
+
+/** A page ends with this check when its reader has switched the hosts on again, and has waited for the resyncs. */
+async function verifyWhenSettled(lab: Lab): Promise<CliResult> {
+  for (const { name } of await rows(lab, 'n1', 'node'))
+    if (loadState(lab.node(String(name))).power === 'off') await labPowerOn(lab, String(name));
+  const deadline = Date.now() + 3 * patience_ms;
+  for (;;) {
+    const result = await type(lab, ['cluster', 'verify']);
+    if (result.code === 0 || Date.now() > deadline) return result;
+    await sleep(3_000);
+  }
+}
+
+const most_missing_objects = 4;
+
+async function follow(lab: Lab, example: Words): Promise<CliResult> {
+  const args = await withLatestIds(lab, inLab(lab, example));
+  if (args.join(' ') === 'cluster verify') return verifyWhenSettled(lab);
+  // Its page says that the replicas must be in sync first.
+  if (args[1] === 'verify-disks')
+    await submitAndWait(lab, 'n1', { OP_ID: 'OP_INSTANCE_AWAIT_SYNC', instance_name: args[2] });
+  for (let created = 0; ; created++) {
+    const result = await type(lab, args);
+    if (result.code === 0 || created === most_missing_objects || !(await createMissing(lab, result.stderr)))
+      return result;
+  }
+}
+
+/** Whether the page tells its reader to expect this error, by quoting it. */
+const isAnnounced = (page: string, { stderr }: CliResult): boolean =>
+  [...read(page).matchAll(/its error [^`]*`([^`]+)`/g)].some(([, quoted]) => stderr.includes(quoted!));
+
+/** Runs a subtest for each page that has something to run, and reports how many commands each rule excludes. */
+export async function followPages(
+  t: TestContext,
+  pages: readonly string[],
+  situations: Situations,
+): Promise<void> {
+  const fates = pages.flatMap((page) =>
+    blockCommands(page).map((words) => whyExcluded(page, words) ?? 'run'),
+  );
+  for (const [fate, all] of Map.groupBy(fates, String)) t.diagnostic(`${all.length}: ${fate}`);
+  const subtests = pages.map((page) => {
+    const examples = blockCommands(page).filter((words) => whyExcluded(page, words) === undefined);
+    if (examples.length === 0) return null;
+    return t.test(page, async (own) => {
+      const hosts = examples.join(' ').match(/(?<=\bhost)\d/g) ?? [];
+      const lab = await readersLab(own, {
+        nodes: Math.max(3, ...hosts.map(Number)),
+        hypervisor: examples.some(needsQemu) ? 'kvm' : 'fake',
+      });
+      await situations[basename(page)]?.(lab);
+      for (const example of examples) {
+        const result = await follow(lab, example);
+        assert.ok(
+          result.code === 0 || isAnnounced(page, result),
+          `${example.join(' ')} exited with ${result.code}:\n${result.stderr}${result.stdout}`,
+        );
+      }
+    });
+  });
+  await Promise.all(subtests);
+}

@@ -1,0 +1,22 @@
+/** The examples of the README and the guides work under a real cluster's defaults. */
+import { test } from 'node:test';
+import { guides } from '../../../scripts/docs/examples.ts';
+import { followPages, type Situations } from './follow-pages.ts';
+import { addInstance, addNetwork, prepare, require_login, skip, standInForDebian } from './reader.ts';
+
+const situations: Situations = {
+  'storage.md': (lab) => prepare(lab, ...['web1', 'web2'].map((name) => addInstance(name, '-t file -n n1'))),
+  'security-groups.md': (lab) => prepare(lab, addInstance('db1', '-t sharedfile')),
+  'projects.md': (lab) =>
+    prepare(lab, require_login, ...addNetwork('blog-net'), 'project add blog --networks blog-net'),
+};
+
+standInForDebian();
+
+test('the guides work as they are written', { skip, concurrency: 3 }, (t) =>
+  followPages(
+    t,
+    guides.filter((page) => !page.includes('/runbooks/')),
+    situations,
+  ),
+);
