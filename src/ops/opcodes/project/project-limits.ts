@@ -40,7 +40,9 @@ export function nicInProject(
   const project = asOpError(() => needProject(state, name));
   const network = request.network ?? project.networks[0];
   if (network === undefined)
-    throw wrongInput(`project ${name} has no network, so its instances cannot have NICs`);
+    throw wrongInput(
+      `project ${name} has no network, so its instances cannot have NICs; an administrator can give it one with skein project modify ${name} --networks NETWORK`,
+    );
   if (Object.keys(withoutTraffic(request.nicparams)).length > 0)
     throw wrongInput(
       `a NIC in project ${name} cannot set mode, link or vlan; choose a network of the project`,
