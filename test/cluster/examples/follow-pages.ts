@@ -8,7 +8,17 @@ import type { TestContext } from 'node:test';
 import { labPowerOn } from '../../../cli/lab/faults.ts';
 import { loadState } from '../../../cli/lab/record.ts';
 import { blockCommands, read, type Words } from '../../../scripts/docs/examples.ts';
-import { type CliResult, type Lab, patience_ms, rows, sleep, submit, submitAndWait } from '../support.ts';
+import {
+  type CliResult,
+  cli,
+  type Lab,
+  patience_ms,
+  rows,
+  sleep,
+  submit,
+  submitAndWait,
+  waitUntil,
+} from '../support.ts';
 import { createMissing, readersLab, type } from './reader.ts';
 import { inLab, needsQemu, whyExcluded } from './rules.ts';
 
@@ -29,8 +39,18 @@ async function withLatestIds(lab: Lab, args: Words): Promise<Words> {
 
 /** A page ends with this check when its reader has switched the hosts on again, and has waited for the resyncs. */
 async function verifyWhenSettled(lab: Lab): Promise<CliResult> {
-  for (const { name } of await rows(lab, 'n1', 'node'))
-    if (loadState(lab.node(String(name))).power === 'off') await labPowerOn(lab, String(name));
+  const nodes = (await rows(lab, 'n1', 'node')).map(({ name }) => String(name));
+  const revived = nodes.filter((name) => loadState(lab.node(name)).power === 'off');
+  for (const name of revived) await labPowerOn(lab, name);
+  // Only a recovery gets a cluster going that has lost most of its hosts, and they must then follow it.
+  const rejoin = ['cluster', 'recover', '--follow', '--yes-i-lose-what-only-they-knew', 'lab'];
+  for (const name of revived.length > nodes.length / 2 ? revived : [])
+    await waitUntil(
+      async () => (await cli(lab, name, rejoin)).code === 0,
+      `${name} to follow`,
+      patience_ms,
+      1_000,
+    );
   const deadline = Date.now() + 3 * patience_ms;
   for (;;) {
     const result = await type(lab, ['cluster', 'verify']);

@@ -7,6 +7,7 @@ import { commandsInMessage } from '../../../scripts/docs/examples.ts';
 import { type Lab, patience_ms, waitUntil } from '../support.ts';
 import {
   addInstance,
+  addNetwork,
   addTarget,
   prepare,
   readersLab,
@@ -16,7 +17,11 @@ import {
   type,
 } from './reader.ts';
 
-const placeholders: Readonly<Record<string, string>> = { NAME: 'web1', FILE: 'vault.key --key-saved' };
+const placeholders: Readonly<Record<string, string>> = {
+  NAME: 'web1',
+  NETWORK: 'lan',
+  FILE: 'vault.key --key-saved',
+};
 
 /** Runs each command that a text names, and returns what went wrong. */
 async function followAdvice(lab: Lab, text: string): Promise<readonly string[]> {
@@ -44,7 +49,7 @@ async function followAdvice(lab: Lab, text: string): Promise<readonly string[]> 
 
 const nouns = [
   ...['instance', 'node', 'group', 'network', 'firewall', 'project', 'image', 'disk', 'os', 'storage'],
-  ...['replication', 'backup', 'backup schedule'],
+  ...['replication', 'backup schedule'],
 ];
 
 /** Their advice only has to run. */
@@ -53,7 +58,7 @@ const mistakes: readonly string[] = [
   ...['user', 'token', 'realm', 'site', 'alert target', 'backup target'].map(
     (noun) => `${noun} info nothing`,
   ),
-  'backup schedule info',
+  'backup info nothing',
   'backup schedule list -o nothing',
   ...['user', 'token', 'realm', 'alert target'].map((noun) => `${noun} remove nothing`),
   'job info 9999',
@@ -65,7 +70,7 @@ const mistakes: readonly string[] = [
   'instance add -s 100m -o skein-debian+default web2',
   'instance add -s 1g -B memory=64m -o skein-debian+default web2',
   'instance add -s 1g --no-nics -o skein-debian+default web2',
-  'instance add -s 1g --image nothing web2',
+  'instance add -s 1g --project small -o skein-debian+default web2',
   'instance add -s 1g --project small -B vcpus=2 -o skein-debian+default web2',
   'backup restore nothing',
   'snapshot rollback -f web1 nothing',
@@ -89,6 +94,7 @@ describe('advice', { skip, concurrency: 2 }, () => {
       lab,
       addInstance('web1', '-t sharedfile'),
       addTarget(lab, 'nas'),
+      ...addNetwork('lan'),
       require_login,
       'project add small --quota vcpus=1',
     );
@@ -111,7 +117,7 @@ describe('advice', { skip, concurrency: 2 }, () => {
     const lab = await readersLab(t);
     await prepare(lab, addInstance('web1', '-t mirror -n n1:n3'), addInstance('files1', '-t file -n n3'));
     await labPowerOff(lab, 'n3');
-    const expected = ['node-lost', 'instance-down', 'replica-out-of-sync'];
+    const expected = ['node-lost', 'redundancy-lost', 'replica-out-of-sync'];
     const problems = await waitUntil(
       async () => {
         const { problems: found } = await lab.node('n1').call('alert.list', {});

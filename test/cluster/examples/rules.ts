@@ -38,7 +38,7 @@ export function whyExcluded(page: string, words: Words): string | undefined {
 
 /** Simulated guests have no parameters, media, filters or consoles, and their disks are not resynced. */
 export const needsQemu = (words: Words): boolean =>
-  / (-H|--image|--iso|--boot|console|counters|replace-disks|verify-disks|--secondary-only|--ignore-consistency)( |$)/.test(
+  / (-H|--image|--iso|--boot|console|counters|replace-disks|verify-disks|--secondary-only|--ignore-consistency|modify -t)( |$)/.test(
     words.join(' '),
   );
 
