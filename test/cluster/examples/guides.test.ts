@@ -1,11 +1,16 @@
 /** The examples of the README and the guides work under a real cluster's defaults. */
 import { test } from 'node:test';
 import { guides } from '../../../scripts/docs/examples.ts';
+import { countOnConsole } from '../support-guest.ts';
 import { followPages, type Situations } from './follow-pages.ts';
 import { addInstance, addNetwork, prepare, require_login, skip, standInForDebian } from './reader.ts';
 
 const situations: Situations = {
-  'storage.md': (lab) => prepare(lab, ...['web1', 'web2'].map((name) => addInstance(name, '-t file -n n1'))),
+  async 'storage.md'(lab) {
+    await prepare(lab, ...['web1', 'web2'].map((name) => addInstance(name, '-t file -n n1')));
+    // A guest releases a disk only when it has booted.
+    await countOnConsole(lab, 'n1', 'web1', 1);
+  },
   'security-groups.md': (lab) => prepare(lab, addInstance('db1', '-t sharedfile')),
   'projects.md': (lab) =>
     prepare(lab, require_login, ...addNetwork('blog-net'), 'project add blog --networks blog-net'),
