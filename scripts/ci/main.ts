@@ -138,6 +138,7 @@ function sayOutcomes(outcomes: ReadonlyMap<string, Outcome>): boolean {
 
 const { values, positionals } = parseArgs({
   options: {
+    help: { type: 'boolean', default: false },
     'dry-run': { type: 'boolean', default: false },
     spent: { type: 'string' },
     status: { type: 'boolean', default: false },
@@ -145,6 +146,11 @@ const { values, positionals } = parseArgs({
   },
   allowPositionals: true,
 });
+if (values.help) {
+  say('Usage: npm run test:plan -- [--dry-run] [--spent SECONDS] [--status] [--update-plan] [FILE…]');
+  say('docs/internals/testing.md describes the options and the variables.');
+  process.exit(0);
+}
 const files = testFiles(plan);
 const source = sourceOf(root);
 
