@@ -46,6 +46,10 @@ test('a damaged secondary is reported until it is rebuilt, and a busy guest is n
     await output('cluster verify'),
     /ERROR.*disk\/0 differ, first at byte 62914560.*replace-disks/,
   );
+  assert.match(await skein(`instance info ${instance}`), /Comparison: +the replicas of disk\/0 differ/);
+  assert.match(await output(`instance migrate -f ${instance}`), /cannot be migrated: the replicas .* differ/);
+  assert.match(await output(`instance failover -f --dry-run ${instance}`), /replicas of disk\/0 differ/);
+  assert.equal((await rowOf(lab, via, 'instance', instance)).pnode, home);
 
   await skein(`instance replace-disks --on-secondary ${instance}`);
   await inSync(lab, via);

@@ -117,6 +117,7 @@ function disks(row: Row): readonly Fact[] {
     ['Secondary node', joined(list(row.snodes))],
     ['Replication', replication],
     ['Last compared', row.replicas_compared ? formatTime(row.replicas_compared) : null],
+    ['Comparison', row.comparison_problem],
     ['Kept replicas', joined(list(row.kept_replicas))],
     ...each,
     ...list(row.state_disks).map(record).flatMap(stateDisk),

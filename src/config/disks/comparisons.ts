@@ -1,4 +1,4 @@
-/** The results of comparing the two replicas of a disk. They only inform, and no failover depends on them. */
+/** The results of comparing the two replicas of a disk. A difference prevents a migration, but no failover. */
 import * as is from '../field-schemas.ts';
 import type { Disk, Instance } from '../model.ts';
 import { command } from '../store/declare-command.ts';

@@ -12,6 +12,7 @@ import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
 import type { Command } from '../../../config/commands.ts';
 import { isReplicated } from '../../../config/disk-templates.ts';
 import { doubtedCopy } from '../../../config/disks/apply-mirror.ts';
+import { comparisonProblem } from '../../../config/disks/comparisons.ts';
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
 import { loggedLease } from '../../../config/ha/fencing.ts';
 import { openChoice } from '../../../config/ha/good-replica.ts';
@@ -200,13 +201,17 @@ export async function makePlan(ctx: RunContext, given: FailoverParams, passed: P
     : ctx.ports.evidence(facts.owner.node, facts.uuid) === null
       ? 'ask'
       : 'lost';
+  const compared = target.uuid === facts.owner.node ? null : comparisonProblem(state, instance);
+  const difference = compared?.differs
+    ? `${compared.text}, so the guest gets the data of node ${target.name}`
+    : '';
   // A guest that is down already is not kept down by a stricter count of memory than that of placement.
   const held_mib = source === 'ask' ? 0 : Number.POSITIVE_INFINITY;
   return {
     facts,
     target: { uuid: target.uuid, name: target.name, boot: target.boot },
     source,
-    warning: kept?.warning ?? warning,
+    warning: kept?.warning ?? [warning, difference].filter((text) => text !== '').join('; '),
     ignored: policyOfMove(ctx, facts, target, given.ignore_ipolicy || given.skein_repair),
     ...(chosen && { doubted: true }),
     ...(kept && { added_since_kept: kept.added }),

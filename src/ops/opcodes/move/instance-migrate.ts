@@ -11,7 +11,8 @@
  * With post-copy part of the memory follows (fetch-memory.ts): from that same entry on there is no way back.
  */
 
-import { isLocal, isReplicated } from '../../../config/disk-templates.ts';
+import { isLocal, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
+import { comparisonProblem } from '../../../config/disks/comparisons.ts';
 import { nicLink } from '../../../config/firewall/nic-link.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import { postcopy_capability } from '../../../config/hypervisors/common-parameters.ts';
@@ -231,6 +232,15 @@ async function makePlan(ctx: RunContext, given: MigrateParams, runs: boolean): P
     throw new OpError(
       'OpPrereqError',
       `instance ${facts.name} cannot be migrated: ${never}, so its secondary replica never syncs; use the disk template sharedfile or diskless with this hypervisor`,
+      'wrong_state',
+    );
+  // The guest's data would change under it, and the usual repair would then overwrite the replica that it had used.
+  const compared = comparisonProblem(ctx.state, needInstance(ctx.state, facts.uuid));
+  // The replicas of DRBD can differ harmlessly, in pages that the guest changed while they were written.
+  if (compared?.differs && usesDiskGate(facts.disk_template))
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${facts.name} cannot be migrated: ${compared.text}. ${compared.remedy} To compare them again, run "skein instance verify-disks ${facts.name}".`,
       'wrong_state',
     );
   return planMigration(ctx, given, facts, []);

@@ -2,6 +2,7 @@
 import type { KeptProcess } from '../../../process/types.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
+import { pause } from '../guest-monitor.ts';
 import { type GuestProcesses, guestName } from '../guest-processes.ts';
 import { str } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
@@ -17,6 +18,8 @@ interface BlockDevice {
 
 /** A pause for fencing would wait behind these queries. */
 const query_timeout_ms = 1_000;
+const poll_ms = 50;
+const most_polls = 40;
 
 /** The filter of a mirror job takes no FUA flag, so a mirrored disk is safe. */
 const isExposed = (disk: GuestDisk): boolean => isWritableFile(disk) && disk.mirror === undefined;
@@ -53,6 +56,8 @@ export class SkippedSyncWatch {
     const name = guestName(process);
     const record = await this.#guests.record(name);
     if (record === null || record.emulates_fua || !record.guest.disks.some(isExposed)) return false;
+    // The monitor is often busy for a moment, when the guests are listed.
+    for (let polls = 0; polls < most_polls && this.#guests.turns.busy(name); polls += 1) await pause(poll_ms);
     if (process.frozen || this.#guests.turns.busy(name)) return this.#found.has(process.pid);
     try {
       return await this.#guests.monitor(name, (client) => skipsSyncs(client, record.guest), query_timeout_ms);

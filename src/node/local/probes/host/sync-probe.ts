@@ -1,6 +1,8 @@
 /** Reports where a QEMU that an earlier release has started may still acknowledge writes without syncing them. */
+import { levelHasCommand } from '../../../../config/commands.ts';
 import type { SkippedSyncs } from '../../../../drivers/mirror/types.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
+import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
 import { stillSuspect } from '../../mirror/comparison/suspects.ts';
 import { type MirroredDisk, mirroredDisks, otherNode } from '../../mirror/disks.ts';
 import type { ProbeFactory, ProbeWorld } from '../probe.ts';
@@ -41,11 +43,13 @@ async function guestProblems({ drivers }: ProbeWorld): Promise<readonly HostProb
 async function replicaProblems(world: ProbeWorld, driver: SkippedSyncs): Promise<readonly HostProblem[]> {
   const suspects = stillSuspect(world, await driver.suspects());
   if (suspects.length === 0) return [];
+  const can_compare = levelHasCommand(clusterOf(world.state).feature_level, 'mirror-compared');
+  const level_hint = can_compare ? '' : 'Run "skein cluster upgrade" when all nodes have this release. ';
   return [
     warning(
       'replicas',
       `has replicas of ${instancesOf(suspects)} that may have lost writes in a power cut before the upgrade, and have not been compared since`,
-      'Wait for the comparison, which needs both replicas in sync and "skein cluster upgrade", or run "skein instance verify-disks".',
+      `Do not migrate them yet. ${level_hint}Skein compares them in turn while they are in sync, or run "skein instance verify-disks ${suspects[0]!.instance.name}".`,
     ),
   ];
 }

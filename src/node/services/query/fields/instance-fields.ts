@@ -1,7 +1,7 @@
 /** Fields of instances. */
 
 import { toGanetiTemplate, volumePath } from '../../../../config/disk-templates.ts';
-import { lastCompared } from '../../../../config/disks/comparisons.ts';
+import { comparisonProblem, lastCompared } from '../../../../config/disks/comparisons.ts';
 import { stateDisks } from '../../../../config/disks/state-disks.ts';
 import { rolesInUse } from '../../../../config/hypervisors/kvm-firmware.ts';
 import { redactedParams } from '../../../../config/jobs/secrets.ts';
@@ -357,6 +357,13 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'timestamp',
     'When the replicas of all disks were last compared',
     ({ context, instance }) => lastCompared(context.state, instance),
+  ),
+  field(
+    'comparison_problem',
+    'ComparisonProblem',
+    'text',
+    'The difference or the error that the last comparison of the replicas found; empty if there was none',
+    ({ context, instance }) => comparisonProblem(context.state, instance)?.text ?? '',
   ),
   field(
     'kept_replicas',
