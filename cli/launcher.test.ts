@@ -19,7 +19,15 @@ import { fileURLToPath } from 'node:url';
 
 const bin = fileURLToPath(new URL('../bin/', import.meta.url));
 const scripts = fileURLToPath(new URL('../scripts/', import.meta.url));
-const build_files = ['build.mjs', 'build-native.mjs', 'build-provider.mjs', 'build-ui.mjs', 'put-whole.mjs'];
+const build_files = [
+  'build.mjs',
+  'build-native.mjs',
+  'build-provider.mjs',
+  'build-ui.mjs',
+  'put-whole.mjs',
+  'package/contents.mjs',
+  'package/reach.mjs',
+];
 let dir: string;
 /** A package with a space in its path, whose bundles only say what they were given. */
 let root: string;
@@ -213,7 +221,7 @@ test('skeind: a bad value exits before a keeper is started', () => {
 });
 
 test('the build fails without esbuild', () => {
-  mkdirSync(join(root, 'scripts'));
+  mkdirSync(join(root, 'scripts/package'), { recursive: true });
   for (const file of build_files) copyFileSync(join(scripts, file), join(root, 'scripts', file));
   const { status, err } = start(process.execPath, [join(root, 'scripts/build.mjs')]);
   assert.equal(status, 1);
