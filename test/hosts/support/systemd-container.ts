@@ -24,10 +24,14 @@ import { promisify } from 'node:util';
 const run = promisify(execFile);
 
 export interface Container {
-  /** Runs a shell command inside and returns its output. Rejects with that output if it fails. */
+  /** Runs a program inside and returns its output. Rejects with that output if it fails. */
+  run(argv: readonly string[], timeout_ms?: number): Promise<string>;
+  /** The same for a shell command. */
   sh(command: string): Promise<string>;
   /** Its root directory, as this machine sees it while the container runs. */
   root(): string;
+  /** A path that reaches the mounts of the option `mounts`, which this machine does not see otherwise. */
+  mounted(path: string): string;
   /** False once it has powered off, or has asked for a reboot. */
   isRunning(): boolean;
   /** Kills all of its processes at once. */
@@ -36,10 +40,14 @@ export interface Container {
 
 export interface ContainerOptions {
   readonly name?: string;
-  /** A directory that keeps the container's changes for its next boot. */
+  /** A directory that keeps the container's changes for its next boot, in its folder `system`. */
   readonly disk?: string;
   /** Shell commands that set up the container's new network namespace before it boots. */
   readonly network?: string;
+  /** Shell commands that mount file systems in `disk` before it boots. The mounts end with the container. */
+  readonly mounts?: string;
+  /** What appears at /srv inside, as a path in `disk`. */
+  readonly srv?: string;
 }
 
 /** Why this machine cannot run containers, or false. */
@@ -90,9 +98,10 @@ export async function until<T>(
   what: string,
   look: () => Promise<T | false>,
   timeout_ms = 90_000,
+  poll_ms = 300,
 ): Promise<T> {
   const deadline = Date.now() + timeout_ms;
-  for (let last = ''; ; await sleep(300)) {
+  for (let last = ''; ; await sleep(poll_ms)) {
     try {
       const found = await look();
       if (found !== false) return found;
@@ -111,15 +120,19 @@ function removeCgroup(dir: string): void {
 }
 
 /** The last arguments are the cgroups to join. */
-const boot = `work=$1 root=$2 share=$3 name=$4 network=$5; shift 5
+const boot = `work=$1 root=$2 share=$3 name=$4 network=$5 mounts=$6 srv=$7; shift 7
 ip link set lo up
 eval "$network"
 for group; do echo $$ >"$group/cgroup.procs"; done
 mount -t tmpfs tmpfs /run
-mount -t overlay overlay -o "lowerdir=$root,upperdir=$work/upper,workdir=$work/work" "$work/root"
+mkdir -p "$work/system" "$work/root"
+(cd "$work"; eval "$mounts")
+mkdir -p "$work/system/upper/etc" "$work/system/work"
+echo "$name" >"$work/system/upper/etc/hostname"
+mount -t overlay overlay -o "lowerdir=$root,upperdir=$work/system/upper,workdir=$work/system/work" "$work/root"
 exec systemd-nspawn --quiet --directory "$work/root" --machine "$name" --register=no --keep-unit \\
   --network-namespace-path /proc/self/ns/net --capability CAP_NET_ADMIN \\
-  --link-journal=no --resolv-conf=off --console=passive --bind-ro "$share:/share" --boot`;
+  --link-journal=no --resolv-conf=off --console=passive --bind-ro "$share:/share" \${srv:+--bind "$work/$srv:/srv"} --boot`;
 
 /** Boots `root`. The directory `share` is /share inside. */
 export async function bootContainer(
@@ -127,10 +140,8 @@ export async function bootContainer(
   share: string,
   options: ContainerOptions = {},
 ): Promise<Container> {
-  const { name = 'host1', disk, network = '' } = options;
+  const { name = 'host1', disk, network = '', mounts = '', srv = '' } = options;
   const work = disk ?? mkdtempSync(join(tmpdir(), 'skein-container-'));
-  for (const part of ['upper/etc', 'work', 'root']) mkdirSync(join(work, part), { recursive: true });
-  writeFileSync(join(work, 'upper/etc/hostname'), `${name}\n`);
   // The version 2 tree comes first. A machine with both versions has a second tree for systemd.
   const trees = existsSync('/sys/fs/cgroup/unified') ? ['unified', 'systemd'] : [''];
   const groups = trees
@@ -138,7 +149,7 @@ export async function bootContainer(
     .filter((tree) => existsSync(tree))
     .map((tree) => join(tree, basename(work)));
   for (const group of groups) mkdirSync(group);
-  const args = [work, root, share, name, network, ...groups];
+  const args = [work, root, share, name, network, mounts, srv, ...groups];
   const nspawn = spawn('unshare', ['--mount', '--net', 'sh', '-ec', boot, 'sh', ...args], {
     stdio: ['ignore', 'ignore', 'inherit'],
     // As on a real host, systemd sees only cgroup version 2.
@@ -154,7 +165,7 @@ export async function bootContainer(
     return init;
   }
 
-  async function sh(command: string): Promise<string> {
+  async function runInside(argv: readonly string[], timeout_ms = 240_000): Promise<string> {
     const init = initPid();
     const enter = [
       '--target',
@@ -169,14 +180,16 @@ export async function bootContainer(
       '--wd',
     ];
     const env = { PATH: '/usr/sbin:/usr/bin', HOME: '/root', DEBIAN_FRONTEND: 'noninteractive' };
-    const { stdout } = await run('nsenter', [...enter, 'bash', '-ec', command], {
+    const { stdout } = await run('nsenter', [...enter, ...argv], {
       env,
-      timeout: 240_000,
+      timeout: timeout_ms,
     }).catch((error: Error & { stdout: string }) => {
       throw new Error(`${error.message}${error.stdout}`);
     });
     return stdout.trim();
   }
+
+  const sh = (command: string): Promise<string> => runInside(['bash', '-ec', command]);
 
   async function stop(): Promise<void> {
     if (existsSync(groups[0]!)) writeFileSync(join(groups[0]!, 'cgroup.kill'), '1');
@@ -192,8 +205,10 @@ export async function bootContainer(
     throw error;
   }
   return {
+    run: runInside,
     sh,
     stop,
+    mounted: (path) => `/proc/${nspawn.pid}/root${path}`,
     root: () => `/proc/${initPid()}/root`,
     isRunning: () => nspawn.exitCode === null && nspawn.signalCode === null,
   };

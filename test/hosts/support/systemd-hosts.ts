@@ -1,9 +1,11 @@
 /** Containers with systemd as the hosts of a cluster: they keep their disks across boots, and share a switch of their own. */
 import { execFileSync, spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { LoopDisk } from './loop-disk.ts';
 import { bootContainer, type Container, until } from './systemd-container.ts';
 
 export interface Switch {
@@ -12,9 +14,13 @@ export interface Switch {
   close(): void;
 }
 
+/** A bridge without an address of its own takes that of a port, and changes it as ports come and go. */
+const macOf = (name: string): string =>
+  ['02', ...createHash('sha256').update(name).digest('hex').slice(0, 10).match(/../g)!].join(':');
+
 export async function startSwitch(): Promise<Switch> {
   // It ends when its input does, so it cannot outlive the test.
-  const script = 'ip link add switch up type bridge; echo ready; exec cat';
+  const script = `ip link add switch address ${macOf('switch')} up type bridge; echo ready; exec cat`;
   const holder = spawn('unshare', ['--net', 'sh', '-ec', script], { stdio: ['pipe', 'pipe', 'inherit'] });
   await once(holder.stdout, 'data', { signal: AbortSignal.timeout(30_000) });
   return { pid: holder.pid!, close: () => holder.stdin.end() };
@@ -25,6 +31,8 @@ export interface HostOptions {
   readonly root: string;
   readonly share: string;
   readonly switch: Switch;
+  /** Gives the system and /srv a file system of this size each, so that they can fill up and lose their page cache. */
+  readonly disk_gib?: number;
 }
 
 export class SystemdHost {
@@ -33,6 +41,7 @@ export class SystemdHost {
   address: string;
   readonly #options: HostOptions;
   readonly #disk = mkdtempSync(join(tmpdir(), 'skein-container-'));
+  readonly #loop_disks: readonly LoopDisk[];
   #container: Container | null = null;
   #boots = 0;
 
@@ -40,6 +49,10 @@ export class SystemdHost {
     this.name = options.name;
     this.address = address;
     this.#options = options;
+    const { disk_gib } = options;
+    // The system's disk fails first in a power cut, so that the host cannot record the failure of the other.
+    this.#loop_disks =
+      disk_gib === undefined ? [] : ['system', 'srv'].map((name) => new LoopDisk(this.#disk, name, disk_gib));
   }
 
   /** Null while it is off. */
@@ -52,9 +65,18 @@ export class SystemdHost {
     return `${this.name}-${this.#boots}`;
   }
 
+  get #running(): Container {
+    const { container } = this;
+    if (container === null) throw new Error(`${this.name} is off`);
+    return container;
+  }
+
+  async run(argv: readonly string[], timeout_ms?: number): Promise<string> {
+    return await this.#running.run(argv, timeout_ms);
+  }
+
   async sh(command: string): Promise<string> {
-    if (this.container === null) throw new Error(`${this.name} is off`);
-    return await this.container.sh(command);
+    return await this.#running.sh(command);
   }
 
   async boot(): Promise<void> {
@@ -62,10 +84,13 @@ export class SystemdHost {
     this.#boots += 1;
     const network = `ip link add eth0 type veth peer name ${this.#port} netns ${lan.pid}
       nsenter --target ${lan.pid} --net ip link set ${this.#port} master switch up
-      ip link add br0 up type bridge
+      ip link add br0 address ${macOf(name)} up type bridge
       ip link set eth0 master br0 up
       ip address add ${this.address}/24 dev br0`;
-    this.#container = await bootContainer(root, share, { name, disk: this.#disk, network });
+    const disks = this.#loop_disks;
+    for (const disk of disks) await disk.released();
+    const own = disks.length > 0 && { mounts: disks.map((disk) => disk.mount).join('\n'), srv: 'srv' };
+    this.#container = await bootContainer(root, share, { name, disk: this.#disk, network, ...own });
   }
 
   /** Waits until it has powered off by itself. */
@@ -74,7 +99,7 @@ export class SystemdHost {
     await this.#container?.stop();
   }
 
-  /** Unlike a real power cut, it loses nothing from the page cache. */
+  /** Only a host with `disk_gib` loses its page cache, as in a real power cut. */
   async cutPower(): Promise<void> {
     // The other hosts must not see its connections being closed.
     const unplug = [
@@ -88,11 +113,13 @@ export class SystemdHost {
       'down',
     ];
     execFileSync('nsenter', unplug, { timeout: 30_000 });
+    for (const disk of this.#loop_disks) disk.cutPower(this.#running);
     await this.#container?.stop();
   }
 
   async remove(): Promise<void> {
     await this.#container?.stop();
+    for (const disk of this.#loop_disks) await disk.released();
     rmSync(this.#disk, { recursive: true, force: true });
   }
 }

@@ -1,0 +1,107 @@
+/** The cluster, as its administrator sees it on the command line. */
+import assert from 'node:assert/strict';
+import type { Problem } from '../../../src/node/services/health/health-types.ts';
+import { until } from '../support/systemd-container.ts';
+import type { SystemdHost } from '../support/systemd-hosts.ts';
+import { slow_ms } from './hosts.ts';
+
+/** What a host is to the guest. The third has neither replica. */
+export type Role = 'primary' | 'secondary' | 'third';
+export type Roles = Readonly<Record<Role, SystemdHost>>;
+
+/** Each look starts a program, and the hosts need the processors. */
+const poll_ms = 2_000;
+
+export class Cluster {
+  readonly hosts: readonly SystemdHost[];
+
+  constructor(hosts: readonly SystemdHost[]) {
+    this.hosts = hosts;
+  }
+
+  /** The commands of the tutorial. No setting differs from its default. */
+  async create(): Promise<void> {
+    const [first, ...others] = this.hosts;
+    const options = ['--enabled-disk-templates', 'mirror,file', '--require-authentication', 'yes'];
+    await until('the first agent', () => first!.run(['test', '-S', '/run/skein/api.sock']), slow_ms);
+    await this.skein('cluster', 'init', '--primary-ip', first!.address, ...options, 'prod');
+    for (const host of others) {
+      const [line] = /skein join \S+/.exec(await first!.sh('skein node add 2>&1'))!;
+      await host.run(line.split(' '), slow_ms);
+    }
+    await this.#allVote();
+  }
+
+  /** Runs a command on the first host that is switched on. */
+  async skein(...args: string[]): Promise<string> {
+    const host = this.hosts.find(({ container }) => container !== null);
+    assert.ok(host, 'all hosts are off');
+    return await host.run(['skein', ...args], slow_ms);
+  }
+
+  /** The fields of one instance or node, separated by commas. */
+  #fields(noun: 'instance' | 'node', name: string, fields: string): Promise<string> {
+    return this.skein(noun, 'list', '--no-headers', '--separator', ',', '-o', fields, name);
+  }
+
+  async #eventually(what: string, check: () => Promise<unknown>): Promise<void> {
+    await until(what, check, slow_ms, poll_ms);
+  }
+
+  /** Waits until the list of instances or nodes shows these values. */
+  async shows(noun: 'instance' | 'node', name: string, expected: Record<string, string>): Promise<void> {
+    await this.#eventually(`${name} to have ${JSON.stringify(expected)}`, async () =>
+      assert.equal(
+        await this.#fields(noun, name, Object.keys(expected).join()),
+        Object.values(expected).join(),
+      ),
+    );
+  }
+
+  async roles(instance: string): Promise<Roles> {
+    const names = (await this.#fields('instance', instance, 'pnode,snodes')).split(',');
+    const [primary, secondary] = names.map((name) => this.hosts.find((host) => host.name === name));
+    const third = this.hosts.find((host) => !names.includes(host.name));
+    assert.ok(primary && secondary && third, `${instance} is on ${names}, expected two of the hosts`);
+    return { primary, secondary, third };
+  }
+
+  async makeLeader({ name }: SystemdHost): Promise<void> {
+    if ((await this.#fields('node', name, 'flags')) !== 'leader') await this.skein('raft', 'transfer', name);
+    await this.shows('node', name, { flags: 'leader' });
+  }
+
+  async #allVote(): Promise<void> {
+    for (const { name } of this.hosts)
+      await this.shows('node', name, { condition: 'member', voter: 'Y', drained: 'N' });
+  }
+
+  /** Waits until nothing is wrong, and the instance would survive the loss of its host. */
+  async protects(instance: string): Promise<void> {
+    await this.#allVote();
+    await this.shows('instance', instance, { status: 'running', mirror: 'in sync' });
+    await this.#eventually('`cluster verify` to pass', () => this.skein('cluster', 'verify'));
+    await this.#eventually('all problems to end', async () => {
+      const { problems } = JSON.parse(await this.skein('alert', 'list', '--json')) as { problems: Problem[] };
+      // That warning only tells of a past event, and stays for ten minutes.
+      const present = problems.filter(({ kind }) => kind !== 'instance-failover');
+      assert.deepEqual(present, []);
+    });
+    const { primary, secondary } = await this.roles(instance);
+    await this.#eventually(`${instance} to be able to fail over`, async () =>
+      assert.match(
+        await this.skein('ha', 'what-if', primary.name),
+        new RegExp(`${instance} would restart on ${secondary.name}`),
+      ),
+    );
+  }
+
+  /** What a reader of a failed run needs first. */
+  async describe(instance: string): Promise<string> {
+    const report = `exec 2>&1; set +e
+      skein instance list -o name,status,pnode,snodes,mirror; skein instance why ${instance}; skein alert list
+      tail -n 20 /run/skein/kvm/*/console.log; journalctl --unit skeind --output cat --lines 100`;
+    const reports = this.hosts.map(async (host) => `${host.name}:\n${await host.sh(report).catch(String)}`);
+    return (await Promise.all(reports)).join('\n\n');
+  }
+}

@@ -1,0 +1,132 @@
+/** The table of events. `judge.ts` makes the checks that they all share. */
+import assert from 'node:assert/strict';
+import { lostCommits } from './client.ts';
+import type { Role, Roles } from './cluster.ts';
+import { Guest } from './guest.ts';
+import { reboot, withFullStorage, withoutPower } from './hosts.ts';
+import type { Site } from './site.ts';
+
+/** The site, and its hosts by the roles that they had when the event began. */
+export type Scene = Site & Roles;
+
+export interface Event {
+  readonly name: string;
+  /** The host that leads the cluster when the event begins. */
+  readonly leader: Role;
+  /** Whether the client must keep its connection. If so, it has no TCP timeout. */
+  readonly connection: 'survives' | 'breaks';
+  /** Causes the event, waits for its effect, and undoes what an administrator would have to undo. */
+  happen(scene: Scene): Promise<void>;
+}
+
+async function migrate({ cluster, guest, secondary }: Scene): Promise<void> {
+  await cluster.skein('instance', 'migrate', '-f', guest.name);
+  await cluster.shows('instance', guest.name, { pnode: secondary.name });
+}
+
+async function backUpAndRestore({ lan, cluster, guest, client, third }: Scene): Promise<void> {
+  await cluster.skein('backup', 'target', 'add', 'vault', '/srv/backups', '--node', third.name);
+  const before = client.acknowledged();
+  await cluster.skein('backup', 'create', guest.name);
+  await client.commits();
+  const after = client.acknowledged().slice(-10);
+
+  const copy = new Guest('restored', '192.0.2.51', lan);
+  await cluster.skein('backup', 'restore', guest.name, '--as', copy.name);
+  await cluster.skein('instance', 'modify', '-H', copy.parameters, copy.name);
+  await cluster.skein('instance', 'start', copy.name);
+  await copy.answers();
+  assert.deepEqual(await lostCommits(copy, before), [], 'the backup lacks commits from before it began');
+  // The copy really has lost the later commits, which shows that the check can fail.
+  assert.deepEqual(await lostCommits(copy, after), after, 'the check has overlooked lost commits');
+
+  await cluster.skein('instance', 'shutdown', copy.name);
+  await cluster.skein('instance', 'delete', '-f', copy.name);
+  await cluster.skein('backup', 'target', 'remove', 'vault');
+}
+
+async function growDisk({ cluster, guest }: Scene): Promise<void> {
+  const size = async () => Number(await guest.run(['blockdev', '--getsize64', '/dev/vda']));
+  const before = await size();
+  await cluster.skein('instance', 'grow-disk', guest.name, '0', '64m');
+  assert.equal(await size(), before + (64 << 20));
+  await guest.run(['resize2fs', '/dev/vda']);
+}
+
+async function rebootPrimary({ cluster, guest, primary }: Scene): Promise<void> {
+  await reboot(primary);
+  // The guest has migrated away, and returns by itself.
+  await cluster.shows('instance', guest.name, { pnode: primary.name });
+}
+
+const cutPowerOf =
+  (role: Role) =>
+  (scene: Scene): Promise<void> =>
+    withoutPower(scene[role], async () => {
+      await scene.cluster.shows('node', scene[role].name, { condition: 'lost' });
+      // The database must work again without that host.
+      await scene.client.commits();
+    });
+
+/** Commits mostly overwrite blocks that the sparse disk already has, so they could take long to notice a full host. */
+const writeNewBlocks = (guest: Guest): Promise<string> =>
+  guest.run(['sh', '-c', 'dd if=/dev/urandom of="$(mktemp -p /var/tmp)" bs=1M count=16 conv=fsync']);
+
+async function fillPrimary({ cluster, guest, primary }: Scene): Promise<void> {
+  const full = Promise.withResolvers<void>();
+  await Promise.all([
+    full.promise.then(() => writeNewBlocks(guest)),
+    withFullStorage(primary, async () => {
+      full.resolve();
+      await cluster.shows('instance', guest.name, { status: 'paused' });
+    }),
+  ]);
+}
+
+const fillSecondary = ({ cluster, guest, client, secondary }: Scene): Promise<void> =>
+  withFullStorage(secondary, async () => {
+    await writeNewBlocks(guest);
+    await cluster.shows('instance', guest.name, {
+      mirror: `behind on ${secondary.name}: no space left on device`,
+    });
+    await client.commits();
+  });
+
+export const events: readonly Event[] = [
+  { name: 'migration', leader: 'third', connection: 'survives', happen: migrate },
+  { name: 'backup and restore', leader: 'third', connection: 'survives', happen: backUpAndRestore },
+  { name: 'growth of the disk', leader: 'third', connection: 'survives', happen: growDisk },
+  { name: 'reboot of the primary', leader: 'primary', connection: 'survives', happen: rebootPrimary },
+  {
+    name: 'reboot of the secondary',
+    leader: 'third',
+    connection: 'survives',
+    happen: ({ secondary }) => reboot(secondary),
+  },
+  {
+    name: 'reboot of the third host',
+    leader: 'third',
+    connection: 'survives',
+    happen: ({ third }) => reboot(third),
+  },
+  {
+    name: 'power cut of the primary',
+    leader: 'primary',
+    connection: 'breaks',
+    happen: cutPowerOf('primary'),
+  },
+  {
+    name: 'power cut of the secondary',
+    leader: 'secondary',
+    connection: 'survives',
+    happen: cutPowerOf('secondary'),
+  },
+  {
+    name: 'power cut of the third host',
+    leader: 'third',
+    connection: 'survives',
+    happen: cutPowerOf('third'),
+  },
+  { name: 'full disk on the primary', leader: 'third', connection: 'survives', happen: fillPrimary },
+  { name: 'full disk on the secondary', leader: 'third', connection: 'survives', happen: fillSecondary },
+];

@@ -1,0 +1,63 @@
+/** Three hosts with Debian 13 that have installed this checkout's package, and what can happen to their hardware. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { addRepositoryScript, buildRepository, dependenciesOf } from '../support/apt-repository.ts';
+import { debianRoot } from '../support/systemd-container.ts';
+import { type Switch, SystemdHost, startSwitch } from '../support/systemd-hosts.ts';
+
+/** Emulated guests on a busy machine are slow, and no wait here is a test of speed. */
+export const slow_ms = 480_000;
+
+const filler = '/srv/filler';
+
+/** The switch has an address of its own, from which the client connects. */
+export async function startNetwork(cleanup: AsyncDisposableStack): Promise<Switch> {
+  const lan = await startSwitch();
+  cleanup.defer(lan.close);
+  const command = ['ip', 'address', 'add', '192.0.2.1/24', 'dev', 'switch'];
+  execFileSync('nsenter', ['--target', String(lan.pid), '--net', ...command], { timeout: 30_000 });
+  return lan;
+}
+
+export async function installHosts(
+  share: string,
+  lan: Switch,
+  cleanup: AsyncDisposableStack,
+): Promise<readonly SystemdHost[]> {
+  const root = await debianRoot('trixie', dependenciesOf(join(share, buildRepository(share))));
+  const hosts = [1, 2, 3].map((number) => {
+    const options = { name: `host${number}`, root, share, switch: lan, disk_gib: 8 };
+    return cleanup.adopt(new SystemdHost(`192.0.2.1${number}`, options), (host) => host.remove());
+  });
+  for (const host of hosts) await host.boot();
+  // The cached root tells dpkg not to sync, so a power cut could otherwise undo the installation.
+  const install = `${addRepositoryScript()}apt install --yes skein; sync --file-system /`;
+  await Promise.all(hosts.map((host) => host.sh(install)));
+  return hosts;
+}
+
+export async function reboot(host: SystemdHost): Promise<void> {
+  // systemd may end the command before it has returned.
+  await host.run(['systemctl', 'reboot']).catch(() => undefined);
+  await host.poweredOff(slow_ms);
+  await host.boot();
+}
+
+/** The host stays off until `meanwhile` has ended. */
+export async function withoutPower(host: SystemdHost, meanwhile: () => Promise<unknown>): Promise<void> {
+  await host.sh('echo unsynced >/srv/canary');
+  await host.cutPower();
+  await meanwhile();
+  await host.boot();
+  const left = await host.sh('touch /srv/canary; cat /srv/canary; rm /srv/canary');
+  assert.equal(left, '', `the power cut of ${host.name} did not lose its page cache`);
+}
+
+/** Another program's file takes all free space of the host's storage until `meanwhile` has ended. */
+export async function withFullStorage(host: SystemdHost, meanwhile: () => Promise<unknown>): Promise<void> {
+  // ext4 keeps what it could allocate before it ran out of space.
+  await assert.rejects(host.run(['fallocate', '--length', '1T', filler]), /No space left on device/);
+  await meanwhile();
+  await host.run(['rm', filler]);
+}
