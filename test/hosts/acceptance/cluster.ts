@@ -58,6 +58,13 @@ export class Cluster {
     );
   }
 
+  /** Further words follow `lost` as the cluster repairs the loss. */
+  async hasLost({ name }: SystemdHost): Promise<void> {
+    await this.#eventually(`${name} to be lost`, async () =>
+      assert.match(await this.#fields('node', name, 'condition'), /^lost\b/),
+    );
+  }
+
   async roles(instance: string): Promise<Roles> {
     const names = (await this.#fields('instance', instance, 'pnode,snodes')).split(',');
     const [primary, secondary] = names.map((name) => this.hosts.find((host) => host.name === name));

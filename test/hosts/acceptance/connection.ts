@@ -23,7 +23,15 @@ export class Connection implements Disposable {
   constructor(lan: Switch, address: string, tcp_timeout: TcpTimeout) {
     const server = `host=${address} user=postgres sslmode=disable gssencmode=disable connect_timeout=20`;
     const options = ['--no-psqlrc', '--quiet', '--no-align', '--tuples-only', '--set=ON_ERROR_STOP=1'];
-    const psql = ['psql', ...options, `${server} ${tcp_settings[tcp_timeout]}`];
+    // Without a TCP timeout, psql would outlive an interrupted test by many minutes.
+    const psql = [
+      'setpriv',
+      '--pdeathsig',
+      'KILL',
+      'psql',
+      ...options,
+      `${server} ${tcp_settings[tcp_timeout]}`,
+    ];
     // Variables such as PGHOSTADDR would send the client elsewhere.
     const env = { PATH: process.env['PATH'] };
     this.#psql = spawn('nsenter', ['--target', String(lan.pid), '--net', ...psql], { env });

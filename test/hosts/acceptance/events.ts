@@ -63,7 +63,7 @@ const cutPowerOf =
   (role: Role) =>
   (scene: Scene): Promise<void> =>
     withoutPower(scene[role], async () => {
-      await scene.cluster.shows('node', scene[role].name, { condition: 'lost' });
+      await scene.cluster.hasLost(scene[role]);
       // The database must work again without that host.
       await scene.client.commits();
     });
