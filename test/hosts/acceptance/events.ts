@@ -72,7 +72,20 @@ const cutPowerOf =
 const writeNewBlocks = (guest: Guest): Promise<string> =>
   guest.run(['sh', '-c', 'dd if=/dev/urandom of="$(mktemp -p /var/tmp)" bs=1M count=16 conv=fsync']);
 
+/** A replica without holes never needs more space, so a full host would have no effect to wait for. */
+async function assertSparse(host: SystemdHost, guest: Guest): Promise<void> {
+  const du = await host.run([
+    'du',
+    '--summarize',
+    '--block-size=1M',
+    `/srv/skein/file-storage/${guest.name}`,
+  ]);
+  const used_mib = Number.parseInt(du, 10);
+  assert.ok(used_mib < 900, `the replica on ${host.name} takes ${used_mib} MiB, expected a sparse file`);
+}
+
 async function fillPrimary({ cluster, guest, primary }: Scene): Promise<void> {
+  await assertSparse(primary, guest);
   const full = Promise.withResolvers<void>();
   await Promise.all([
     full.promise.then(() => writeNewBlocks(guest)),
@@ -83,14 +96,16 @@ async function fillPrimary({ cluster, guest, primary }: Scene): Promise<void> {
   ]);
 }
 
-const fillSecondary = ({ cluster, guest, client, secondary }: Scene): Promise<void> =>
-  withFullStorage(secondary, async () => {
+async function fillSecondary({ cluster, guest, client, secondary }: Scene): Promise<void> {
+  await assertSparse(secondary, guest);
+  await withFullStorage(secondary, async () => {
     await writeNewBlocks(guest);
     await cluster.shows('instance', guest.name, {
       mirror: `behind on ${secondary.name}: no space left on device`,
     });
     await client.commits();
   });
+}
 
 export const events: readonly Event[] = [
   { name: 'migration', leader: 'third', connection: 'survives', happen: migrate },
