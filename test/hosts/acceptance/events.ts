@@ -1,5 +1,6 @@
 /** The table of events. `judge.ts` makes the checks that they all share. */
 import assert from 'node:assert/strict';
+import type { SystemdHost } from '../support/systemd-hosts.ts';
 import { lostCommits } from './client.ts';
 import type { Role, Roles } from './cluster.ts';
 import { Guest } from './guest.ts';
