@@ -50,3 +50,14 @@ test('each write is answered once, and is there by then, whatever else is on its
   });
   fc.assert(holds, { numRuns: 60 });
 });
+
+test('zeros may become holes on the secondary, and keep their other flags', () => {
+  const zeros = (flags: number): Buffer => {
+    const bytes = request({ type: 'write_zeroes', handle: 1n, offset: 4096, length: 8192 });
+    bytes.writeUInt16BE(flags, 4);
+    return bytes;
+  };
+  const forwarded = (flags: number): Buffer =>
+    Buffer.concat(new ChecksumServer().requests.push(chunks(zeros(flags), 5)));
+  assert.deepEqual([0, 1, 2, 3].map(forwarded), [0, 1, 0, 1].map(zeros));
+});

@@ -9,7 +9,13 @@
  */
 import { hash } from 'node:crypto';
 import { type Message, MessageTap } from './message-tap.ts';
-import { command, reply_header_bytes, request_header_bytes, simple_reply_magic } from './nbd-wire.ts';
+import {
+  command,
+  no_hole_flag,
+  reply_header_bytes,
+  request_header_bytes,
+  simple_reply_magic,
+} from './nbd-wire.ts';
 
 /** This is the granularity of the bitmap in which QEMU records the blocks that differ. */
 export const block_bytes = 64 << 10;
@@ -101,10 +107,18 @@ export class ChecksumClient extends Taps {
 
 /**
  * The secondary's end of one connection. It turns a request for checksums into an ordinary read, and hashes the data of
- * the reply.
+ * the reply. It also lets zeros become holes: QEMU 10 forbids that even for the holes that a resync copies, which would
+ * fill a sparse replica.
  */
 export class ChecksumServer extends Taps {
   protected take(type: number, flags: number, length: number): Message | null {
+    if (type === command.write_zeroes && (flags & no_hole_flag) !== 0) {
+      const sparse = (zeros: Buffer) => {
+        zeros.writeUInt16BE(flags & ~no_hole_flag, 4);
+        return [zeros];
+      };
+      return { data_bytes: 0, replace: sparse };
+    }
     if (type !== command.read || flags !== sums_flag) return null;
     const summed = (reply: Buffer) => [
       reply.subarray(0, reply_header_bytes),

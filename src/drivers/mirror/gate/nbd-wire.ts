@@ -47,6 +47,8 @@ export const max_option_bytes = 8192;
 export const max_options = 32;
 
 export const fua_flag = 1;
+/** Zeros with this flag must stay allocated. */
+export const no_hole_flag = 2;
 
 /** With this suffix on the export's name, QEMU declares that it sends the guest's flushes to the gate. */
 export const flushes_suffix = '+flushes';
