@@ -41,6 +41,7 @@ export const needs = {
   /** The tests unpack Debian's generic kernel. */
   kernel: { packages: ['kmod', 'systemd'], seconds: 30 },
   pebble: { packages: ['pebble', 'curl'], seconds: 5 },
+  postgresql: { packages: ['postgresql-client', 'debian-archive-keyring'], seconds: 60 },
   prometheus: { packages: ['prometheus', 'curl'], seconds: 15 },
   /** Debian 13's QEMU is unpacked into a cache. */
   qemu10: { packages: ['debian-archive-keyring'], seconds: 20 },
@@ -302,6 +303,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/package/npm.test.ts': { seconds: 180, covers: ['packaging'], heavy: true },
   'test/package/repository.test.ts': { seconds: 60, covers: ['packaging'], needs: ['apt'] },
   'test/hosts/package.test.ts': { seconds: 380, covers: ['packaging'], needs: ['apt', 'containers'], heavy: true },
+  'test/hosts/acceptance/acceptance.test.ts': { seconds: 1100, covers: ['mirror', 'packaging'], needs: ['apt', 'containers', 'postgresql'], alone: true, release_only: too_long },
   'test/hosts/life-cycle.test.ts': { seconds: 540, covers: ['packaging', 'upgrades'], needs: ['apt', 'containers'], alone: true, release_only: too_long },
 
   // Real agents.
