@@ -53,7 +53,7 @@ test('each write is answered once, and is there by then, whatever else is on its
 
 test('zeros may become holes on the secondary, and keep their other flags', () => {
   const zeros = (flags: number): Buffer => {
-    const bytes = request({ type: 'write_zeroes', handle: 1n, offset: 4096, length: 8192 });
+    const bytes = request({ type: 'write_zeroes', handle: 1n, offset: 4096, length: 16 << 20 });
     bytes.writeUInt16BE(flags, 4);
     return bytes;
   };

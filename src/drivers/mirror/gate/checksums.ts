@@ -42,8 +42,9 @@ abstract class Taps {
     const type = bytes.readUInt16BE(at + 6);
     const data_bytes = bytes.readUInt32BE(at + 24);
     if (type === command.read) this.expected.set(bytes.readBigUInt64BE(at + 8), { data_bytes });
-    const own =
-      data_bytes > max_compared_bytes ? null : this.take(type, bytes.readUInt16BE(at + 4), data_bytes);
+    // Zeros have a length, but no data that would have to be buffered.
+    const is_too_large = type !== command.write_zeroes && data_bytes > max_compared_bytes;
+    const own = is_too_large ? null : this.take(type, bytes.readUInt16BE(at + 4), data_bytes);
     return own ?? (type === command.write ? { data_bytes } : no_data);
   });
   readonly replies = new MessageTap(reply_header_bytes, (bytes, at) => {
