@@ -2,6 +2,7 @@
  * Deals with the exports of releases up to 0.2.0, which rely on QEMU's FUA. With QEMU 10 or later, they acknowledge
  * some writes without a sync (`withoutFua`), so a power cut may have taken such writes from a replica that is in sync.
  */
+import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readJson, writeDurableJson } from '../process/durable-file.ts';
@@ -20,7 +21,15 @@ export function createSkippedSyncs(
   inTurn: (disk: string, act: () => Promise<void>) => Promise<void>,
 ): SkippedSyncs {
   const path = join(data_dir, 'suspects.json');
+  // A gate keeps its key in that directory, so a host without it has never exported a replica.
+  const is_new_host = !existsSync(data_dir);
+  async function storeSuspects(disks: Suspects): Promise<void> {
+    await mkdir(data_dir, { recursive: true, mode: 0o700 });
+    await writeDurableJson(path, { version: 1, disks });
+  }
   return {
+    storeSuspects,
+
     async isQemuAffected() {
       const program = await findProgram('qemu-storage-daemon');
       if (program === null) return false;
@@ -42,12 +51,9 @@ export function createSkippedSyncs(
     async suspects() {
       // The disks are merely compared again if the file is damaged.
       const stored = (await readJson(path).catch(() => null)) as { readonly disks?: Suspects } | null;
-      return stored?.disks ?? null;
-    },
-
-    async storeSuspects(disks) {
-      await mkdir(data_dir, { recursive: true, mode: 0o700 });
-      await writeDurableJson(path, { version: 1, disks });
+      if (stored?.disks !== undefined || !is_new_host) return stored?.disks ?? null;
+      await storeSuspects({});
+      return {};
     },
   };
 }

@@ -142,7 +142,7 @@ export interface SkippedSyncs {
   exports(): Promise<readonly string[]>;
   /** Ends such an export, and syncs the replica. The next {@link MirrorDriver.follow} starts a new one. */
   endExport(disk: string, replica_path: string): Promise<void>;
-  /** The disks whose replicas may have lost writes, or null before the first {@link storeSuspects}. */
+  /** The disks whose replicas may have lost writes, or null if an upgraded host has not stored them yet. */
   suspects(): Promise<Suspects | null>;
   storeSuspects(disks: Suspects): Promise<void>;
 }

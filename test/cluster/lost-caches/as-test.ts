@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { no_volatile_disk } from '../../volatile-disk/volatile-disk.ts';
 import { Dice } from '../../walk/dice.ts';
-import { patience_ms, withLab } from '../support.ts';
+import { cli, patience_ms, withLab } from '../support.ts';
 import { VolatileCluster } from './cluster.ts';
 import { type Kind, kinds, runRound } from './rounds.ts';
 
@@ -30,6 +30,11 @@ export function testLostCaches({ skip = false, only }: Options = {}): void {
     const cluster = new VolatileCluster(await withLab(t, { hypervisor: 'kvm', lease: 'default' }));
     cluster.must_cache = true;
     await cluster.setUp(t);
+    // A new cluster has nothing in doubt, however soon after a join it gets its first disks.
+    assert.doesNotMatch(
+      (await cli(cluster.lab, 'n1', ['cluster', 'verify'])).stdout,
+      /have not been compared/,
+    );
     const dice = new Dice(cluster.seed, 0);
     // Every kind has its turn before any is repeated.
     let left: readonly Kind[] = [];
