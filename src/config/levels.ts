@@ -23,7 +23,7 @@ export interface KnownLevels {
 export const first_level: KnownLevels = { oldest: 1, newest: 1 };
 
 /** What this version can be part of. */
-export const known_levels: KnownLevels = { oldest: 1, newest: 5 };
+export const known_levels: KnownLevels = { oldest: 1, newest: 6 };
 
 /** The levels of fields and of behavior that no command or table stands for. */
 const since = {
