@@ -76,6 +76,7 @@ export const mark_names = [
   'mirror copied',
   'mirror released',
   'mirror renewed',
+  'mirror grown',
   'mirror begun even',
   'own copy failed',
   'second copy refused a write',

@@ -74,6 +74,7 @@ const since = {
   'a user name in any alphabet': 5,
   'a reinstalled host in its former place': 5,
   'a failover to a replica that is out of sync': 5,
+  'new disk space without a resync': 6,
 };
 
 type Feature = keyof typeof since;

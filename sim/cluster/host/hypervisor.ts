@@ -362,9 +362,15 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
     growDisk: (name) => turns.take(name, () => monitor(there(name), command_timeout_ms, () => undefined)),
     mirror: {
       jobs: (name) => proc.answer(knobs.range(0.2, 5), () => world.mirrors.jobsOf(there(name))),
-      renew: (name, disk, epoch) =>
+      grow: (name, disk, size_bytes) =>
         turns.take(name, () =>
-          monitor(there(name), command_timeout_ms, () => world.mirrors.renew(there(name), disk, epoch)),
+          monitor(there(name), command_timeout_ms, () => world.mirrors.grow(there(name), disk, size_bytes)),
+        ),
+      renew: (name, disk, epoch, size_bytes) =>
+        turns.take(name, () =>
+          monitor(there(name), command_timeout_ms, () =>
+            world.mirrors.renew(there(name), disk, epoch, size_bytes),
+          ),
         ),
       resume: (name, disk) =>
         turns.take(name, () =>

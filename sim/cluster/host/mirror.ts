@@ -83,6 +83,8 @@ interface Job {
   /** How long it may take to copy what differs. */
   copies_most_ms: number;
   since: number;
+  /** Set once the disk has grown under its guest. */
+  size_bytes?: number;
   /** Whatever it has copied is in this one. */
   file: object | null;
   /** The own copy has answered an error. */
@@ -195,12 +197,13 @@ export class MirrorNet {
   }
 
   jobsOf(guest: SimGuest): readonly MirrorJob[] {
-    return (this.#jobs.get(guest) ?? []).map(({ disk, state, since, pending, own_failed }) => {
+    return (this.#jobs.get(guest) ?? []).map(({ disk, state, since, pending, own_failed, size_bytes }) => {
       const even = state === 'in-sync' && pending === null;
       const now = state === 'in-sync' && !even ? 'copying' : state;
       return {
         disk: disk.uuid,
         state: now,
+        size_bytes: size_bytes ?? disk.mirror!.size_bytes,
         since,
         left_bytes: even ? 0 : 1,
         ...(own_failed && { own_failed }),
@@ -213,7 +216,7 @@ export class MirrorNet {
     return (this.#jobs.get(guest) ?? []).some(({ pending }) => pending !== null);
   }
 
-  renew(guest: SimGuest, disk: string, epoch: number): void {
+  renew(guest: SimGuest, disk: string, epoch: number, size_bytes: number): void {
     const job = this.#jobs.get(guest)?.find((one) => one.disk.uuid === disk);
     if (job === undefined) return;
     job.state = 'copying';
@@ -221,8 +224,16 @@ export class MirrorNet {
     job.copies_until_ms = 0;
     job.copies_most_ms = all_ms;
     job.since = epoch;
+    job.size_bytes = size_bytes;
     job.file = null;
     this.#world.marks.hit('mirror renewed');
+  }
+
+  grow(guest: SimGuest, disk: string, size_bytes: number): void {
+    const job = this.#jobs.get(guest)?.find((one) => one.disk.uuid === disk);
+    if (job?.state !== 'in-sync' || job.own_failed) return;
+    job.size_bytes = size_bytes;
+    this.#world.marks.hit('mirror grown');
   }
 
   resume(guest: SimGuest, disk: string): void {

@@ -26,10 +26,13 @@ export const disk_commands = {
       size: z.int().min(1).max(limits.disk_mib),
       /** The volume already has this size, so no quota refuses it. */
       measured: z.exactOptional(z.literal(true)),
+      /** No replica is larger than the disk yet, so both get zeros, and a mirror job's bitmap stays valid. */
+      zeroed: z.exactOptional(z.literal(true)),
     },
     apply(draft, command): void {
       const { if_epoch, size, time } = command;
       if (command.measured) checkLevel('an exemption from a quota', draft.cluster().feature_level);
+      if (command.zeroed) checkLevel('new disk space without a resync', draft.cluster().feature_level);
       const instance = draft.instance(command.uuid);
       const { name, owner, disks } = instance;
       if (owner.epoch !== if_epoch)
@@ -42,7 +45,7 @@ export const disk_commands = {
           `${disk.iv_name} of ${name} cannot grow to ${size} MiB: expected more than its current ${disk.size} MiB, and at most ${limits.disk_mib} MiB`,
         );
       keepSoundCopy(draft, instance);
-      const mirror = disk.mirror && grown(disk.mirror, owner.node, disk.dev_type);
+      const mirror = disk.mirror && grown(disk.mirror, owner.node, disk.dev_type, command.zeroed === true);
       draft.put(
         'disks',
         disk.uuid,
@@ -53,14 +56,14 @@ export const disk_commands = {
 };
 
 /**
- * Two copies that are the same grow alike: both get zeros. Otherwise the guest may run, and its hypervisor cannot go on
- * with a mirror of another size: it starts again.
+ * Identical replicas grow alike, because both get zeros. Otherwise the guest may be running, and continues alone until
+ * the secondary is exported with the new size.
  */
-function grown(mirror: DiskMirror, owner: string, template: string): DiskMirror {
+function grown(mirror: DiskMirror, owner: string, template: string, zeroed: boolean): DiskMirror {
   const epoch = mirror.epoch + 1;
   // DRBD keeps its connection, and resyncs only the new part.
   if (usesDrbd(template)) return { ...mirror, epoch, in_sync: [owner] };
   return mirror.even === undefined
-    ? { ...mirror, epoch, in_sync: [owner], since: epoch }
+    ? { ...mirror, epoch, in_sync: [owner], since: zeroed ? mirror.since : epoch }
     : { ...mirror, epoch };
 }

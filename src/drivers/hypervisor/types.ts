@@ -403,6 +403,12 @@ export interface GuestMirroring {
    * The disk gate must return errors meanwhile.
    */
   renew(name: string, disk: string, epoch: number, size_bytes: number): Promise<void>;
+  /**
+   * Pauses the guest briefly, gives it the disk's new size, and replaces the job with one that copies only new writes.
+   * Both replicas must have zeros in the new space. It does nothing if the job has anything left to copy. After a
+   * failure the disk may have no job, so the secondary must not be recorded as in sync meanwhile.
+   */
+  grow(name: string, disk: string, size_bytes: number): Promise<void>;
 }
 
 export interface DiskMoveProgress {

@@ -156,6 +156,8 @@ export interface MirrorJob {
    */
   readonly state: 'none' | 'stopped' | 'copying' | 'in-sync';
   readonly left_bytes: number;
+  /** The size of the disk as the guest sees it. A state disk has none, because only a fixed part of it is used. */
+  readonly size_bytes?: number;
   /** The epoch of the disk in which the job began to record the blocks that differ, or 0 if there is none. */
   readonly since: number;
   /**

@@ -17,7 +17,7 @@ import { assignmentOf } from './resources/cpu-binding.ts';
 const console_check_interval_ms = 60_000;
 
 interface Observed {
-  state?: GuestInfo['state'];
+  state?: GuestInfo['state'] | undefined;
   /** This agent has started the guest or read its state, and the process has not been frozen since. */
   is_state_known?: boolean;
   details?: Pick<GuestInfo, 'memory_mib' | 'screen_port'> | undefined;
@@ -33,6 +33,8 @@ interface Observed {
   brief_pause?: boolean;
   /** Its own pause is over, but the monitor did not answer then. */
   resume_owed?: boolean;
+  /** QEMU was told to stay when its guest powers off. */
+  outlives_guest?: boolean;
   console_checked_ms?: number;
 }
 
@@ -55,6 +57,7 @@ export class GuestStatus {
   /** A new process is about to be started under this name. */
   noteNewProcess(name: string): void {
     this.#started_here.add(name);
+    this.#note(name, { state: undefined, outlives_guest: false });
     this.#note(name, { failed_disks: undefined, details: undefined, own_pause: false, is_state_known: true });
   }
 
@@ -83,6 +86,7 @@ export class GuestStatus {
     const failed_disks = await failedDisks(client, disks, timeout_ms);
     if (failed_disks.length > 0) this.#note(name, { failed_disks });
     if (guest) {
+      await this.#outliveGuest(client, guest);
       const memory_mib = await memoryOf(client, guest, timeout_ms);
       const screen_port = await screenPort(client, guest.hvparams, timeout_ms);
       this.#note(name, { details: { memory_mib, ...(screen_port && { screen_port }) } });
@@ -90,6 +94,16 @@ export class GuestStatus {
     // The leader would keep showing a pause for a snapshot until the next report, after the guest has resumed.
     const { own_pause, brief_pause } = this.#observed.get(name) ?? {};
     return status === 'paused' && own_pause && brief_pause ? 'running' : status;
+  }
+
+  /**
+   * Only a QEMU that is still there after a power-off can confirm that the replicas are identical. It is told here, and
+   * not at its start, to include the guests that have migrated here or that an earlier release has started.
+   */
+  async #outliveGuest(client: QmpClient, { name, disks, helper }: GuestSpec): Promise<void> {
+    if (helper || this.#observed.get(name)?.outlives_guest || !disks.some(({ mirror }) => mirror)) return;
+    await client.execute('set-action', { shutdown: 'pause' }, this.#query_timeout_ms);
+    this.#note(name, { outlives_guest: true });
   }
 
   /** Asks the monitor if it is free; otherwise answers the last known state. */
@@ -177,6 +191,8 @@ export class GuestStatus {
         throw new DriverError('failed', `cannot pause ${name}: its state is "${status}"`);
       await act();
     } finally {
+      // If the monitor does not answer now, the next query resumes the guest.
+      this.#note(name, { resume_owed: true });
       await this.endOwnPause(name, client);
     }
   }

@@ -18,12 +18,14 @@ export interface EndedGuests {
   stopping(uuid: string): void;
   /** Until the answer is called its end is told to `onEnd` alone, and whether it has powered off. */
   watch(uuid: string, onEnd: (powered_off: boolean) => void): () => void;
+  /** The guest has powered off, and its process, which has stayed, is about to be killed. */
+  poweredOff(uuid: string): void;
   exited(exit: Exit): void;
   /**
    * Before guests are listed; what it returns is told the uuids of those that were. What was known of them before is over, but not
-   * an end that came meanwhile: the list may be older than that.
+   * an end that came meanwhile: the list may be older than that. `lingering` are the listed guests that have powered off.
    */
-  look(): (running: ReadonlySet<string>) => readonly EndedGuest[];
+  look(): (running: ReadonlySet<string>, lingering?: readonly EndedGuest[]) => readonly EndedGuest[];
 }
 
 const guest_prefix = 'guest/';
@@ -32,6 +34,7 @@ const by_signal = /terminating on signal/;
 
 export function createEndedGuests(): EndedGuests {
   const asked = new Set<string>();
+  const powered_off = new Set<string>();
   const ended = new Map<string, EndedGuest>();
   const watchers = new Map<string, (powered_off: boolean) => void>();
   return {
@@ -40,19 +43,24 @@ export function createEndedGuests(): EndedGuests {
       return () => void watchers.delete(uuid);
     },
     stopping: (uuid) => void asked.add(uuid),
+    poweredOff: (uuid) => void powered_off.add(uuid),
     exited({ name, tag, code, log_tail }) {
       if (!name.startsWith(guest_prefix)) return;
       const [uuid = '', epoch] = tag.split(':');
-      const by_itself = !asked.delete(uuid) && code === 0 && !by_signal.test(log_tail);
+      const is_clean = powered_off.delete(uuid) || (code === 0 && !by_signal.test(log_tail));
+      const by_itself = !asked.delete(uuid) && is_clean;
       watchers.get(uuid)?.(by_itself);
       if (by_itself && !watchers.has(uuid)) ended.set(uuid, { uuid, epoch: Number(epoch) });
       else ended.delete(uuid);
     },
     look() {
       const before = new Map(ended);
-      return (running) => {
+      return (running, lingering = []) => {
         for (const uuid of running) if (ended.get(uuid) === before.get(uuid)) ended.delete(uuid);
-        return [...ended.values()].filter(({ uuid }) => !running.has(uuid));
+        return [
+          ...[...ended.values()].filter(({ uuid }) => !running.has(uuid)),
+          ...lingering.flatMap(({ uuid, epoch }) => (asked.has(uuid) ? [] : { uuid, epoch })),
+        ];
       };
     },
   };

@@ -86,8 +86,12 @@ export function createFacts(
       }
       const wrong = ailing();
       const accelerator = hostAccelerator(hypervisors);
+      // Repair restarts a guest that is listed as powered off, unless the same report says that it did that itself.
+      const lingering = [...hypervisors.values()]
+        .flatMap((driver, at) => (driver.mirror ? lists[at]! : []))
+        .filter(({ state }) => state === 'shutdown');
       // After the guests were listed: what is missing there has told of its end by now.
-      const gone = ended(new Set(guests.map(({ uuid }) => uuid)));
+      const gone = ended(new Set(guests.map(({ uuid }) => uuid)), lingering);
       return {
         ...host,
         os: names,

@@ -33,6 +33,7 @@ async function stopOn(uuids: readonly string[], more: { cleanup?: boolean; stuck
   const world = {
     state: { get: () => undefined },
     stopping: () => undefined,
+    controlGuest: <T>(_uuid: string, step: () => Promise<T>) => step(),
     drivers: { hypervisors: new Map([['fake', driver]]) },
     memory: ballooning_off,
   } as unknown as ActionWorld;

@@ -50,6 +50,11 @@ export interface MirrorView {
    * if there is no job.
    */
   readonly job: MirrorJob['state'] | 'unknown';
+  /**
+   * This is set if the disk is larger than the guest knows. It is `waiting` while the new space is being zeroed or the
+   * job is being replaced, and `overdue` if the guest must no longer wait for the secondary to catch up.
+   */
+  readonly growth?: 'waiting' | 'ready' | 'overdue' | undefined;
 }
 
 /**
@@ -58,6 +63,7 @@ export interface MirrorView {
  * - `lead` tells the gate the current epoch.
  * - `release` and `relay` put the gate into that mode.
  * - `renew` creates a new mirror job, which has the whole disk to copy.
+ * - `grow` replaces a job that has nothing left to copy with one for the disk's new size.
  * - `ask` asks the secondary node to accept writes.
  * - `compare` turns the gate's checksum comparison on while the secondary is out of sync, and off afterwards.
  * - `resume` resumes a stopped mirror job.
@@ -68,6 +74,7 @@ export type MirrorAct =
   | 'lead'
   | 'release'
   | 'renew'
+  | 'grow'
   | 'ask'
   | 'compare'
   | 'relay'
@@ -94,7 +101,12 @@ export function decideMirror(view: MirrorView): MirrorAct {
   // The remaining steps need the hypervisor, so they are pointless while it does not answer.
   if (view.job === 'unknown') return null;
   // The job is `none` if the agent that was creating it died halfway.
-  if (may_release && (view.job === 'none' || !view.same_pair)) return 'renew';
+  const is_job_lost = view.job === 'none' || view.growth === 'overdue';
+  const needs_new_job = is_job_lost || !view.same_pair;
+  // A new job shows the guest the new space, and the zeroing would erase what it wrote there.
+  if (needs_new_job && view.growth === 'waiting') return null;
+  if (needs_new_job && may_release) return 'renew';
+  if (is_job_lost && !view.in_sync && !view.needs_second) return 'alone';
   if (!view.has_second || stays_alone) return null;
   if (!view.follows) return 'ask';
   if (gate.compares === view.in_sync) return 'compare';
@@ -106,6 +118,7 @@ export function decideMirror(view: MirrorView): MirrorAct {
   const is_resynced = view.job === 'in-sync' && view.same_pair && withdrawn >= epoch;
   // The job does not know of the writes that the secondary may have lost from its cache. The gate sends those again.
   if (is_resynced && gate.unsynced === true) return gate.connected ? null : 'ask';
+  if (is_resynced && !view.in_sync && view.growth) return view.growth === 'ready' ? 'grow' : null;
   if (is_resynced && !view.in_sync) return 'in-sync';
   return gate.connected ? null : 'ask';
 }

@@ -15,6 +15,7 @@ import {
 } from './disk-memory.ts';
 import { isSecondaryLeaving, type MirroredDisk, mirrorSpec, otherNode, resyncRate } from './disks.ts';
 import { follow_method } from './follow.ts';
+import { beginSwitch } from './growth.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 
 /** One disk of a guest that runs here. */
@@ -50,6 +51,8 @@ export async function carryOut(
       return drivers.mirror.relay(uuid, mirror.epoch);
     case 'renew':
       return featureOf(driver, 'mirror').renew(instance.name, uuid, mirror.epoch, disk.size * bytes_per_mib);
+    case 'grow':
+      return beginSwitch(deps, target);
     case 'resume':
       return resumeResync(deps, target);
     case 'alone': {

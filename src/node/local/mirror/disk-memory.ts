@@ -16,7 +16,19 @@ export const ask_again_max_ms = 4_000;
 export const rest_min_ms = 2_000;
 export const rest_max_ms = 300_000;
 
+/** The progress of giving a running guest a disk's new size (growth.ts). */
+export interface Growth {
+  readonly size_bytes: number;
+  attempts: number;
+  /** When the primary replica was first seen with that size. */
+  ready_at_ms?: number;
+  is_checking?: boolean;
+  /** The hypervisor is replacing the mirror job. */
+  is_switching?: boolean;
+}
+
 export interface DiskMemory {
+  growth?: Growth;
   /** The address of the secondary that agreed to accept writes, and the disk epoch for which it agreed. */
   peer: { readonly epoch: number; readonly at: MirrorPeer } | null;
   /** The epoch and the secondary's address that were last given to the disk gate, which forwards the writes. */

@@ -2,6 +2,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
+import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import type { VolumeGuard } from '../../base/host/volume-guard.ts';
@@ -20,6 +21,8 @@ export interface MirrorLoopDeps {
    */
   mayStart(): string | null;
   readonly ask: AskNode;
+  /** Is called in each pass that finds the process of a guest that has powered off. */
+  onPowerOff?(driver: HypervisorDriver, instance: string): void;
   /** Resolves when this node has applied the command. Rejects if it was refused, or if its outcome is unknown. */
   propose(command: Command): Promise<void>;
 }

@@ -100,7 +100,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     const waits = disks.some(({ disk }) => (gateOf(disk.uuid, statuses)?.waiting_ms ?? 0) > silent_ms);
     const drain = disks.some((one) => needsDrain(one, statuses, memoryOf(one.disk.uuid)));
     const { instance } = disks[0]!;
-    const stopWatching = drain ? watchGate(driver, instance) : null;
+    const grows = disks.some(({ disk }) => memoryOf(disk.uuid).growth?.is_switching);
+    const stopWatching = drain || grows ? watchGate(driver, instance) : null;
     const jobs = healthy ? [] : waits ? null : await jobsOf(driver, instance.name, drain);
     stopWatching?.();
     // The guest has migrated here and is not resumed yet. The step that resumes it sets up the gate.
@@ -231,7 +232,7 @@ function ownMirrored({ state, node_uuid, boot }: MirrorLoopDeps): readonly Insta
 
 /** The guests of these instances that run here under the current epoch. */
 async function runningGuests(
-  { env, state, drivers }: MirrorLoopDeps,
+  { env, state, drivers, onPowerOff }: MirrorLoopDeps,
   owned: readonly Instance[],
   memoryOf: MemoryOf,
 ): Promise<readonly Guest[]> {
@@ -243,6 +244,7 @@ async function runningGuests(
       const guest = listed.find(({ uuid }) => uuid === instance.uuid);
       if (guest?.epoch !== instance.owner.epoch) continue;
       for (const disk of guest.failed_disks ?? []) memoryOf(disk).failed_in = guest.epoch;
+      if (guest.state === 'shutdown') onPowerOff?.(driver, guest.uuid);
       found.push({ driver, disks: mirroredDisks(state, instance) });
     }
   }

@@ -37,6 +37,7 @@ import {
 import { refuseEarly } from '../common/refusals.ts';
 import { adoptVolume } from '../disk/adoption.ts';
 import { diskToAttach } from '../disk/detached-disks.ts';
+import { emptyDiskCommands, skipsEmptySpace } from '../disk/empty-space.ts';
 import { announceRemoval, removeFormer } from '../disk/former-disks.ts';
 import { makeNewDisks, type NewDisk, placed } from '../disk/new-disks.ts';
 import { carriedParams, changeOwnParams, needLevelForParams } from '../disk/own-params.ts';
@@ -84,6 +85,8 @@ export interface DevicePlan {
   /** Those that are to be made, and those that go. */
   readonly made: readonly NewDisk[];
   readonly removed: readonly PlacedDisk[];
+  /** The UUIDs of the mirrored disks among `made` that are hotplugged without any data. Absent: none. */
+  readonly empty?: readonly string[];
   /** The volumes that disks among `made` adopt instead, by the disks' UUIDs. Absent: none. */
   readonly adopted?: Readonly<Record<string, string>>;
   /** Those that come and go with their data. Absent: none. */
@@ -176,11 +179,13 @@ export function planDevices(
   };
   const uuids = (...devices: readonly { readonly uuid: string }[]): readonly string[] =>
     when === 'now' ? devices.map(({ uuid }) => uuid) : [];
+  const empty = uuids(...dataDisks(made)).filter((uuid) => !sources[uuid] && !disks?.adopted[uuid]);
   const plan: DevicePlan = {
     facts,
     disks: disks?.after ?? null,
     nics: nics && withEarlyAddresses(ctx, instance.uuid, nics.after),
     made,
+    ...(skipsEmptySpace(ctx.state, facts) && { empty }),
     ...(disks && Object.keys(disks.adopted).length > 0 && { adopted: disks.adopted }),
     removed: [...removed.map(({ template, spec }) => ({ template, spec })), ...Object.values(sources)],
     second,
@@ -426,7 +431,7 @@ function holders({ facts, second }: DevicePlan): readonly string[] {
 
 export function deviceCommands(
   ctx: RunContext,
-  { facts, disks, nics, handed, retire }: DevicePlan,
+  { facts, disks, nics, handed, retire, empty = [] }: DevicePlan,
 ): readonly Command[] {
   const { uuid, owner } = facts;
   const time = ctx.wall();
@@ -435,6 +440,7 @@ export function deviceCommands(
     ...(disks === null
       ? []
       : [{ type: 'disks-set', time, uuid, if_epoch: owner.epoch, disks, ...handed } as const]),
+    ...emptyDiskCommands(facts, empty, time),
     ...(nics === null ? [] : [{ type: 'instance-nics', time, uuid, nics } as const]),
   ];
 }

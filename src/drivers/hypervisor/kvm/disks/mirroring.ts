@@ -1,9 +1,12 @@
 /** The driver's feature `mirror`. It keeps a guest's record in step with the block jobs of replica-disks.ts. */
+
 import type { GuestMirror, GuestMirroring } from '../../types.ts';
 import { type GuestFiles, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
 import { command_timeout_ms, withMonitor } from '../guest-monitor.ts';
 import type { GuestProcesses } from '../guest-processes.ts';
 import type { QmpClient } from '../qmp.ts';
+import type { GuestStatus } from '../status.ts';
+import { growEven } from './even-jobs.ts';
 import { growDisk } from './grow-disk.ts';
 import { beginReplicas, dropReplica, replicasOf, resumeReplica, withRenewed } from './replica-disks.ts';
 
@@ -26,15 +29,26 @@ export async function mirrorFromHere(
 }
 
 /** @param renew_timeout_ms for the monitor to answer before a full resync */
-export function createMirroring(guests: GuestProcesses, renew_timeout_ms: number): GuestMirroring {
+export function createMirroring(
+  guests: GuestProcesses,
+  status: GuestStatus,
+  renew_timeout_ms: number,
+): GuestMirroring {
   return {
     async jobs(name, drain) {
-      const disks = (await guests.record(name))?.guest.disks ?? [];
       if (!(await guests.exists(name))) return [];
-      return await guests.turns.take(name, () =>
-        withMonitor(guests.files(name), command_timeout_ms, (client) => replicasOf(client, disks, drain)),
-      );
+      return await guests.turns.take(name, async () => {
+        // The record is read in the turn, so that it describes the same jobs as QEMU's answer.
+        const disks = (await guests.record(name))?.guest.disks ?? [];
+        return await withMonitor(guests.files(name), command_timeout_ms, (client) =>
+          replicasOf(client, disks, drain),
+        );
+      });
     },
+    grow: (name, disk, size_bytes) =>
+      guests.monitor(name, (client, files) =>
+        status.whilePaused(name, client, renew_timeout_ms, () => growEven(client, files, disk, size_bytes)),
+      ),
     async resume(name, disk, bytes_per_s) {
       const disks = (await guests.record(name))?.guest.disks ?? [];
       await guests.monitor(name, (client) => resumeReplica(client, disks, disk, bytes_per_s));

@@ -40,6 +40,7 @@ interface BlockNode {
   readonly 'node-name': string;
   readonly drv: string;
   readonly file: string;
+  readonly image?: { readonly 'virtual-size': number };
   /** Since QEMU 10.0. False on a migration's target that has not yet taken over the disk. */
   readonly active?: boolean;
   readonly 'dirty-bitmaps'?: readonly { readonly name?: string; readonly count: number }[];
@@ -182,7 +183,12 @@ export async function replicasOf(
   return disks.flatMap((disk, index): readonly MirrorJob[] => {
     if (!isMirrored(disk)) return [];
     const job = jobs.find(({ device }) => device === jobName(disks, index));
-    const base = { disk: disk.uuid, ...(disk.mirror?.flush_socket && { forwards_flushes: true as const }) };
+    const image = nodes.find((node) => node['node-name'] === diskName(disks, index))?.image;
+    const base = {
+      disk: disk.uuid,
+      ...(image && !disk.role && { size_bytes: image['virtual-size'] }),
+      ...(disk.mirror?.flush_socket && { forwards_flushes: true as const }),
+    };
     if (job === undefined) return [{ ...base, state: 'none', left_bytes: 0, since: 0 }];
     const left_bytes = dirtyBytes(nodes, diskName(disks, index));
     if (left_bytes === undefined) {

@@ -9,6 +9,7 @@ import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { DisksOpened, GuestDisk, GuestSpec, Hotplug, PlugChange } from '../../types.ts';
 import { moveToVolumes, openingNode } from '../disks/emulated-fua.ts';
+import { mirrorPlugged } from '../disks/even-jobs.ts';
 import { limitNewDisks } from '../disks/throttle.ts';
 import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
 import { announce, command_timeout_ms, pause } from '../guest-monitor.ts';
@@ -196,6 +197,7 @@ async function plugOne(
     if (!added && 'mac' in device) await reconnect(networks, client, files, device);
     if ('mirror' in device) {
       record = withMirror(record, device);
+      if (device.mirror?.even) return await mirrorPlugged(client, files, record, device.uuid);
       await writeGuestRecord(files, record);
     }
     // The guest had released it after all.

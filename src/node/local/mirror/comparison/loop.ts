@@ -17,7 +17,7 @@ import type { ActionWorld } from '../../../base/steps/types.ts';
 import type { Mesh } from '../../../base/typed-mesh.ts';
 import { chunk_bytes, type Hasher, hash_method, hasherOf, mayDiscard } from '../compare.ts';
 import { type MirroredDisk, mirroredDisks, otherNode } from '../disks.ts';
-import { isUsedByJob } from '../stopped-loop.ts';
+import { isUsedByJob } from '../used-by-job.ts';
 import { findDifference } from './find-difference.ts';
 import { day_s, overdueBy, Turn } from './schedule.ts';
 import { comparedAt, SuspectReplicas } from './suspects.ts';

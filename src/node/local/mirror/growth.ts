@@ -1,0 +1,84 @@
+/**
+ * Gives a running guest the new size of a mirrored disk (docs/internals/mirror.md, "Growing, adding and removing disks").
+ * The old mirror job first brings the secondary up to date, and is then replaced without a pass over the disk.
+ */
+import { featureOf } from '../../../drivers/hypervisor/features.ts';
+import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import type { MirrorJob } from '../../../drivers/mirror/types.ts';
+import { within } from '../../../runtime/within.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import { storageOf } from '../../base/host/drivers.ts';
+import type { MirrorView } from './decide.ts';
+import type { DiskMemory, Growth } from './disk-memory.ts';
+import type { MirroredDisk } from './disks.ts';
+import { act_timeout_ms, type MirrorLoopDeps } from './loop-deps.ts';
+import { isUsedByJob } from './used-by-job.ts';
+
+interface MirrorTarget {
+  readonly driver: HypervisorDriver;
+  readonly mirrored: MirroredDisk;
+  readonly memory: DiskMemory;
+}
+
+/** The guest waits this long for its new space. After that it gets the space at the price of a full comparison. */
+const catch_up_ms = 30_000;
+/** Each attempt pauses the guest. */
+const most_attempts = 3;
+
+/** It never waits for the storage, because the same pass may have to release stalled writes. */
+export function observeGrowth(
+  deps: MirrorLoopDeps,
+  target: MirrorTarget,
+  job: MirrorJob | undefined,
+): MirrorView['growth'] {
+  const { mirrored, memory } = target;
+  const size_bytes = mirrored.disk.size * bytes_per_mib;
+  if (memory.growth?.is_switching) return 'waiting';
+  if ((job?.size_bytes ?? size_bytes) >= size_bytes) return undefined;
+  if (memory.growth?.size_bytes !== size_bytes) memory.growth = { size_bytes, attempts: 0 };
+  const { growth } = memory;
+  if (growth.ready_at_ms === undefined) {
+    if (!growth.is_checking) void checkVolume(deps, target, growth);
+    return 'waiting';
+  }
+  const is_hopeless =
+    mirrored.mirror.nodes.length < 2 || memory.problem !== '' || growth.attempts >= most_attempts;
+  return is_hopeless || deps.env.now_ms() - growth.ready_at_ms > catch_up_ms ? 'overdue' : 'ready';
+}
+
+async function checkVolume(
+  { env, state, drivers }: MirrorLoopDeps,
+  { mirrored: { instance, disk, spec }, memory }: MirrorTarget,
+  growth: Growth,
+): Promise<void> {
+  growth.is_checking = true;
+  try {
+    const storage = storageOf(drivers, disk.dev_type);
+    if ((await storage.info(spec)).size >= spec.size) growth.ready_at_ms = env.now_ms();
+    // The job that was to grow the volume has failed.
+    else if (!isUsedByJob(state, instance)) await storage.grow(spec);
+  } catch (error) {
+    const { message } = error as Error;
+    if (message !== memory.last_error)
+      env.log('warn', 'cannot grow a primary replica yet', { instance: instance.name, error: message });
+    memory.last_error = message;
+  } finally {
+    growth.is_checking = false;
+  }
+}
+
+/** It runs in the background, because pausing the guest waits for the loop's release if the secondary stalls. */
+export function beginSwitch({ env }: MirrorLoopDeps, { driver, mirrored, memory }: MirrorTarget): void {
+  const { instance, disk } = mirrored;
+  const growth = memory.growth!;
+  growth.is_switching = true;
+  growth.attempts += 1;
+  const grown = featureOf(driver, 'mirror').grow(instance.name, disk.uuid, growth.size_bytes);
+  void within(env.after, grown, act_timeout_ms, `growing disk ${disk.uuid}`)
+    .catch(({ message }: Error) =>
+      env.log('warn', 'a grown disk may need a full resync', { instance: instance.name, error: message }),
+    )
+    .finally(() => {
+      growth.is_switching = false;
+    });
+}

@@ -1,0 +1,59 @@
+/**
+ * Ends the process of a mirrored guest that has powered itself off. That process stays to report on the replicas, so
+ * that the next start needs no comparison (clean-stop.ts).
+ */
+import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+import { recordCleanStop } from './clean-stop.ts';
+
+export async function endPoweredOff(
+  world: ActionWorld,
+  driver: HypervisorDriver,
+  guest: GuestInfo,
+): Promise<void> {
+  const replicas = await driver.stop(guest.name, 0, true);
+  // The target of a migration may still take over the disks.
+  if (!world.state.get('instances', guest.uuid)?.migration) await recordCleanStop(world, guest, replicas);
+}
+
+/** Does that in the background, but never at the same time as a step that starts or stops the same guest. */
+export class PowerOffs {
+  readonly #onPowerOff: (uuid: string) => void;
+  readonly #ending = new Map<string, Promise<void>>();
+  readonly #steps: string[] = [];
+
+  /** @param onPowerOff is called before the process is killed */
+  constructor(onPowerOff: (uuid: string) => void) {
+    this.#onPowerOff = onPowerOff;
+  }
+
+  /** Call it whenever the guest is listed as powered off. */
+  noticed(world: ActionWorld, driver: HypervisorDriver, uuid: string): void {
+    if (this.#ending.has(uuid) || this.#steps.includes(uuid)) return;
+    const ended = this.#end(world, driver, uuid)
+      .catch(({ message }: Error) =>
+        world.env.log('warn', 'cannot end a guest that has powered off', { instance: uuid, error: message }),
+      )
+      .finally(() => this.#ending.delete(uuid));
+    this.#ending.set(uuid, ended);
+  }
+
+  async #end(world: ActionWorld, driver: HypervisorDriver, uuid: string): Promise<void> {
+    // The guest may have been started again since the caller listed it.
+    const guest = (await driver.list()).find((each) => each.uuid === uuid);
+    if (guest?.state !== 'shutdown') return;
+    this.#onPowerOff(uuid);
+    await endPoweredOff(world, driver, guest);
+  }
+
+  /** Steps do not wait for each other, because a forced stop must overtake a slow one. */
+  async leaveTo<T>(uuid: string, step: () => Promise<T>): Promise<T> {
+    this.#steps.push(uuid);
+    try {
+      if (this.#ending.has(uuid)) await this.#ending.get(uuid);
+      return await step();
+    } finally {
+      this.#steps.splice(this.#steps.indexOf(uuid), 1);
+    }
+  }
+}

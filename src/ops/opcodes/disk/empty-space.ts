@@ -1,0 +1,77 @@
+/**
+ * New space needs no resync, because the storage drivers make it read as zeros on both replicas of a mirrored disk
+ * (docs/internals/mirror.md, "Growing, adding and removing disks").
+ */
+import type { StateView } from '../../../config/api.ts';
+import type { Command } from '../../../config/commands.ts';
+import { usesDiskGate } from '../../../config/disk-templates.ts';
+import { levelHas } from '../../../config/levels.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { OpError } from '../../types.ts';
+import { clusterOf, type InstanceFacts } from '../common/lookup.ts';
+
+type Grow = Extract<Command, { type: 'disk-grow' }>;
+
+export function skipsEmptySpace(state: StateView, facts: InstanceFacts): boolean {
+  const is_allowed = levelHas(clusterOf(state).feature_level, 'new disk space without a resync');
+  return is_allowed && usesDiskGate(facts.disk_template) && !facts.forthcoming;
+}
+
+/** The commands that record disks as identical which were just created on both nodes, and which nothing has written. */
+export function emptyDiskCommands(
+  { uuid, owner }: InstanceFacts,
+  disks: readonly string[],
+  time: number,
+): readonly Command[] {
+  const subject = { time, uuid, if_epoch: owner.epoch };
+  return disks.flatMap((disk): readonly Command[] => [
+    { type: 'mirror-in-sync', ...subject, disk, if_disk_epoch: 1 },
+    { type: 'mirror-even', ...subject, disks: [{ uuid: disk, if_epoch: 1 }] },
+  ]);
+}
+
+/** The size of a node's replica in MiB, or null if the node cannot tell. */
+async function sizeOn(ctx: RunContext, node: string, disk: string): Promise<number | null> {
+  try {
+    const info = await ctx.step('replica-size', node, 'disk.info', { disk }, { tolerate_lost: true });
+    return info?.exists ? info.size_mib : null;
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    return null;
+  }
+}
+
+/** Records the growth of a mirrored disk from `before_mib`, and keeps what is known about its old data. */
+export async function commitMirrorGrowth(
+  ctx: RunContext,
+  { uuid, owner, hypervisor, admin_state }: InstanceFacts,
+  nodes: readonly string[],
+  before_mib: number,
+  grow: Grow,
+): Promise<void> {
+  const { disk } = grow;
+  const sizes: (number | null)[] = [];
+  for (const node of nodes) sizes.push(await sizeOn(ctx, node, disk));
+  // Nothing zeroes the space that an administrator has added to a volume by hand.
+  const is_enlarged = sizes.some((size) => size !== null && size > before_mib);
+  const guest =
+    admin_state === 'up'
+      ? null
+      : await ctx.step(
+          'guest',
+          owner.node,
+          'instance.state',
+          { instance: uuid, hypervisor },
+          { tolerate_lost: true },
+        );
+  await ctx.commitNow('grow', (): readonly Command[] => {
+    const { epoch, even, in_sync } = ctx.state.get('disks', disk)!.mirror!;
+    const subject = { time: ctx.wall(), uuid, if_epoch: owner.epoch };
+    if (is_enlarged && even)
+      return [{ type: 'mirror-alone', ...subject, disks: [{ uuid: disk, if_epoch: epoch }] }, grow];
+    if (is_enlarged || even || sizes.includes(null)) return [grow];
+    const zeroed: Grow = { ...grow, zeroed: true };
+    if (guest?.runs !== false || in_sync.length < 2) return [zeroed];
+    return [zeroed, { type: 'mirror-in-sync', ...subject, disk, if_disk_epoch: epoch + 1 }];
+  });
+}
