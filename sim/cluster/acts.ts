@@ -9,6 +9,7 @@ import { known_levels } from '../../src/config/levels.ts';
 import type { OpInput } from '../../src/config/model.ts';
 import { cluster_name, type SimCluster } from './cluster.ts';
 import { readd, renumber } from './faults/host-changes.ts';
+import { changeReplica, type ReplicaChange } from './host/replica-ages.ts';
 import type { SimHost } from './host/sim-host.ts';
 import type { SlowVerb } from './host/slow-steps.ts';
 import type { TimedKind } from './oracles/lifetimes.ts';
@@ -70,6 +71,7 @@ export type Act =
       readonly code: 'EIO' | 'ENOSPC' | null;
     }
   /** Its copies of mirrored disks answer writes with errors, or work again. `keeps`: they lose nothing that they had. */
+  | { readonly do: 'replicas'; readonly host: string; readonly change: ReplicaChange; readonly disk?: string }
   | { readonly do: 'copy-errors'; readonly host: string; readonly on: boolean; readonly keeps?: boolean }
   /** Its starts report an error and leave the guest running, or work again. */
   | { readonly do: 'start-errors'; readonly host: string; readonly on: boolean }
@@ -375,6 +377,11 @@ export class Acts {
         cluster.note(host.name, act.on ? 'copies fail' : 'copies fail no more');
         if (act.on) cluster.failing_copies.set(host.name, { keeps: act.keeps ?? false });
         else cluster.failing_copies.delete(host.name);
+        return true;
+      case 'replicas':
+        cluster.note(host.name, `replicas: ${act.change}`);
+        for (const disk of act.disk ? [act.disk] : host.mirrors.ages.generations.keys())
+          changeReplica(host.mirrors, disk, act.change);
         return true;
       case 'slow-volume':
         cluster.note(host.name, `the next ${act.call} of a missing volume takes ${act.ms} ms`);

@@ -75,6 +75,7 @@ export const table_names = [
   'site_replicas',
   'lifetimes',
   'replica_comparisons',
+  'replica_generations',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

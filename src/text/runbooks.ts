@@ -51,6 +51,11 @@ export const runbooks = {
       /\d % full/,
     ],
   },
+  'outdated-replica': {
+    title: 'A replica is outdated or missing',
+    kinds: ['replica-outdated'],
+    texts: [/has the current data of/, /is known to be current/, /has a replica that cannot be used/],
+  },
   'mirror-out-of-sync': {
     title: 'A mirror is out of sync',
     kinds: ['replica-out-of-sync', 'replicas-differ'],

@@ -15,6 +15,7 @@ import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
+import { ReplicaAges } from './replica-ages.ts';
 import type { SimProcess } from './sim-process.ts';
 
 /** What a host keeps of its mirrored disks whatever ends on it. */
@@ -24,18 +25,21 @@ export interface MirrorStore {
   /** By disk: which file a second copy is. One that is made anew is another. */
   readonly files: Map<string, object>;
   readonly promises: Map<string, { withdrawn: number; closed: number }>;
+  readonly ages: ReplicaAges;
 }
 
 /** With its image, and not before: what is forgotten of a copy leaves that as it is. */
 export function removeCopy(store: MirrorStore, disk: string): void {
   store.copies.delete(disk);
   store.files.delete(disk);
+  store.ages.forget(disk);
 }
 
 export const newMirrorStore = (): MirrorStore => ({
   copies: new Map(),
   files: new Map(),
   promises: new Map(),
+  ages: new ReplicaAges(),
 });
 
 /** One connection of a primary's gate to a replica's; what is on its way belongs to it. */
@@ -193,6 +197,8 @@ export class MirrorNet {
       this.#world.fail(
         `O2: a guest begins on ${kernel.host} while another host can still write ${disk} there`,
       );
+    if (this.#stores.get(kernel.host)?.ages.spoiled.has(disk))
+      this.#world.fail(`O2: a guest begins on ${kernel.host} with an outdated replica of ${disk}`);
     this.#world.watcher.copyStarts(kernel.host, disk, this.copyOf(kernel.host, disk) ?? 0);
   }
 
@@ -324,6 +330,8 @@ export class MirrorNet {
       const file = store.files.get(uuid) ?? null;
       job.file ??= file;
       if (job.file === file) store.copies.set(uuid, content ?? 0);
+      if (store.ages.spoiled.delete(uuid) && (job.file !== file || job.copies_most_ms !== all_ms))
+        this.#world.fail(`O2: the outdated replica of ${uuid} on ${peer} gets only the blocks of a bitmap`);
       this.#world.time.after(this.draws.range(0.2, 4), () => {
         if (guest.gone || entry.link !== link || !this.#world.reaches(peer, kernel.host)) return lost();
         kernel.whenOn(() => this.#answered(kernel, guest, job, entry, link, content));

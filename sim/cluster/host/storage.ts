@@ -21,6 +21,7 @@ import { createSimDrbd, isDrbd } from './drbd/driver.ts';
 import { device_prefix } from './drbd/net.ts';
 import type { DrbdDeps } from './drbd/replication.ts';
 import { type MirrorStore, removeCopy } from './mirror.ts';
+import { simGenerations } from './replica-ages.ts';
 import type { SimProcess } from './sim-process.ts';
 
 export const total_disk_mib = 1_000_000;
@@ -68,6 +69,8 @@ export function createSimStorage(
       const cluster = host.cluster();
       return cluster === undefined ? '' : poolLocation(cluster, template);
     };
+    const { ages } = volumes.mirrors;
+    const exists = (disk: DiskSpec): boolean => files.has(pathOf(disk)) && !ages.missing.has(disk.uuid);
     const make = (disk: DiskSpec): void => {
       const present = files.get(pathOf(disk));
       if (present !== undefined && present !== disk.size)
@@ -77,7 +80,9 @@ export function createSimStorage(
     /** The content of a mirrored replica is a number, which is taken to be in its first MiB. */
     const numberAt = (disk: DiskSpec, offset: number, length: number): number | null =>
       usesDiskGate(template) && offset === 0 && length === mib
-        ? (volumes.mirrors.copies.get(disk.uuid) ?? 0)
+        ? ages.spoiled.has(disk.uuid)
+          ? 0
+          : (volumes.mirrors.copies.get(disk.uuid) ?? 0)
         : null;
     function delayed<T>(call: 'info' | 'remove', disk: DiskSpec, run: () => Promise<T>): Promise<T> {
       const delay_ms = files.has(pathOf(disk)) ? 0 : volumes.takeDelayMs(call);
@@ -101,6 +106,7 @@ export function createSimStorage(
         ),
       activate: async (disk) => ({ kind: 'file', path: pathOf(disk) }),
       deactivate: async () => undefined,
+      generations: simGenerations(proc, volumes.mirrors, exists),
       create: (disk) => act(() => make(disk)),
       copy: async (disk, access, { signal }) => {
         const source = accessPath(access).replace(/^rbd:/, '');
@@ -133,8 +139,9 @@ export function createSimStorage(
         }),
       write: (disk, offset, bytes) =>
         proc.answer(5, () => {
-          if (numberAt(disk, offset, bytes.byteLength) !== null)
-            volumes.mirrors.copies.set(disk.uuid, Buffer.from(bytes.subarray(0, 4)).readUInt32BE());
+          if (numberAt(disk, offset, bytes.byteLength) === null) return;
+          ages.spoiled.delete(disk.uuid);
+          volumes.mirrors.copies.set(disk.uuid, Buffer.from(bytes.subarray(0, 4)).readUInt32BE());
         }),
       sync: () => proc.answer(5, () => undefined),
       remove: (disk) =>
@@ -147,7 +154,7 @@ export function createSimStorage(
       info: (disk) =>
         delayed('info', disk, () =>
           proc.answer(knobs.range(0.2, 3), () => ({
-            exists: files.has(pathOf(disk)),
+            exists: exists(disk),
             size: files.get(pathOf(disk)) ?? 0,
             path: pathOf(disk),
           })),

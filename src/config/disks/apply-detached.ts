@@ -16,6 +16,7 @@ import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import type { Infer } from '../table-schema.ts';
 import type * as schemas from './disk-schemas.ts';
+import { deleteDisk } from './generations.ts';
 
 /** A disk that an instance gets with its data. */
 export type Attached = Infer<typeof schemas.attached>;
@@ -120,7 +121,7 @@ export const detached_commands = {
     level: 2,
     fields: { uuid: is.id, if_serial: is.count },
     apply(draft, seen): void {
-      draft.delete('disks', unusedDisk(draft, seen).uuid);
+      deleteDisk(draft, unusedDisk(draft, seen).uuid);
     },
   }),
 };

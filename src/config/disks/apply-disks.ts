@@ -16,6 +16,7 @@ import { attachDisk, detachDisk } from './apply-detached.ts';
 import { releaseIfInSync } from './apply-kept.ts';
 import { keepSoundCopy } from './apply-mirror.ts';
 import * as schemas from './disk-schemas.ts';
+import { deleteDisk } from './generations.ts';
 
 export const disks_commands = {
   /**
@@ -87,7 +88,7 @@ export const disks_commands = {
         else draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
       }
       for (const gone of [...instance.disks, ...attach.map((disk) => disk.uuid)])
-        if (!uuids.includes(gone) && !kept.includes(gone)) draft.delete('disks', gone);
+        if (!uuids.includes(gone) && !kept.includes(gone)) deleteDisk(draft, gone);
       draft.put('instances', uuid, touched({ ...instance, disks: uuids }, time));
       // The only disk that was out of sync may be gone now.
       releaseIfInSync(draft, draft.instance(uuid), time);

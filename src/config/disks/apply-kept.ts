@@ -8,6 +8,7 @@ import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { checkDrbdDisks } from './apply-drbd.ts';
 import { withReplicaOn } from './drbd.ts';
+import { choosableNodes, currentNodes, forgetGenerations } from './generations.ts';
 import { isKeptOn, isOutOfSyncOn, isReleasedOn } from './kept-replicas.ts';
 
 /** `all`: those that leave now, and those that were kept before. `earlier`: only the latter. Absent: none. */
@@ -29,7 +30,7 @@ export function formerReplicas(
     );
   const earlier = keep === undefined ? [] : (mirror.kept ?? []);
   const leaving = (keep === 'all' ? mirror.nodes : []).map(
-    (node): KeptReplica => ({ node, time, in_sync: mirror.in_sync.includes(node) }),
+    (node): KeptReplica => ({ node, time, in_sync: currentNodes(mirror).includes(node) }),
   );
   const kept = [...earlier, ...leaving].filter(({ node }) => stale.includes(node));
   return { ...(stale.length > 0 && { stale }), ...(kept.length > 0 && { kept }) };
@@ -41,7 +42,12 @@ const disksOf = (draft: Draft, { disks }: Instance): readonly Disk[] =>
 /** Releases the kept replicas once every disk has two good ones. A part of an instance's disks would be of no use for a recovery. */
 export function releaseIfInSync(draft: Draft, instance: Instance, time: number): void {
   const disks = disksOf(draft, instance);
-  if (!disks.every(({ mirror }) => mirror?.in_sync.length === 2 && mirror.own_failed !== true)) return;
+  if (
+    !disks.every(
+      ({ mirror }) => mirror?.in_sync.length === 2 && mirror.own_failed !== true && !mirror.outdated,
+    )
+  )
+    return;
   for (const disk of disks) {
     const { kept, ...mirror } = disk.mirror!;
     if (kept !== undefined) draft.put('disks', disk.uuid, touched({ ...disk, mirror }, time));
@@ -51,7 +57,7 @@ export function releaseIfInSync(draft: Draft, instance: Instance, time: number):
 /**
  * Makes the replicas that `node` has kept the only current ones. All others are kept in turn, so that a wrong choice can be
  * corrected. A disk that was added after the replacement must have been created on that node. A secondary replica that
- * is out of sync counts as kept.
+ * is out of sync counts as kept, and so does either replica while the primary one is outdated.
  */
 export function promoteKept(draft: Draft, instance: Instance, node: Node, time: number): void {
   checkLevel('a kept replica', draft.cluster().feature_level);
@@ -59,7 +65,8 @@ export function promoteKept(draft: Draft, instance: Instance, node: Node, time: 
   const is_secondary =
     levelHas(draft.cluster().feature_level, 'a failover to a replica that is out of sync') &&
     isOutOfSyncOn(disks, node.uuid);
-  const has_none = !is_secondary && !disks.some(({ mirror }) => isKeptOn(mirror, node.uuid));
+  const is_chosen = choosableNodes(draft, instance).includes(node.uuid);
+  const has_none = !is_secondary && !is_chosen && !disks.some(({ mirror }) => isKeptOn(mirror, node.uuid));
   if (has_none || disks.some(({ mirror }) => isReleasedOn(mirror, node.uuid)))
     refuse('invalid', `node ${node.name} has no kept replica of instance ${instance.name}`);
   const nodes = [node.uuid];
@@ -69,6 +76,7 @@ export function promoteKept(draft: Draft, instance: Instance, node: Node, time: 
     const logical_id = usesDrbd(disk.dev_type) ? withReplicaOn(disk.logical_id, node.uuid) : disk.logical_id;
     const after = { ...disk, logical_id, mirror: { nodes, epoch, in_sync: nodes, since: epoch, ...former } };
     checkDrbdDisks(draft, [after]);
+    forgetGenerations(draft, disk.uuid);
     draft.put('disks', disk.uuid, touched(after, time));
   }
 }

@@ -8,7 +8,7 @@
 import * as z from 'zod';
 import { isReplicated, usesDrbd } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
-import { contestedCopy, openChoice, soundNodeIn } from '../ha/good-replica.ts';
+import { contestedCopy, openChoice, outdatedPrimary, soundNodeIn } from '../ha/good-replica.ts';
 import { checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Disk, DiskMirror, Instance, Node } from '../model.ts';
@@ -18,6 +18,7 @@ import { refuse, shown } from '../store/refused.ts';
 import { checkDrbdDisks } from './apply-drbd.ts';
 import { formerReplicas, releaseIfInSync } from './apply-kept.ts';
 import { withReplicaOn } from './drbd.ts';
+import { faultOn, faultText, forgetGenerations, noteUnwritten } from './generations.ts';
 import { isKeptOn, isReusable } from './kept-replicas.ts';
 
 type MirroredDisk = Disk & { readonly mirror: DiskMirror };
@@ -122,6 +123,8 @@ export const mirror_commands = {
     apply(draft, command): void {
       const instance = inEpoch(draft, command.uuid, command.if_epoch);
       if (command.keep) checkLevel('a kept replica', draft.cluster().feature_level);
+      const outdated = outdatedPrimary(draft, instance);
+      if (outdated !== null) refuse('denied', outdated);
       // This is one of the two answers; repair never gives it.
       if (openChoice(draft, instance) === null) keepSoundCopy(draft, instance);
       const { owner } = instance;
@@ -150,6 +153,7 @@ export const mirror_commands = {
         const logical_id = moves ? withReplicaOn(disk.logical_id, node.uuid, owner.node) : disk.logical_id;
         const after = { ...disk, logical_id, mirror };
         checkDrbdDisks(draft, [after]);
+        forgetGenerations(draft, disk.uuid, owner.node);
         draft.put('disks', disk.uuid, touched(after, command.time));
       }
     },
@@ -180,7 +184,8 @@ export function keepSoundCopy(draft: Draft, instance: Instance): void {
   if (sound === null) return;
   refuse(
     'denied',
-    `a disk of instance ${instance.name} has failed on its primary node, and the only good replica is on node ${sound.name}; fail the instance over first, or mark ${sound.name} offline`,
+    outdatedPrimary(draft, instance) ??
+      `a disk of instance ${instance.name} has failed on its primary node, and the only good replica is on node ${sound.name}; fail the instance over first, or mark ${sound.name} offline`,
   );
 }
 
@@ -204,6 +209,7 @@ export function promoteMirrors(
     const { own_failed, ...sound } = disk.mirror;
     // DRBD's owner reports by itself when it goes on alone. Until then the secondary can take over if the start fails.
     const keeps_peer = together || (stays && usesDrbd(disk.dev_type) && disk.mirror.in_sync.length > 1);
+    if (!own_failed && !keeps_peer && !disk.mirror.even) noteUnwritten(draft, disk);
     if (own_failed && !stays) putAlone(draft, { ...disk, mirror: sound }, node.uuid, time);
     else if (!keeps_peer && disk.mirror.even === undefined) putAlone(draft, disk, node.uuid, time);
     else {
@@ -215,7 +221,11 @@ export function promoteMirrors(
 
 /** @throws a refusal unless every mirrored disk of the instance has a copy on that node that counts */
 export function checkCopies(draft: Draft, instance: Instance, node: Node): void {
-  for (const { mirror, iv_name } of mirroredDisks(draft, instance)) {
+  for (const disk of mirroredDisks(draft, instance)) {
+    const { mirror, iv_name } = disk;
+    const fault = node.uuid !== instance.owner.node && faultOn(mirror, node.uuid);
+    if (fault)
+      refuse('invalid', `instance ${instance.name} cannot move: ${faultText(draft, disk, node.uuid, fault)}`);
     if (mirror.in_sync.includes(node.uuid)) continue;
     const known = mirror.in_sync.map((uuid) => draft.get('nodes', uuid)?.name ?? uuid);
     refuse(

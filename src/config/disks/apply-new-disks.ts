@@ -19,6 +19,7 @@ import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import * as schemas from './disk-schemas.ts';
+import { deleteDisk } from './generations.ts';
 
 export const new_disks_commands = {
   /**
@@ -55,7 +56,7 @@ export const new_disks_commands = {
       }
       if (owner === undefined) refuseWithSnapshots(draft, before, 'be converted');
       else followNewDisks(draft, before, disks);
-      for (const uuid of before.disks) draft.delete('disks', uuid);
+      for (const uuid of before.disks) deleteDisk(draft, uuid);
       for (const disk of disks)
         draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
       if (owner === undefined) {

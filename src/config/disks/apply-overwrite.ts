@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
+import { outdatedPrimary } from '../ha/good-replica.ts';
 import { checkEpoch } from '../instances/epoch.ts';
 import { command } from '../store/declare-command.ts';
 import { touched } from '../store/draft.ts';
@@ -23,6 +24,8 @@ export const overwrite_commands = {
       }
       if (instance.admin_state === 'up')
         refuse('invalid', `instance ${instance.name} must be stopped before its disks are overwritten`);
+      const outdated = outdatedPrimary(draft, instance);
+      if (outdated !== null) refuse('denied', outdated);
       keepSoundCopy(draft, instance);
       leaveOwnerAlone(draft, instance, time);
       draft.put('instances', uuid, touched({ ...rest, overwritten_by: by }, time));

@@ -7,6 +7,7 @@ import { mergeUnique } from '../store/merge-unique.ts';
 import { detached_commands } from './apply-detached.ts';
 import { disk_commands } from './apply-disk.ts';
 import { disks_commands } from './apply-disks.ts';
+import { generation_commands } from './apply-generations.ts';
 import { mirror_commands } from './apply-mirror.ts';
 import { new_disks_commands } from './apply-new-disks.ts';
 import { overwrite_commands } from './apply-overwrite.ts';
@@ -18,6 +19,7 @@ export const commands = mergeUnique([
   detached_commands,
   disk_commands,
   disks_commands,
+  generation_commands,
   mirror_commands,
   new_disks_commands,
   overwrite_commands,
@@ -28,6 +30,8 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
     if (level < 3 && setsLimits(diskparams)) yield [5, 'I/O limits in disk parameters; change them first'];
   for (const disk of draft.values('disks')) {
     if (level < 4 && disk.mirror?.kept) yield [1, 'kept replicas; wait until their successors are in sync'];
+    if (level < 6 && disk.mirror?.outdated)
+      yield [1, 'outdated replicas; repair them first (skein alert list)'];
     if (level < 2 && 'detached' in disk) yield [19, 'detached disks; remove them first'];
     if (level < 3 && 'params' in disk) yield [25, 'disks with their own parameters; remove them first'];
     if (level < 3 && 'role' in disk) yield [26, 'state disks for UEFI variables or a TPM; remove them first'];

@@ -31,6 +31,9 @@ export const diskMirror = z.strictObject({
   stale: z.exactOptional(z.array(is.id).max(limits.stale_copies)),
 });
 
+/** How a replica fails to show its recorded generation. An `unmarked` one has no generation at all. */
+export const replicaFault = z.enum(['old', 'missing', 'unreadable', 'foreign', 'unmarked']);
+
 /** A disk as `instance-add` carries it. */
 export const newDisk = z.strictObject({
   uuid: is.id,

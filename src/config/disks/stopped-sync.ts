@@ -4,6 +4,7 @@ import { cluster_key } from '../keys.ts';
 import { levelHas } from '../levels.ts';
 import type { Instance } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
+import { outdatedReplicas } from './generations.ts';
 
 /** Why they are not, as a clause that follows "because"; null if they are. */
 export function stoppedSyncObstacle(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
@@ -11,6 +12,8 @@ export function stoppedSyncObstacle(state: Pick<TableReader, 'get'>, instance: I
     return 'the cluster has not been upgraded (skein cluster upgrade)';
   if (instance.forthcoming) return 'it has no disks yet';
   if (instance.overwritten_by !== undefined) return 'a rollback or restore of its disks has not finished';
+  const [outdated] = outdatedReplicas(state, instance);
+  if (outdated !== undefined) return outdated;
   for (const uuid of instance.disks) {
     const { nodes = [], activated, own_failed, doubted } = state.get('disks', uuid)?.mirror ?? {};
     if (activated) return `its disks are activated (skein instance deactivate-disks ${instance.name})`;

@@ -8,7 +8,31 @@ import type * as schemas from './disk-schemas.ts';
 export const disk_tables = {
   disks: table<Disk>({ level: 1 }),
   replica_comparisons: table<ReplicaComparison>({ level: 5, disposable: true }),
+  replica_generations: table<ReplicaGenerations>({ level: 6, disposable: true }),
 };
+
+export type ReplicaFault = Infer<typeof schemas.replicaFault>;
+
+/** The node has durably stored this generation, or a later one, with its replica. */
+export interface ReplicaGeneration {
+  readonly node: string;
+  readonly id: string;
+  readonly number: number;
+}
+
+export interface OutdatedReplica {
+  readonly node: string;
+  readonly fault: ReplicaFault;
+}
+
+/** Its key is the UUID of the disk. It changes too often to be a part of the disk, which has a serial number. */
+export interface ReplicaGenerations {
+  readonly disk: string;
+  readonly replicas: readonly ReplicaGeneration[];
+  /** Nothing is written in this epoch of the disk, and both replicas have every flushed write. */
+  readonly unwritten_in?: number;
+  readonly last_fault?: OutdatedReplica & { readonly time: number };
+}
 
 export type ComparisonOutcome = Infer<typeof schemas.comparisonOutcome>;
 
@@ -32,6 +56,8 @@ export interface DiskMirror extends Infer<typeof schemas.diskMirror> {
    * has chosen, even if the owner is seen.
    */
   readonly doubted?: true;
+  /** These replicas do not show their recorded generations, and are not used even if they are listed in `in_sync`. */
+  readonly outdated?: readonly OutdatedReplica[];
   /** Those of the `stale` replicas that are not deleted yet, because no successor is in sync. */
   readonly kept?: readonly KeptReplica[];
   /** The administrator has activated the disk of a stopped instance, and may be writing the primary replica. */

@@ -1,5 +1,6 @@
 /** Mirrored disks whose owner's copy has failed: where the better one is (docs/internals/mirror.md, "Disk errors"). Pure. */
 
+import { choosableNodes, currentNodes, faultOn, outdatedReplicas } from '../disks/generations.ts';
 import { halfWritten } from '../disks/overwrite.ts';
 import type { Disk, Instance, Node } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
@@ -19,7 +20,28 @@ export function soundNode(
     const node = nodeOf(mirror.in_sync.find((one) => one !== owner.node) ?? '');
     if (node?.offline === false) return node;
   }
-  return null;
+  const mirrors = disks.flatMap((uuid) => diskOf(uuid)?.mirror ?? []);
+  const other = mirrors
+    .find((mirror) => faultOn(mirror, owner.node))
+    ?.nodes.find((one) => one !== owner.node);
+  if (other === undefined || !mirrors.every((mirror) => currentNodes(mirror).includes(other))) return null;
+  const node = nodeOf(other);
+  return node?.offline === false ? node : null;
+}
+
+/** Says what is wrong and what to do if a primary replica of the instance is outdated, and is null otherwise. */
+export function outdatedPrimary(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
+  const { name, owner } = instance;
+  if (outdatedReplicas(state, instance, owner.node).length === 0) return null;
+  const found = outdatedReplicas(state, instance).join(', and ');
+  const sound = soundNodeIn(state, instance);
+  if (sound !== null)
+    return `${found}; node ${sound.name} has the current data of ${name}: skein instance failover ${name}`;
+  const choices = choosableNodes(state, instance).map(
+    (node) => `skein instance failover --from-kept-replica -n ${state.get('nodes', node)?.name} ${name}`,
+  );
+  const choice = choices.length === 0 ? '' : `, or choose a replica: ${choices.join(' or ')}`;
+  return `${found}; no replica of ${name} is known to be current, so none is used or overwritten; bring the current data back${choice}`;
 }
 
 /** {@link soundNode}, by a state or a draft of one. */
@@ -54,6 +76,8 @@ export function openChoice(state: Pick<TableReader, 'get'>, instance: Instance):
 
 /** Why the owner's copies are not to be read for a backup or the like; null if they can be. */
 export function unfitSource(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
+  const outdated = outdatedPrimary(state, instance);
+  if (outdated !== null) return outdated;
   const sound = soundNodeIn(state, instance);
   if (sound === null) return openChoice(state, instance) ?? halfWritten(instance);
   return `a disk of instance ${instance.name} has failed on its primary node, and the only good replica is on node ${sound.name}; run skein instance failover ${instance.name} first`;

@@ -3,6 +3,7 @@
  * cut off (docs/internals/fencing.md). Every replica, agent and keeper must come to the same answer: pure, and time comes in.
  */
 import { isReplicated, runsOnAnyNode, usesDrbd } from '../disk-templates.ts';
+import { currentNodes } from '../disks/generations.ts';
 import { hypervisorTraits } from '../hypervisors/index.ts';
 import type { Cluster, Disk, HaParams, Instance, Node, NodeGroup } from '../model.ts';
 
@@ -140,7 +141,7 @@ export function outlivesItsHost(
  * will do.
  */
 export function nodesInSync(disks: readonly Pick<Disk, 'mirror'>[]): ReadonlySet<string> | null {
-  const sets = disks.flatMap(({ mirror }) => (mirror === undefined ? [] : [mirror.in_sync]));
+  const sets = disks.flatMap(({ mirror }) => (mirror === undefined ? [] : [currentNodes(mirror)]));
   const [first] = sets;
   if (first === undefined) return null;
   return new Set(first.filter((node) => sets.every((set) => set.includes(node))));

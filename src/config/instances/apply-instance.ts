@@ -11,6 +11,7 @@ import { checkDrbdDisks } from '../disks/apply-drbd.ts';
 import { promoteKept } from '../disks/apply-kept.ts';
 import { checkCopies, checkNewMirror, promoteDoubted, promoteMirrors } from '../disks/apply-mirror.ts';
 import { newDisk } from '../disks/disk-schemas.ts';
+import { deleteDisk } from '../disks/generations.ts';
 import { halfWritten } from '../disks/overwrite.ts';
 import * as is from '../field-schemas.ts';
 import { checkNicFilters } from '../firewall/check-filters.ts';
@@ -317,7 +318,7 @@ export const instance_commands = {
         checkEvidence(draft, instance, command.evidence, 'a removal');
       }
       removeSnapshotsOf(draft, instance);
-      for (const disk of instance.disks) draft.delete('disks', disk);
+      for (const disk of instance.disks) deleteDisk(draft, disk);
       // Only where its node is lost are there any left: the log keeps track of their files.
       for (const { uuid } of instance.retired?.disks ?? [])
         detachRetired(draft, instance, uuid, command.time);

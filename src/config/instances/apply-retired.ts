@@ -6,6 +6,7 @@
 import * as z from 'zod';
 import { isReplicated } from '../disk-templates.ts';
 import { detachedFrom } from '../disks/apply-detached.ts';
+import { deleteDisk } from '../disks/generations.ts';
 import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
 import type { Instance } from '../model.ts';
@@ -68,7 +69,7 @@ export const retired_commands = {
       if (retired === undefined) return;
       for (const disk of retired.disks) {
         if (disk.keep) detachRetired(draft, instance, disk.uuid, time);
-        else draft.delete('disks', disk.uuid);
+        else deleteDisk(draft, disk.uuid);
       }
       draft.put('instances', uuid, touched(instance, time));
       dropLostForwards(draft, { ...instance, retired }, time);

@@ -88,6 +88,7 @@ const referring_tables = [
   'snapshots',
   'images',
   'backup_targets',
+  'replica_generations',
 ] as const satisfies readonly TableName[];
 
 function renameReferences(draft: Draft, from: string, to: string): void {

@@ -36,6 +36,12 @@ export function filesOrVolumes(
       (await (disks[0] && of(disks[0]).fit?.(disks, round))) ?? disks.map(({ size }) => size),
     isThin: async (disk) => (await of(disk).isThin?.(disk)) ?? false,
     tag: async (disk) => await of(disk).tag?.(disk),
+    generations: {
+      read: (disk) => of(disk).generations!.read(disk),
+      update: (disk, ...rest) => of(disk).generations!.update(disk, ...rest),
+      activity: (disk) => of(disk).generations!.activity(disk),
+      hide: (disk) => of(disk).generations!.hide(disk),
+    },
     snapshots: {
       isPossible: async (pair) => (await of(pair.disk).snapshots?.isPossible(pair)) ?? false,
       create: (pair) => of(pair.disk).snapshots!.create(pair),

@@ -150,6 +150,8 @@ export interface StorageDriver extends VolumeIo {
   readonly clients?: VolumeClients;
   readonly snapshots?: Snapshots;
   readonly adoption?: Adoption;
+  /** For the volumes that can be replicas of a `mirror` disk. */
+  readonly generations?: Generations;
   /** Rejects if this host could not create the volume. It changes no volume. */
   checkNew?(disk: DiskSpec): Promise<void>;
   /** Rejects if this host could not use the volume. For storage on which {@link info} could take it from the host that has it. */
@@ -158,6 +160,32 @@ export interface StorageDriver extends VolumeIo {
   providers?(): Promise<readonly ProviderReport[]>;
   /** For storage that replicates by itself. Templates that use the disk gate do not have it. */
   readonly replication?: Replication;
+}
+
+/** The age of a mirrored replica (docs/internals/replica-generations.md). */
+export interface Generation {
+  /** Identifies the replica among those of all disks and nodes. */
+  readonly id: string;
+  readonly number: number;
+}
+
+export interface Generations {
+  /** Resolves to null if the volume exists without a generation. It does not wait for an {@link update}. */
+  read(disk: DiskSpec): Promise<Generation | 'missing' | null>;
+  /**
+   * Durably stores the result of `next`, which gets the present generation and may throw. After a crash, {@link read}
+   * returns the one or the other.
+   * @param keep_ctime the image's ctime must not change, because it may vouch for the saved bitmaps of a stopped guest
+   */
+  update(
+    disk: DiskSpec,
+    next: (found: Generation | null) => Generation,
+    keep_ctime: boolean,
+  ): Promise<Generation>;
+  /** A text that changes when the volume is written or replaced. It is cheap to get. */
+  activity(disk: DiskSpec): Promise<string>;
+  /** Removes whatever an earlier release would report as an unknown file. */
+  hide(disk: DiskSpec): Promise<void>;
 }
 
 /** Turns an existing volume into a disk. None of these calls changes or deletes its data. */

@@ -116,6 +116,8 @@ export interface PeerMethods {
   'mirror.compare-turn': { params: { disk: string; is_over: boolean }; result: boolean };
   /** Asks the primary to compare a disk, unless its last comparison is no longer this one. Releases up to 0.2.0 lack it. */
   'mirror.compare-soon': { params: { disk: string; compared_at: number | null }; result: null };
+  /** Has the secondary advance the generations of its replicas after a stop. It needs feature level 6. */
+  'mirror.advance': { params: { instance: string }; result: null };
   'mirror.follow': { params: FollowAsk; result: MirrorPeer };
   /** These copy a disk of a stopped instance to its secondary (mirror/stopped-copy.ts). */
   'mirror.sync-begin': { params: SyncAsk; result: null };

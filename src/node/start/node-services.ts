@@ -29,6 +29,7 @@ import { createHookRecord } from '../local/hooks/hook-record.ts';
 import { createWatcherHooks } from '../local/hooks/watcher-hooks.ts';
 import { HostMemory } from '../local/memory/host-memory.ts';
 import { ComparisonLoop } from '../local/mirror/comparison/loop.ts';
+import { GenerationLoop } from '../local/mirror/generations/loop.ts';
 import { createMirrorLoop, type MirrorLoop, relayedDisks } from '../local/mirror/loop.ts';
 import { createStoppedLoop } from '../local/mirror/stopped-loop.ts';
 import { type NetworkLoop, startNetworkLoop } from '../local/networks/network-loop.ts';
@@ -157,8 +158,11 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const secrets = createClusterKey({ ...node, sealer: host.sealer, propose });
   const sites = createSiteClient({ ...node, unseal: secrets.unseal });
 
+  const mirror_deps = { ...node, mayStart: leaseRefusal, ask, propose };
+  const generations = new GenerationLoop(mirror_deps);
   const world: ActionWorld = {
     ...node,
+    generations,
     captures: createOpenCaptures(env.after),
     log_dir: options.log_dir,
     version: deps.version,
@@ -182,7 +186,6 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     flush: deps.flush,
     hash: () => ({ index: state.index, hash: state.hash() }),
   };
-  const mirror_deps = { ...node, mayStart: leaseRefusal, ask, propose };
   mirrors = [createMirrorLoop(mirror_deps), createStoppedLoop(mirror_deps)];
   // Simulated hosts have no data that could decay.
   const comparisons = host.measures.facts && new ComparisonLoop(mirror_deps, mesh);
@@ -256,6 +259,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     wake() {
       for (const part of [lease, guard, watchdog, releases, disarm, ...mirrors, drbd, steps, stale_snapshots])
         part.wake();
+      generations.wake();
       sites.wake();
       probes.wake();
     },
@@ -267,6 +271,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     },
     stopProposing() {
       comparisons?.stop();
+      generations.stop();
       for (const part of [watchdog, secrets, releases, disarm, ...mirrors, drbd, stale_snapshots])
         part.stop();
     },

@@ -66,10 +66,13 @@ export function serveNodeMethods({
   );
   mesh.handle('log.read', (_from, params) => readOwnLog(host, params));
   serveCommands({ env, mesh, driver: drivers.commands, allowed: remote_commands });
-  const node = { env, state, drivers, mesh, node_uuid, boot, catchUp };
+  const node = { env, state, drivers, mesh, node_uuid, boot, catchUp, propose: world.propose };
   serveConsoles(node);
   serveDryStarts(world, node);
   serveHashes(node);
+  mesh.handle('mirror.advance', (_from, { instance }) =>
+    world.generations.advance(instance).then(() => null),
+  );
   serveDiskReads(node);
   serveSnapshotReads(node);
   serveBackupReads(node);

@@ -1,12 +1,19 @@
 /** The driver for disks that are sparse raw image files in a directory. A file needs no activation. */
 
 import { constants } from 'node:fs';
-import { isLocal, type PoolName, type TemplateName, templateOf } from '../../../config/disk-templates.ts';
+import {
+  isLocal,
+  type PoolName,
+  type TemplateName,
+  templateOf,
+  usesDiskGate,
+} from '../../../config/disk-templates.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { type Capabilities, DriverError } from '../../types.ts';
 import { filesIn, isHanging, type OpenFile } from '../storage-files.ts';
 import type { DiskSpec, PoolUsage, StorageDriver } from '../types.ts';
 import { createVolumeIo, type WithVolume, withFencedWrites } from '../volume-io.ts';
+import { createGenerationFiles, isGenerationFile } from './generation-files.ts';
 import { copyBytes, makeEmpty, takeOver } from './image-content.ts';
 import { checkFreeSpace, createImage, removeImage } from './image-lifecycle.ts';
 import { codeOf, type ImagePath, imagePath, imageSize } from './image-path.ts';
@@ -35,11 +42,16 @@ export function createImageFileDriver(
 
   const withImage: WithVolume = async (disk, flags, use) => await withImageFile(pathOf(disk), flags, use);
 
+  const generations = usesDiskGate(template) ? createGenerationFiles(pathOf) : undefined;
+
   const driver: StorageDriver = {
     ...createVolumeIo(withImage),
     capabilities: () => capabilitiesOf(allowedDirs(), label),
     pools: () => Promise.all(allowedDirs().map((dir) => usageOf(templateOf(template).pool!, dir))),
-    list: async () => (await Promise.all(allowedDirs().map((dir) => filesIn(dir).filesUnder(dir)))).flat(),
+    list: async () =>
+      (await Promise.all(allowedDirs().map((dir) => filesIn(dir).filesUnder(dir))))
+        .flat()
+        .filter((path) => !isGenerationFile(path)),
 
     async info(disk) {
       const where = pathOf(disk);
@@ -71,7 +83,8 @@ export function createImageFileDriver(
         await file.sync();
       }),
 
-    remove: async (disk) => removeImage(pathOf(disk)),
+    remove: async (disk) => (generations ? generations.removeImage(disk) : removeImage(pathOf(disk))),
+    ...(generations && { generations }),
     activate: async (disk) => ({ kind: 'file', path: pathOf(disk).path }),
     deactivate: () => Promise.resolve(),
     snapshots: createReflinkSnapshots(pathOf),

@@ -12,6 +12,7 @@ import { DriverError } from '../../types.ts';
 import { copyToDevice, withBlockDevice, zeroRange } from '../block-device.ts';
 import type { DiskSpec, SnapshotPair, Snapshots, StorageDriver } from '../types.ts';
 import { createVolumeIo } from '../volume-io.ts';
+import { createGenerationTags } from './generation-tags.ts';
 import { afterLayout, allocatableMib, type Layout, planLayout, type Wish } from './layout.ts';
 import { createLvm, type Lvm } from './lvm-command.ts';
 import { sectorBytes } from './sector-size.ts';
@@ -290,6 +291,8 @@ export function createLogicalVolumeDriver(
     tag: (disk) => changing(disk, async (volume) => retag(lvm, disk, await makeUsable(lvm, volume))),
 
     snapshots: lvmSnapshots({ lvm, defaults, changing, changingSpace }),
+
+    generations: createGenerationTags(lvm),
 
     volume_manager: {
       read,

@@ -12,6 +12,7 @@ import type { NodeVerbs, VerbName } from '../../../ops/verbs/node-verbs.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { OpenCaptures } from '../../local/disks/open-captures.ts';
 import type { HostMemory } from '../../local/memory/host-memory.ts';
+import type { GenerationLoop } from '../../local/mirror/generations/loop.ts';
 import type { AskSite } from '../../local/sites/protocol.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Measures } from '../host/host.ts';
@@ -27,6 +28,7 @@ export interface ActionWorld {
   readonly drivers: Drivers;
   readonly volumes: VolumeGuard;
   readonly captures: OpenCaptures;
+  readonly generations: Pick<GenerationLoop, 'advance' | 'aroundStop'>;
   readonly measures: Measures;
   readonly memory: HostMemory;
   readonly node_uuid: string;

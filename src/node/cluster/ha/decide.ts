@@ -133,7 +133,9 @@ function repair(world: HaWorld, storm: boolean, held: string[]): readonly HaActi
     healthy.reduce((sum, node) => sum + Math.max(0, max_starts_per_node - (starts.get(node.uuid) ?? 0)), 0);
   const actions: HaAction[] = [];
   const failed = new Map(
-    world.disks.filter(({ mirror }) => mirror?.own_failed).map((disk) => [disk.uuid, disk]),
+    world.disks
+      .filter(({ mirror }) => mirror?.own_failed || mirror?.outdated)
+      .map((disk) => [disk.uuid, disk]),
   );
   // Nearly all instances of a large cluster need no repair, so only those that do are collected and sorted.
   const queue: { readonly instance: Instance; readonly wanted: Repair | UserDown }[] = [];
@@ -244,7 +246,9 @@ function actionFor(
  */
 function leaveFailedReplica(world: HaWorld, instance: Instance, owner: Node, sound: Node): Repair | null {
   if (!isMovable(world, instance, owner)) return null;
-  const reason = `I/O error on its disk on ${owner.name}; the replica on ${sound.name} is intact`;
+  const has_error = instance.disks.some((uuid) => byUuid(world.disks, uuid)?.mirror?.own_failed);
+  const cause = has_error ? 'I/O error on its disk' : 'its replica is outdated or missing';
+  const reason = `${cause} on ${owner.name}; the replica on ${sound.name} is intact`;
   return {
     type: 'failover',
     instance: instance.uuid,

@@ -21,7 +21,8 @@ export function whyHeldBack(state: StateView, instance: Instance, node: Node, wa
   if (!instance.guarded) return 'it was not HA-managed when it was started; reboot or migrate it';
   if (waitsForHost(instance, node))
     return `${node.name} is shutting down, and the instance waits for its return`;
-  if (nodesInSync(disksOf(state, instance))?.size === 1) return 'it has no secondary replica that is in sync';
+  if ((nodesInSync(disksOf(state, instance))?.size ?? 2) < 2)
+    return 'it has no secondary replica that is in sync';
   if (state.get('meta', meta_key)?.disarmed || node.disarmed !== undefined) return 'HA is disarmed';
   return isWatcherPaused(clusterOf(state).tags, wall_s) ? 'the watcher is paused' : null;
 }

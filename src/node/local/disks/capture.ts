@@ -14,6 +14,7 @@ import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
 import { type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { deactivateDisks, heldDisks, withActiveDisks } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
+import { needCurrentReplicas } from '../mirror/generations/check.ts';
 
 export interface CapturedDisk {
   readonly spec: DiskSpec;
@@ -178,6 +179,7 @@ export async function withCapture<T>(
 ): Promise<T> {
   options.signal?.throwIfAborted();
   needSource(world, instance);
+  await needCurrentReplicas(world, instance);
   const value = await world.captures.run(instance.uuid, async () =>
     (await hasGuest(world, instance))
       ? readRunning(world, instance, options, use)

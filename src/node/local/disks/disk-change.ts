@@ -10,6 +10,7 @@ import { storageOf } from '../../base/host/drivers.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { deactivateDisks } from '../guests/disk-activation.ts';
 import { needNoGuest } from '../guests/instance.ts';
+import { needCurrentReplicas } from '../mirror/generations/check.ts';
 import { evictClients, hasClients } from './disk-clients.ts';
 import { isKnownDisk } from './leftovers.ts';
 
@@ -23,6 +24,7 @@ export const makeDisk: Actions['disk.make'] = async (world, { instance: uuid, di
   if (instance.owner.node !== world.node_uuid)
     throw new Error(`this node is not the primary node of ${instance.name}`);
   await endWriters(world, instance, from);
+  await needCurrentReplicas(world, instance);
   const source = await storageOf(world.drivers, from.template).info(from.spec);
   if (!source.exists)
     throw new Error(`disk ${from.spec.index} of ${instance.name} is missing: ${source.path}`);

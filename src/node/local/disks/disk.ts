@@ -14,6 +14,7 @@ import type { ActionContext, Actions, ActionWorld } from '../../base/steps/types
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { compareCopies, type Hasher, hash_method, hasherOf, mayDiscard } from '../mirror/compare.ts';
 import { otherNode, replicatedDisks, resyncRate } from '../mirror/disks.ts';
+import { replicaProblem } from '../mirror/generations/check.ts';
 import { withFencedStorage } from '../steps/fence-program.ts';
 import { type CopyOptions, copyDiskHere, read_method } from './disk-copy.ts';
 import { ownerFence } from './provider-disks.ts';
@@ -50,8 +51,12 @@ export const infoOfDisk: Actions['disk.info'] = async (world, args) => {
     await storage.checkUsable(spec);
     return { exists: true, path: volumePath(template, spec.logical_id), size_mib: spec.size };
   }
-  const { exists, path, size } = await storage.info(spec);
-  return { exists, path, size_mib: size };
+  const outdated = instance && (await replicaProblem(world, instance, args.disk));
+  const { exists, path, size } = await storage.info(spec).catch((error: unknown) => {
+    if (!outdated) throw error;
+    return { exists: false, path: volumePath(template, spec.logical_id), size: 0 };
+  });
+  return { exists, path, size_mib: size, ...(outdated && { outdated }) };
 };
 
 /** How a copy waits and tells of itself; it ends with its step. */

@@ -26,6 +26,7 @@ import { clientRecorder, evictClients, hasClients, placedDisks } from '../disks/
 import { ownerFence } from '../disks/provider-disks.ts';
 import { hasMedia, withMedia } from '../images/media.ts';
 import { recordCleanStop } from '../mirror/clean-stop.ts';
+import { needCurrentReplicas } from '../mirror/generations/check.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { fenceProgram } from '../steps/fence-program.ts';
 import { activateDisk, deactivateDisks, deactivateInstance, heldDisks } from './disk-activation.ts';
@@ -39,6 +40,7 @@ export const dump_timeout_ms = 86_400_000;
 
 /** Activates the instance's disks on this host, and resolves to their paths. */
 export async function diskPaths(world: ActionWorld, instance: Instance): Promise<readonly string[]> {
+  await needCurrentReplicas(world, instance);
   const paths: string[] = [];
   for (const spec of diskSpecs(world.state, instance)) {
     const storage = storageOf(world.drivers, instance.disk_template);
@@ -153,7 +155,9 @@ export const stopInstance = async (
   const timeout_ms = guest ? args.timeout_ms : 0;
   // Even a forced stop keeps the replicas in sync, because an instance cannot fail over during a resync.
   const pause_first = timeout_ms > 0 || (guest?.state === 'running' && args.cleanup !== true);
-  const replicas = await driver.stop(args.name, timeout_ms, pause_first, args.stop_token);
+  const replicas = await world.generations.aroundStop(args.instance, () =>
+    driver.stop(args.name, timeout_ms, pause_first, args.stop_token),
+  );
   if (guest) await recordCleanStop(world, guest, replicas);
   await deactivateInstance(world, args.instance);
   const was_running = guest !== undefined;
@@ -227,6 +231,7 @@ type WritableDisk = GuestDisk & { readonly size_mib: number };
 export async function ownDisks(world: ActionWorld, instance: Instance): Promise<readonly WritableDisk[]> {
   const paths = await diskPaths(world, instance);
   await prepareMirrors(world, instance.uuid, () => void instanceOf(world, instance.uuid));
+  await world.generations.advance(instance.uuid, true);
   return diskSpecs(world.state, instance).map((spec, at) => writable(spec, paths[at]!));
 }
 

@@ -22,6 +22,7 @@ import { clientRecorder, hasClients } from '../disks/disk-clients.ts';
 import { withOwnMedia, withoutOwnMedia } from '../images/media.ts';
 import { withSeedContents } from '../images/seed-volume.ts';
 import { checkReplicas, proveDrained } from '../mirror/drained.ts';
+import { needCurrentReplicas } from '../mirror/generations/check.ts';
 import { mirrorAfterMigration } from '../mirror/migration-handover.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { sendConnections } from '../networks/migrate-connections.ts';
@@ -74,6 +75,7 @@ export const receiveInstance: Actions['instance.receive'] = async (
   const instance = instanceOf(world, guest.uuid);
   const { hypervisor, disk_template } = instance;
   migrationHere(world, guest.uuid, guest.epoch);
+  await needCurrentReplicas(world, instance);
   const storage = storageOf(world.drivers, disk_template);
   const held = [...instance.disks, ...(instance.retired?.disks ?? []).map(({ uuid }) => uuid)];
   const blank_disks = with_disks

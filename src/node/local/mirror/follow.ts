@@ -5,27 +5,24 @@
  * replica open.
  */
 
-import type { StateView } from '../../../config/api.ts';
+import { faultOn, isAbsent } from '../../../config/disks/generations.ts';
 import { contestedCopy } from '../../../config/ha/good-replica.ts';
-import type { Env } from '../../../runtime/env.ts';
 import { sleep } from '../../../runtime/sleep.ts';
-import { type Drivers, storageOf } from '../../base/host/drivers.ts';
+import { storageOf } from '../../base/host/drivers.ts';
 import type { SyncAsk } from '../../base/peer-calls.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 import { activateDisk } from '../guests/disk-activation.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
+import { type CheckDeps, needCurrentReplicas } from './generations/check.ts';
+import { hasGuest } from './guest-here.ts';
 
 export const follow_method = 'mirror.follow';
 
 const ready_timeout_ms = 2_000;
 const poll_ms = 20;
 
-export interface FollowDeps {
-  readonly env: Pick<Env, 'after'>;
-  readonly state: StateView;
-  readonly drivers: Pick<Drivers, 'hypervisors' | 'storage' | 'mirror'>;
+export interface FollowDeps extends CheckDeps {
   readonly mesh: Pick<Mesh, 'handle'>;
-  readonly node_uuid: string;
 }
 
 /** The checks before another host may write a replica here. `from` is that host's member number. */
@@ -34,19 +31,9 @@ export interface Follower {
   ready(from: number, ask: SyncAsk): Promise<MirroredDisk>;
 }
 
-export async function hasGuest(
-  { state, drivers }: Pick<FollowDeps, 'state' | 'drivers'>,
-  uuid: string,
-): Promise<boolean> {
-  const lists = await Promise.all([...drivers.hypervisors.values()].map((driver) => driver.list()));
-  // The target process of an incoming migration is ignored, because it writes nothing until this node owns the
-  // instance.
-  const awaited = state.get('instances', uuid)?.migration?.epoch;
-  return lists.flat().some((guest) => guest.uuid === uuid && guest.epoch !== awaited);
-}
-
 /** Answers {@link follow_method} with the address and identity of this host's disk gate, which receives the writes. */
-export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps): Follower {
+export function serveFollow(deps: FollowDeps): Follower {
+  const { env, state, drivers, mesh, node_uuid } = deps;
   const guestHere = (uuid: string): Promise<boolean> => hasGuest({ state, drivers }, uuid);
 
   /**
@@ -64,6 +51,14 @@ export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps
       throw new Error(`disk ${uuid} of ${name} has no replica on this node`);
     if (mirror.epoch !== epoch)
       throw new Error(`disk ${uuid} of ${name} is in epoch ${mirror.epoch} here, not in ${epoch}`);
+    const is_source_outdated = mirrored.instance.disks.some((one) => {
+      const fault = faultOn(state.get('disks', one)?.mirror, owner.node);
+      return fault !== undefined && !isAbsent(fault);
+    });
+    if (is_source_outdated && !mirror.in_sync.includes(node_uuid))
+      throw new Error(
+        `the primary replica of ${name} is outdated, so it is not copied; see skein instance why ${name}`,
+      );
     if (contestedCopy(mirrored.instance, (one) => state.get('disks', one)) !== null)
       throw new Error(
         `the replica of ${name} on this node may be the only good one, so it is not overwritten; see skein instance why ${name}`,
@@ -87,8 +82,15 @@ export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps
     }
   }
 
+  /** The primary leaves out what it has sent before, so this must still be the replica that received it. */
+  async function readyAndCurrent(from: number, ask: SyncAsk): Promise<MirroredDisk> {
+    const { instance } = await ready(from, ask);
+    await needCurrentReplicas(deps, instance, ask.disk);
+    return followed(from, ask);
+  }
+
   mesh.handle(follow_method, async (from, ask) => {
-    const mirrored = await ready(from, ask);
+    const mirrored = await readyAndCurrent(from, ask);
     const { instance, spec } = mirrored;
     const storage = storageOf(drivers, mirrored.disk.dev_type);
     const { exists, path, size } = await storage.info(spec);
@@ -100,5 +102,5 @@ export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps
     const node = state.get('nodes', node_uuid);
     return { ...(await drivers.mirror.identity()), host: node?.secondary_ip || node?.primary_ip || '' };
   });
-  return { followed, ready };
+  return { followed, ready: readyAndCurrent };
 }

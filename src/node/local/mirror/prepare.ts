@@ -5,6 +5,7 @@
  * while it is stopped (stopped-loop.ts).
  */
 import type { Command } from '../../../config/commands.ts';
+import { isUnwritten } from '../../../config/disks/generations.ts';
 import { openChoice } from '../../../config/ha/good-replica.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { GuestMirror } from '../../../drivers/hypervisor/types.ts';
@@ -127,6 +128,8 @@ async function markSecondariesOutOfSync(
 }
 
 async function mayRelease(world: ActionWorld, { disk, mirror }: MirroredDisk): Promise<boolean> {
+  // The Raft log still falls back on the secondary in this epoch.
+  if (isUnwritten(world.state, disk)) return false;
   const alone = mirror.in_sync.length === 1 && mirror.in_sync[0] === world.node_uuid;
   return alone && (await world.drivers.mirror.withdrawn(disk.uuid)) < mirror.epoch;
 }

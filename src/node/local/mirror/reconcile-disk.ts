@@ -1,5 +1,6 @@
 /** One pass over one mirrored disk: observe it, decide, and carry out one action with a time limit. */
 
+import { faultOn } from '../../../config/disks/generations.ts';
 import { soundNodeIn } from '../../../config/ha/good-replica.ts';
 import type { MirrorJob } from '../../../drivers/mirror/types.ts';
 import { within } from '../../../runtime/within.ts';
@@ -40,7 +41,16 @@ export function reconcileDisk(
     Object.assign(memory, { failing: null, problem: '', ask_at_ms: 0, rest_ms: rest_min_ms });
   decideAndAct(deps, loop, target, seen)
     .catch((error: Error) => {
-      noteProblem(mirrored, memory, followProblem(error.message), env.now_ms());
+      const { mirror } = mirrored;
+      const is_missing = mirror.nodes.some(
+        (node) => node !== deps.node_uuid && faultOn(mirror, node) === 'missing',
+      );
+      noteProblem(
+        mirrored,
+        memory,
+        is_missing ? 'the replica is missing' : followProblem(error.message),
+        env.now_ms(),
+      );
       noteSetback(deps, target, error.message.slice(0, 200));
       if (loop.isStopped() || error.message === memory.last_error) return;
       memory.last_error = error.message;

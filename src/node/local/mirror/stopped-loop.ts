@@ -11,7 +11,8 @@ import { instanceAwaitSync } from '../../../ops/opcodes/disk/instance-await-sync
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { MirrorLeft } from './disk-memory.ts';
 import { type MirroredDisk, mirroredDisks } from './disks.ts';
-import { hasGuest } from './follow.ts';
+import { needCurrentReplicas } from './generations/check.ts';
+import { hasGuest } from './guest-here.ts';
 import type { MirrorLoop } from './loop.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 import { type CopyPosition, copyToSecondary } from './stopped-copy.ts';
@@ -76,6 +77,7 @@ export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoo
       return deps.mayStart() === null && !isUsedByJob(state, now.instance);
     };
     if (!(await blockWriters(mirrored, mayGoOn))) return;
+    await needCurrentReplicas(deps, instance);
     copying = disk.uuid;
     const clearProblemAndCheck = (): boolean => {
       attempt.problem = '';

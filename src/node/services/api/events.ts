@@ -3,6 +3,7 @@
  * on from where it was. The last events are kept in memory, bounded.
  */
 import type { Change } from '../../../config/api.ts';
+import { faultOn } from '../../../config/disks/generations.ts';
 import { jobKey } from '../../../config/keys.ts';
 import type { Disk, Instance, Job, Node, PowerOff, WatchdogTest, Word } from '../../../config/model.ts';
 import type { ClusterEvent } from '../../base/api/api-data.ts';
@@ -96,6 +97,8 @@ function describeCopies(
   const { mirror, iv_name } = disk;
   const was = before?.mirror;
   if (mirror === undefined || was === undefined) return null;
+  const outdated = mirror.outdated?.find(({ node }) => !faultOn(was, node));
+  if (outdated) return `${iv_name} has an unusable replica on ${nodeName(outdated.node)} (${outdated.fault})`;
   if (mirror.own_failed && !was.own_failed) return `${iv_name} returned an I/O error on the primary node`;
   if (mirror.in_sync.join() === was.in_sync.join() && mirror.nodes.join() === was.nodes.join()) return null;
   const behind = mirror.nodes.filter((node) => !mirror.in_sync.includes(node)).map(nodeName);

@@ -7,6 +7,7 @@ import { clockProblems } from './clock-problems.ts';
 import { clusterProblems } from './cluster-problems.ts';
 import { comparisonProblems } from './comparison-problems.ts';
 import type { Facts, Finding } from './facts.ts';
+import { generationProblems } from './generation-problems.ts';
 import type { Problem } from './health-types.ts';
 import { instanceProblems } from './instance-problems.ts';
 import { missingGroupProblems } from './missing-group-problems.ts';
@@ -25,6 +26,7 @@ const finders = [
   protectionProblems,
   storageProblems,
   comparisonProblems,
+  generationProblems,
   backupProblems,
   siteProblems,
   missingGroupProblems,

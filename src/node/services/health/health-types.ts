@@ -24,6 +24,7 @@ export type ProblemKind =
   | 'instance-disk-full'
   | 'replica-out-of-sync'
   | 'replicas-differ'
+  | 'replica-outdated'
   | 'pool-nearly-full'
   | 'storage-failing'
   | 'network-failing'

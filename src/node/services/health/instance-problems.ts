@@ -10,7 +10,7 @@ import { type Facts, type Finding, instanceState, reportOf, sentence, shouldRun 
 import { maintenance_s } from './node-problems.ts';
 
 /** A crash or a failover counts as a problem for this long. It exceeds the longest pause between two restarts. */
-const recent_s = 10 * 60;
+export const recent_s = 10 * 60;
 /** A job may keep a guest stopped for this long before that is reported. It exceeds the default timeout of a shutdown. */
 const short_job_s = 150;
 /** Guests that start in order may take this long after their host's return. */

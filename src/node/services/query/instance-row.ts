@@ -3,6 +3,7 @@
  * when a field needs it, once.
  */
 
+import { currentNodes } from '../../../config/disks/generations.ts';
 import { keptReplicas } from '../../../config/disks/kept-replicas.ts';
 import { dataDisks } from '../../../config/disks/state-disks.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
@@ -100,7 +101,7 @@ export class InstanceRow {
     if (mirrors.length === 0) return null;
     if (mirrors.some(({ nodes }) => nodes.length < 2)) return 'no second copy';
     const behind = new Set(
-      mirrors.flatMap(({ nodes, in_sync }) => nodes.filter((node) => !in_sync.includes(node))),
+      mirrors.flatMap((mirror) => mirror.nodes.filter((node) => !currentNodes(mirror).includes(node))),
     );
     const names = [...behind].map((uuid) => context.state.get('nodes', uuid)?.name ?? uuid);
     if (names.length === 0) return 'in sync';

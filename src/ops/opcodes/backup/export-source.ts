@@ -5,6 +5,7 @@ import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, instanceFacts, needInstance } from '../common/lookup.ts';
+import { checkPrimaryReplicas } from '../disk/check-primary.ts';
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
 import { setAdminState, startGuest, stopGuest } from '../instance/instance-steps.ts';
 import { awaitDown } from '../instance/need-down.ts';
@@ -45,6 +46,7 @@ export async function readyForExport(
   prepare?: () => Promise<unknown>,
 ): Promise<InstanceFacts> {
   await needRecordedSizes(ctx, facts);
+  await checkPrimaryReplicas(ctx, facts.uuid);
   const zeroing = given.zero_free_space && (await ctx.learn('zeroing', () => planZeroing(ctx, facts, given)));
   if (facts.admin_state === 'up' && !given.remove_instance) await checkRestart(ctx, facts);
   await prepare?.();

@@ -1,5 +1,7 @@
 /** Describes the disk problems of an instance, from the last report of its node. Pure. */
 import type { StateView } from '../../../config/api.ts';
+import { outdatedReplicas } from '../../../config/disks/generations.ts';
+import { outdatedPrimary } from '../../../config/ha/good-replica.ts';
 import type { DiskMirror, Instance } from '../../../config/model.ts';
 import type { LiveNode } from '../../types.ts';
 
@@ -18,6 +20,8 @@ export function diskProblems(
       `is paused because there is no free space for ${full.join(' and ') || 'a disk'} on node ${name(instance.owner.node)}: ` +
         'it resumes automatically, without data loss, when space is available',
     );
+  const outdated = outdatedPrimary(state, instance) ?? outdatedReplicas(state, instance).join(', and ');
+  if (outdated !== '') problems.push(`has a replica that cannot be used: ${outdated}`);
   for (const [index, uuid] of instance.disks.entries()) {
     const problem = live?.mirrors?.find(({ disk }) => disk === uuid)?.problem;
     const { nodes = [], in_sync = [], own_failed } = state.get('disks', uuid)?.mirror ?? {};

@@ -29,6 +29,7 @@ import {
   refOf,
 } from '../common/lookup.ts';
 import { holdQuotaFor } from '../project/project-limits.ts';
+import { checkPrimaryReplicas } from './check-primary.ts';
 import { needLastReplica } from './last-replica.ts';
 import { waitForSync } from './secondary-replica.ts';
 import { fitGrownDisk, hasWholeExtents } from './whole-volumes.ts';
@@ -72,6 +73,7 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
     if (ignored) await ctx.log(ignored, 'warning');
     const { uuid, owner } = facts;
     if (shared) await checkSharedRoom(ctx, owner.node, shared.directory, shared.more_mib);
+    await checkPrimaryReplicas(ctx, uuid);
     const { template, spec } = facts.disks[given.disk]!;
     // The size is recorded before the volume grows, so the nodes are asked first whether it can.
     const size = await fitGrownDisk(ctx, nodes, { template, spec: { ...spec, size: plan.size } });

@@ -32,6 +32,7 @@ import { isReserved, moveReservation } from '../move/reservation-move.ts';
 import { checkMoveInProject } from '../project/project-limits.ts';
 import { carrySnapshots, snapshotsToCarry } from '../snapshot/snapshot-copies.ts';
 import { nodeName } from '../snapshot/snapshot-lookup.ts';
+import { checkPrimaryReplicas } from './check-primary.ts';
 import { lastingProblem } from './disk-problems.ts';
 import { needLastReplica } from './last-replica.ts';
 import { replacePrimary } from './replace-primary.ts';
@@ -169,6 +170,7 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
         `node ${to.name} cannot hold the secondary replica of instance ${facts.name}: ${problems.join('; ')}`,
         'environment_error',
       );
+    await checkPrimaryReplicas(ctx, facts.uuid);
     if (in_place) await removeFormer(ctx, plan);
     await makeCopies(ctx, new_disks, to.uuid);
     if (!in_place) await needLastReplica(ctx, facts, facts.owner.node);

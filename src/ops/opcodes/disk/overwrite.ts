@@ -2,6 +2,7 @@
 
 import type { RunContext } from '../../engine/op-context.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
+import { checkPrimaryReplicas } from './check-primary.ts';
 
 function mark(
   ctx: RunContext,
@@ -25,6 +26,7 @@ export async function overwriteDisks(
   by: string,
   write: () => Promise<unknown>,
 ): Promise<void> {
+  await checkPrimaryReplicas(ctx, facts.uuid);
   await mark(ctx, 'overwrite-begin', facts, by);
   await write();
   await endOverwrite(ctx, facts);

@@ -22,6 +22,7 @@ import {
   refOf,
 } from '../common/lookup.ts';
 import { checkBeParams, checkCpuMask, checkHvConflicts, checkHvParams } from '../common/param-check.ts';
+import { checkPrimaryReplicas } from '../disk/check-primary.ts';
 import { failOverIfStranded, locksToLeave } from '../move/dead-host.ts';
 import { commitAdminState, ownForStart, startGuest } from './instance-steps.ts';
 import { checkDryStart } from './start-check.ts';
@@ -65,8 +66,10 @@ export const instanceStartup: Opcode<StartupParams> = {
   summary: (given) => summary('OP_INSTANCE_STARTUP', given.instance),
   locks: (given, state) => locksToLeave(state, given.instance),
   async run(ctx: RunContext, given) {
-    if (!given.ignore_offline_nodes && !bringsBack(ctx))
+    if (!given.ignore_offline_nodes && !bringsBack(ctx)) {
+      await checkPrimaryReplicas(ctx, given.instance);
       await failOverIfStranded(ctx, given.instance, 'start');
+    }
     const facts = await ctx.learn('facts', async () => {
       const found = instanceFacts(ctx.state, given.instance);
       if (found.admin_state === 'offline') {

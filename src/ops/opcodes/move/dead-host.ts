@@ -1,9 +1,12 @@
 /**
- * Takes a stopped instance off a dead host, as the first part of its start or its removal. The plan and the change of owner
+ * Takes a stopped instance off a dead host, as the first part of its start or its removal. A start also leaves an
+ * outdated primary replica. The plan and the change of owner
  * are those of a failover without options, so they need the same evidence and never use a replica that is out of sync.
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { outdatedReplicas } from '../../../config/disks/generations.ts';
+import { soundNodeIn } from '../../../config/ha/good-replica.ts';
 import { nodesInSync, outlivesItsHost } from '../../../config/ha/protected.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, LockRequest, Node } from '../../../config/model.ts';
@@ -56,7 +59,17 @@ function heirOf(state: StateView, instance: Instance): Node | undefined {
 
 type Purpose = 'start' | 'removal';
 
+/** Whether the instance is stopped, and only its secondary replica is current. */
+function hasOutdatedPrimary(state: StateView, ref: string): boolean {
+  const instance = findInstance(state, ref);
+  if (instance?.admin_state !== 'down') return false;
+  return (
+    outdatedReplicas(state, instance, instance.owner.node).length > 0 && soundNodeIn(state, instance) !== null
+  );
+}
+
 function mustLeave({ state, ports, job }: RunContext, ref: string, purpose: Purpose): boolean {
+  if (purpose === 'start' && hasOutdatedPrimary(state, ref)) return true;
   const instance = findStranded(state, ref);
   // A job that asked for its locks before the host died does not have those of the other nodes.
   if (instance === undefined || nodesNotHeld(state, job).length > 0) return false;
@@ -70,10 +83,12 @@ export async function failOverIfStranded(ctx: RunContext, ref: string, purpose: 
   const { state } = ctx;
   if (ctx.upcoming() === null ? !mustLeave(ctx, ref, purpose) : ctx.upcoming() !== step) return;
   const given = instanceFailover.parse({ OP_ID: instanceFailover.id, instance_name: ref });
-  async function choose(passed: PassedOver): Promise<Plan> {
+  async function choose(passed: PassedOver): Promise<Plan & { readonly outdated?: true }> {
     const heir = purpose === 'removal' && heirOf(state, needInstance(state, ref));
     const plan = await makePlan(ctx, { ...given, ...(heir && { heir }) }, passed);
-    return purpose === 'start' ? { ...plan, needs: needsOn(state, plan.facts.uuid, plan.target.uuid) } : plan;
+    if (purpose === 'removal') return plan;
+    const needs = needsOn(state, plan.facts.uuid, plan.target.uuid);
+    return { ...plan, needs, ...(hasOutdatedPrimary(state, ref) && { outdated: true }) };
   }
   const { plan } = await firstAble(
     ctx,
@@ -86,6 +101,6 @@ export async function failOverIfStranded(ctx: RunContext, ref: string, purpose: 
   if (warning) await ctx.log(warning, 'warning');
   await changeOwner(ctx, plan, given);
   await ctx.log(
-    `node ${facts.node_name} is down, so instance ${facts.name} now belongs to node ${target.name}`,
+    `node ${facts.node_name} ${plan.outdated ? 'has an outdated replica' : 'is down'}, so instance ${facts.name} now belongs to node ${target.name}`,
   );
 }

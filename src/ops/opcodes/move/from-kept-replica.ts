@@ -1,6 +1,7 @@
 /** The checks of `failover --from-kept-replica` (docs/runbooks/kept-replica.md). Automatic repair never asks for it. */
 
 import type { StateView } from '../../../config/api.ts';
+import { choosableNodes } from '../../../config/disks/generations.ts';
 import { isKeptOn, isOutOfSyncOn, keptReplicas } from '../../../config/disks/kept-replicas.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, Node } from '../../../config/model.ts';
@@ -28,6 +29,11 @@ function isLastReplica(state: StateView, { disks, owner }: Instance, node: Node)
 
 /** @throws OpError unless `node` keeps a replica of the instance */
 export function keptSource(state: StateView, instance: Instance, node: Node): KeptSource {
+  if (choosableNodes(state, instance).includes(node.uuid))
+    return {
+      warning: `instance ${instance.name} continues from its replica on node ${node.name}, which may lack writes, and the other replica is kept; check its data, and then create a secondary replica with skein instance replace-disks ${instance.name}`,
+      added: [],
+    };
   if (isLastReplica(state, instance, node))
     return {
       warning: `instance ${instance.name} continues from its replica on node ${node.name}, which was out of sync: it lacks the latest writes, and is damaged if a resync to it was unfinished; check its data, and then create a secondary replica with skein instance replace-disks ${instance.name}`,

@@ -15,7 +15,7 @@ import { doubtedCopy } from '../../../config/disks/apply-mirror.ts';
 import { comparisonProblem } from '../../../config/disks/comparisons.ts';
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
 import { loggedLease } from '../../../config/ha/fencing.ts';
-import { openChoice } from '../../../config/ha/good-replica.ts';
+import { openChoice, outdatedPrimary, soundNodeIn } from '../../../config/ha/good-replica.ts';
 import { lastResort } from '../../../config/ha/last-resort.ts';
 import { outlivesItsHost } from '../../../config/ha/protected.ts';
 import { meta_key } from '../../../config/keys.ts';
@@ -193,9 +193,15 @@ export async function makePlan(ctx: RunContext, given: FailoverParams, passed: P
   const chosen = choice !== null && on_word && given.ignore_consistency;
   if (choice !== null && !chosen) throw new OpError('OpPrereqError', choice, 'wrong_state');
   const holder = kept ? named : chosen ? doubted : null;
-  const { node: target, warning } = holder
-    ? await pickCopy(ctx, instance, new Set([holder]), needNode(state, holder), false)
-    : await chooseTarget(ctx, instance, given, rebooted, passed);
+  const undecided =
+    holder || given.heir || soundNodeIn(state, instance) ? null : outdatedPrimary(state, instance);
+  if (undecided !== null) throw new OpError('OpPrereqError', undecided, 'wrong_state');
+  const { node: target, warning } =
+    holder === facts.owner.node
+      ? { node: needNode(state, holder), warning: '' }
+      : holder
+        ? await pickCopy(ctx, instance, new Set([holder]), needNode(state, holder), false)
+        : await chooseTarget(ctx, instance, given, rebooted, passed);
   const source = rebooted
     ? 'rebooted'
     : ctx.ports.evidence(facts.owner.node, facts.uuid) === null
@@ -207,6 +213,8 @@ export async function makePlan(ctx: RunContext, given: FailoverParams, passed: P
     : '';
   // A guest that is down already is not kept down by a stricter count of memory than that of placement.
   const held_mib = source === 'ask' ? 0 : Number.POSITIVE_INFINITY;
+  // The age of a replica that the administrator has chosen does not matter, and prepareKeptDisks checks that it exists.
+  const needs = { ...needsOn(state, facts.uuid, target.uuid, held_mib), ...(kept && { disks: [] }) };
   return {
     facts,
     target: { uuid: target.uuid, name: target.name, boot: target.boot },
@@ -215,7 +223,7 @@ export async function makePlan(ctx: RunContext, given: FailoverParams, passed: P
     ignored: policyOfMove(ctx, facts, target, given.ignore_ipolicy || given.skein_repair),
     ...(chosen && { doubted: true }),
     ...(kept && { added_since_kept: kept.added }),
-    ...(facts.admin_state === 'up' && { needs: needsOn(state, facts.uuid, target.uuid, held_mib) }),
+    ...(facts.admin_state === 'up' && { needs }),
     may_choose: !chosen && (given.skein_repair ? repairMayMove(ctx, facts.uuid) : named === null),
   };
 }

@@ -69,7 +69,9 @@ export async function problemsOn(
     ...disks.map((disk, index) =>
       ctx
         .step(`${step}-disk-${index}`, node, 'disk.info', { disk })
-        .then(({ exists, path }) => (exists ? [] : [`disk ${index} is missing: ${path}`])),
+        .then(({ exists, path, outdated }) =>
+          exists ? (outdated ? [outdated] : []) : [`disk ${index} is missing: ${path}`],
+        ),
     ),
   ];
   return (await Promise.all(answers.map((answer) => answer.catch(asProblem)))).flat();

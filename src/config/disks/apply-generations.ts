@@ -1,0 +1,109 @@
+/** The commands on the generations of mirrored replicas (docs/internals/replica-generations.md). */
+
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import type { Disk, DiskMirror, ReplicaFault } from '../model.ts';
+import { command } from '../store/declare-command.ts';
+import { type Draft, touched } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+import { keepSoundCopy } from './apply-mirror.ts';
+import { replicaFault } from './disk-schemas.ts';
+import {
+  faultOn,
+  forgetGenerations,
+  isAbsent,
+  isUnwritten,
+  outdatedReplicas,
+  recordedGeneration,
+} from './generations.ts';
+
+export const generations_per_entry = 64;
+
+export const generation_commands = {
+  /**
+   * The node has durably stored these generations with its replicas, which are therefore not outdated. A replica is
+   * skipped if it has a later generation, or if `since` has changed, because it may then have been re-created.
+   */
+  'mirror-generations': command({
+    level: 6,
+    fields: {
+      node: is.id,
+      replicas: z
+        .array(z.strictObject({ disk: is.id, since: is.ordinal, id: is.text, number: is.ordinal }))
+        .max(generations_per_entry),
+    },
+    apply(draft, { node, replicas: reported, time }): void {
+      for (const { disk: uuid, since, id, number } of reported) {
+        const disk = draft.get('disks', uuid);
+        if (disk?.mirror?.since !== since || !disk.mirror.nodes.includes(node)) continue;
+        if ((recordedGeneration(draft, uuid, node)?.number ?? 0) > number) continue;
+        const record = draft.get('replica_generations', uuid);
+        const others = record?.replicas.filter((replica) => replica.node !== node) ?? [];
+        const replicas = [...others, { node, id, number }];
+        draft.put('replica_generations', uuid, { ...record, disk: uuid, replicas });
+        if (faultOn(disk.mirror, node)) putMirror(draft, disk, withFault(disk.mirror, node, null), time);
+      }
+    },
+  }),
+  /** The node's replica does not show its recorded generation, which is `if_number`. No data is given up yet. */
+  'mirror-outdated': command({
+    level: 6,
+    fields: { disk: is.id, node: is.id, if_number: is.ordinal, fault: replicaFault },
+    apply(draft, { disk: uuid, node, if_number, fault, time }): void {
+      const [disk, record] = [draft.get('disks', uuid), draft.get('replica_generations', uuid)];
+      if (!disk?.mirror || !record || recordedGeneration(draft, uuid, node)?.number !== if_number)
+        refuse('stale', `the replica of disk ${uuid} is no longer in generation ${if_number}`);
+      draft.put('replica_generations', uuid, { ...record, last_fault: { node, fault, time } });
+      putMirror(draft, disk, withFault(disk.mirror, node, fault), time);
+      const { owner, disks } = draft.instance(disk.instance);
+      if (node !== owner.node) return;
+      for (const each of disks.flatMap((one) => draft.get('disks', one) ?? [])) {
+        const { mirror } = each;
+        if (mirror === undefined || mirror.in_sync.length > 1 || mirror.own_failed) continue;
+        const epoch = mirror.epoch + 1;
+        if (isUnwritten(draft, each))
+          putMirror(draft, each, { ...mirror, epoch, in_sync: mirror.nodes }, time);
+        // A new epoch ends a resync. One from a deleted file continues, because the guest still has that file open.
+        else if (!isAbsent(fault)) putMirror(draft, each, { ...mirror, epoch }, time);
+      }
+    },
+  }),
+  /**
+   * The owner has found its own replicas current, and gives up an outdated secondary replica. No bitmap is credited to
+   * that replica any more. It may be overwritten from now on, unless it is absent.
+   */
+  'mirror-rebuild': command({
+    level: 6,
+    fields: { disk: is.id, if_epoch: is.ordinal },
+    apply(draft, { disk: uuid, if_epoch, time }): void {
+      const disk = draft.get('disks', uuid);
+      const [outdated] = disk?.mirror?.outdated ?? [];
+      if (disk?.mirror?.epoch !== if_epoch || outdated === undefined)
+        refuse('stale', `disk ${uuid} has no outdated replica in epoch ${if_epoch}`);
+      const instance = draft.instance(disk.instance);
+      const { node } = instance.owner;
+      const [problem] = outdatedReplicas(draft, instance, node);
+      if (problem !== undefined) refuse('denied', problem);
+      keepSoundCopy(draft, instance);
+      const { even: _differs, doubted: _disproven, ...known } = disk.mirror;
+      const epoch = if_epoch + 1;
+      const mirror: DiskMirror = { ...known, epoch, since: epoch, in_sync: [node] };
+      const stays = isAbsent(outdated.fault);
+      putMirror(draft, disk, stays ? mirror : withFault(mirror, outdated.node, null), time);
+      if (!stays) forgetGenerations(draft, uuid, node);
+    },
+  }),
+};
+
+function withFault(mirror: DiskMirror, node: string, fault: ReplicaFault | null): DiskMirror {
+  const { outdated: before = [], ...rest } = mirror;
+  const outdated = [
+    ...before.filter((replica) => replica.node !== node),
+    ...(fault ? [{ node, fault }] : []),
+  ];
+  return outdated.length === 0 ? rest : { ...rest, outdated };
+}
+
+function putMirror(draft: Draft, disk: Disk, mirror: DiskMirror, time: number): void {
+  draft.put('disks', disk.uuid, touched({ ...disk, mirror }, time));
+}

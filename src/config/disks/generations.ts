@@ -1,0 +1,82 @@
+/**
+ * What the Raft log knows about the age of mirrored replicas (docs/internals/replica-generations.md). A replica is
+ * "outdated" while its storage does not show the generation that its node has recorded.
+ */
+
+import type { Disk, DiskMirror, Instance, ReplicaFault, ReplicaGeneration } from '../model.ts';
+import type { Draft } from '../store/draft.ts';
+import type { TableReader } from '../store/table-reader.ts';
+
+type Reader = Pick<TableReader, 'get'>;
+
+export function recordedGeneration(state: Reader, disk: string, node: string): ReplicaGeneration | undefined {
+  return state.get('replica_generations', disk)?.replicas.find((replica) => replica.node === node);
+}
+
+export function faultOn(mirror: DiskMirror | undefined, node: string): ReplicaFault | undefined {
+  return mirror?.outdated?.find((replica) => replica.node === node)?.fault;
+}
+
+/** Such a replica cannot be overwritten, and may be intact when its storage returns. */
+export const isAbsent = (fault: ReplicaFault | undefined): boolean =>
+  fault === 'missing' || fault === 'unreadable';
+
+/** The nodes whose replicas are in sync and not outdated. */
+export function currentNodes(mirror: DiskMirror): readonly string[] {
+  return mirror.outdated ? mirror.in_sync.filter((node) => !faultOn(mirror, node)) : mirror.in_sync;
+}
+
+/** Whether the secondary left `in_sync` only because of a change of owner, and nothing has been written since. */
+export function isUnwritten(state: Reader, { uuid, mirror }: Pick<Disk, 'uuid' | 'mirror'>): boolean {
+  return mirror !== undefined && state.get('replica_generations', uuid)?.unwritten_in === mirror.epoch;
+}
+
+const fault_texts: Readonly<Record<ReplicaFault, string>> = {
+  old: 'is an earlier copy',
+  missing: 'is missing',
+  unreadable: 'cannot be read',
+  foreign: 'is a copy of another replica',
+  unmarked: 'was replaced by a copy of unknown age',
+};
+
+export function faultText(state: Reader, { iv_name }: Disk, node: string, fault: ReplicaFault): string {
+  return `the replica of ${iv_name} on node ${state.get('nodes', node)?.name ?? node} ${fault_texts[fault]}`;
+}
+
+/** Describes the instance's outdated replicas, on one node or on both. */
+export function outdatedReplicas(state: Reader, { disks }: Instance, only_on?: string): readonly string[] {
+  return disks
+    .flatMap((uuid) => state.get('disks', uuid) ?? [])
+    .flatMap((disk) =>
+      (disk.mirror?.outdated ?? [])
+        .filter(({ node }) => node === (only_on ?? node))
+        .map(({ node, fault }) => faultText(state, disk, node, fault)),
+    );
+}
+
+/** The nodes that an administrator may choose from. It is empty unless a primary replica is outdated. */
+export function choosableNodes(state: Reader, { disks, owner }: Instance): readonly string[] {
+  const mirrors = disks.flatMap((uuid) => state.get('disks', uuid)?.mirror ?? []);
+  const { nodes = [] } = mirrors.find((mirror) => faultOn(mirror, owner.node)) ?? {};
+  return nodes.filter((node) => !mirrors.some((mirror) => isAbsent(faultOn(mirror, node))));
+}
+
+/** Forgets the generations of all replicas but the one on `except`. They get new ones, whatever they contain. */
+export function forgetGenerations(draft: Draft, disk: string, except?: string): void {
+  const record = draft.get('replica_generations', disk);
+  if (record === undefined) return;
+  const replicas = record.replicas.filter(({ node }) => node === except);
+  draft.put('replica_generations', disk, { ...record, replicas });
+}
+
+/** Call it just before a change of owner raises the disk's epoch and leaves only the new owner in sync. */
+export function noteUnwritten(draft: Draft, disk: Disk & { readonly mirror: DiskMirror }): void {
+  const record = draft.get('replica_generations', disk.uuid);
+  if (record !== undefined && (disk.mirror.in_sync.length > 1 || isUnwritten(draft, disk)))
+    draft.put('replica_generations', disk.uuid, { ...record, unwritten_in: disk.mirror.epoch + 1 });
+}
+
+export function deleteDisk(draft: Draft, uuid: string): void {
+  draft.delete('disks', uuid);
+  if (draft.get('replica_generations', uuid)) draft.delete('replica_generations', uuid);
+}

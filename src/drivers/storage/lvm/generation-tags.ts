@@ -1,0 +1,51 @@
+/** Stores the generation of a logical volume in a tag, which LVM keeps on the physical volumes and changes atomically. */
+
+import { readFile, realpath } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { DriverError } from '../../types.ts';
+import { generationText, parseGeneration } from '../generations.ts';
+import type { DiskSpec, Generation, Generations } from '../types.ts';
+import type { Lvm } from './lvm-command.ts';
+import { idOf, nameOf, pathOf, volumesOf } from './volume.ts';
+
+const prefix = 'skein_generation+';
+/** The position in a block device's `stat` file. */
+const sectors_written = 6;
+
+/** A volume has two tags if a command that had timed out took effect later. */
+function newest(tags: readonly string[]): Generation | null {
+  const all = tags.flatMap((tag) => parseGeneration(tag.slice(prefix.length)) ?? []);
+  return all.sort((a, b) => b.number - a.number)[0] ?? null;
+}
+
+export function createGenerationTags(lvm: Lvm): Generations {
+  async function tagsOf(disk: DiskSpec): Promise<readonly string[] | undefined> {
+    const { group, name } = nameOf(disk);
+    return (await volumesOf(lvm, group)).get(name)?.tags.filter((tag) => tag.startsWith(prefix));
+  }
+  return {
+    async read(disk) {
+      const tags = await tagsOf(disk);
+      return tags === undefined ? 'missing' : newest(tags);
+    },
+    async update(disk, next) {
+      const tags = await tagsOf(disk);
+      if (tags === undefined) throw new DriverError('not-found', `${pathOf(nameOf(disk))} does not exist`);
+      const generation = next(newest(tags));
+      const changes = [
+        ...tags.flatMap((tag) => ['--deltag', tag]),
+        '--addtag',
+        prefix + generationText(generation),
+      ];
+      // Otherwise each change would add a file to /etc/lvm/archive.
+      await lvm.change('lvchange', '--autobackup', 'n', ...changes, idOf(nameOf(disk)));
+      return generation;
+    },
+    async activity(disk) {
+      const device = basename(await realpath(pathOf(nameOf(disk))));
+      const counters = await readFile(`/sys/class/block/${device}/stat`, 'utf8');
+      return `${device} ${counters.trim().split(/\s+/)[sectors_written]}`;
+    },
+    hide: () => Promise.resolve(),
+  };
+}

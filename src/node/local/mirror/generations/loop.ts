@@ -1,0 +1,306 @@
+/**
+ * Advances the generations of this host's replicas while they are written, so that earlier copies become recognizable
+ * (docs/internals/replica-generations.md). No write of a guest ever waits for it.
+ */
+
+import { levelHasCommand } from '../../../../config/commands.ts';
+import { usesDiskGate, volumeTemplate } from '../../../../config/disk-templates.ts';
+import { generations_per_entry } from '../../../../config/disks/apply-generations.ts';
+import { faultOn, isAbsent, recordedGeneration } from '../../../../config/disks/generations.ts';
+import { cluster_key } from '../../../../config/keys.ts';
+import type { Instance } from '../../../../config/model.ts';
+import type { GuestInfo } from '../../../../drivers/hypervisor/types.ts';
+import { createTurns } from '../../../../drivers/process/turns.ts';
+import type { Generation } from '../../../../drivers/storage/types.ts';
+import { within } from '../../../../runtime/within.ts';
+import { type MirroredDisk, mirroredDisks } from '../disks.ts';
+import { act_timeout_ms, type MirrorLoopDeps } from '../loop-deps.ts';
+import { isUsedByJob } from '../stopped-loop.ts';
+import { checkReplica, faultOf, generationsOf, replicaProblem } from './check.ts';
+
+/** A host whose replicas are written all the time advances them at every tenth pass. */
+const passes_per_advance = 10;
+/** After a quiet time, this many advances may follow each other at once. */
+const burst = 3;
+/** Each advance of a volume rewrites the metadata of its whole volume group. */
+const volume_interval_ms = 60_000;
+/** A stop or a pass waits this long for the storage. An update that takes longer is recorded on its own. */
+const patience_ms = 1_000;
+
+interface Advance extends Generation {
+  readonly disk: string;
+  readonly since: number;
+}
+
+/** A replica as it was just before its last advance or check. */
+interface Seen {
+  readonly activity: string;
+  readonly phase: string;
+  readonly at_ms: number;
+}
+
+interface Listing {
+  readonly hypervisor: string;
+  readonly guests: Promise<readonly GuestInfo[]>;
+  readonly until_ms: number;
+}
+
+/** It changes when writes to a replica may have ended, as at a stop, a migration or the loss of the other replica. */
+const phaseOf = ({ mirror }: MirroredDisk): string =>
+  `${mirror.epoch} ${mirror.in_sync.length} ${mirror.even}`;
+
+export class GenerationLoop {
+  readonly #deps: MirrorLoopDeps;
+  readonly #seen = new Map<string, Seen>();
+  /** When a replica that had an error or is outdated gets its next attempt. */
+  readonly #retry_at_ms = new Map<string, number>();
+  readonly #hidden = new Set<string>();
+  readonly #stopping = new Set<string>();
+  /** Keeps a hung replica from being visited again. */
+  readonly #visits = createTurns();
+  readonly #updates = createTurns();
+  #credit = burst;
+  #spent = false;
+  #listed: Listing | null = null;
+  #cancel: (() => void) | null = null;
+  #stopped = false;
+
+  constructor(deps: MirrorLoopDeps) {
+    this.#deps = deps;
+    this.wake();
+  }
+
+  wake(): void {
+    if (this.#stopped || this.#cancel !== null || this.#instances().length === 0) return;
+    this.#cancel = this.#deps.env.after(this.#passMs(), () => {
+      void this.#pass()
+        .catch((error: Error) => this.#log(error))
+        .finally(() => {
+          this.#cancel = null;
+          this.wake();
+        });
+    });
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#cancel?.();
+  }
+
+  /**
+   * Advances those of the instance's replicas on this host that have been written. It neither rejects nor waits long.
+   * @param will_write they are about to be overwritten, so all are advanced
+   */
+  async advance(uuid: string, will_write = false): Promise<void> {
+    const { env, state } = this.#deps;
+    const instance = state.get('instances', uuid);
+    const disks = instance && this.#isEnabled() ? this.#replicasOf(instance) : [];
+    if (disks.length === 0) return;
+    const all = disks.map(async (one): Promise<Advance | null> => {
+      const activity = await this.#activity(one);
+      return this.#updates.take(one.disk.uuid, async () =>
+        will_write || activity !== this.#seen.get(one.disk.uuid)?.activity
+          ? this.#update(one, activity, will_write)
+          : null,
+      );
+    });
+    const recorded = Promise.all(all).then((advances) => this.#record(advances));
+    await within(env.after, recorded, patience_ms, 'advancing a generation').catch((error: Error) =>
+      this.#log(error),
+    );
+  }
+
+  /** Runs `stop`, which ends the instance's guest. No copy from before it passes for a replica afterwards. */
+  async aroundStop<T>(uuid: string, stop: () => Promise<T>): Promise<T> {
+    const { state, node_uuid, ask } = this.#deps;
+    const instance = state.get('instances', uuid);
+    const [first] = instance?.owner.node === node_uuid && this.#isEnabled() ? this.#replicasOf(instance) : [];
+    if (first === undefined) return stop();
+    // This is the last moment at which the image's ctime may change.
+    await this.advance(uuid);
+    this.#stopping.add(uuid);
+    const result = await stop().finally(() => {
+      this.#stopping.delete(uuid);
+      this.#listed = null;
+    });
+    const others = first.mirror.in_sync
+      .filter((node) => node !== node_uuid)
+      .map((node) =>
+        ask(node, 'mirror.advance', { instance: uuid }, patience_ms).catch((error: Error) =>
+          this.#log(error),
+        ),
+      );
+    await Promise.all([this.advance(uuid), ...others]);
+    return result;
+  }
+
+  #isEnabled(): boolean {
+    return levelHasCommand(
+      this.#deps.state.get('cluster', cluster_key)?.feature_level ?? 1,
+      'mirror-generations',
+    );
+  }
+
+  /** Large clusters and full hosts go slower, which bounds the entries in the Raft log and the work of a host. */
+  #passMs(): number {
+    return Math.max(1_000, 50 * this.#deps.state.count('nodes'), 100 * this.#seen.size);
+  }
+
+  #instances(): readonly Instance[] {
+    const { state, node_uuid } = this.#deps;
+    const disks = state.find('disks', `copy ${node_uuid}`).filter(({ dev_type }) => usesDiskGate(dev_type));
+    return [...new Set(disks.map(({ instance }) => instance))].flatMap(
+      (uuid) => state.get('instances', uuid) ?? [],
+    );
+  }
+
+  #replicasOf(instance: Instance): readonly MirroredDisk[] {
+    const { state, node_uuid } = this.#deps;
+    return instance.forthcoming
+      ? []
+      : mirroredDisks(state, instance).filter(({ mirror }) => mirror.nodes.includes(node_uuid));
+  }
+
+  async #pass(): Promise<void> {
+    const { env } = this.#deps;
+    const all = this.#instances().flatMap((instance) => this.#replicasOf(instance));
+    const known = new Set(all.map(({ disk }) => disk.uuid));
+    for (const memory of [this.#seen, this.#retry_at_ms, this.#hidden])
+      for (const uuid of memory.keys()) if (!known.has(uuid)) memory.delete(uuid);
+    this.#credit = Math.min(burst, this.#credit + 1 / passes_per_advance);
+    const has_credit = this.#credit >= 1;
+    const advances: (Advance | null)[] = [];
+    for (const { disk } of all) {
+      if (this.#stopped || this.#deps.mayStart() !== null) break;
+      if (this.#visits.busy(disk.uuid) || env.now_ms() < (this.#retry_at_ms.get(disk.uuid) ?? 0)) continue;
+      const visit = this.#visits
+        .take(disk.uuid, () => this.#visit(disk.instance, disk.uuid, has_credit))
+        .catch((error: Error) => {
+          if (!this.#retry_at_ms.has(disk.uuid)) this.#log(error);
+          return this.#rest(disk.uuid);
+        });
+      await within(env.after, visit, patience_ms, 'advancing a generation').then(
+        (advance) => void advances.push(advance),
+        () => void visit.then((late) => this.#record([late])),
+      );
+    }
+    if (this.#spent) this.#credit -= 1;
+    this.#spent = false;
+    await this.#record(advances);
+  }
+
+  #rest(disk: string): null {
+    this.#retry_at_ms.set(disk, this.#deps.env.now_ms() + (passes_per_advance / 2) * this.#passMs());
+    return null;
+  }
+
+  async #visit(instance_uuid: string, uuid: string, has_credit: boolean): Promise<Advance | null> {
+    const { env, state, node_uuid } = this.#deps;
+    const instance = state.get('instances', instance_uuid);
+    const one = instance && this.#replicasOf(instance).find(({ disk }) => disk.uuid === uuid);
+    if (!instance || !one) return null;
+    const { disk, mirror } = one;
+    if (!this.#isEnabled()) {
+      if (!this.#hidden.has(uuid)) await generationsOf(this.#deps, one).hide(one.spec);
+      this.#hidden.add(uuid);
+      return null;
+    }
+    this.#hidden.delete(uuid);
+    if (faultOn(mirror, node_uuid)) return (await checkReplica(this.#deps, one)) ? this.#rest(uuid) : null;
+    if (mirror.outdated && instance.owner.node === node_uuid) await this.#rebuildSecondary(one);
+    const activity = await this.#activity(one);
+    // The job may be creating or removing the replica.
+    if (activity === '' && isUsedByJob(state, instance)) return null;
+    const seen = recordedGeneration(state, uuid, node_uuid) && this.#seen.get(uuid);
+    if (activity === seen?.activity) {
+      this.#seen.set(uuid, { ...seen, phase: phaseOf(one) });
+      return null;
+    }
+    if (seen?.phase === phaseOf(one) && activity !== '') {
+      // Skein is not the writer. An advance could overwrite the generation of a copy that is just being restored.
+      if (mirror.even) {
+        await checkReplica(this.#deps, one);
+        this.#seen.set(uuid, { ...seen, activity });
+        return null;
+      }
+      const is_volume = volumeTemplate(disk.dev_type, disk.logical_id) !== disk.dev_type;
+      if (!has_credit || (is_volume && env.now_ms() < seen.at_ms + volume_interval_ms)) return null;
+      this.#spent = true;
+    }
+    return this.#updates.take(uuid, () => this.#update(one, activity, false));
+  }
+
+  /** It is empty for a volume that is missing or inactive. */
+  #activity(one: MirroredDisk): Promise<string> {
+    return generationsOf(this.#deps, one)
+      .activity(one.spec)
+      .catch(() => '');
+  }
+
+  async #rebuildSecondary({ instance, disk, mirror }: MirroredDisk): Promise<void> {
+    const is_given_up = mirror.in_sync.length === 1 && isAbsent(mirror.outdated?.[0]?.fault);
+    if (is_given_up || (await replicaProblem(this.#deps, instance)) !== null) return;
+    const time = this.#deps.env.wall_s();
+    await this.#deps.propose({ type: 'mirror-rebuild', time, disk: disk.uuid, if_epoch: mirror.epoch });
+  }
+
+  /** Stores the next generation, unless the replica turns out to be outdated. The caller records it. */
+  async #update(one: MirroredDisk, activity: string, will_write: boolean): Promise<Advance | null> {
+    const { env, state, node_uuid } = this.#deps;
+    const { instance, disk, mirror, spec } = one;
+    const is_primary = instance.owner.node === node_uuid;
+    // With an old record, an old replica would be advanced until it looks current.
+    if (this.#deps.mayStart() !== null || (is_primary && mirror.own_failed)) return null;
+    const recorded = recordedGeneration(state, disk.uuid, node_uuid);
+    const keep_ctime =
+      is_primary && recorded !== undefined && !will_write && !(await this.#isRunning(instance));
+    function next(found: Generation | null): Generation {
+      const number = (found?.number ?? 0) + 1;
+      // The Raft index exceeds the numbers of earlier replicas of this disk on this node.
+      if (recorded === undefined)
+        return { id: `${disk.uuid}.${node_uuid}`, number: Math.max(number, state.index) };
+      if (faultOf(found, recorded) !== null) throw new Error(`the replica of disk ${disk.uuid} is outdated`);
+      return { id: recorded.id, number };
+    }
+    try {
+      const stored = await generationsOf(this.#deps, one).update(spec, next, keep_ctime);
+      this.#seen.set(disk.uuid, { activity, phase: phaseOf(one), at_ms: env.now_ms() });
+      this.#retry_at_ms.delete(disk.uuid);
+      return { disk: disk.uuid, since: mirror.since, ...stored };
+    } catch (error) {
+      if ((await checkReplica(this.#deps, one)) === null) throw error;
+      return null;
+    }
+  }
+
+  async #isRunning({ uuid, hypervisor }: Instance): Promise<boolean> {
+    const { env, drivers } = this.#deps;
+    const driver = drivers.hypervisors.get(hypervisor);
+    // One list serves all replicas of a pass, because it queries every guest.
+    if (driver && (this.#listed?.hypervisor !== hypervisor || env.now_ms() > this.#listed.until_ms)) {
+      const guests = within(env.after, driver.list(), act_timeout_ms, 'listing guests');
+      this.#listed = { hypervisor, guests, until_ms: env.now_ms() + patience_ms };
+    }
+    const guests = await this.#listed?.guests;
+    return !this.#stopping.has(uuid) && guests?.find((guest) => guest.uuid === uuid)?.state === 'running';
+  }
+
+  /** An advance that does not reach the Raft log is repeated. */
+  async #record(results: readonly (Advance | null)[]): Promise<void> {
+    const { env, state, node_uuid: node, propose } = this.#deps;
+    const advances = results.filter((advance) => advance !== null);
+    for (let at = 0; at < advances.length && !this.#stopped; at += generations_per_entry) {
+      const replicas = advances.slice(at, at + generations_per_entry);
+      await propose({ type: 'mirror-generations', time: env.wall_s(), node, replicas }).catch(
+        (error: Error) => this.#log(error),
+      );
+    }
+    for (const { disk, number } of advances)
+      if ((recordedGeneration(state, disk, node)?.number ?? 0) < number) this.#seen.delete(disk);
+  }
+
+  #log({ message }: Error): void {
+    if (!this.#stopped)
+      this.#deps.env.log('info', 'cannot advance the generation of a replica yet', { error: message });
+  }
+}
