@@ -106,6 +106,7 @@ export class SimCluster {
   readonly #deletions = new DeletionOracle({
     writesGivenUp: (disk) => {
       this.mirrors.givenUp(disk);
+      for (const { mirrors } of this.hosts) mirrors.ages.spoiled.delete(disk);
       this.drbd.filled(disk);
     },
     generationOf: (name) => this.hosts.find((host) => host.name === name)?.member?.file.generation,

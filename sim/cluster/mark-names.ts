@@ -46,6 +46,7 @@ export const mark_names = [
   'fault: store errors',
   'fault: store full',
   'fault: copies fail',
+  'fault: replica outdated',
   'fault: slow step',
   'drill: host died',
   'drill: guest crashed',

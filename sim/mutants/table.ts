@@ -8,6 +8,7 @@ import { damage_mutants } from './damage.ts';
 import { deletion_mutants } from './deletions.ts';
 import { drbd_mutants } from './drbd.ts';
 import { election_mutants } from './elections.ts';
+import { generation_mutants } from './generations.ts';
 import { host_change_mutants } from './host-changes.ts';
 import { latecomer_mutants } from './latecomers.ts';
 import { membership_mutants } from './membership.ts';
@@ -37,6 +38,7 @@ export const mutants: readonly Mutant[] = [
   ...agent_mutants,
   ...latecomer_mutants,
   ...mirror_mutants,
+  ...generation_mutants,
   ...ceph_mutants,
   ...drbd_mutants,
   ...deletion_mutants,

@@ -1,10 +1,11 @@
 /** The replicas of a stopped instance, with real agents and files: they resync, and the last good one is kept and can be used. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
+import { imageNames } from './image-names.ts';
 import { cli, cliOk, rowOf, suiteLab, waitUntil } from './support.ts';
 import { imagesOf, inSync, instance } from './support-mirror.ts';
 
@@ -28,7 +29,7 @@ test('a replaced replica is kept until its successor is in sync', { timeout: 600
       await skein(`instance add -t mirror -n n1:n2 -s 40m --no-install --no-nics -B memory=128 ${instance}`);
       await inSync(lab, 'n3');
       await skein(`instance activate-disks ${instance}`);
-      writeFileSync(join(folder('n1'), readdirSync(folder('n1'))[0]!), data, { flag: 'r+' });
+      writeFileSync(join(folder('n1'), imageNames(folder('n1'))[0]!), data, { flag: 'r+' });
       await skein(`instance deactivate-disks ${instance}`);
       await inSync(lab, 'n3');
       assert.ok(has('n2', data));

@@ -1,9 +1,10 @@
 /** The background comparison of replicas, under a real guest that keeps writing. */
 import assert from 'node:assert/strict';
-import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { logFile } from '../../cli/lab/host.ts';
+import { imageNames } from './image-names.ts';
 import { cli, cliOk, leaderOf, othersThan, rowOf, waitUntil, withLab } from './support.ts';
 import { countOnConsole, runInGuest } from './support-guest.ts';
 import { addMirrored, inSync, instance } from './support-mirror.ts';
@@ -37,7 +38,7 @@ test('a damaged secondary is reported until it is rebuilt, and a busy guest is n
   assert.match(await skein(`instance info ${instance}`), /Last compared: +\d{4}-/);
 
   const dir = join(lab.node(second).disk_dir!, instance);
-  const image = openSync(join(dir, readdirSync(dir)[0]!), 'r+');
+  const image = openSync(join(dir, imageNames(dir)[0]!), 'r+');
   writeSync(image, 'damage', 60 << 20);
   closeSync(image);
   await lab.node(via).call('raft.transfer', { to: second });

@@ -3,13 +3,14 @@
  * guests and hosts.
  */
 import assert from 'node:assert/strict';
-import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync, writeSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, readSync, statSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { guestFiles } from '../../src/drivers/hypervisor/kvm/guest-directory.ts';
 import { withMonitor } from '../../src/drivers/hypervisor/kvm/guest-monitor.ts';
 import { connectGate, type Fields } from '../../src/drivers/mirror/gate-client.ts';
 import { faultyQemu } from '../../src/drivers/testing/faulty-qemu.ts';
+import { imageNames } from './image-names.ts';
 import { cli, cliOk, type Lab, leaderOf, othersThan, rowOf, suiteLab, waitUntil } from './support.ts';
 import { countOnConsole, runInGuest, runsOnce } from './support-guest.ts';
 import { addMirrored, imagesOf, inSync, instance, processOf } from './support-mirror.ts';
@@ -96,7 +97,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     assert.equal(well.code, 0, well.stderr);
     assert.match(well.stdout + well.stderr, /disk 0: the replicas are identical \(67108864 bytes compared\)/);
     const dir = join(lab.node(second).disk_dir!, instance);
-    const image = openSync(join(dir, readdirSync(dir)[0]!), 'r+');
+    const image = openSync(join(dir, imageNames(dir)[0]!), 'r+');
     const at = 60 << 20;
     const byte = Buffer.alloc(1);
     readSync(image, byte, 0, 1, at + 77);
@@ -179,7 +180,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     // The copy that is about to fail has lost it.
     const dir = join(lab.node(bad).disk_dir!, instance);
     const at = (sector - 8) * 512;
-    const path = readdirSync(dir)
+    const path = imageNames(dir)
       .map((name) => join(dir, name))
       .find((one) => statSync(one).size > at)!;
     const image = openSync(path, 'r+');

@@ -4,10 +4,11 @@
  * missing on either of them.
  */
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { connectApi } from '../../src/node/services/api/api-client.ts';
+import { imageNames } from './image-names.ts';
 import {
   allMembers,
   cliOk,
@@ -98,7 +99,7 @@ async function silence_ms(lab: Lab, from: string, to: string): Promise<number> {
 
 const imageOf = (lab: Lab, node: string): Buffer => {
   const dir = join(lab.node(node).disk_dir!, instance);
-  const [name = ''] = readdirSync(dir);
+  const [name = ''] = imageNames(dir);
   return readFileSync(join(dir, name));
 };
 

@@ -1,10 +1,11 @@
 /** Hosts lose their system disk or all their disks (docs/runbooks/replace-host.md), with real agents and files. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
+import { imageNames } from './image-names.ts';
 import { cli, cliOk, rowOf, statusOf, suiteLab, waitForVoters, waitUntil } from './support.ts';
 
 const started = suiteLab({ hypervisor: 'kvm' });
@@ -19,7 +20,7 @@ test('a reinstalled host takes its former place', { timeout: 600_000 }, async (t
     waitUntil(async () => (await rowOf(lab, 'n1', 'node', name)).health === 'lost', `${name} to be lost`);
   function imageOf(node: string, name: string): string {
     const folder = join(lab.node(node).disk_dir!, name);
-    return join(folder, readdirSync(folder)[0]!);
+    return join(folder, imageNames(folder)[0]!);
   }
   const data = randomBytes(16 << 20);
   const hasData = (node: string, name: string): boolean => readFileSync(imageOf(node, name)).equals(data);

@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ProcessId, statOf } from '../../cli/lab/proc.ts';
+import { imageNames } from './image-names.ts';
 import { commandLine, type Lab, rowOf, waitUntil } from './support.ts';
 import { addGuest } from './support-guest.ts';
 
@@ -39,5 +40,5 @@ export function processOf(lab: Lab, node: string, ...words: readonly string[]): 
 
 export function imagesOf(lab: Lab, node: string): readonly Buffer[] {
   const dir = join(lab.node(node).disk_dir!, instance);
-  return readdirSync(dir).map((name) => readFileSync(join(dir, name)));
+  return imageNames(dir).map((name) => readFileSync(join(dir, name)));
 }

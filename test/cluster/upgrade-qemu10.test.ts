@@ -1,11 +1,12 @@
 /** The upgrade from a release that relies on the FUA of QEMU 10 (docs/internals/mirror.md, "FUA"). */
 import assert from 'node:assert/strict';
-import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { logFile } from '../../cli/lab/host.ts';
 import { isAlive } from '../../cli/lab/proc.ts';
 import { useQemu10 } from '../hosts/qemu10.ts';
+import { imageNames } from './image-names.ts';
 import { cli, cliOk, keeperPid, rowOf, waitUntil } from './support.ts';
 import { guestProcesses } from './support-guest.ts';
 import { processOf } from './support-mirror.ts';
@@ -44,7 +45,7 @@ test(
 
     // This stands for a write that a power cut has taken from the secondary.
     const dir = join(lab.node('n2').disk_dir!, 'damaged');
-    const image = openSync(join(dir, readdirSync(dir)[0]!), 'r+');
+    const image = openSync(join(dir, imageNames(dir)[0]!), 'r+');
     writeSync(image, 'old data', 8 << 20);
     closeSync(image);
     const exportOf = (name: string) => processOf(lab, 'n2', 'qemu-storage-daemon', `/${name}/`);

@@ -1,13 +1,14 @@
 /** A guest that writes numbered records is converted back and forth while agents die, and loses none of them. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
 import { killHost } from '../../cli/lab/host.ts';
 import { guestFiles } from '../../src/drivers/hypervisor/kvm/guest-directory.ts';
 import { withMonitor } from '../../src/drivers/hypervisor/kvm/guest-monitor.ts';
+import { imageNames } from '../cluster/image-names.ts';
 import {
   cli,
   cliOk,
@@ -28,7 +29,7 @@ const name = 'web1';
 const disk_mib = 3 * record_disk_mib;
 
 const filesIn = (dir: string): readonly string[] =>
-  existsSync(dir) ? readdirSync(dir).map((file) => join(dir, file)) : [];
+  existsSync(dir) ? imageNames(dir).map((file) => join(dir, file)) : [];
 
 function observe(lab: Lab) {
   const files = (node: string) => guestFiles(join(lab.node(node).run_dir, 'kvm'), name);

@@ -3,11 +3,12 @@
  * qemu-versions.test.ts runs this file with each choice of QEMU versions.
  */
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
 import { killHost } from '../../cli/lab/host.ts';
+import { imageNames } from '../cluster/image-names.ts';
 import { cliOk, waitUntil, withLab } from '../cluster/support.ts';
 import { consoleLog, runsOnce } from '../cluster/support-guest.ts';
 import { inSync, instance } from '../cluster/support-mirror.ts';
@@ -31,7 +32,7 @@ test('a mirrored guest migrates without a restart, and fails over with all of it
   await run('add', ...disk, '-B', 'memory=64m', '-H', 'migration_bandwidth=0', '-n', 'n2:n3');
   for (const node of ['n2', 'n3']) {
     const dir = join(lab.node(node).disk_dir!, instance);
-    for (const name of readdirSync(dir)) writeFileSync(join(dir, name), recordGuest(), { flag: 'r+' });
+    for (const name of imageNames(dir)) writeFileSync(join(dir, name), recordGuest(), { flag: 'r+' });
   }
   await run('startup');
   await writesOn('n2');

@@ -3,7 +3,8 @@
  * from logs whose host has removed them meanwhile, and judges it. No record that was acknowledged may be lost and none
  * acknowledged twice, wherever the guest goes on: either would show as a number that is said again.
  */
-import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
+import { closeSync, openSync, readSync, statSync } from 'node:fs';
+import { imageNames } from '../cluster/image-names.ts';
 
 const look_ms = 25;
 const chunk_bytes = 65_536;
@@ -136,7 +137,7 @@ function read(line: Line): readonly Said[] {
 /** Names in a directory that may not be there. */
 export function namesIn(dir: string): readonly string[] {
   try {
-    return readdirSync(dir);
+    return imageNames(dir);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
     throw error;

@@ -19,12 +19,14 @@ import { startHostChanges } from './host-change-faults.ts';
 import { cutOff, flap, loseLeaderAnd, oneWay, partition, swizzle } from './link-faults.ts';
 import { armMidway, armPowerMidway, strikeStartMidway } from './midway-faults.ts';
 import { startReloads } from './reload-faults.ts';
+import { spoilReplica } from './replica-faults.ts';
 import { shutDownHosts } from './shutdown-faults.ts';
 import { stall, testWatchdogs } from './stalls.ts';
 
 const hour_ms = 3_600_000;
 const stall_salt = 0x57a1;
 const copy_salt = 0xc0b1;
+const replica_salt = 0x01d5;
 const shutdown_salt = 0x5d06;
 
 export class Faults {
@@ -69,6 +71,12 @@ export class Faults {
     const copies = new Knobs(seed ^ copy_salt);
     if (copies.chance(0.5))
       this.#repeat(copies, calm * copies.range(20_000, 100_000), () => this.#copies.strike(copies));
+    const replicas = new Knobs(seed ^ replica_salt);
+    // A recovery can lose the recorded generations, and an earlier copy then goes undetected.
+    if (disaster === null && replicas.chance(0.5))
+      this.#repeat(replicas, calm * replicas.range(20_000, 100_000), () =>
+        spoilReplica(this.#scene, replicas),
+      );
     const shutdowns = new Knobs(seed ^ shutdown_salt);
     if (shutdowns.chance(0.5))
       this.#repeat(shutdowns, calm * shutdowns.range(20_000, 80_000), () =>

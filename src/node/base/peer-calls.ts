@@ -291,6 +291,8 @@ export interface FollowAsk extends SyncAsk {
   readonly fingerprint: string;
   /** The copy answered writes with errors before. */
   readonly failed?: true;
+  /** The secondary's recorded generation. After a reboot, that node's own state may have an earlier one. */
+  readonly generation?: { readonly id: string; readonly number: number };
 }
 
 /** A host's answer to one that wants to switch off. */

@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { hash, randomBytes } from 'node:crypto';
-import { globSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { globSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { imageNames } from '../../cluster/image-names.ts';
 import { type Lab, rows, sleep, submitAndWait, waitForJob, waitUntil } from '../../cluster/support.ts';
 import { backUp, moreRecords, skein } from '../support/record-backups.ts';
 import { withTwoSites } from '../support/two-sites.ts';
@@ -19,7 +20,7 @@ const outage_ms = 6_000;
 /** Of all files in the instance's directory, which include its state disks. */
 async function sumsOfDisks(lab: Lab, name: string): Promise<readonly string[]> {
   const dir = dirname((await diskPaths(lab, name))[0]!);
-  return readdirSync(dir)
+  return imageNames(dir)
     .map((file) => hash('sha256', readFileSync(join(dir, file))))
     .sort();
 }

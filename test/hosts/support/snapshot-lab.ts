@@ -1,9 +1,10 @@
 /** Record guests with a second disk of random data, which makes a copy last long enough to be interrupted. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { fileDir } from '../../../cli/lab/layout.ts';
+import { imageNames } from '../../cluster/image-names.ts';
 import { cliOk, type Lab, rowOf, waitUntil } from '../../cluster/support.ts';
 import { consoleLog } from '../../cluster/support-guest.ts';
 import { missingRecords, record_disk_mib, recordGuest, recordOffset } from '../../long/record-guest.ts';
@@ -101,7 +102,7 @@ export class SnapshotLab {
   filesOn(node: string, name: string): readonly string[] {
     const dirs = [join(this.lab.node(node).disk_dir!, name), join(this.lab.dir, 'shared', name)];
     return dirs
-      .flatMap((dir) => (existsSync(dir) ? readdirSync(dir) : []))
+      .flatMap((dir) => (existsSync(dir) ? imageNames(dir) : []))
       .filter((file) => file.includes('.snap'));
   }
 }

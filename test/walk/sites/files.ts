@@ -3,6 +3,7 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { labPowerOff, labPowerOn } from '../../../cli/lab/faults.ts';
 import { logFile } from '../../../cli/lab/host.ts';
+import { isGenerationFile } from '../../../src/drivers/storage/file/generation-files.ts';
 import { type CleanUp, cliOk, commandLine, type Lab, withLab } from '../../cluster/support.ts';
 import { powerOnWithClock } from '../../hosts/support/shifted-clock.ts';
 import type { OpenSite, Site, Volume } from '../site.ts';
@@ -41,7 +42,7 @@ function filesIn(dir: string): readonly string[] {
 /** @param dir the directory in which the file was found */
 export function fileVolumes(node: string | null, dir: string, paths: readonly string[]): readonly Volume[] {
   return paths
-    .filter((path) => !/\/(config\.ini|instance\.json)$/.test(path))
+    .filter((path) => !/\/(config\.ini|instance\.json)$/.test(path) && !isGenerationFile(path))
     .map((path) => {
       const [, kept] = /\/(export|scratch)$/.exec(dir) ?? [];
       const kind = (kept as Volume['kind'] | undefined) ?? (path.endsWith('.snap') ? 'snapshot' : 'disk');

@@ -9,11 +9,11 @@ import { faultOn, isAbsent } from '../../../config/disks/generations.ts';
 import { contestedCopy } from '../../../config/ha/good-replica.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { storageOf } from '../../base/host/drivers.ts';
-import type { SyncAsk } from '../../base/peer-calls.ts';
+import type { FollowAsk, SyncAsk } from '../../base/peer-calls.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 import { activateDisk } from '../guests/disk-activation.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
-import { type CheckDeps, needCurrentReplicas } from './generations/check.ts';
+import { type CheckDeps, checkReplica } from './generations/check.ts';
 import { hasGuest } from './guest-here.ts';
 
 export const follow_method = 'mirror.follow';
@@ -83,9 +83,12 @@ export function serveFollow(deps: FollowDeps): Follower {
   }
 
   /** The primary leaves out what it has sent before, so this must still be the replica that received it. */
-  async function readyAndCurrent(from: number, ask: SyncAsk): Promise<MirroredDisk> {
-    const { instance } = await ready(from, ask);
-    await needCurrentReplicas(deps, instance, ask.disk);
+  async function readyAndCurrent(
+    from: number,
+    ask: SyncAsk & Pick<FollowAsk, 'generation'>,
+  ): Promise<MirroredDisk> {
+    const problem = await checkReplica(deps, await ready(from, ask), ask.generation);
+    if (problem !== null) throw new Error(problem);
     return followed(from, ask);
   }
 

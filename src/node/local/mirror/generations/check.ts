@@ -45,12 +45,20 @@ async function observe(
   }
 }
 
-/** Resolves to what is wrong with this host's replica, or to null if it is current or has no generation yet. */
-export async function checkReplica(deps: CheckDeps, one: MirroredDisk): Promise<string | null> {
+/**
+ * Resolves to what is wrong with this host's replica, or to null if it is current or has no generation yet.
+ * @param told the recorded generation according to another node
+ */
+export async function checkReplica(
+  deps: CheckDeps,
+  one: MirroredDisk,
+  told?: Generation,
+): Promise<string | null> {
   const { env, state, node_uuid: node } = deps;
   const disk = one.disk.uuid;
   // The record is read first, because a concurrent update reaches the storage before it reaches the record.
-  const recorded = recordedGeneration(state, disk, node);
+  const own = recordedGeneration(state, disk, node);
+  const recorded = told && told.number > (own?.number ?? 0) ? told : own;
   if (recorded === undefined) return null;
   const { id, number } = recorded;
   // A read that overlaps an update may see half of it, so a fault has to show twice.
@@ -88,7 +96,7 @@ export async function replicaProblem(
 }
 
 /** @throws the {@link replicaProblem} */
-export async function needCurrentReplicas(deps: CheckDeps, instance: Instance, only?: string): Promise<void> {
-  const problem = await replicaProblem(deps, instance, only);
+export async function needCurrentReplicas(deps: CheckDeps, instance: Instance): Promise<void> {
+  const problem = await replicaProblem(deps, instance);
   if (problem !== null) throw new Error(problem);
 }

@@ -1,0 +1,37 @@
+/** A host comes back from a power cut with a mirrored replica that was rolled back, swapped or removed. */
+import { recordedGeneration } from '../../../src/config/disks/generations.ts';
+import type { Knobs } from '../../kit/knobs.ts';
+import type { FaultScene } from './fault-scene.ts';
+
+/** If no replica is current, the guest waits for an administrator. This one then brings the data back. */
+const administrator_ms = 120_000;
+
+export function spoilReplica(scene: FaultScene, knobs: Knobs): void {
+  const { cluster, acts } = scene;
+  const holders = cluster.hosts.filter(({ member, mirrors }) => member && mirrors.ages.generations.size > 0);
+  if (holders.length === 0) return;
+  const { name: host, member, mirrors } = knobs.pick(holders);
+  const disk = knobs.pick([...mirrors.ages.generations.keys()]);
+  const node = member!.node_uuid;
+  acts.perform({ do: 'replicas', host, disk, change: 'save' });
+  acts.after(knobs.range(5_000, 30_000), () => {
+    const saved = mirrors.ages.saved.get(disk)?.number ?? Number.POSITIVE_INFINITY;
+    // A copy of the present generation cannot be detected, as the manual says.
+    const is_earlier = cluster.hosts.every(
+      (each) => each.member && (recordedGeneration(each.member.state, disk, node)?.number ?? 0) > saved,
+    );
+    if (!scene.on || !is_earlier || !acts.perform({ do: 'power-off', host })) return;
+    acts.perform({
+      do: 'replicas',
+      host,
+      disk,
+      change: knobs.pick(['roll-back', 'swap', 'remove'] as const),
+    });
+    cluster.marks.hit('fault: replica outdated');
+    scene.later(knobs.range(1_000, 20_000), { do: 'power-on', host });
+    acts.after(
+      administrator_ms,
+      () => void acts.perform({ do: 'replicas', host, disk, change: 'bring-back' }),
+    );
+  });
+}
