@@ -362,6 +362,8 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
     growDisk: (name) => turns.take(name, () => monitor(there(name), command_timeout_ms, () => undefined)),
     mirror: {
       jobs: (name) => proc.answer(knobs.range(0.2, 5), () => world.mirrors.jobsOf(there(name))),
+      switchTo: () => Promise.resolve(),
+      retry: () => Promise.resolve(),
       grow: (name, disk, size_bytes) =>
         turns.take(name, () =>
           monitor(there(name), command_timeout_ms, () => world.mirrors.grow(there(name), disk, size_bytes)),

@@ -2,7 +2,7 @@
  * Mirrored disks: which copies count. The rules of this file (docs/internals/mirror.md): the owner's copy always counts; whatever
  * takes a copy out of the set raises the disk's epoch in the same entry, so that whoever acts under the old one is
  * refused; a copy comes into the set under the epoch in which it was brought up to date, and under no other; none
- * leaves it in favour of one that has failed.
+ * leaves it in favour of one that has failed. apply-switch.ts has the one exception to the first two rules.
  */
 
 import * as z from 'zod';
@@ -20,6 +20,7 @@ import { formerReplicas, releaseIfInSync } from './apply-kept.ts';
 import { withReplicaOn } from './drbd.ts';
 import { faultOn, faultText, forgetGenerations, noteUnwritten } from './generations.ts';
 import { isKeptOn, isReusable } from './kept-replicas.ts';
+import { isSwitched, switchedText, switchedTo } from './switched.ts';
 
 type MirroredDisk = Disk & { readonly mirror: DiskMirror };
 
@@ -101,6 +102,7 @@ export const mirror_commands = {
       const disk = diskOf(draft, instance, command.disk, command.if_disk_epoch);
       if (disk.mirror.nodes.length < 2)
         refuse('invalid', `${disk.iv_name} of ${instance.name} has no secondary replica`);
+      if (isSwitched(disk.mirror, instance.owner.node)) keepSoundCopy(draft, instance);
       const { even: _written_since, activated: _by_a_guest, ...known } = disk.mirror;
       const mirror = { ...known, in_sync: known.nodes };
       draft.put('disks', disk.uuid, touched({ ...disk, mirror }, command.time));
@@ -182,6 +184,7 @@ export function keepSoundCopy(draft: Draft, instance: Instance): void {
   if (choice !== null) refuse('denied', choice);
   const sound = soundNodeIn(draft, instance);
   if (sound === null) return;
+  if (switchedTo(draft, instance) !== null) refuse('denied', switchedText(draft, instance, sound));
   refuse(
     'denied',
     outdatedPrimary(draft, instance) ??
@@ -269,7 +272,7 @@ export function checkNewMirror(
 
 /**
  * What the lost voters decided last is not known here: a copy may have left the set, under epochs that are not used again.
- * Only owners' copies count until they are brought up to date.
+ * Only owners' copies count until they are brought up to date. A switched instance stays switched.
  */
 export function recoverMirrors(draft: Draft, survivor: string, time: number): void {
   for (const disk of [...draft.values('disks')]) {
@@ -281,7 +284,11 @@ export function recoverMirrors(draft: Draft, survivor: string, time: number): vo
     const known: DiskMirror = is_doubted ? { ...rest, doubted: true } : rest;
     const epoch = mirror.epoch + epochs_per_generation;
     // Nor with which other copy the owner's was a pair: all is copied anew.
-    const changes = { epoch, since: epoch, in_sync: [owner.node] };
+    const changes = {
+      epoch,
+      since: epoch,
+      in_sync: isSwitched(mirror, owner.node) ? mirror.in_sync : [owner.node],
+    };
     draft.put('disks', disk.uuid, touched({ ...disk, mirror: { ...known, ...changes } }, time));
   }
   endDoubts(draft, survivor, time);

@@ -11,8 +11,10 @@ import { generation_commands } from './apply-generations.ts';
 import { mirror_commands } from './apply-mirror.ts';
 import { new_disks_commands } from './apply-new-disks.ts';
 import { overwrite_commands } from './apply-overwrite.ts';
+import { switch_commands } from './apply-switch.ts';
 import { comparison_commands } from './comparisons.ts';
 import { setsLimits } from './disk-limits.ts';
+import { isSwitched, switch_level } from './switched.ts';
 
 export const commands = mergeUnique([
   comparison_commands,
@@ -23,6 +25,7 @@ export const commands = mergeUnique([
   mirror_commands,
   new_disks_commands,
   overwrite_commands,
+  switch_commands,
 ]);
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
@@ -32,6 +35,9 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
     if (level < 4 && disk.mirror?.kept) yield [1, 'kept replicas; wait until their successors are in sync'];
     if (level < 6 && disk.mirror?.outdated)
       yield [1, 'outdated replicas; repair them first (skein alert list)'];
+    const owner = disk.mirror?.own_failed && draft.get('instances', disk.instance)?.owner;
+    if (level < switch_level && owner && isSwitched(disk.mirror, owner.node))
+      yield [1, 'instances that use only their secondary replicas; migrate them or fail them over first'];
     if (level < 2 && 'detached' in disk) yield [19, 'detached disks; remove them first'];
     if (level < 3 && 'params' in disk) yield [25, 'disks with their own parameters; remove them first'];
     if (level < 3 && 'role' in disk) yield [26, 'state disks for UEFI variables or a TPM; remove them first'];

@@ -11,7 +11,7 @@ export const diskMirror = z.strictObject({
   nodes: z.array(is.id).min(1).max(2),
   /** Raised whenever the set of replicas in sync changes, which ends whatever was permitted under the last one. */
   epoch: is.ordinal,
-  /** The uuids of the nodes whose replicas have every acknowledged write. The owner is always among them. */
+  /** The uuids of the nodes whose replicas have every acknowledged write. See switched.ts for when the owner is not among them. */
   in_sync: z.array(is.id).min(1).max(2),
   /**
    * The epoch in which the two nodes became a pair. A record of differences from before it is about another replica.

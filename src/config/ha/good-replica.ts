@@ -2,6 +2,7 @@
 
 import { choosableNodes, currentNodes, faultOn, outdatedReplicas } from '../disks/generations.ts';
 import { halfWritten } from '../disks/overwrite.ts';
+import { isSwitched } from '../disks/switched.ts';
 import type { Disk, Instance, Node } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
 
@@ -19,6 +20,8 @@ export function soundNode(
     if (mirror?.own_failed !== true) continue;
     const node = nodeOf(mirror.in_sync.find((one) => one !== owner.node) ?? '');
     if (node?.offline === false) return node;
+    // The primary replica lacks acknowledged writes, so only an explicit failover to it gives the other one up.
+    if (node !== undefined && isSwitched(mirror, owner.node)) return node;
   }
   const mirrors = disks.flatMap((uuid) => diskOf(uuid)?.mirror ?? []);
   const other = mirrors

@@ -22,6 +22,8 @@ export interface GuestDisk {
    * copies have it, or when the export returns an error.
    */
   readonly mirror?: GuestMirror;
+  /** An I/O error pauses the guest, which never sees it. This is fixed for the life of the process. */
+  readonly pauses_on_error?: true;
   /** Other hosts can reach the disk, so no write may wait in this host's page cache and land after a successor's. */
   readonly shared?: boolean;
   /** Its place on the guest's bus, chosen by the hypervisor. Undefined if it has no fixed place. */
@@ -180,6 +182,10 @@ export interface GuestInfo {
   readonly full_disks?: readonly number[];
   /** The uuids of mirrored disks with {@link MirrorJob.own_failed}. */
   readonly failed_disks?: readonly string[];
+  /** The UUIDs of the disks whose errors have paused the guest. Only {@link GuestMirroring.retry} resumes it. */
+  readonly paused_by_disks?: readonly string[];
+  /** The node that was given to {@link GuestMirroring.switchTo}. */
+  readonly switched_to?: string;
   /** The keeper has frozen the guest on request. */
   readonly held?: boolean;
 }
@@ -403,6 +409,13 @@ export interface GuestMirroring {
    * The disk gate must return errors meanwhile.
    */
   renew(name: string, disk: string, epoch: number, size_bytes: number): Promise<void>;
+  /**
+   * Makes a guest that a disk error has paused use only its secondary replicas, which are on `node`. All mirror jobs
+   * must be in sync. It is safe to repeat, and the guest stays paused.
+   */
+  switchTo(name: string, node: string): Promise<void>;
+  /** Resumes a guest that a disk error has paused, and repeats its requests. Does nothing after a `pause`. */
+  retry(name: string): Promise<void>;
   /**
    * Pauses the guest briefly, gives it the disk's new size, and replaces the job with one that copies only new writes.
    * Both replicas must have zeros in the new space. It does nothing if the job has anything left to copy. After a

@@ -167,4 +167,6 @@ export interface MirrorJob {
   readonly own_failed?: true;
   /** The guest was started with a socket for its flushes. */
   readonly forwards_flushes?: true;
+  /** An error of the primary replica pauses the guest. */
+  readonly pauses_on_error?: true;
 }

@@ -195,7 +195,10 @@ export const real_actions: Actions = {
   'node.verify': verifyNode,
   'node.flush': async (world) => {
     await world.flush();
-    return { forwarding: await forwardingGuests(world) };
+    return {
+      forwarding: await forwardingGuests(world),
+      pausing: await forwardingGuests(world, 'pauses_on_error'),
+    };
   },
   'node.certificate': awaitCertificate,
   'node.check-certificate': checkCertificate,

@@ -133,9 +133,12 @@ export const host_verbs = {
   'node.check-certificate': verb<{ sealed: string }, { problem: string }>({ lease: false, read_only: true }),
   /**
    * Prepares for an older version. It saves the applied state, so that a start reads no earlier entry of the log, and
-   * names the guests that forward their flushes. Older releases answer `true`.
+   * names the guests that forward their flushes or pause at disk errors. Older releases answer `true`.
    */
-  'node.flush': verb<Record<string, never>, true | { forwarding: readonly string[] }>({ lease: false }),
+  'node.flush': verb<
+    Record<string, never>,
+    true | { forwarding: readonly string[]; pausing?: readonly string[] }
+  >({ lease: false }),
   /** Reboots this host by the operator's program, unless it has left the boot `boot` already. Done when that has ended; the host may go down before it answers. `hard`: at once, in no order. */
   'node.reboot': verb<{ boot: number; hard?: true }, { rebooted: boolean }>({ lease: false }),
   /** Runs Ganeti's out-of-band program for *another* host, unless that has left the boot `boot` already; null: whatever its boot. */

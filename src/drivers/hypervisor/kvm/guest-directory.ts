@@ -55,6 +55,8 @@ export interface GuestRecord {
   readonly moves?: Readonly<Record<string, GuestDisk>>;
   /** QEMU may have parts of a capture of its disks, with these scratch files. */
   readonly capture?: { readonly scratch: readonly string[] };
+  /** The guest uses only its secondary replicas on this node, or is being moved to them. */
+  readonly switched_to?: string;
 }
 
 export const record_name = 'spec.json';

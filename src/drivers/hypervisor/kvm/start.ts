@@ -13,6 +13,7 @@ import type { DisksOpened, GuestSpec } from '../types.ts';
 import type { ChangeCarrier } from './capture/change-carrier.ts';
 import { confine } from './confinement.ts';
 import { lacksQuorum, moveToVolumes } from './disks/emulated-fua.ts';
+import { pausingDisks } from './disks/error-pause.ts';
 import { needsDrain } from './disks/needs-drain.ts';
 import { beginReplicas } from './disks/replica-disks.ts';
 import { limitNewDisks } from './disks/throttle.ts';
@@ -234,6 +235,8 @@ export class GuestStarter {
     await exportTpmDisk(client, files);
     if ((await state()) === 'prelaunch') await sendTarget(client, guest, command_timeout_ms);
     if (paused) return;
+    // The mirror loop decides on which replicas such a guest continues.
+    if ((await pausingDisks(client, disks)).length > 0) return this.#deps.status.noteRunning(guest.name);
     // A guest whose disk was full is paused at its write. Whoever starts it has freed space.
     if (['prelaunch', 'io-error'].includes(await state())) {
       await client.execute('cont', undefined, command_timeout_ms);

@@ -3,9 +3,10 @@ import { steadyMs } from '../../process/steady-clock.ts';
 import type { KeptProcess } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestInfo, GuestSpec } from '../types.ts';
+import { pausingDisks } from './disks/error-pause.ts';
 import { fullDisks, io_error } from './disks/full-disks.ts';
 import { failedDisks } from './disks/replica-disks.ts';
-import { hasTpm } from './firmware/tpm.ts';
+import { exportTpmDisk, hasTpm } from './firmware/tpm.ts';
 import { boundConsoleLog, type GuestFiles, type GuestRecord } from './guest-directory.ts';
 import { command_timeout_ms, goesOnByItself, guestState, queryStatus, withMonitor } from './guest-monitor.ts';
 import { type GuestProcesses, guestIdentity, guestName } from './guest-processes.ts';
@@ -23,6 +24,7 @@ interface Observed {
   details?: Pick<GuestInfo, 'memory_mib' | 'screen_port'> | undefined;
   full_disks?: readonly number[] | undefined;
   failed_disks?: readonly string[] | undefined;
+  paused_by_disks?: readonly string[] | undefined;
   /** The guest was told to run, or seen running, since it was last told to pause. */
   may_run?: boolean;
   /** {@link GuestStatus.whilePaused} has paused the guest and has not resumed it. */
@@ -57,7 +59,7 @@ export class GuestStatus {
   /** A new process is about to be started under this name. */
   noteNewProcess(name: string): void {
     this.#started_here.add(name);
-    this.#note(name, { state: undefined, outlives_guest: false });
+    this.#note(name, { state: undefined, outlives_guest: false, paused_by_disks: undefined });
     this.#note(name, { failed_disks: undefined, details: undefined, own_pause: false, is_state_known: true });
   }
 
@@ -82,7 +84,12 @@ export class GuestStatus {
     if (this.#observed.get(name)?.resume_owed) await this.endOwnPause(name, client);
     const status = await queryStatus(client, timeout_ms);
     if (status === 'running') this.noteRunning(name);
-    this.#note(name, { full_disks: status === io_error ? await fullDisks(client, disks) : undefined });
+    const pausing = await pausingDisks(client, disks, status);
+    const is_full = status === io_error && pausing.length === 0;
+    this.#note(name, {
+      full_disks: is_full ? await fullDisks(client, disks) : undefined,
+      paused_by_disks: pausing.length > 0 ? pausing : undefined,
+    });
     const failed_disks = await failedDisks(client, disks, timeout_ms);
     if (failed_disks.length > 0) this.#note(name, { failed_disks });
     if (guest) {
@@ -140,7 +147,7 @@ export class GuestStatus {
     const is_state_assumed = !process.frozen && !this.#observed.get(name)?.is_state_known;
     const { memory_mib = 0, vcpus = 0 } = record?.guest ?? {};
     const assignment = record && (await assignmentOf(process.pid, record.guest));
-    const { details, full_disks, failed_disks } = this.#observed.get(name) ?? {};
+    const { details, full_disks, failed_disks, paused_by_disks } = this.#observed.get(name) ?? {};
     return {
       name,
       ...guestIdentity(process),
@@ -154,6 +161,8 @@ export class GuestStatus {
       ...(assignment && { assignment }),
       ...(full_disks && { full_disks }),
       ...(failed_disks && { failed_disks }),
+      ...(paused_by_disks && { paused_by_disks }),
+      ...(record?.switched_to !== undefined && { switched_to: record.switched_to }),
       ...(process.held && { held: true }),
     };
   }
@@ -235,7 +244,10 @@ export class GuestStatus {
   /** Call it in the guest's turn. It also resumes a guest whose monitor did not answer at the end of {@link whilePaused}. */
   async endOwnPause(name: string, client: QmpClient): Promise<void> {
     if (this.#observed.get(name)?.own_pause !== true) return;
-    if ((await queryStatus(client, command_timeout_ms)) === 'paused')
+    if (
+      (await queryStatus(client, command_timeout_ms)) === 'paused' &&
+      !(await this.#hasFailed(name, client))
+    )
       await client.execute('cont', undefined, command_timeout_ms);
     this.#note(name, { own_pause: false, resume_owed: false });
   }
@@ -243,6 +255,7 @@ export class GuestStatus {
   /** @param onRunning runs in the same turn, once the guest is running */
   resume(name: string, onRunning: (client: QmpClient, files: GuestFiles) => Promise<void>): Promise<void> {
     return this.#guests.monitor(name, async (client, files) => {
+      if (await this.#hasFailed(name, client)) return this.noteRunning(name);
       await client.execute('cont', undefined, command_timeout_ms);
       const status = await queryStatus(client, command_timeout_ms);
       this.#note(name, { state: guestState(status, false) });
@@ -255,11 +268,31 @@ export class GuestStatus {
     });
   }
 
+  /** Only {@link retryFailed} may resume such a guest, because the Raft log may have given up its local replicas. */
+  async #hasFailed(name: string, client: QmpClient): Promise<boolean> {
+    const disks = (await this.#guests.record(name))?.guest.disks ?? [];
+    return (await pausingDisks(client, disks)).length > 0;
+  }
+
+  retryFailed(name: string): Promise<void> {
+    return this.#guests.monitor(name, async (client, files) => {
+      const { may_run, brief_pause } = this.#observed.get(name) ?? {};
+      if (may_run !== true || brief_pause || !(await this.#hasFailed(name, client))) return;
+      await client.execute('cont', undefined, command_timeout_ms);
+      this.#note(name, { state: 'running', paused_by_disks: undefined });
+      // A migration that failed on the same error has ended the export.
+      await exportTpmDisk(client, files);
+    });
+  }
+
   retryWrites(name: string): Promise<void> {
     return this.#guests.monitor(name, async (client) => {
       // Whoever paused the guest in the meantime relies on it staying paused.
       if (this.#observed.get(name)?.may_run !== true) return;
-      if ((await queryStatus(client, command_timeout_ms)) === io_error)
+      if (
+        (await queryStatus(client, command_timeout_ms)) === io_error &&
+        !(await this.#hasFailed(name, client))
+      )
         await client.execute('cont', undefined, command_timeout_ms);
     });
   }

@@ -19,9 +19,10 @@ import type { Evidence, Instance, Node } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import { durationText } from './duration-text.ts';
 import { evidenceFor, evidenceOn, isHealthy, isSuspect } from './evidence.ts';
-import type { HaAction, HaView } from './ha-types.ts';
+import type { HaAction } from './ha-types.ts';
 import { no_memory, observe, probationMs } from './observe.ts';
 import { isReportedDown, retryDelayMs } from './repair/attempts.ts';
+import { switchedRepair } from './repair/switched-guests.ts';
 import type { HaWorld } from './world.ts';
 
 export { evidenceFor, evidenceOn, isHealthy, isSuspect } from './evidence.ts';
@@ -187,8 +188,10 @@ function isDownByUser(world: HaWorld, instance: Instance, owner: Node): boolean 
   return isHealthy(world, owner) && needsStart(world, instance, owner);
 }
 
-function isWaiting(world: HaView, instance: Instance): boolean {
+function isWaiting(world: HaWorld, instance: Instance): boolean {
   const failure = world.failures.get(instance.uuid);
+  // After a delay, the cause of the failed migration may be gone, and the restart would be needless.
+  if (failure !== undefined && switchedRepair(world, instance) === 'restart') return false;
   return failure !== undefined && world.now_ms - failure.at_ms < retryDelayMs(failure.count);
 }
 
@@ -255,6 +258,7 @@ function leaveFailedReplica(world: HaWorld, instance: Instance, owner: Node, sou
     target: sound.uuid,
     reason,
     shutdown_timeout_s: failed_shutdown_s,
+    ...(switchedRepair(world, instance) === 'migrate' && { live: true }),
   };
 }
 

@@ -4,6 +4,7 @@
  * it allows a failover.
  */
 import type { StateView } from '../../../config/api.ts';
+import { switchedTo } from '../../../config/disks/switched.ts';
 import { isProtected, nodesInSync } from '../../../config/ha/protected.ts';
 import { givenUpWith } from '../../../config/ha/recreate.ts';
 import type { Instance, Node } from '../../../config/model.ts';
@@ -33,7 +34,7 @@ export function vouchLook(state: StateView, node: Node, time: number): VouchLook
     .filter(({ admin_state }) => admin_state === 'up');
   const moves = here.filter((instance) => {
     const disks = instance.disks.map((uuid) => state.get('disks', uuid)).filter((disk) => disk !== undefined);
-    if (nodesInSync(disks)?.size === 1) return false;
+    if (nodesInSync(disks)?.size === 1 && switchedTo(state, instance) === null) return false;
     return cluster !== undefined && isProtected(cluster, instance, disks, group, time, node);
   });
   const stays = here.filter((instance) => !moves.includes(instance));

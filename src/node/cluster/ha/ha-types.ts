@@ -145,6 +145,8 @@ export type HaAction =
       readonly reason: string;
       /** How long a guest that still runs gets to shut down. The default is that of any failover. */
       readonly shutdown_timeout_s?: number;
+      /** The guest is migrated instead of restarted. */
+      readonly live?: true;
     }
   /** Submits a job that re-creates the instance on another node, because its data is permanently lost. */
   | { readonly type: 'remake'; readonly instance: string; readonly reason: string }

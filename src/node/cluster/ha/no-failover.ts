@@ -1,5 +1,6 @@
 /** Why automatic repair would not even try to start a guest elsewhere. The rules are those of decide.ts. Pure. */
 import type { StateView } from '../../../config/api.ts';
+import { switchedTo } from '../../../config/disks/switched.ts';
 import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
 import { isProtected, nodesInSync } from '../../../config/ha/protected.ts';
 import { isWatcherPaused } from '../../../config/ha/watcher-pause.ts';
@@ -21,7 +22,7 @@ export function whyHeldBack(state: StateView, instance: Instance, node: Node, wa
   if (!instance.guarded) return 'it was not HA-managed when it was started; reboot or migrate it';
   if (waitsForHost(instance, node))
     return `${node.name} is shutting down, and the instance waits for its return`;
-  if ((nodesInSync(disksOf(state, instance))?.size ?? 2) < 2)
+  if ((nodesInSync(disksOf(state, instance))?.size ?? 2) < 2 && switchedTo(state, instance) === null)
     return 'it has no secondary replica that is in sync';
   if (state.get('meta', meta_key)?.disarmed || node.disarmed !== undefined) return 'HA is disarmed';
   return isWatcherPaused(clusterOf(state).tags, wall_s) ? 'the watcher is paused' : null;

@@ -5,6 +5,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { isShared, usesDrbd } from '../../../config/disk-templates.ts';
 import { type DiskLimits, limitsIn } from '../../../config/disks/disk-limits.ts';
+import { pausesOnError } from '../../../config/disks/switched.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import { wantsCommonCpu } from '../../../config/hypervisors/common-cpu.ts';
 import type { CpuSupport, Instance, Network } from '../../../config/model.ts';
@@ -84,6 +85,7 @@ export function guestSpec(
   const cluster = state.get('cluster', 'cluster');
   if (!cluster) throw new Error('this host has no cluster configuration');
   const backend = fillBeParams(cluster, instance);
+  const pauses_on_error = pausesOnError(state, instance, instance.owner.node);
   return {
     uuid: instance.uuid,
     name: instance.name,
@@ -104,7 +106,7 @@ export function guestSpec(
       };
       if (isShared(instance.disk_template) || usesDrbd(instance.disk_template))
         return { ...own, shared: true };
-      return mirror === undefined ? own : { ...own, mirror };
+      return mirror === undefined ? own : { ...own, mirror, ...(pauses_on_error && { pauses_on_error }) };
     }),
     nics: nicSpecs(state, instance, instance.owner.node),
     tags: instance.tags,

@@ -5,6 +5,7 @@
  */
 
 import { usesDiskGate } from '../../../config/disk-templates.ts';
+import { pausesOnError } from '../../../config/disks/switched.ts';
 import type { Instance, Migration } from '../../../config/model.ts';
 import { featureOf, mirrorJobs } from '../../../drivers/hypervisor/features.ts';
 import type { HypervisorDriver, MigrationEndpoint } from '../../../drivers/hypervisor/types.ts';
@@ -22,6 +23,7 @@ import { clientRecorder, hasClients } from '../disks/disk-clients.ts';
 import { withOwnMedia, withoutOwnMedia } from '../images/media.ts';
 import { withSeedContents } from '../images/seed-volume.ts';
 import { checkReplicas, proveDrained } from '../mirror/drained.ts';
+import { awaitSwitch } from '../mirror/failed-primary/await-switch.ts';
 import { needCurrentReplicas } from '../mirror/generations/check.ts';
 import { mirrorAfterMigration } from '../mirror/migration-handover.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
@@ -52,6 +54,7 @@ function migrationHere(world: ActionWorld, uuid: string, epoch: number): Migrati
 
 export const describeInstance: Actions['instance.describe'] = async (world, args) => {
   const driver = hypervisorOf(world.drivers, args.hypervisor);
+  await awaitSwitch(world, driver, args.instance);
   const guest = withoutOwnMedia(await withSeedContents(world, await driver.describe(args.name)));
   return driver.platformOf ? { guest, platform: await driver.platformOf(args.name) } : { guest };
 };
@@ -93,6 +96,7 @@ export const receiveInstance: Actions['instance.receive'] = async (
   const disks = guest.disks.map(({ mirror: _there, ...disk }) => ({
     ...disk,
     path: paths.get(disk.uuid) ?? disk.path,
+    ...(pausesOnError(world.state, instance, world.node_uuid) && { pauses_on_error: true as const }),
   }));
   const nics = nicsHere(world, instance, guest.nics);
   const { uid_pool = [] } = clusterOf(world.state);

@@ -23,6 +23,8 @@ export interface MirrorTarget {
   readonly driver: HypervisorDriver;
   readonly mirrored: MirroredDisk;
   readonly memory: DiskMemory;
+  /** The primary replica must not be used. Even looking it up may fail. */
+  readonly has_failed?: true;
 }
 
 export async function carryOut(
@@ -116,11 +118,11 @@ export async function resumeResync(
  */
 async function tellGate(
   { state, drivers }: Pick<MirrorLoopDeps, 'state' | 'drivers'>,
-  { mirrored, memory }: MirrorTarget,
+  { mirrored, memory, has_failed }: MirrorTarget,
 ): Promise<void> {
   const { disk, mirror, spec } = mirrored;
   const at = memory.peer?.epoch === mirror.epoch ? memory.peer.at : null;
-  const { path } = await storageOf(drivers, disk.dev_type).info(spec);
+  const path = has_failed ? '' : (await storageOf(drivers, disk.dev_type).info(spec)).path;
   await drivers.mirror.lead(mirrorSpec(state, mirrored, path), at);
   memory.told = { epoch: mirror.epoch, at };
 }

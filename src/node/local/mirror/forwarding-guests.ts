@@ -4,15 +4,18 @@ import { hypervisorOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 
 /**
- * Names this host's guests that send their flushes to the disk gate, which an older release's gate would never answer.
- * A guest that cannot be asked is named too.
+ * Names this host's guests that an older release would leave waiting. Its gate would never answer their flushes, or its
+ * agent would not handle the disk errors that pause them. A guest that cannot be asked is named too.
  */
-export async function forwardingGuests({ state, drivers, node_uuid }: ActionWorld): Promise<string[]> {
+export async function forwardingGuests(
+  { state, drivers, node_uuid }: ActionWorld,
+  trait: 'forwards_flushes' | 'pauses_on_error' = 'forwards_flushes',
+): Promise<string[]> {
   const names: string[] = [];
   for (const { name, owner, hypervisor, disk_template } of state.list('instances')) {
     if (owner.node !== node_uuid || !usesDiskGate(disk_template)) continue;
     const jobs = await mirrorJobs(hypervisorOf(drivers, hypervisor), name).catch(() => null);
-    if (jobs === null || jobs.some(({ forwards_flushes }) => forwards_flushes)) names.push(name);
+    if (jobs === null || jobs.some((job) => job[trait])) names.push(name);
   }
   return names;
 }

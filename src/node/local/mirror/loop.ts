@@ -14,13 +14,14 @@ import { instancePriority } from '../../../config/ha/start-order.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Instance } from '../../../config/model.ts';
 import { mirrorJobs } from '../../../drivers/hypervisor/features.ts';
-import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { MirrorJob, MirrorStatus } from '../../../drivers/mirror/types.ts';
 import { copiesNoDisks } from '../../../ops/opcodes/disk/secondary-replica.ts';
 import { within } from '../../../runtime/within.ts';
 import type { MirrorView } from './decide.ts';
 import { type DiskMemory, isNewlyFailed, type MirrorLeft, newDiskMemory, progressOf } from './disk-memory.ts';
 import { isSecondaryLeaving, type MirroredDisk, mirroredDisks } from './disks.ts';
+import { FailedPrimaries } from './failed-primary/handler.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 import { type LoopControl, reconcileDisk } from './reconcile-disk.ts';
 import { removeStaleReplicas, staleReplicas } from './stale-replicas.ts';
@@ -41,6 +42,7 @@ const silent_ms = 250;
 
 interface Guest {
   readonly driver: HypervisorDriver;
+  readonly guest: GuestInfo;
   readonly disks: readonly MirroredDisk[];
 }
 
@@ -61,6 +63,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     wake,
   };
 
+  const failed_primaries = new FailedPrimaries(deps, control);
+
   const memoryOf: MemoryOf = (disk) => {
     const memory = memories.get(disk) ?? newDiskMemory();
     memories.set(disk, memory);
@@ -77,7 +81,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     const owned = ownMirrored(deps);
     const known = new Set(owned.flatMap(({ disks }) => disks));
     for (const disk of memories.keys()) if (!known.has(disk)) memories.delete(disk);
-    const found = await runningGuests(deps, owned, memoryOf);
+    const running = await runningGuests(deps, owned, memoryOf);
+    const found = running.filter((guest) => !failed_primaries.handle({ ...guest, memoryOf }));
     if (found.length === 0) return;
     const statuses = await gateStatuses();
     turns = whoseTurn(found.flatMap(({ disks }) => outOfSync(disks, statuses, memoryOf)));
@@ -245,7 +250,7 @@ async function runningGuests(
       if (guest?.epoch !== instance.owner.epoch) continue;
       for (const disk of guest.failed_disks ?? []) memoryOf(disk).failed_in = guest.epoch;
       if (guest.state === 'shutdown') onPowerOff?.(driver, guest.uuid);
-      found.push({ driver, disks: mirroredDisks(state, instance) });
+      found.push({ driver, guest, disks: mirroredDisks(state, instance) });
     }
   }
   return found;

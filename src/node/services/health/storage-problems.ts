@@ -1,4 +1,6 @@
 /** Pools that are nearly full or failing, and replicas that are out of sync. Pure. */
+
+import { switchedTo } from '../../../config/disks/switched.ts';
 import type { Disk, Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { stallText } from '../../../ops/opcodes/disk/disk-problems.ts';
@@ -91,6 +93,19 @@ function outOfSync(facts: Facts, disk: Disk): Finding | null {
   const uuid = disk.mirror?.nodes.find((node) => !disk.mirror?.in_sync.includes(node));
   const behind = facts.state.get('nodes', uuid ?? '');
   if (instance === undefined || behind === undefined || !shouldRun(instance)) return null;
+  const secondary = facts.state.get('nodes', switchedTo(facts.state, instance) ?? '');
+  if (secondary)
+    return {
+      ...aboutInstance(instance),
+      id: `replica-out-of-sync/${instance.name}`,
+      kind: 'replica-out-of-sync',
+      severity: 'critical',
+      text: `The primary replica of ${instance.name} has failed, so the instance uses only its secondary replica.`,
+      detail: `The guest depends on both ${behind.name} and ${secondary.name} until it has moved.`,
+      next: `Migrate the instance to ${secondary.name}, and repair the storage of ${behind.name}.`,
+      since: disk.mtime,
+      alert_after_s: 0,
+    };
   const [detail, wait_s, next] = replicaState(facts, disk, instance.owner.node, behind);
   return {
     ...aboutInstance(instance),

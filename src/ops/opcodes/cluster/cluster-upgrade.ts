@@ -3,6 +3,8 @@
  * version is installed again. A node that is marked offline holds nothing up, nor does one that is lost if whoever asks
  * says so (`force`): it is named, and takes part again when it has a version that knows the level.
  */
+
+import { switch_level } from '../../../config/disks/switched.ts';
 import { first_level, mirror_flushes_level } from '../../../config/levels.ts';
 import type { Node } from '../../../config/model.ts';
 import { tooOldNodes, unreported_version } from '../../../config/nodes/node-versions.ts';
@@ -64,7 +66,14 @@ async function prepareDowngrade(ctx: RunContext, { level, here, away }: Choice):
   );
   const late = [...away, ...here.filter((_, at) => answers[at] === null).map(({ name }) => name)];
   const forwarding = answers.flatMap((answer) =>
-    answer === null || answer === true || level >= mirror_flushes_level ? [] : answer.forwarding,
+    answer === null || answer === true
+      ? []
+      : [
+          ...new Set([
+            ...(level < mirror_flushes_level ? answer.forwarding : []),
+            ...(level < switch_level ? (answer.pausing ?? []) : []),
+          ]),
+        ],
   );
   if (forwarding.length > 0)
     await ctx.log(

@@ -1,6 +1,7 @@
 /** Describes the disk problems of an instance, from the last report of its node. Pure. */
 import type { StateView } from '../../../config/api.ts';
 import { outdatedReplicas } from '../../../config/disks/generations.ts';
+import { switchedText, switchedTo } from '../../../config/disks/switched.ts';
 import { outdatedPrimary } from '../../../config/ha/good-replica.ts';
 import type { DiskMirror, Instance } from '../../../config/model.ts';
 import type { LiveNode } from '../../types.ts';
@@ -22,6 +23,9 @@ export function diskProblems(
     );
   const outdated = outdatedPrimary(state, instance) ?? outdatedReplicas(state, instance).join(', and ');
   if (outdated !== '') problems.push(`has a replica that cannot be used: ${outdated}`);
+  const secondary = state.get('nodes', switchedTo(state, instance) ?? '');
+  if (secondary)
+    return [...problems, `uses only its secondary replicas: ${switchedText(state, instance, secondary)}`];
   for (const [index, uuid] of instance.disks.entries()) {
     const problem = live?.mirrors?.find(({ disk }) => disk === uuid)?.problem;
     const { nodes = [], in_sync = [], own_failed } = state.get('disks', uuid)?.mirror ?? {};

@@ -3,6 +3,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { choosableNodes } from '../../../config/disks/generations.ts';
 import { isKeptOn, isOutOfSyncOn, keptReplicas } from '../../../config/disks/kept-replicas.ts';
+import { switchedTo } from '../../../config/disks/switched.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -15,11 +16,11 @@ export interface KeptSource {
   readonly added: readonly string[];
 }
 
-/** While the primary node is up, a secondary replica that is out of sync is resynced instead. */
+/** While the node with the current replica is up, the other replica is resynced instead. */
 function isLastReplica(state: StateView, { disks, owner }: Instance, node: Node): boolean {
   return (
     levelHas(clusterOf(state).feature_level, 'a failover to a replica that is out of sync') &&
-    isLost(needNode(state, owner.node)) &&
+    isLost(needNode(state, switchedTo(state, { disks, owner }) ?? owner.node)) &&
     isOutOfSyncOn(
       disks.flatMap((uuid) => state.get('disks', uuid) ?? []),
       node.uuid,

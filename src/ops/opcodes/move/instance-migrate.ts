@@ -13,6 +13,7 @@
 
 import { isLocal, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
 import { comparisonProblem } from '../../../config/disks/comparisons.ts';
+import { switchedTo } from '../../../config/disks/switched.ts';
 import { nicLink } from '../../../config/firewall/nic-link.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import { postcopy_capability } from '../../../config/hypervisors/common-parameters.ts';
@@ -295,6 +296,7 @@ async function untilCopied(ctx: RunContext, instance: string, trusted_ms: number
   const isOver = (by_reports: boolean): boolean => {
     const facts = instanceFacts(ctx.state, instance);
     const text = isReplicated(facts.disk_template) ? copyBehind(ctx.state, facts.uuid) : null;
+    if (switchedTo(ctx.state, needInstance(ctx.state, instance)) !== null) return true;
     if (text === null || cannotMigrate(ctx, facts) !== null) return true;
     if (by_reports && isUnreported(ctx, facts)) return true;
     if (neverCopied(ctx, facts.uuid) !== null) return true;

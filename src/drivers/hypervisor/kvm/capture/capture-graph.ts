@@ -115,7 +115,8 @@ export async function removeFilters(client: QmpClient, guest: GuestSpec): Promis
   for (const index of guest.disks.keys()) {
     const { scratch, filter, view } = nodeNames(guest, index);
     await remove(view);
-    if (nodes.has(filter))
+    // A guest that switches to its secondary replicas has already deleted the disk's node.
+    if (nodes.has(filter) && nodes.has(diskName(guest.disks, index)))
       await client.execute('blockdev-reopen', { options: [diskNode(guest, index)] }, io_timeout_ms);
     await remove(filter);
     await remove(scratch);

@@ -1,6 +1,6 @@
 /**
  * Guests whose disks are full. QEMU answers a guest with no error then: it has it stand still, keeps the write, and carries it
- * out when it is told to go on. Other errors of a disk are the guest's to deal with.
+ * out when it is told to go on. For other errors, see error-pause.ts.
  */
 
 import type { GuestSpec } from '../../types.ts';
@@ -18,9 +18,17 @@ interface BlockDevice {
 }
 
 /** Of a guest in {@link io_error}: which of its disks, by index, found no room. */
-export async function fullDisks(client: QmpClient, disks: GuestSpec['disks']): Promise<readonly number[]> {
+export function fullDisks(client: QmpClient, disks: GuestSpec['disks']): Promise<readonly number[]> {
+  return disksWithStatus(client, disks, 'nospace');
+}
+
+export async function disksWithStatus(
+  client: QmpClient,
+  disks: GuestSpec['disks'],
+  status: 'nospace' | 'failed',
+): Promise<readonly number[]> {
   const devices = (await client.execute('query-block', undefined, command_timeout_ms)) as BlockDevice[];
-  const full = devices.filter((device) => device['io-status'] === 'nospace');
-  const ids = new Set(full.flatMap(({ qdev = '' }) => qdev.split('/')));
+  const found = devices.filter((device) => device['io-status'] === status);
+  const ids = new Set(found.flatMap(({ qdev = '' }) => qdev.split('/')));
   return diskNames(disks).flatMap((name, index) => (ids.has(deviceId(name)) ? [index] : []));
 }

@@ -9,6 +9,7 @@ import type { GuestStatus } from '../status.ts';
 import { growEven } from './even-jobs.ts';
 import { growDisk } from './grow-disk.ts';
 import { beginReplicas, dropReplica, replicasOf, resumeReplica, withRenewed } from './replica-disks.ts';
+import { switchReplicas } from './switch-replicas.ts';
 
 /** Starts mirroring the disks of a migrated guest that has not run here yet. */
 export async function mirrorFromHere(
@@ -49,6 +50,8 @@ export function createMirroring(
       guests.monitor(name, (client, files) =>
         status.whilePaused(name, client, renew_timeout_ms, () => growEven(client, files, disk, size_bytes)),
       ),
+    switchTo: (name, node) => guests.monitor(name, (client, files) => switchReplicas(client, files, node)),
+    retry: (name) => status.retryFailed(name),
     async resume(name, disk, bytes_per_s) {
       const disks = (await guests.record(name))?.guest.disks ?? [];
       await guests.monitor(name, (client) => resumeReplica(client, disks, disk, bytes_per_s));

@@ -16,6 +16,7 @@ import { sizeLimit } from '../firmware/ovmf.ts';
 import { command_timeout_ms, pause, queryStatus } from '../guest-monitor.ts';
 import { diskName, diskNode } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
+import { pausingDisks } from './error-pause.ts';
 import { addFlushFilter, flushFilterName, moveDevice, removeFlushFilter } from './flush-filter.ts';
 import { io_error } from './full-disks.ts';
 
@@ -57,7 +58,7 @@ interface DeviceStats {
   };
 }
 
-const jobName = (disks: readonly GuestDisk[], index: number): string =>
+export const jobName = (disks: readonly GuestDisk[], index: number): string =>
   diskName(disks, index).replace('disk', 'replica');
 const isMirrored = (disk: GuestDisk): boolean => disk.mirror !== undefined && disk.mode === 'rw';
 
@@ -68,7 +69,7 @@ const gateNode = (path: string, name: string): object => ({
   'reconnect-delay': reconnect_delay_s,
 });
 
-async function jobsOf(client: QmpClient): Promise<readonly BlockJob[]> {
+export async function jobsOf(client: QmpClient): Promise<readonly BlockJob[]> {
   return (await client.execute('query-block-jobs', undefined, command_timeout_ms)) as BlockJob[];
 }
 
@@ -95,8 +96,9 @@ export async function failedDisks(
       return name === undefined || failed === 0 ? [] : [name];
     }),
   );
+  // SCSI disks also count the requests that have only paused the guest.
   return disks.flatMap((disk, index) =>
-    isMirrored(disk) && names.has(diskName(disks, index)) ? [disk.uuid] : [],
+    isMirrored(disk) && !disk.pauses_on_error && names.has(diskName(disks, index)) ? [disk.uuid] : [],
   );
 }
 
@@ -179,7 +181,11 @@ export async function replicasOf(
   const jobs = await (drain ? drainedJobsOf(client) : jobsOf(client));
   const nodes = await nodesOf(client);
   const jobs_after = await jobsOf(client);
-  const failed = await failedDisks(client, disks, command_timeout_ms);
+  const failed = [
+    ...(await failedDisks(client, disks, command_timeout_ms)),
+    ...(await pausingDisks(client, disks)),
+  ];
+  const has = (name: string): boolean => nodes.some((node) => node['node-name'] === name);
   return disks.flatMap((disk, index): readonly MirrorJob[] => {
     if (!isMirrored(disk)) return [];
     const job = jobs.find(({ device }) => device === jobName(disks, index));
@@ -188,7 +194,11 @@ export async function replicasOf(
       disk: disk.uuid,
       ...(image && !disk.role && { size_bytes: image['virtual-size'] }),
       ...(disk.mirror?.flush_socket && { forwards_flushes: true as const }),
+      ...(disk.pauses_on_error && { pauses_on_error: true as const }),
     };
+    // After a switch (switch-replicas.ts), the guest writes the secondary replica directly.
+    if (job === undefined && has(jobName(disks, index)) && !has(diskName(disks, index)))
+      return [{ ...base, state: 'in-sync', left_bytes: 0, since: 0, own_failed: true }];
     if (job === undefined) return [{ ...base, state: 'none', left_bytes: 0, since: 0 }];
     const left_bytes = dirtyBytes(nodes, diskName(disks, index));
     if (left_bytes === undefined) {

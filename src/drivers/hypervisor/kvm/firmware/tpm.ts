@@ -102,7 +102,10 @@ export async function exportTpmDisk(client: QmpClient, files: GuestFiles): Promi
     'node-name': string;
   }[];
   // A write below the mirror's filter would not be replicated. A later mirror moves the export onto its filter.
-  const node = nodes.some((each) => each['node-name'] === 'filter-tpm') ? 'filter-tpm' : 'disk-tpm';
+  // After a switch to the secondary replica, only that is left.
+  const node = ['filter-tpm', 'disk-tpm', 'replica-tpm'].find((name) =>
+    nodes.some((each) => each['node-name'] === name),
+  );
   const wanted = { type: 'nbd', id: 'tpm', 'node-name': node, name: '', writable: true };
   await client.execute('block-export-add', wanted, command_timeout_ms);
 }

@@ -137,6 +137,7 @@ export function diskParts(
     drive: name,
     serial: (disk.moved?.first_uuid ?? disk.uuid).replaceAll('-', '').slice(0, 20),
     'write-cache': str(hvparams, 'disk_cache', 'default') === 'writethrough' ? 'off' : 'on',
+    ...(disk.pauses_on_error && { werror: 'stop', rerror: 'stop' }),
     ...(type.startsWith('scsi') ? scsiAddress(hvparams, disk.slot) : pciAddress(hvparams, disk.slot)),
     ...(boot === null ? {} : { bootindex: boot }),
   };

@@ -52,7 +52,9 @@ export function describeGuest(guests: GuestProcesses, name: string): Promise<Gue
     // The alias "pc" means a different machine in each version of QEMU.
     const type = await client.execute('qom-get', { path: '/machine', property: 'type' }, command_timeout_ms);
     const machine_version = String(type).replace(/-machine$/, '');
-    return { ...guest, hvparams: { ...guest.hvparams, machine_version } };
+    // The target decides this for itself. An older release would record it without obeying it.
+    const disks = guest.disks.map(({ pauses_on_error: _here, ...disk }) => disk);
+    return { ...guest, disks, hvparams: { ...guest.hvparams, machine_version } };
   });
 }
 

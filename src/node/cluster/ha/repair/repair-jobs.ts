@@ -46,6 +46,7 @@ function repairOp(state: StateView, action: Repair): OpInput {
   const instance_name = instanceName(state, action.instance);
   switch (action.type) {
     case 'failover':
+      if (action.live) return { OP_ID: 'OP_INSTANCE_MIGRATE', instance_name, skein_repair: true };
       return {
         OP_ID: 'OP_INSTANCE_FAILOVER',
         instance_name,

@@ -1,0 +1,20 @@
+/**
+ * The repair of an instance that uses only its secondary replicas (docs/internals/failed-primary.md). Attempts alternate
+ * between a migration and a failover. A failover checks its target before it stops the guest, so a guest whose secondary
+ * node has no room keeps running, and migrates when there is room.
+ */
+import { byUuid } from '../../../../config/by-uuid.ts';
+import { isSwitched } from '../../../../config/disks/switched.ts';
+import type { Instance } from '../../../../config/model.ts';
+import type { HaWorld } from '../world.ts';
+import { isReportedDown } from './attempts.ts';
+
+/** The next attempt for a switched guest, or null if the instance is not switched or its guest has ended. */
+export function switchedRepair(world: HaWorld, instance: Instance): 'migrate' | 'restart' | null {
+  const { uuid, owner, disks } = instance;
+  if (!isSwitched(byUuid(world.disks, disks[0] ?? '')?.mirror, owner.node)) return null;
+  if (byUuid(world.nodes, owner.node)?.boot !== owner.boot) return null;
+  const live = world.live.get(owner.node);
+  if (live !== undefined && isReportedDown(instance, live, world.now_ms, world.job_ended_at_ms)) return null;
+  return (world.failures.get(uuid)?.count ?? 0) % 2 === 0 ? 'migrate' : 'restart';
+}

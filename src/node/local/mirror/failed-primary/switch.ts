@@ -1,0 +1,96 @@
+/** The two halves of a switch to the secondary replicas: the entry in the Raft log, and then the work on this host. */
+
+import { featureOf, mirrorJobs } from '../../../../drivers/hypervisor/features.ts';
+import type { GuestInfo, HypervisorDriver } from '../../../../drivers/hypervisor/types.ts';
+import type { MirrorView } from '../decide.ts';
+import { carryOut } from '../disk-actions.ts';
+import type { DiskMemory } from '../disk-memory.ts';
+import type { MirroredDisk } from '../disks.ts';
+import type { MirrorLoopDeps } from '../loop-deps.ts';
+import { gateStep, hasEverything, needsResend } from './decide.ts';
+
+export interface FailedGuest {
+  readonly driver: HypervisorDriver;
+  readonly guest: GuestInfo;
+  readonly disks: readonly MirroredDisk[];
+  memoryOf(disk: string): DiskMemory;
+}
+
+async function gatesOf({ drivers }: MirrorLoopDeps, { disks }: FailedGuest): Promise<MirrorView['gate'][]> {
+  const primaries = (await drivers.mirror.status()).filter((status) => status.role === 'primary');
+  return disks.map(({ disk }) => primaries.find((status) => status.disk === disk.uuid) ?? null);
+}
+
+function act(
+  deps: MirrorLoopDeps,
+  { driver, memoryOf }: FailedGuest,
+  mirrored: MirroredDisk,
+  step: NonNullable<ReturnType<typeof gateStep>>,
+): Promise<void> {
+  if (step === 'compare') return deps.drivers.mirror.compare(mirrored.disk.uuid, true);
+  return carryOut(deps, step, { driver, mirrored, memory: memoryOf(mirrored.disk.uuid), has_failed: true });
+}
+
+async function connectGates(deps: MirrorLoopDeps, failed: FailedGuest, is_switched: boolean): Promise<void> {
+  const gates = await gatesOf(deps, failed);
+  const steps = failed.disks.map(async (mirrored, index) => {
+    const { epoch } = mirrored.mirror;
+    const { told, ask_at_ms } = failed.memoryOf(mirrored.disk.uuid);
+    const step = gateStep(epoch, gates[index]!, told?.epoch === epoch && told.at !== null, is_switched);
+    if (step !== null && (step !== 'ask' || deps.env.now_ms() >= ask_at_ms))
+      await act(deps, failed, mirrored, step);
+  });
+  await Promise.all(steps);
+}
+
+export function proposeSwitch(
+  deps: MirrorLoopDeps,
+  { guest, disks }: FailedGuest,
+  node: string,
+): Promise<void> {
+  return deps.propose({
+    type: 'mirror-switched',
+    time: deps.env.wall_s(),
+    uuid: guest.uuid,
+    if_epoch: guest.epoch,
+    node,
+    if_disk_epochs: disks.map(({ mirror }) => mirror.epoch),
+    ...(guest.switched_to !== undefined && { observed: true }),
+  });
+}
+
+/** Whether the secondary replicas can take over. @throws if their node does not answer */
+export async function checkSecondaries(
+  deps: MirrorLoopDeps,
+  failed: FailedGuest,
+): Promise<'ready' | 'not-yet' | 'never'> {
+  const { driver, guest, disks } = failed;
+  if ((await gatesOf(deps, failed)).some(needsResend)) return 'never';
+  // The Raft log still lists a dead secondary as in sync if the guest has not written since.
+  await Promise.all(disks.map((mirrored) => act(deps, failed, mirrored, 'ask')));
+  await connectGates(deps, failed, false);
+  const jobs = await mirrorJobs(driver, guest.name);
+  const gates = await gatesOf(deps, failed);
+  const is_ready = disks.every(({ disk, mirror }, index) =>
+    hasEverything({ ...mirror, gate: gates[index]!, job: jobs.find((job) => job.disk === disk.uuid) }),
+  );
+  return is_ready ? 'ready' : 'not-yet';
+}
+
+/** Whether this host may let the guest run. Nothing may be awaited between this check and the call that does so. */
+export function mayResume({ state, mayStart }: MirrorLoopDeps, { uuid, epoch }: GuestInfo): boolean {
+  const instance = state.get('instances', uuid);
+  return instance?.owner.epoch === epoch && instance.migration === undefined && mayStart() === null;
+}
+
+/** Keeps a switched guest connected to its replicas on `node`. If it is still paused, it moves there and resumes. */
+export async function useSecondaries(deps: MirrorLoopDeps, failed: FailedGuest, node: string): Promise<void> {
+  const { driver, guest } = failed;
+  await connectGates(deps, failed, true);
+  if (guest.paused_by_disks === undefined) return;
+  const gates = await gatesOf(deps, failed);
+  if (gates.some((gate) => gate?.mode !== 'relay' || gate.compares === false)) return;
+  const mirroring = featureOf(driver, 'mirror');
+  await mirroring.switchTo(guest.name, node);
+  if (mayResume(deps, guest)) await mirroring.retry(guest.name);
+}
