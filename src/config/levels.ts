@@ -75,6 +75,7 @@ const since = {
   'a reinstalled host in its former place': 5,
   'a failover to a replica that is out of sync': 5,
   'new disk space without a resync': 6,
+  'a snapshot of a removed disk': 6,
 };
 
 type Feature = keyof typeof since;

@@ -11,6 +11,7 @@ import { detachedTemplate, isShared } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
 import { checkLevel } from '../levels.ts';
 import type { Disk, Instance } from '../model.ts';
+import { dependentSnapshot } from '../snapshots/snapshots.ts';
 import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
@@ -96,7 +97,7 @@ type Seen = Pick<Attached, 'uuid' | 'if_serial'>;
 
 /** As {@link detachDisk}. */
 export function attachDisk(draft: Draft, instance: Instance, seen: Attached): void {
-  const { detached, ...disk } = unusedDisk(draft, seen);
+  const { detached, ...disk } = unusedDisk(draft, seen, instance.uuid);
   if (instance.project !== undefined && detached?.project !== instance.project)
     refuse('denied', `disk ${diskLabel(disk)} does not belong to project ${instance.project}`);
   checkCopy(draft, instance, seen.copy);
@@ -126,10 +127,17 @@ export const detached_commands = {
   }),
 };
 
-function unusedDisk(draft: Draft, { uuid, if_serial }: Seen): Disk {
+/** @param taker the UUID of the instance that is to get the disk */
+function unusedDisk(draft: Draft, { uuid, if_serial }: Seen, taker?: string): Disk {
   const disk = draft.get('disks', uuid) ?? refuse('not-found', `there is no disk ${uuid}`);
   if (disk.detached === undefined || disk.serial_no !== if_serial)
     refuse('in-use', `disk ${diskLabel(disk)} has been attached in the meantime; see skein disk list`);
+  const snapshot = dependentSnapshot(draft, disk.detached.from, disk);
+  if (snapshot !== undefined && snapshot.instance !== taker)
+    refuse(
+      'in-use',
+      `disk ${diskLabel(disk)} holds a part of a snapshot; remove that first: skein snapshot remove ${draft.instance(snapshot.instance).name} ${snapshot.name}`,
+    );
   if (disk.detached.node !== null) return disk;
   // The entry that gave it to a guest there may be among those that were lost.
   for (const [node, is_off] of unseenNodes(draft.meta().recovery)) {

@@ -120,13 +120,15 @@ export function removeSnapshotsOf(draft: Draft, instance: Instance): void {
   for (const snapshot of snapshotsOf(draft, instance.uuid)) applySnapshotRemove(draft, snapshot);
 }
 
-/** See {@link snapshotsForbid}. */
+/** See {@link snapshotsForbid}. A standby must follow its primary, so it may lose disks, and keeps their snapshots. */
 export function refuseWithSnapshots(
   draft: Draft,
   instance: Instance,
   change: string,
   disks?: readonly string[],
 ): void {
+  const is_standby = draft.get('site_replicas', instance.uuid)?.role === 'standby';
+  if (disks && is_standby && levelHas(draft.cluster().feature_level, 'a snapshot of a removed disk')) return;
   const problem = snapshotsForbid(draft, instance, change, disks);
   if (problem !== null) refuse('in-use', problem);
 }

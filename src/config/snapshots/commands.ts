@@ -1,10 +1,23 @@
 /** The commands on snapshots, and the rules for a downgrade. */
 
 import { levelHas } from '../levels.ts';
+import type { Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { snapshot_commands } from './apply-snapshot.ts';
 
 export const commands = snapshot_commands;
+
+export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  if (levelHas(level, 'a snapshot of a removed disk')) return;
+  for (const { name, status, instance, volumes } of draft.values('snapshots')) {
+    const owner = draft.get('instances', instance);
+    if (owner && status !== 'removing' && volumes.some(({ disk }) => !owner.disks.includes(disk)))
+      yield [
+        23,
+        `snapshots of removed disks; remove them first: skein snapshot remove ${owner.name} ${name}`,
+      ];
+  }
+}
 
 export function forgetAbove(draft: Draft, level: number): void {
   if (levelHas(level, 'the order of snapshots')) return;

@@ -1,6 +1,13 @@
 /** Snapshots in the replicated state: where their volumes are, and which nodes have them. Pure. */
 
-import { detachedTemplate, isShared, templateOf, usesDrbd, volumeTemplate } from '../disk-templates.ts';
+import {
+  detachedTemplate,
+  isReplicated,
+  isShared,
+  templateOf,
+  usesDrbd,
+  volumeTemplate,
+} from '../disk-templates.ts';
 import type { Disk, Instance, Snapshot } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import type { Verdict } from '../validate.ts';
@@ -76,6 +83,21 @@ export function snapshotsForbid(
     .map((snapshot) => snapshot.name);
   if (names.length === 0) return null;
   return `instance ${name} cannot ${change}, because it has snapshots; remove them first: skein snapshot remove ${name} ${names.join(' ')}`;
+}
+
+/**
+ * A snapshot of the instance that the storage may delete together with this disk's volume, as Ceph and LVM do. Snapshots
+ * of image files and of replicated disks are always volumes of their own.
+ */
+export function dependentSnapshot(
+  state: Pick<TableReader, 'find'>,
+  instance: string,
+  { uuid, dev_type, logical_id }: Pick<Disk, 'uuid' | 'dev_type' | 'logical_id'>,
+): Snapshot | undefined {
+  if (isReplicated(dev_type) || String(logical_id[1]).startsWith('/')) return undefined;
+  return snapshotsOf(state, instance).find(
+    ({ method, volumes }) => method === 'native' && volumes.some(({ disk }) => disk === uuid),
+  );
 }
 
 /** Below feature level 4, a node may have copied a running guest's disks with writes from after the snapshot's instant. */

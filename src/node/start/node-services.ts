@@ -31,6 +31,7 @@ import { HostMemory } from '../local/memory/host-memory.ts';
 import { ComparisonLoop } from '../local/mirror/comparison/loop.ts';
 import { GenerationLoop } from '../local/mirror/generations/loop.ts';
 import { createMirrorLoop, type MirrorLoop, relayedDisks } from '../local/mirror/loop.ts';
+import { PowerOffs } from '../local/mirror/power-offs.ts';
 import { createStoppedLoop } from '../local/mirror/stopped-loop.ts';
 import { type NetworkLoop, startNetworkLoop } from '../local/networks/network-loop.ts';
 import { type ProbeLoop, startProbeLoop } from '../local/probes/probe-loop.ts';
@@ -124,6 +125,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const mayStart = (): string | null => lease.mayStart() ?? watchdog.refusal();
 
   const ended_guests = createEndedGuests();
+  const power_offs = new PowerOffs(ended_guests.poweredOff);
   const memory = new HostMemory({ ...node, propose });
   const report = startNodeReport({
     ...node,
@@ -171,6 +173,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     fenceTest: () => keeper.fenceTest(),
     adopt: (pid) => keeper.adopt(pid),
     stopping: ended_guests.stopping,
+    controlGuest: (uuid, step) => power_offs.leaveTo(uuid, step),
     watchEnd: ended_guests.watch,
     unseal: secrets.unseal,
     certificate: deps.certificate ?? (async () => null),
@@ -186,7 +189,13 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     flush: deps.flush,
     hash: () => ({ index: state.index, hash: state.hash() }),
   };
-  mirrors = [createMirrorLoop(mirror_deps), createStoppedLoop(mirror_deps)];
+  mirrors = [
+    createMirrorLoop({
+      ...mirror_deps,
+      onPowerOff: (driver, uuid) => power_offs.noticed(world, driver, uuid),
+    }),
+    createStoppedLoop(mirror_deps),
+  ];
   // Simulated hosts have no data that could decay.
   const comparisons = host.measures.facts && new ComparisonLoop(mirror_deps, mesh);
   drbd.wake();

@@ -87,7 +87,7 @@ export const disk_scenarios: readonly Scenario[] = [
     check: (w) => {
       const { size, mirror } = w.state.get('disks', 'disk-web')!;
       assert.equal(size, 128 + 512);
-      assert.deepEqual([mirror?.in_sync, mirror?.since], [[node_uuid(1)], mirror?.epoch]);
+      assert.deepEqual([mirror?.in_sync, mirror?.since], [[node_uuid(1)], 1]);
     },
   },
   {

@@ -17,8 +17,12 @@ export const snapshot_verbs = {
   >({ lease: true, writes: true, abortable: true }),
   /** `missing` is the path of a volume that this node does not have; null if it has all of them. */
   'snapshot.find': verb<{ snapshot: string }, { missing: string | null }>({ lease: false }),
-  'snapshot.copy': verb<{ snapshot: string; from: string }>({ lease: false, abortable: true }),
-  /** Writes each volume to the disk at the same position in `disks`. The node `from` reads the volumes. */
+  /** With `optional`, it fails as soon as the copy stalls. Nodes of release 0.2.0 ignore that. */
+  'snapshot.copy': verb<{ snapshot: string; from: string; optional?: true }>({
+    lease: false,
+    abortable: true,
+  }),
+  /** Writes each volume to the disk at the same position in `disks`, unless that is ''. The node `from` reads the volumes. */
   'snapshot.restore': verb<{ snapshot: string; from: string; instance: string; disks: readonly string[] }>({
     lease: true,
     writes: true,

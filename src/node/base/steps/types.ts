@@ -45,6 +45,8 @@ export interface ActionWorld {
   adopt(pid: number): Promise<void>;
   /** A guest is about to be ended from here: it does not shut itself down. */
   stopping(uuid: string): void;
+  /** Runs a step that starts or stops a guest. If the guest powers off meanwhile, its process is left to that step. */
+  controlGuest<T>(uuid: string, step: () => Promise<T>): Promise<T>;
   /** Tells when its guest has ended, and whether by powering off, until the answer is called. That is not its user's wish. */
   watchEnd(uuid: string, onEnd: (powered_off: boolean) => void): () => void;
   /** A value that was sealed for this cluster. @throws Error that says why it cannot be read here */

@@ -27,6 +27,7 @@ import { ownerFence } from '../disks/provider-disks.ts';
 import { hasMedia, withMedia } from '../images/media.ts';
 import { recordCleanStop } from '../mirror/clean-stop.ts';
 import { needCurrentReplicas } from '../mirror/generations/check.ts';
+import { endPoweredOff } from '../mirror/power-offs.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { fenceProgram } from '../steps/fence-program.ts';
 import { activateDisk, deactivateDisks, deactivateInstance, heldDisks } from './disk-activation.ts';
@@ -87,7 +88,7 @@ async function mirrorsForStart(
   const { uuid } = instance;
   // One that has powered off is only waiting to be ended.
   const here = (await driver.list()).find((guest) => guest.uuid === uuid);
-  if (here?.state === 'shutdown') await driver.stop(here.name, 0);
+  if (here?.state === 'shutdown') await endPoweredOff(world, driver, here);
   else if (here !== undefined) return null;
   return await prepareMirrors(world, uuid, check);
 }
@@ -123,7 +124,9 @@ export async function bootInstance(
     mayStart(world, instance);
   };
   await prepareVariableStore(world, instance, args.hvparams, check, signal);
-  const mirrors = await mirrorsForStart(world, instance, driver, check);
+  const mirrors = await world.controlGuest(instance.uuid, () =>
+    mirrorsForStart(world, instance, driver, check),
+  );
   const now = instanceOf(world, args.instance);
   const beparams = { ...now.beparams, ...args.beparams };
   const own = guestSpec(world.state, { ...now, beparams }, args.hvparams, paths, mirrors ?? new Map());
@@ -143,18 +146,25 @@ export async function bootInstance(
   return null;
 }
 
-export const stopInstance = async (
+export const stopInstance = (
+  world: ActionWorld,
+  args: NodeVerbs['instance.stop']['args'],
+): Promise<NodeVerbs['instance.stop']['result']> =>
+  world.controlGuest(args.instance, () => stopGuest(world, args));
+
+const stopGuest = async (
   world: ActionWorld,
   args: NodeVerbs['instance.stop']['args'],
 ): Promise<NodeVerbs['instance.stop']['result']> => {
   const driver = hypervisorOf(world.drivers, args.hypervisor);
   const guest = (await driver.list()).find((candidate) => candidate.name === args.name);
   if (guest && guest.uuid !== args.instance) return { was_running: false };
+  if (guest) world.stopping(args.instance);
   // Its keeper may have ended it while the agent was away: its taps and sockets are there still.
-  world.stopping(args.instance);
   const timeout_ms = guest ? args.timeout_ms : 0;
   // Even a forced stop keeps the replicas in sync, because an instance cannot fail over during a resync.
-  const pause_first = timeout_ms > 0 || (guest?.state === 'running' && args.cleanup !== true);
+  const pause_first =
+    timeout_ms > 0 || ((guest?.state === 'running' || guest?.state === 'shutdown') && args.cleanup !== true);
   const replicas = await world.generations.aroundStop(args.instance, () =>
     driver.stop(args.name, timeout_ms, pause_first, args.stop_token),
   );

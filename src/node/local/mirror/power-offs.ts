@@ -11,7 +11,7 @@ export async function endPoweredOff(
   driver: HypervisorDriver,
   guest: GuestInfo,
 ): Promise<void> {
-  const replicas = await driver.stop(guest.name, 0, true);
+  const replicas = await world.generations.aroundStop(guest.uuid, () => driver.stop(guest.name, 0, true));
   // The target of a migration may still take over the disks.
   if (!world.state.get('instances', guest.uuid)?.migration) await recordCleanStop(world, guest, replicas);
 }

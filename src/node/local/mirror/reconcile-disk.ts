@@ -8,6 +8,7 @@ import { decideMirror, type MirrorView } from './decide.ts';
 import { carryOut, type MirrorTarget, resumeResync } from './disk-actions.ts';
 import { isNewlyFailed, noteProblem, rest_min_ms } from './disk-memory.ts';
 import { isSecondaryLeaving, otherNode, resyncRate } from './disks.ts';
+import { observeGrowth } from './growth.ts';
 import { act_timeout_ms, type MirrorLoopDeps } from './loop-deps.ts';
 import { addSetback } from './setbacks.ts';
 import { followProblem, writeProblem } from './write-problem.ts';
@@ -116,7 +117,7 @@ async function decideAndAct(
     );
   }
   const view = await viewOf(deps, loop, target, seen);
-  const wanted = decideMirror(view);
+  const wanted = decideMirror({ ...view, growth: observeGrowth(deps, target, job) });
   if (wanted === 'alone') noteSetback(deps, target, silenceText(target, seen));
   if (wanted === null || (wanted === 'ask' && env.now_ms() < memory.ask_at_ms)) return;
   await within(

@@ -4,10 +4,7 @@
  * resync.
  */
 
-import type { StateView } from '../../../config/api.ts';
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
-import type { Instance } from '../../../config/model.ts';
-import { instanceAwaitSync } from '../../../ops/opcodes/disk/instance-await-sync.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { MirrorLeft } from './disk-memory.ts';
 import { type MirroredDisk, mirroredDisks } from './disks.ts';
@@ -16,6 +13,7 @@ import { hasGuest } from './guest-here.ts';
 import type { MirrorLoop } from './loop.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 import { type CopyPosition, copyToSecondary } from './stopped-copy.ts';
+import { isUsedByJob } from './used-by-job.ts';
 
 /**
  * Each pass is delayed by this time, so that a copy rarely begins for an instance that is only stopped between two
@@ -141,19 +139,4 @@ export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoo
       cancel?.();
     },
   };
-}
-
-/**
- * Whether a job has locked the instance, and so may write its disks without raising their epoch. A job that is only
- * waiting for the resync is ignored.
- */
-export function isUsedByJob(state: StateView, { name, uuid }: Instance): boolean {
-  const own = [`instance/${name}`, `instance/${uuid}`];
-  return state
-    .find('jobs', 'open')
-    .filter(({ locks }) => locks.some((lock) => own.includes(lock.name)))
-    .some(
-      ({ ops }) =>
-        !ops.some(({ status, input }) => status === 'running' && input.OP_ID === instanceAwaitSync.id),
-    );
 }

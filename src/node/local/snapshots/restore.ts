@@ -18,6 +18,7 @@ export const restoreSnapshot: Actions['snapshot.restore'] = (world, args, step) 
   const ctx = yieldingToFailover(world, snapshot, step);
   return withOverwrittenDisks(world, args.instance, ctx, async (storage, disks) => {
     for (const [index, volume] of hostVolumes(world, snapshot).entries()) {
+      if (args.disks[index] === '') continue;
       const disk = diskIn(disks, args.disks[index]);
       const { size } = volume.snapshot;
       if (args.from === world.node_uuid) {

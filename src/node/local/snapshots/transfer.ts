@@ -12,6 +12,7 @@ import type { ActionContext, Actions, ActionWorld } from '../../base/steps/types
 import type { Mesh } from '../../base/typed-mesh.ts';
 import { copying } from '../disks/disk.ts';
 import { catchUpToJudge, copyDiskHere, readRange } from '../disks/disk-copy.ts';
+import { unlessStalled } from './unless-stalled.ts';
 import {
   type HostVolume,
   hostVolumes,
@@ -23,6 +24,11 @@ import {
 
 const read_method = 'snapshot.read';
 const holes_method = 'snapshot.holes';
+const create_limit_ms = 15_000;
+/** This is enough for a busy disk to sync 128 MiB. */
+const write_limit_ms = 60_000;
+/** A new logical volume is zeroed without any report of progress. */
+const zeroing_ms_per_mib = 50;
 
 /**
  * A context whose next report of progress fails the step if the primary node of the snapshot's instance goes down. The job
@@ -83,17 +89,30 @@ async function keepingReserve(storage: StorageDriver, volume: DiskSpec): Promise
   };
 }
 
-export const copySnapshot: Actions['snapshot.copy'] = (world, args, ctx) => {
+export const copySnapshot: Actions['snapshot.copy'] = (world, { optional, ...args }, step) =>
+  optional
+    ? unlessStalled(world.env, step, (ctx, allow) => copyVolumes(world, args, ctx, allow))
+    : copyVolumes(world, args, step, () => undefined);
+
+function copyVolumes(
+  world: ActionWorld,
+  args: { readonly snapshot: string; readonly from: string },
+  ctx: ActionContext,
+  allow: (limit_ms: number) => void,
+): Promise<null> {
   const snapshot = snapshotOf(world, args.snapshot);
   const yielding = yieldingToFailover(world, snapshot, ctx);
   return writeOrRemove(world, snapshot, ctx.signal, async () => {
     for (const [index, { storage, snapshot: volume }] of hostVolumes(world, snapshot).entries()) {
+      const is_file = String(volume.logical_id[1]).startsWith('/');
+      allow(is_file ? create_limit_ms : write_limit_ms + volume.size * zeroing_ms_per_mib);
       await storage.create(volume);
+      allow(write_limit_ms);
       await fetchVolume(world, { ...args, index }, await keepingReserve(storage, volume), volume, yielding);
     }
     return null;
   });
-};
+}
 
 export const findSnapshot: Actions['snapshot.find'] = async (world, args) => {
   const snapshot = snapshotOf(world, args.snapshot);

@@ -30,6 +30,7 @@ import {
 } from '../common/lookup.ts';
 import { holdQuotaFor } from '../project/project-limits.ts';
 import { checkPrimaryReplicas } from './check-primary.ts';
+import { commitMirrorGrowth, skipsEmptySpace } from './empty-space.ts';
 import { needLastReplica } from './last-replica.ts';
 import { waitForSync } from './secondary-replica.ts';
 import { fitGrownDisk, hasWholeExtents } from './whole-volumes.ts';
@@ -90,7 +91,8 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
     // Identical replicas grow alike, and stay in sync.
     if (mirror !== undefined && mirror.even === undefined && !facts.forthcoming)
       await needLastReplica(ctx, facts, owner.node);
-    if (size > spec.size) await ctx.commit('grow', [{ ...grow, time: ctx.wall() }]);
+    if (size > spec.size && plan.skips_empty) await commitMirrorGrowth(ctx, facts, nodes, spec.size, grow);
+    else if (size > spec.size) await ctx.commit('grow', [{ ...grow, time: ctx.wall() }]);
     ctx.pointOfNoReturn();
     for (const [at, node] of nodes.entries())
       await ctx.step(`grow-${at}`, node, 'disk.grow', { disk }, { tolerate_lost: true });
@@ -154,6 +156,7 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     disk: found.spec.uuid,
     size,
     nodes,
+    ...(skipsEmptySpace(state, facts) && { skips_empty: true }),
     shared:
       templateOf(disk_template).pool === 'shared-dir' && !facts.forthcoming
         ? { directory: dirname(String(found.spec.logical_id[1])), more_mib: size - before }

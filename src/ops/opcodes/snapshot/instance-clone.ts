@@ -79,7 +79,9 @@ function nicLike(nic: Nic): NicRequest {
   return { name: nic.name, network: nic.network, nicparams: nic.nicparams, mac: null, ips };
 }
 
-function diskLike(disk: Disk, size_mib: number, template: string): DiskRequest {
+function diskLike(disk: Disk | undefined, size_mib: number, template: string): DiskRequest {
+  // A snapshot outlives the disks that a standby loses.
+  if (disk === undefined) return { size_mib, mode: 'rw', name: null };
   const { mode, role } = disk;
   return { size_mib, mode, name: disk.name, ...(role && { role }), params: carriedParams(disk, template) };
 }
@@ -101,7 +103,7 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
     os_type: os === '' ? null : os,
     file_storage_dir: diskHomeOf(state, instance).sub_directory,
     nics: instance.nics.map(nicLike),
-    disks: sized.map(({ disk, size }) => diskLike(state.get('disks', disk)!, size, disk_template)),
+    disks: sized.map(({ disk, size }) => diskLike(state.get('disks', disk), size, disk_template)),
   });
   const dropped = instance.nics.flatMap((nic) => (nic.network === null ? addressesOf(nic) : []));
   return { facts, snapshot: snapshot?.uuid ?? null, create: memberCopy(ctx, create), dropped, tags };
@@ -109,8 +111,9 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
 
 /** The clone's disk for each one that is copied. It may have a further state disk, which the source got after the snapshot. */
 function targetDisks({ create }: Source, { disks }: FillTarget): readonly string[] {
+  const data_disks = disks.filter(({ role }) => role === undefined);
   return create.disks.map(
-    ({ role }, at) => (role === undefined ? disks[at]! : disks.find((disk) => disk.role === role)!).uuid,
+    ({ role }) => (role === undefined ? data_disks.shift()! : disks.find((disk) => disk.role === role)!).uuid,
   );
 }
 

@@ -8,6 +8,7 @@ import { nodesWith, snapshotsOf } from '../../../config/snapshots/snapshots.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, instanceFacts } from '../common/lookup.ts';
+import { neverCopied } from '../disk/secondary-replica.ts';
 import { findSource, isReachable, nodeName } from './snapshot-lookup.ts';
 
 const removal_timeout_ms = 300_000;
@@ -19,6 +20,21 @@ export function setCopy(ctx: RunContext, uuid: string, node: string, status: Cop
 interface CopyOptions {
   /** A rollback of the job discards the new copy, even if it is complete. */
   readonly undo?: boolean;
+  /** The job can do without the copy, so it does not wait for storage that hangs. */
+  readonly optional?: boolean;
+}
+
+/** What is known to keep this node from writing the instance's secondary replicas, or null. */
+export function secondaryFault(ctx: RunContext, uuid: string, node: string): string | null {
+  const { state, ports } = ctx;
+  const { owner, disks = [] } = state.get('instances', uuid) ?? {};
+  const behind = disks.filter((disk) => {
+    const mirror = state.get('disks', disk)?.mirror;
+    return mirror?.nodes.includes(node) && !mirror.in_sync.includes(node);
+  });
+  if (owner === undefined || behind.length === 0 || neverCopied(ctx, uuid)) return null;
+  const reports = ports.live(owner.node)?.mirrors?.filter(({ disk }) => behind.includes(disk)) ?? [];
+  return reports.find(({ problem }) => problem)?.problem ?? ports.live(node)?.storage_problems?.[0] ?? null;
 }
 
 /** Returns false if `to` was lost meanwhile. An incomplete copy is marked for deletion. */
@@ -27,7 +43,7 @@ export async function copySnapshot(
   uuid: string,
   from: string,
   to: string,
-  { undo = false }: CopyOptions = {},
+  { undo = false, optional = false }: CopyOptions = {},
 ): Promise<boolean> {
   const discard = () => [setCopy(ctx, uuid, to, 'stale')];
   await ctx.commit('snapshot-copy-begin', [setCopy(ctx, uuid, to, 'partial')], undo ? discard() : []);
@@ -36,7 +52,7 @@ export async function copySnapshot(
       'snapshot-copy',
       to,
       'snapshot.copy',
-      { snapshot: uuid, from },
+      { snapshot: uuid, from, ...(optional && { optional }) },
       {
         commit: () => [setCopy(ctx, uuid, to, 'complete')],
       },
@@ -60,7 +76,9 @@ export function awaitDeletion(ctx: RunContext, snapshots: readonly string[]): Pr
     // The job holds the instance's lock, which a failover needs.
     const needsFailover = () =>
       instance?.admin_state === 'up' && !isReachable(ctx.state, instance.owner.node);
-    const isOver = () => needsFailover() || !left().some((node) => isReachable(ctx.state, node));
+    const canDelete = (node: string) =>
+      isReachable(ctx.state, node) && secondaryFault(ctx, instance?.uuid ?? '', node) === null;
+    const isOver = () => needsFailover() || !left().some(canDelete);
     await ctx.until(isOver, removal_timeout_ms, 'the nodes to delete the volumes of snapshots');
     return [...new Set(left())].map((node) => nodeName(ctx.state, node));
   });

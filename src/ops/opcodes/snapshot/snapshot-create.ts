@@ -1,4 +1,4 @@
-/** Takes a snapshot of all disks of an instance at one instant. If anything fails, the nodes delete what they have written. */
+/** Takes a snapshot of all disks of an instance at one instant. A node that fails deletes what it has written. */
 
 import { templateOf } from '../../../config/disk-templates.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
@@ -18,7 +18,7 @@ import {
 } from '../common/lookup.ts';
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
 import { holdQuotaFor } from '../project/project-limits.ts';
-import { copySnapshot, setCopy } from './snapshot-copies.ts';
+import { copySnapshot, secondaryFault, setCopy } from './snapshot-copies.ts';
 import { isReachable, nodeName } from './snapshot-lookup.ts';
 
 const parse = parser({
@@ -78,17 +78,22 @@ function planSnapshot(ctx: RunContext, facts: InstanceFacts, request: SnapshotRe
   };
 }
 
-async function copyToSecondary(ctx: RunContext, facts: InstanceFacts, uuid: string): Promise<void> {
+/** Resolves to the reason why the secondary node has no copy, or to null. */
+async function copyToSecondary(ctx: RunContext, facts: InstanceFacts, uuid: string): Promise<string | null> {
   const { owner, disks } = facts;
+  const unusable = 'no secondary node is reachable and has working storage';
   const second = await ctx.learn('snapshot-second', () => {
     const nodes = ctx.state.get('disks', disks[0]!.spec.uuid)?.mirror?.nodes ?? [];
-    return nodes.find((node) => node !== owner.node && isReachable(ctx.state, node)) ?? null;
+    const node = nodes.find((each) => each !== owner.node && isReachable(ctx.state, each));
+    return node !== undefined && secondaryFault(ctx, facts.uuid, node) === null ? node : null;
   });
-  if (second !== null && (await copySnapshot(ctx, uuid, owner.node, second))) return;
-  await ctx.log(
-    `the snapshot is only on node ${nodeName(ctx.state, owner.node)}, because no secondary node is reachable; to copy it later: skein instance replace-disks --auto ${facts.name}`,
-    'warning',
-  );
+  if (second === null) return unusable;
+  try {
+    return (await copySnapshot(ctx, uuid, owner.node, second, { optional: true })) ? null : unusable;
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    return error.message;
+  }
 }
 
 /** @param replicate a snapshot of replicated disks is also copied to the secondary node */
@@ -116,7 +121,13 @@ export async function takeSnapshot(
       commit: () => [setCopy(ctx, uuid, node, 'complete')],
     },
   );
-  if (replicate && facts.disks[0]!.others !== undefined) await copyToSecondary(ctx, facts, uuid);
+  const cause =
+    replicate && facts.disks[0]!.others !== undefined && (await copyToSecondary(ctx, facts, uuid));
+  if (cause)
+    await ctx.log(
+      `the snapshot is only on node ${nodeName(ctx.state, node)}, because ${cause}; to copy it later: skein instance replace-disks --auto ${facts.name}`,
+      'warning',
+    );
   await ctx.commit('snapshot-ready', [{ type: 'snapshot-ready', time: ctx.wall(), uuid, ...taken }]);
   if (taken.consistency === 'crash' && request.freeze)
     await ctx.log('no guest agent froze the file systems, so the disks are saved as after a power failure');

@@ -1,13 +1,35 @@
 /** Writes a snapshot back to the disks of a stopped instance. All snapshots stay, including later ones. */
 
+import type { Snapshot } from '../../../config/model.ts';
+import { diskSerial } from '../../../config/sites/standby.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { summary } from '../../summary.ts';
-import type { Opcode } from '../../types.ts';
-import { diskLocks, instanceFacts } from '../common/lookup.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { diskLocks, type InstanceFacts, instanceFacts } from '../common/lookup.ts';
 import { overwriteDisks } from '../disk/overwrite.ts';
 import { awaitDown, refuseUnlessDown } from '../instance/need-down.ts';
 import { findSource, needReadySnapshot, warnIfDamaged } from './snapshot-lookup.ts';
 import { parseSnapshotRef, type SnapshotRef } from './snapshot-remove.ts';
+
+/** The disk for each volume, or '' if the instance has lost it while it was a standby. */
+function targetDisks({ name, disks }: InstanceFacts, snapshot: Snapshot): readonly string[] {
+  const present = disks.map(({ spec }) => spec.uuid);
+  // A disk that was created again for a recovery point has the serial number of the former one.
+  const successorOf = (disk: string, size: number): string | undefined =>
+    disks.find(
+      ({ spec }) =>
+        diskSerial(disk) !== '' && diskSerial(spec.uuid) === diskSerial(disk) && spec.size >= size,
+    )?.spec.uuid;
+  const targets = snapshot.volumes.map(({ disk, size }) =>
+    present.includes(disk) ? disk : (successorOf(disk, size) ?? ''),
+  );
+  if (targets.some((disk) => disk !== '')) return targets;
+  throw new OpError(
+    'OpPrereqError',
+    `instance ${name} no longer has any disk of snapshot ${snapshot.name}; to get its data: skein instance clone --snapshot ${snapshot.name} ${name} NEW_NAME`,
+    'wrong_state',
+  );
+}
 
 export const snapshotRollback: Opcode<SnapshotRef> = {
   id: 'OP_SNAPSHOT_ROLLBACK',
@@ -25,7 +47,7 @@ export const snapshotRollback: Opcode<SnapshotRef> = {
         facts: found,
         uuid: snapshot.uuid,
         name: snapshot.name,
-        disks: snapshot.volumes.map(({ disk }) => disk),
+        disks: targetDisks(found, snapshot),
       };
     });
     await warnIfDamaged(ctx, uuid);
@@ -35,6 +57,12 @@ export const snapshotRollback: Opcode<SnapshotRef> = {
     for (const { spec } of facts.disks)
       if (!disks.includes(spec.uuid))
         await ctx.log(`disk ${spec.index} was added after the snapshot and keeps its data`, 'warning');
+    for (const [index, disk] of disks.entries())
+      if (disk === '')
+        await ctx.log(
+          `disk ${index} of the snapshot is left out, because the instance no longer has it; a clone of the snapshot has all disks`,
+          'warning',
+        );
     await overwriteDisks(ctx, facts, `the rollback to snapshot ${name}`, () =>
       ctx.step('restore', node, 'snapshot.restore', { snapshot: uuid, from, instance: facts.uuid, disks }),
     );

@@ -38,9 +38,17 @@ test('wrong requests are refused, and a failed snapshot leaves nothing', async (
   assert.match(await run('SNAPSHOT_CREATE', { snapshot_name: '../a' }), /invalid snapshot name/);
   assert.match(await run('SNAPSHOT_REMOVE', { snapshot_name: 'b' }), /has no snapshot "b"/);
   assert.match(await run('SNAPSHOT_ROLLBACK', first), /stop it first/);
-  failing.add('snapshot.copy');
+  failing.add('snapshot.take');
   assert.match(await run('SNAPSHOT_CREATE'), /no space/);
   assert.deepEqual([world.state.count('snapshots'), leftovers(world)], [1, []]);
+});
+
+test('a secondary that cannot write costs only its copy of a snapshot', async () => {
+  const { world, failing, run, findings } = setUp('mirror', true);
+  failing.add('snapshot.copy');
+  assert.equal(await run('SNAPSHOT_CREATE', { snapshot_name: 'second' }), 'second');
+  assert.match(findings(), /snapshot second has no copy on node/);
+  assert.deepEqual(leftovers(world), []);
 });
 
 test('after a failed rollback the instance cannot start until one succeeds', async () => {

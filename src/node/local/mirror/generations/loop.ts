@@ -15,7 +15,7 @@ import type { Generation } from '../../../../drivers/storage/types.ts';
 import { within } from '../../../../runtime/within.ts';
 import { type MirroredDisk, mirroredDisks } from '../disks.ts';
 import { act_timeout_ms, type MirrorLoopDeps } from '../loop-deps.ts';
-import { isUsedByJob } from '../stopped-loop.ts';
+import { isUsedByJob } from '../used-by-job.ts';
 import { checkReplica, faultOf, generationsOf, replicaProblem } from './check.ts';
 
 /** A host whose replicas are written all the time advances them at every tenth pass. */

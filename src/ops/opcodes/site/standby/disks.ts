@@ -1,14 +1,19 @@
 /** Gives a standby the disks of a recovery point. Where and how they are stored is for this site to decide. */
 
 import type { Command } from '../../../../config/commands.ts';
+import { isLocal } from '../../../../config/disk-templates.ts';
+import type { Detached } from '../../../../config/disks/apply-detached.ts';
 import { volumeSpec } from '../../../../config/disks/volume.ts';
+import { levelHas } from '../../../../config/levels.ts';
 import { limits } from '../../../../config/limits.ts';
 import type { Disk, Instance } from '../../../../config/model.ts';
+import { paramsOfDisk } from '../../../../config/params.ts';
 import { diskSerial } from '../../../../config/sites/standby.ts';
+import { dependentSnapshot } from '../../../../config/snapshots/snapshots.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { wrongInput } from '../../../params.ts';
 import type { InstanceBackup } from '../../../verbs/export-verbs.ts';
-import type { InstanceFacts } from '../../common/lookup.ts';
+import { clusterOf, type InstanceFacts } from '../../common/lookup.ts';
 import { announceRemoval, removeFormer } from '../../disk/former-disks.ts';
 import { makeNewDisks, type NewDisk, placed } from '../../disk/new-disks.ts';
 import { carriedParams } from '../../disk/own-params.ts';
@@ -24,6 +29,8 @@ export interface DiskPlan {
   readonly sizes_mib: readonly number[];
   readonly second: string | null;
   readonly interrupted: boolean;
+  /** The disks that the standby loses, but whose volumes a snapshot needs. Absent: none. */
+  readonly detach?: readonly Detached[];
 }
 
 export function diskRequests({ disks }: InstanceBackup): readonly DiskRequest[] {
@@ -48,8 +55,17 @@ export function planStandbyDisks(ctx: RunContext, instance: Instance, settings: 
   const present = instance.disks.map((uuid) => state.get('disks', uuid)!);
   const unused = new Set(present);
   const requests = diskRequests(settings);
-  const matches = requests.map(({ serial, role }) => {
+  const may_detach = levelHas(clusterOf(state).feature_level, 'a snapshot of a removed disk');
+  const holdsSnapshot = (disk: Disk): boolean =>
+    may_detach && dependentSnapshot(state, instance.uuid, disk) !== undefined;
+  // LVM does not grow a thick volume that has snapshots, so a new disk replaces it.
+  const canGrow = (disk: Disk): boolean =>
+    !holdsSnapshot(disk) ||
+    !isLocal(disk.dev_type) ||
+    Boolean(paramsOfDisk(state, disk, owner.node)['thin-pool']);
+  const matches = requests.map(({ serial, role, size_mib }) => {
     const found = [...unused].find((disk) => diskSerial(disk.uuid) === serial && disk.role === role);
+    if (found && size_mib > found.size && !canGrow(found)) return undefined;
     if (found) unused.delete(found);
     return found;
   });
@@ -59,7 +75,9 @@ export function planStandbyDisks(ctx: RunContext, instance: Instance, settings: 
   const missing = requests.filter((_request, at) => !matches[at]).map((request) => ({ ...request, params }));
   const home = diskHomeOf(state, instance);
   const added = [...planDisks(state, owner.node, disk_template, home, missing, nodes, ctx.draw.uuid)];
+  const detach = [...unused].filter(holdsSnapshot).map(({ uuid, mode }) => ({ uuid, name: null, mode }));
   return {
+    ...(detach.length > 0 && { detach }),
     disks: matches.map((disk, at) => (disk ? kept(disk, requests[at]!) : added.shift()!)),
     sizes_mib: requests.map(({ size_mib }) => size_mib),
     second,
@@ -112,16 +130,23 @@ export async function changeDisks(
   const others = plan.second === null ? [] : [plan.second];
   const nodes = [...others, owner.node];
   const missing = plan.disks.filter((disk) => !facts.disks.some(({ spec }) => spec.uuid === disk.uuid));
-  const former = facts.disks.filter(({ spec }) => !plan.disks.some((disk) => disk.uuid === spec.uuid));
-  if (former.length > 0 || facts.retired) await awaitDown(ctx, facts);
+  const { detach } = plan;
+  const staying = [...plan.disks, ...(detach ?? [])];
+  const former = facts.disks.filter(({ spec }) => !staying.some((disk) => disk.uuid === spec.uuid));
+  if (former.length > 0 || detach || facts.retired) await awaitDown(ctx, facts);
   const added = await fitNewDisks(ctx, owner.node, name, missing);
   if (added.length > 0) await makeNewDisks(ctx, facts, placed(name, added), owner.node, plan.second, null);
   if (former.length > 0) await announceRemoval(ctx, former, nodes);
   const disks = plan.disks.map((disk) => added.find((each) => each.uuid === disk.uuid) ?? disk);
   await ctx.commit('change', [
     ...first,
-    { type: 'disks-set', time: ctx.wall(), uuid, if_epoch: owner.epoch, disks },
+    { type: 'disks-set', time: ctx.wall(), uuid, if_epoch: owner.epoch, disks, ...(detach && { detach }) },
   ]);
+  for (const disk of detach ?? [])
+    await ctx.log(
+      `${name} no longer uses disk ${disk.uuid}, which is kept for its snapshots (skein disk list)`,
+      'warning',
+    );
   if (former.length > 0) await removeFormer(ctx, former, owner.node, others);
   await growDisks(ctx, facts, plan, nodes);
 }

@@ -27,7 +27,7 @@ const conditional: Readonly<Record<string, Rule>> = {
   OP_BACKUP_EXPORT: ({ zero_free_space }) => !zero_free_space,
   // An instance that is marked offline could not be started after its promotion.
   OP_INSTANCE_SET_PARAMS: ({ disks, offline }) => isEmpty(disks) && !offline,
-  // A snapshot would keep a later point from removing a disk.
+  // The recovery points are a standby's history.
   OP_SNAPSHOT_CREATE: (_input, { role }) => role === 'diverged',
 };
 

@@ -3,6 +3,8 @@ import { type TestContext, test } from 'node:test';
 import { covers } from '../../../../config/backups/backup-coverage.ts';
 import type { OpInput } from '../../../../config/model.ts';
 import { expiredPoints, needsReceive } from '../../../../config/sites/standby.ts';
+import { blocksDowngrade } from '../../../../config/snapshots/commands.ts';
+import { planSnapshotVolume } from '../../../../config/snapshots/snapshots.ts';
 import {
   createFakeWorld,
   enableDrbd,
@@ -346,3 +348,56 @@ test('backup schedules skip standbys and the copies of a rehearsal, but not a pr
   await runOp(w, { OP_ID: 'OP_SITE_PROMOTE', site_name: 'prod', ignore_peer: true, start: false });
   assert.deepEqual(covered(), [true, false]);
 });
+
+for (const [disk_template, method, detached] of [
+  ['file', 'copy', 0],
+  ['mirror', 'native', 0],
+  ['plain', 'native', 2],
+] as const)
+  test(`a ${disk_template} standby loses and grows disks, and keeps their ${method} snapshot`, async (t) => {
+    const w = world(t, addProd);
+    enableDrbd(w);
+    w.apply({ type: 'site-set', time: 1, name: 'prod', changes: { disk_template } });
+    deliver(w, 1, { disks: [sentDisk(1, 16), sentDisk(2, 16)] });
+    await runOp(w, receive);
+    const { uuid: instance, disks, owner } = web(w)!;
+    const volumes = disks.map((disk, at) =>
+      planSnapshotVolume(w.state.get('disks', disk)!, at, `volume-${at}`),
+    );
+    const [uuid, time] = ['snapshot-1', 1];
+    const snapshot = { uuid, name: 'first', description: '', instance, method, volumes };
+    w.apply({ type: 'snapshot-add', time, snapshot, if_epoch: owner.epoch });
+    for (const volume of volumes) w.nodes.get(owner.node)!.disks.add(volume.uuid);
+    w.apply({ type: 'snapshot-copy', time, uuid, node: owner.node, status: 'complete' });
+    w.apply({ type: 'snapshot-ready', time, uuid, consistency: 'crash', paused_ms: 0 });
+
+    deliver(w, 2, { disks: [sentDisk(1, 32)] });
+    assert.equal(await runOp(w, receive), pointNumber(2));
+    await runOp(w, {
+      OP_ID: 'OP_REPLICA_PROMOTE',
+      instance_name: 'web',
+      instance_uuid: instance,
+      start: false,
+    });
+    assert.deepEqual([replicaOf(w).role, web(w)!.disks.length, leftovers(w)], ['primary', 1, []]);
+    const kept = w.state.list('disks').filter((disk) => disk.detached);
+    assert.equal(kept.length, detached);
+    for (const disk of kept)
+      assert.throws(
+        () => w.apply({ type: 'disk-remove', time, uuid: disk.uuid, if_serial: disk.serial_no }),
+        /skein snapshot remove web first/,
+      );
+    const draft = { values: () => w.state.list('snapshots'), get: () => web(w) };
+    assert.match(String([...blocksDowngrade(draft as never, 5)]), /snapshots of removed disks/);
+
+    const ref = { instance_name: 'web', snapshot_name: 'first' };
+    assert.equal(await runOp(w, { OP_ID: 'OP_SNAPSHOT_ROLLBACK', ...ref }), null);
+    const cloned = await runOp(w, {
+      OP_ID: 'OP_INSTANCE_CLONE',
+      ...ref,
+      new_name: 'copy',
+      start: false,
+      wait_for_sync: false,
+    });
+    assert.equal(w.state.find('instances', 'name copy')[0]?.disks.length, 2, String(cloned));
+  });
