@@ -8,6 +8,8 @@ import { createOpenCaptures } from '../disks/open-captures.ts';
 import { ballooning_off } from '../memory/testing/off.ts';
 import { createOs, osRunOf, startInstance, stopInstance } from './instance.ts';
 
+const controlGuest = <T>(_uuid: string, step: () => Promise<T>) => step();
+
 const activation = {
   activate: async () => ({ kind: 'file', path: '/disk' }),
   deactivate: async () => undefined,
@@ -33,7 +35,7 @@ async function stopOn(uuids: readonly string[], more: { cleanup?: boolean; stuck
   const world = {
     state: { get: () => undefined },
     stopping: () => undefined,
-    controlGuest: <T>(_uuid: string, step: () => Promise<T>) => step(),
+    controlGuest,
     drivers: { hypervisors: new Map([['fake', driver]]) },
     memory: ballooning_off,
   } as unknown as ActionWorld;
@@ -83,7 +85,7 @@ test('one with mirrored disks that ends just when it is started again is not sta
   };
   const storage = { info: async () => ({ exists: true, size: 1 << 20, path: '/disk' }), ...activation };
   const world = {
-    ...{ state, node_uuid: 'node-1', boot: 1, mayStart: () => null },
+    ...{ state, node_uuid: 'node-1', boot: 1, controlGuest, mayStart: () => null },
     captures: createOpenCaptures(() => assert.fail()),
     drivers: {
       hypervisors: new Map([[command.instance.hypervisor, driver]]),
@@ -129,7 +131,7 @@ test('a start whose step ended while it looked for its disks starts nothing', as
     return { exists: true, size: 1 << 20, path: '/disk' };
   }
   const world = {
-    ...{ state, node_uuid: 'node-1', boot: 1, mayStart: () => null },
+    ...{ state, node_uuid: 'node-1', boot: 1, controlGuest, mayStart: () => null },
     captures: createOpenCaptures(() => assert.fail()),
     drivers: {
       hypervisors: new Map([[hypervisor, { start: assert.fail }]]),
@@ -152,7 +154,7 @@ test('a guest does not start while an interrupted job still reads its disks', as
   });
   const storage = { info: async () => ({ exists: true, size: 1 << 20, path: '/disk' }), ...activation };
   const world = {
-    ...{ state, node_uuid: 'node-1', boot: 1, mayStart: () => null, captures },
+    ...{ state, node_uuid: 'node-1', boot: 1, controlGuest, mayStart: () => null, captures },
     drivers: {
       hypervisors: new Map([[hypervisor, { start: async () => void acts.push('start') }]]),
       storage: new Map([['file', storage]]),

@@ -2,6 +2,7 @@
  * New space needs no resync, because the storage drivers make it read as zeros on both replicas of a mirrored disk
  * (docs/internals/mirror.md, "Growing, adding and removing disks").
  */
+
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
@@ -9,6 +10,7 @@ import { levelHas } from '../../../config/levels.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, type InstanceFacts } from '../common/lookup.ts';
+import { needLastReplica } from './last-replica.ts';
 
 type Grow = Extract<Command, { type: 'disk-grow' }>;
 
@@ -44,11 +46,12 @@ async function sizeOn(ctx: RunContext, node: string, disk: string): Promise<numb
 /** Records the growth of a mirrored disk from `before_mib`, and keeps what is known about its old data. */
 export async function commitMirrorGrowth(
   ctx: RunContext,
-  { uuid, owner, hypervisor, admin_state }: InstanceFacts,
+  facts: InstanceFacts,
   nodes: readonly string[],
   before_mib: number,
   grow: Grow,
 ): Promise<void> {
+  const { uuid, owner, hypervisor, admin_state } = facts;
   const { disk } = grow;
   const sizes: (number | null)[] = [];
   for (const node of nodes) sizes.push(await sizeOn(ctx, node, disk));
@@ -64,6 +67,8 @@ export async function commitMirrorGrowth(
           { instance: uuid, hypervisor },
           { tolerate_lost: true },
         );
+  if (is_enlarged || !ctx.state.get('disks', disk)?.mirror?.even)
+    await needLastReplica(ctx, facts, owner.node);
   await ctx.commitNow('grow', (): readonly Command[] => {
     const { epoch, even, in_sync } = ctx.state.get('disks', disk)!.mirror!;
     const subject = { time: ctx.wall(), uuid, if_epoch: owner.epoch };

@@ -126,7 +126,8 @@ test('a mirrored disk comes while the guest runs, on both nodes, or not at all; 
   const { plugged } = world.nodes.get(node_uuid(1))!;
   assert.deepEqual([...plugged], ['disk-web', disk, web(world).nics[0]!.uuid]);
   const { mirror } = world.state.get('disks', disk)!;
-  assert.deepEqual([mirror?.nodes.length, mirror?.in_sync], [2, [node_uuid(1)]]);
+  // A real node revokes this before the guest gets the disk.
+  assert.deepEqual([mirror?.in_sync, mirror?.even], [[node_uuid(1), node_uuid(2)], true]);
   for (const node of mirror!.nodes) assert.ok(world.nodes.get(node)?.disks.has(disk), node);
 });
 
