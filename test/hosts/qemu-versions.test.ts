@@ -33,6 +33,7 @@ const runs: readonly { readonly file: string; readonly on: readonly Hosts[]; rea
   { file: `${drivers}/hardware/hotplug.test.ts`, on: ['QEMU 10'] },
   { file: `${drivers}/disks/flush-filter.test.ts`, on: ['QEMU 10'] },
   { file: `${drivers}/disks/own-errors.test.ts`, on: ['QEMU 10'] },
+  { file: `${drivers}/disks/switch-replicas.test.ts`, on: ['QEMU 10'] },
   { file: `${drivers}/capture/change-carrier.test.ts`, on: both, only: 'migration' },
   { file: `${drivers}/capture/disk-capture.test.ts`, on: ['QEMU 10'] },
 ];

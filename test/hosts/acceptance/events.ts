@@ -108,6 +108,24 @@ async function fillSecondary({ cluster, guest, client, secondary }: Scene): Prom
   });
 }
 
+async function failPrimary({ cluster, guest, client, primary, secondary }: Scene): Promise<void> {
+  primary.failStorage();
+  await cluster.shows('instance', guest.name, { pnode: secondary.name, status: 'running' });
+  await client.commits();
+  // The boot mounts the file system again.
+  await reboot(primary);
+}
+
+async function hangPrimary({ cluster, guest, client, primary, secondary }: Scene): Promise<void> {
+  primary.setStorageFrozen(true);
+  try {
+    await cluster.shows('instance', guest.name, { pnode: secondary.name, status: 'running' });
+    await client.commits();
+  } finally {
+    primary.setStorageFrozen(false);
+  }
+}
+
 export const events: readonly Event[] = [
   { name: 'migration', leader: 'third', connection: 'survives', happen: migrate },
   { name: 'backup and restore', leader: 'third', connection: 'survives', happen: backUpAndRestore },
@@ -145,4 +163,6 @@ export const events: readonly Event[] = [
   },
   { name: 'full disk on the primary', leader: 'third', connection: 'survives', happen: fillPrimary },
   { name: 'full disk on the secondary', leader: 'third', connection: 'survives', happen: fillSecondary },
+  { name: 'failed disk on the primary', leader: 'third', connection: 'survives', happen: failPrimary },
+  { name: 'hung disk on the primary', leader: 'third', connection: 'breaks', happen: hangPrimary },
 ];

@@ -21,7 +21,7 @@ export class LoopDisk {
     this.#mount_point = join(dir, name);
     this.#image = `${this.#mount_point}.img`;
     this.mount = `mount -o loop ${name}.img ${name}`;
-    mkdirSync(this.#mount_point);
+    mkdirSync(this.#mount_point, { recursive: true });
     // The kernel would otherwise fill the inode tables in the background.
     const options = ['-q', '-m', '0', '-E', 'assume_storage_prezeroed=1'];
     execFileSync('mkfs.ext4', [...options, this.#image, `${size_gib}G`], { timeout: 120_000 });
@@ -33,16 +33,24 @@ export class LoopDisk {
   }
 
   /** From now on nothing reaches the image, not even the journal. Whatever was only in the page cache is lost. */
-  cutPower(container: Container): void {
+  cutPower(container: Pick<Container, 'mounted'>): void {
+    this.#runOn(container, 'perl', ['-e', shut_down]);
+  }
+
+  /** While it is frozen, every write to it hangs. */
+  setFrozen(container: Container, frozen: boolean): void {
+    this.#runOn(container, 'fsfreeze', [frozen ? '--freeze' : '--unfreeze', '/proc/self/fd/0']);
+  }
+
+  /** Runs a program with the file system's root as its standard input. */
+  #runOn(container: Pick<Container, 'mounted'>, program: string, args: readonly string[]): void {
     const fd = openSync(container.mounted(this.#mount_point), 'r');
     try {
       // On any other file system, this call would take the machine down.
       const { dev } = fstatSync(fd);
       if (!this.#loopDevices().some((device) => statSync(device).rdev === dev))
-        throw new Error(
-          `${this.#mount_point} is not the file system in ${this.#image}, so it is not shut down`,
-        );
-      execFileSync('perl', ['-e', shut_down], { stdio: [fd, 'ignore', 'inherit'], timeout: 30_000 });
+        throw new Error(`${this.#mount_point} is not the file system in ${this.#image}, so it is left alone`);
+      execFileSync(program, args, { stdio: [fd, 'ignore', 'inherit'], timeout: 30_000 });
     } finally {
       closeSync(fd);
     }

@@ -44,6 +44,7 @@ export class SystemdHost {
   readonly #loop_disks: readonly LoopDisk[];
   #container: Container | null = null;
   #boots = 0;
+  #is_frozen = false;
 
   constructor(address: string, options: HostOptions) {
     this.name = options.name;
@@ -117,7 +118,20 @@ export class SystemdHost {
     await this.#container?.stop();
   }
 
+  /** Its storage in /srv returns EIO to everything until the next boot. It needs `disk_gib`. */
+  failStorage(): void {
+    this.#loop_disks[1]!.cutPower(this.#running);
+  }
+
+  /** Makes writes to /srv hang, or lets them continue. It needs `disk_gib`. */
+  setStorageFrozen(frozen: boolean): void {
+    if (frozen !== this.#is_frozen) this.#loop_disks[1]!.setFrozen(this.#running, frozen);
+    this.#is_frozen = frozen;
+  }
+
   async remove(): Promise<void> {
+    // The processes that wait for a frozen file system cannot be killed.
+    this.setStorageFrozen(false);
     await this.#container?.stop();
     for (const disk of this.#loop_disks) await disk.released();
     rmSync(this.#disk, { recursive: true, force: true });
