@@ -9,6 +9,7 @@ import { known_levels } from '../../src/config/levels.ts';
 import type { OpInput } from '../../src/config/model.ts';
 import { cluster_name, type SimCluster } from './cluster.ts';
 import { readd, renumber } from './faults/host-changes.ts';
+import type { CopyFault } from './host/mirror.ts';
 import { changeReplica, type ReplicaChange } from './host/replica-ages.ts';
 import type { SimHost } from './host/sim-host.ts';
 import type { SlowVerb } from './host/slow-steps.ts';
@@ -72,7 +73,7 @@ export type Act =
     }
   /** Its copies of mirrored disks answer writes with errors, or work again. `keeps`: they lose nothing that they had. */
   | { readonly do: 'replicas'; readonly host: string; readonly change: ReplicaChange; readonly disk?: string }
-  | { readonly do: 'copy-errors'; readonly host: string; readonly on: boolean; readonly keeps?: boolean }
+  | ({ readonly do: 'copy-errors'; readonly host: string; readonly on: boolean } & Partial<CopyFault>)
   /** Its starts report an error and leave the guest running, or work again. */
   | { readonly do: 'start-errors'; readonly host: string; readonly on: boolean }
   /** Its next lookup or removal of a missing volume, such as the one after a job, takes effect only after so long. */
@@ -375,7 +376,7 @@ export class Acts {
         return true;
       case 'copy-errors':
         cluster.note(host.name, act.on ? 'copies fail' : 'copies fail no more');
-        if (act.on) cluster.failing_copies.set(host.name, { keeps: act.keeps ?? false });
+        if (act.on) cluster.failing_copies.set(host.name, { keeps: false, ...act });
         else cluster.failing_copies.delete(host.name);
         return true;
       case 'replicas':

@@ -77,6 +77,7 @@ export const mark_names = [
   'mirror copied',
   'mirror released',
   'mirror renewed',
+  'mirror switched',
   'mirror grown',
   'mirror begun even',
   'own copy failed',

@@ -8,6 +8,7 @@
  *   web has 1024 to 2048 MiB                        its guest's size, as its host has it
  *   web has a balloon that is working               or another state, as its node reports it to the leader
  *   web is in sync                                  every copy of its mirrored disks counts
+ *   web is switched                                 only its secondary replicas are in sync
  *   web has a copy on n3                            of its mirrored disks, whether it counts or not
  *   web has a replica kept on n3                    a replaced one, which is not deleted yet
  *   web writes | web has frozen writes | web has two primaries      of its first DRBD disk, as the hosts have it
@@ -27,6 +28,7 @@
 
 import type { StateView } from '../../src/config/api.ts';
 import { keptReplicas } from '../../src/config/disks/kept-replicas.ts';
+import { switchedTo } from '../../src/config/disks/switched.ts';
 import { timeOnlyReason } from '../../src/config/ha/fencing.ts';
 import type { Job } from '../../src/config/model.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
@@ -88,6 +90,14 @@ function meaning(cluster: SimCluster, words: string): Look | null {
       (name, where) => ofInstance(cluster, name, (_, owner) => where.split('|').includes(owner)),
     ],
     [/^(\S+) is (up|down)$/, (name, up) => ofInstance(cluster, name, (state) => state === up)],
+    [
+      /^(\S+) is switched$/,
+      (name) =>
+        inState(cluster, (state) => {
+          const instance = instanceOf(state, name);
+          return instance !== undefined && switchedTo(state, instance) !== null;
+        }),
+    ],
     [
       /^(\S+) is in sync$/,
       (name) =>

@@ -2,8 +2,10 @@
  * Copies of mirrored disks that answer writes with errors. They keep what they had: amid other faults one that does not may be
  * the only one left (docs/internals/mirror.md, "Disk errors"), and O2 is to hold without an excuse.
  */
+
+import { switchedTo } from '../../../src/config/disks/switched.ts';
 import { contestedCopy, openChoice, soundNodeIn } from '../../../src/config/ha/good-replica.ts';
-import type { Knobs } from '../../kit/knobs.ts';
+import { Knobs } from '../../kit/knobs.ts';
 import { total_memory_mib } from '../world.ts';
 import type { FaultScene } from './fault-scene.ts';
 
@@ -29,7 +31,10 @@ export class CopyFaults {
       acts.perform({ do: 'congest-drbd', host, ms: knobs.integer(1_000, 40_000) });
       return;
     }
-    acts.perform({ do: 'copy-errors', host, on: true, keeps: true });
+    const own = new Knobs(Math.floor(acts.now_ms));
+    const pausing = !cluster.options.drbd &&
+      own.chance(0.7) && { pauses: true, sync_ms: own.pick([0, 100, 1_000, 15_000]) };
+    acts.perform({ do: 'copy-errors', host, on: true, keeps: true, ...pausing });
     this.#scene.later(knobs.exponential(10_000, 60_000), { do: 'copy-errors', host, on: false });
     cluster.marks.hit('fault: copies fail');
     if (!this.#tended) this.#tend();
@@ -71,7 +76,9 @@ export class CopyFaults {
         });
       }
       const sound = soundNodeIn(state, instance);
-      if (sound === null || admin_state !== 'up' || cluster.oracles.hostsRunning(uuid).size > 0) continue;
+      if (sound === null || admin_state !== 'up') continue;
+      // A switched guest runs, but has only one replica until it has moved.
+      if (cluster.oracles.hostsRunning(uuid).size > 0 && switchedTo(state, instance) === null) continue;
       const undrain = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: sound.name, drained: false };
       const failover = { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: name, target_node: sound.name };
       const ops = sound.drained ? [undrain, failover] : [failover];

@@ -25,6 +25,7 @@ import type { SimProcess } from './sim-process.ts';
 const prefix = 'guest/';
 const command_timeout_ms = 5_000;
 const kill_timeout_ms = 10_000;
+const switch_ms = 300;
 const power_poll_ms = 250;
 const still_timeout_ms = 500;
 
@@ -330,6 +331,7 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
           if (guest.sending?.state === 'following')
             throw new DriverError('failed', `the rest of the memory of ${name} is on its way elsewhere`);
           world.mirrors.resumed(kernel, guest);
+          if (world.mirrors.errorsOf(guest).paused_by_disks) return;
           guest.monitor = 'running';
         });
         world.marks.hit('guest resumed');
@@ -354,6 +356,7 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
             vcpus: guest?.guest.vcpus ?? 0,
             pid: row.pid,
             held: row.held ?? false,
+            ...(guest && world.mirrors.errorsOf(guest)),
             ...(failed.length > 0 && { failed_disks: failed.map(({ disk }) => disk) }),
           };
         });
@@ -362,8 +365,16 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
     growDisk: (name) => turns.take(name, () => monitor(there(name), command_timeout_ms, () => undefined)),
     mirror: {
       jobs: (name) => proc.answer(knobs.range(0.2, 5), () => world.mirrors.jobsOf(there(name))),
-      switchTo: () => Promise.resolve(),
-      retry: () => Promise.resolve(),
+      switchTo: (name, node) =>
+        turns.take(name, async () => {
+          const guest = there(name);
+          await proc.sleep(switch_ms);
+          await monitor(guest, command_timeout_ms, () => world.mirrors.switchTo(kernel, guest, node));
+        }),
+      retry: (name) =>
+        turns.take(name, () =>
+          monitor(there(name), command_timeout_ms, () => world.mirrors.retry(there(name))),
+        ),
       grow: (name, disk, size_bytes) =>
         turns.take(name, () =>
           monitor(there(name), command_timeout_ms, () => world.mirrors.grow(there(name), disk, size_bytes)),

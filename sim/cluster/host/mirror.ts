@@ -6,9 +6,10 @@
  *
  * A copy's content is the number that was written to it last: enough to tell whether it lacks an acknowledged write.
  * A copy that fails under its guest may lose that, as after a flush that failed; the guest writes no more then.
+ * If the error pauses the guest instead, it can switch to its secondary replicas, and then writes only those.
  */
 
-import type { GuestDisk, GuestMirror } from '../../../src/drivers/hypervisor/types.ts';
+import type { GuestDisk, GuestInfo, GuestMirror } from '../../../src/drivers/hypervisor/types.ts';
 import type { MirrorDriver, MirrorJob, MirrorSpec, MirrorStatus } from '../../../src/drivers/mirror/types.ts';
 import { createTurns } from '../../../src/drivers/process/turns.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
@@ -58,6 +59,8 @@ interface Primary {
   waits_since_ms: number | null;
   /** What the replica answered last, if that was an error. */
   reason?: string;
+  /** Until then, the secondary has acknowledged writes only in its cache. */
+  unsynced_until_ms?: number;
 }
 
 interface Replica {
@@ -93,6 +96,18 @@ interface Job {
   file: object | null;
   /** The own copy has answered an error. */
   own_failed?: true;
+  /** An error of this disk has paused the guest. */
+  has_paused?: boolean;
+  /** The UUID of the node whose replica alone the guest uses. */
+  switched_to?: string;
+}
+
+export interface CopyFault {
+  readonly keeps: boolean;
+  /** Otherwise every guest sees the error, like one that an earlier release has started. */
+  readonly pauses?: boolean;
+  /** How long the secondary then takes to sync the writes in its cache. */
+  readonly sync_ms?: number;
 }
 
 /** What all hosts' mirrored disks share: who is where, which number was written last. */
@@ -105,7 +120,7 @@ export class MirrorNet {
   readonly #written = new Map<string, number>();
   readonly #jobs = new WeakMap<SimGuest, readonly Job[]>();
   /** Hosts whose copies answer every write with an error, and whether one that fails under its guest keeps what it had. */
-  readonly failing = new Map<string, { readonly keeps: boolean }>();
+  readonly failing = new Map<string, CopyFault>();
 
   constructor(world: World) {
     this.#world = world;
@@ -242,6 +257,38 @@ export class MirrorNet {
     this.#world.marks.hit('mirror grown');
   }
 
+  errorsOf(guest: SimGuest): Pick<GuestInfo, 'paused_by_disks' | 'switched_to'> {
+    const jobs = this.#jobs.get(guest) ?? [];
+    const paused_by_disks = jobs.filter(({ has_paused }) => has_paused).map(({ disk }) => disk.uuid);
+    const switched_to = jobs[0]?.switched_to;
+    return { ...(paused_by_disks.length > 0 && { paused_by_disks }), ...(switched_to && { switched_to }) };
+  }
+
+  switchTo(kernel: Kernel, guest: SimGuest, node: string): void {
+    if (this.errorsOf(guest).switched_to !== undefined) return;
+    for (const job of this.#jobs.get(guest) ?? []) {
+      const { unsynced_until_ms = 0 } = kernel.gate.primaries.get(job.disk.uuid) ?? {};
+      if (job.state !== 'in-sync' || job.pending !== null || this.#world.time.now_ms < unsynced_until_ms)
+        this.#world.fail(`O2: ${guest.guest.name} switches to a replica that may lack acknowledged writes`);
+      job.switched_to = node;
+    }
+    this.#world.marks.hit('mirror switched');
+  }
+
+  retry(guest: SimGuest): void {
+    if (this.errorsOf(guest).paused_by_disks === undefined) return;
+    for (const job of this.#jobs.get(guest) ?? []) job.has_paused = false;
+    guest.monitor = 'running';
+  }
+
+  #pause(kernel: Kernel, guest: SimGuest, job: Job, { sync_ms = 0 }: CopyFault): void {
+    const entry = kernel.gate.primaries.get(job.disk.uuid);
+    if (entry?.link) entry.unsynced_until_ms ??= this.#world.time.now_ms + sync_ms;
+    job.has_paused = true;
+    guest.monitor = 'stopped';
+    kernel.settle(guest);
+  }
+
   resume(guest: SimGuest, disk: string): void {
     const job = this.#jobs.get(guest)?.find((one) => one.disk.uuid === disk);
     if (job?.state === 'stopped') job.state = 'copying';
@@ -255,14 +302,16 @@ export class MirrorNet {
     if (stands || store === undefined) return;
     const { uuid } = job.disk;
     const writes = job.pending === null && guest.running && !job.own_failed;
-    if (writes && this.failing.has(kernel.host)) {
-      job.own_failed = true;
+    const fault = job.switched_to === undefined ? this.failing.get(kernel.host) : undefined;
+    if (writes && fault) {
+      if (fault.pauses && job.disk.pauses_on_error) this.#pause(kernel, guest, job, fault);
+      else job.own_failed = true;
       this.#world.marks.hit('own copy failed');
-      if (!this.failing.get(kernel.host)?.keeps) store.copies.set(uuid, 0);
+      if (!fault.keeps) store.copies.set(uuid, 0);
     } else if (writes) {
       const next = (this.#written.get(uuid) ?? 0) + 1;
       this.#written.set(uuid, next);
-      store.copies.set(uuid, next);
+      if (job.switched_to === undefined) store.copies.set(uuid, next);
       job.pending = next;
     }
     this.#drive(kernel, guest, job);
@@ -276,6 +325,8 @@ export class MirrorNet {
     }
     const entry = kernel.gate.primaries.get(uuid);
     if (entry?.mode === 'release') {
+      if (job.switched_to)
+        this.#world.fail(`O2: ${kernel.host} releases the gate of the switched disk ${uuid}`);
       entry.waits_since_ms = null;
       entry.link = null;
       job.state = 'stopped';
@@ -312,7 +363,7 @@ export class MirrorNet {
     const lost = () => {
       if (entry.link === link) entry.link = null;
     };
-    const content = this.copyOf(kernel.host, uuid);
+    const content = job.switched_to ? job.pending! : this.copyOf(kernel.host, uuid);
     if (!this.#world.reaches(kernel.host, peer)) return void this.#world.time.after(300, lost);
     this.#world.time.after(late_ms, () => {
       const there = this.#kernels.get(peer);
@@ -379,7 +430,8 @@ export class MirrorNet {
     const { pending } = job;
     if (pending === null) return;
     job.pending = null;
-    this.#world.watcher.wrote(kernel.host, job.disk.uuid, pending);
+    const holder = (job.switched_to && kernel.gate.primaries.get(job.disk.uuid)?.peer) || kernel.host;
+    this.#world.watcher.wrote(holder, job.disk.uuid, pending);
   }
 }
 
@@ -519,7 +571,7 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
     status: () =>
       tell(() => [
         ...[...kernel.gate.primaries.values()].map(
-          ({ spec, mode, link, waits_since_ms, reason = '' }): MirrorStatus => ({
+          ({ spec, mode, link, waits_since_ms, reason = '', unsynced_until_ms = 0 }): MirrorStatus => ({
             role: 'primary',
             disk: spec.disk,
             epoch: spec.epoch,
@@ -527,6 +579,7 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
             waiting_ms: waits_since_ms === null ? 0 : world.time.now_ms - waits_since_ms,
             connected: link !== null,
             reason,
+            ...(world.time.now_ms < unsynced_until_ms && { unsynced: true }),
           }),
         ),
         ...[...kernel.gate.replicas.values()].map(

@@ -3,6 +3,8 @@
  * acknowledges owns a copy that counts, and every copy that counts has the write. And at each start of a guest: the copy
  * that it starts from has all that was acknowledged.
  */
+
+import { isSwitched } from '../../../src/config/disks/switched.ts';
 import type { DiskMirror } from '../../../src/config/model.ts';
 import type { Member } from '../../../src/node/base/member-types.ts';
 
@@ -15,6 +17,7 @@ export interface MirrorOracleDeps {
 
 interface Committed {
   readonly mirror: DiskMirror;
+  readonly stage: number;
   /** Hosts whose copies count. */
   readonly names: readonly string[];
   /** Hosts that have one. */
@@ -37,13 +40,21 @@ export class MirrorOracle {
 
   #learn({ state }: Member, disk: string, mirror: DiskMirror): void {
     const best = this.#known.get(disk)?.mirror;
+    const owner = state.get('instances', state.get('disks', disk)!.instance)?.owner.node ?? '';
+    // Within an epoch, the secondary joins the set, and after that a switch may take the primary out.
+    const stage = isSwitched(mirror, owner) ? 3 : mirror.in_sync.length;
     const newer =
       best === undefined ||
       mirror.epoch > best.epoch ||
-      (mirror.epoch === best.epoch && mirror.in_sync.length > best.in_sync.length);
+      (mirror.epoch === best.epoch && stage > this.#known.get(disk)!.stage);
     if (!newer) return;
     const nameOf = (uuid: string) => state.get('nodes', uuid)?.name ?? uuid;
-    this.#known.set(disk, { mirror, names: mirror.in_sync.map(nameOf), nodes: mirror.nodes.map(nameOf) });
+    this.#known.set(disk, {
+      mirror,
+      stage,
+      names: mirror.in_sync.map(nameOf),
+      nodes: mirror.nodes.map(nameOf),
+    });
   }
 
   /** As the replica had it that had applied most of what happened to the disk; it may be gone by now. */
