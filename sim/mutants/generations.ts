@@ -32,7 +32,7 @@ export const generation_mutants: readonly Mutant[] = [
     name: 'generation-advances-old-copy',
     danger: 'An earlier copy gets new generations until it looks current.',
     simulator: 'scenarios',
-    scenario: 'generation-old-primary',
+    scenario: 'generation-old-secondary',
     edits: [
       {
         file: 'src/node/local/mirror/generations/loop.ts',

@@ -74,6 +74,19 @@ test('mirrored disks on logical volumes', { skip: await whyNoUmlHosts() }, async
   assert.equal(await tail(h1), await tail(h3));
   await h2.powerOn();
   await until('h2 to remove its old replica', async () => (await volumesOn(h2)) === '');
+
+  // The primary's physical volume is restored from a copy that was made while the guest ran.
+  const copy = (from: string, to: string) => `dd if=${from} of=${to} bs=1M count=24 conv=fsync`;
+  await ok(h3.sh(`${copy(h3.disks[0], '/run/earlier')} iflag=direct`));
+  const records = (await said(h3, 'A')).length;
+  await until('later records', async () => (await said(h3, 'A')).length > records + 3);
+  const latest = (await said(h3, 'A')).at(-1)!;
+  await skein('instance shutdown --timeout 0 a');
+  await ok(h3.sh(copy('/run/earlier', h3.disks[0])));
+  await skein('instance start a');
+  assert.equal(await field('pnode'), 'h1');
+  await until('records on h1', async () => (await said(h1, 'A')).length > 0);
+  assert.ok((await said(h1, 'F'))[0]! >= latest);
   await skein('instance remove -f --shutdown-timeout 0 a');
   assert.deepEqual([await volumesOn(h1), await volumesOn(h3)], ['', '']);
 });

@@ -316,7 +316,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     )
     .option(
       '--from-kept-replica',
-      'use the replaced or out-of-sync replica on the node of -n, and lose all later writes',
+      'use the replaced, outdated or out-of-sync replica on the node of -n, and lose all later writes',
     )
     .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
     .action(

@@ -1,5 +1,6 @@
 /** Carries out what decide.ts has decided for one mirrored disk. */
 
+import { recordedGeneration } from '../../../config/disks/generations.ts';
 import { featureOf } from '../../../drivers/hypervisor/features.ts';
 import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
@@ -135,7 +136,14 @@ async function askToFollow(deps: MirrorLoopDeps, target: MirrorTarget): Promise<
   memory.ask_wait_ms = Math.min(2 * memory.ask_wait_ms, ask_again_max_ms);
   const { fingerprint } = await drivers.mirror.identity();
   const failed = memory.problem === '' ? {} : ({ failed: true } as const);
-  const params: FollowAsk = { disk: disk.uuid, epoch: mirror.epoch, fingerprint, ...failed };
+  const generation = recordedGeneration(deps.state, disk.uuid, otherNode(mirrored, deps.node_uuid));
+  const params: FollowAsk = {
+    disk: disk.uuid,
+    epoch: mirror.epoch,
+    fingerprint,
+    ...failed,
+    ...(generation && { generation }),
+  };
   const at = await deps.ask(otherNode(mirrored, deps.node_uuid), follow_method, params);
   const before = memory.peer;
   const same = before !== null && JSON.stringify(before.at) === JSON.stringify(at);
