@@ -166,3 +166,15 @@ describe('decideMirror', () => {
     );
   });
 });
+
+it('a grown disk is in sync only when its guest has the new size', () => {
+  const caught_up: MirrorView = { ...well, in_sync: false };
+  assert.equal(decideMirror({ ...caught_up, growth: 'waiting' }), null);
+  assert.equal(decideMirror({ ...caught_up, growth: 'ready' }), 'grow');
+  assert.equal(decideMirror({ ...caught_up, growth: 'ready', same_pair: false }), null);
+  assert.equal(decideMirror({ ...caught_up, growth: 'overdue' }), 'alone');
+  assert.equal(decideMirror({ ...caught_up, job: 'none' }), 'alone');
+  assert.equal(decideMirror({ ...alone, growth: 'overdue' }), 'renew');
+  assert.equal(decideMirror({ ...alone, growth: 'ready', same_pair: false }), 'renew');
+  assert.equal(decideMirror({ ...alone, growth: 'waiting', same_pair: false }), null);
+});

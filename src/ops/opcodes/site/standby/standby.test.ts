@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { covers } from '../../../../config/backups/backup-coverage.ts';
 import type { OpInput } from '../../../../config/model.ts';
@@ -355,7 +356,11 @@ for (const [disk_template, method, detached] of [
   ['plain', 'native', 2],
 ] as const)
   test(`a ${disk_template} standby loses and grows disks, and keeps their ${method} snapshot`, async (t) => {
-    const w = world(t, addProd);
+    const w = createFakeWorld();
+    addProd(w);
+    // The usual fake UUIDs are too short to tell two disks with the same serial number apart.
+    const ports = w.ports({});
+    t.after(lead({ ...w, ports: () => ({ ...ports, draw: { ...ports.draw, uuid: randomUUID } }) }, 1).stop);
     enableDrbd(w);
     w.apply({ type: 'site-set', time: 1, name: 'prod', changes: { disk_template } });
     deliver(w, 1, { disks: [sentDisk(1, 16), sentDisk(2, 16)] });

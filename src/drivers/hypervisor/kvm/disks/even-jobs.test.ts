@@ -1,0 +1,108 @@
+/** A real QEMU skips the existing data only if the secondary is known to have it. */
+import assert from 'node:assert/strict';
+import { rm, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import test, { type TestContext } from 'node:test';
+import { FakeExport } from '../../../../gate/testing/fake-export.ts';
+import { findProgram } from '../../../process/program-path.ts';
+import { waitFor } from '../../../testing/wait-for.ts';
+import { guestFiles } from '../guest-directory.ts';
+import { withMonitor } from '../guest-monitor.ts';
+import { setUp, stateOn } from '../testing/migration.ts';
+
+const skip = (await findProgram('qemu-system-x86_64')) === null && 'needs QEMU';
+const size_bytes = 1 << 20;
+const timeout_ms = 30_000;
+const uuid = '22222222-2222-3333-4444-555555555555';
+
+/** A running guest, and an empty disk that it does not have yet. */
+async function start(t: TestContext) {
+  const { source, guest } = await setUp(t);
+  const { name } = guest;
+  const { mirror, hotplug } = source.driver;
+  const files = guestFiles(source.dir, name);
+  const [path, socket] = [join(source.dir, 'empty'), join(source.dir, 'gate')];
+  await writeFile(path, Buffer.alloc(size_bytes));
+  async function serve(bytes: number): Promise<FakeExport> {
+    await rm(socket, { force: true });
+    const secondary = await FakeExport.start(socket, bytes, uuid);
+    t.after(() => secondary.close());
+    return secondary;
+  }
+  const disk = { path, uuid, mode: 'rw' } as const;
+  const job = async () => (await mirror.jobs(name))[0]!;
+  return {
+    ...{ source, files, serve, job },
+    secondary: await serve(size_bytes),
+    plugUnmirrored: () => hotplug.plug(name, { disks: [disk], nics: [] }),
+    plug: () =>
+      hotplug.plug(name, {
+        disks: [{ ...disk, mirror: { socket, size_bytes, epoch: 3, even: true } }],
+        nics: [],
+      }),
+    grow: () => mirror.grow(name, uuid, 2 * size_bytes),
+    until: (state: string) => waitFor(state, timeout_ms, async () => (await job()).state === state),
+    write: () =>
+      withMonitor(files, timeout_ms, async (client) => {
+        const devices = (await client.execute('query-block', undefined, timeout_ms)) as { qdev: string }[];
+        const line = `qemu-io -d ${devices.at(-1)!.qdev} "write -P 7 0 4k"`;
+        await client.execute('human-monitor-command', { 'command-line': line }, timeout_ms);
+      }),
+  };
+}
+
+test('a write to a plugged disk before its job exists voids that job', { skip }, async (t) => {
+  const { plugUnmirrored, write, plug, job } = await start(t);
+  await plugUnmirrored();
+  await write();
+  await plug();
+  assert.equal((await job()).since, 0);
+});
+
+test('a growth pauses the guest between the jobs, copies nothing, and keeps the epoch', {
+  skip,
+}, async (t) => {
+  const { source, files, plug, until, serve, grow, write, job } = await start(t);
+  await plug();
+  await until('in-sync');
+  const larger = await serve(2 * size_bytes);
+  larger.content.fill(9);
+  const events: string[] = [];
+  const watcher = connect(files.reset_qmp)
+    .on('data', (chunk) =>
+      events.push(...(String(chunk).match(/return|STOP|RESUME|aborting|created/g) ?? [])),
+    )
+    .on('error', () => undefined);
+  t.after(() => watcher.destroy());
+  watcher.write('{"execute":"qmp_capabilities"}\n');
+  await waitFor('the second monitor', timeout_ms, () => events.shift() === 'return');
+  await grow();
+  await until('in-sync');
+  await write();
+  assert.deepEqual([...new Set(events)], ['STOP', 'aborting', 'created', 'RESUME']);
+  assert.deepEqual([larger.content[0], larger.content[size_bytes - 1]], [7, 9]);
+  const after = await job();
+  assert.deepEqual([after.since, after.size_bytes, await stateOn(source)], [3, 2 * size_bytes, 'running']);
+});
+
+test('a job that has something left to copy is not replaced', { skip }, async (t) => {
+  const { source, secondary, plug, until, serve, grow, write, job } = await start(t);
+  await plug();
+  await until('in-sync');
+  secondary.behaviour = 5;
+  await write();
+  await until('stopped');
+  await serve(2 * size_bytes);
+  await grow();
+  assert.deepEqual([(await job()).size_bytes, await stateOn(source)], [size_bytes, 'running']);
+});
+
+test('if the new job cannot begin, the guest continues without one', { skip }, async (t) => {
+  const { source, secondary, plug, until, grow, job } = await start(t);
+  await plug();
+  await until('in-sync');
+  await rm(join(source.dir, 'gate'));
+  await assert.rejects(grow());
+  assert.deepEqual([(await job()).state, await stateOn(source), secondary.sessions], ['none', 'running', 1]);
+});
